@@ -276,5 +276,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.writable = backend_writable_mount;
         b.restriction = backend_restriction;
         b.has_tree = backend_has_tree;
+        if (d->options->standalone.number)
+                b.standing = NULL;
         return b;
 }

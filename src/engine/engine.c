@@ -154,6 +154,7 @@ static bool step_once(struct engine *e, const struct repl_event *ev) {
         (void)pthread_mutex_lock(&e->repl_lock);
         effects = repl_step(e->repl, ev);
         stable = repl_stable_seq(e->repl);
+        atomic_store(&e->early_answers, repl_early_answers(e->repl));
         engine_review_tree(e);
         (void)pthread_mutex_unlock(&e->repl_lock);
         if (write) {
@@ -613,6 +614,10 @@ static void backend_release(void *ctx, uint64_t bytes) {
 static errint_t backend_writable(void *ctx) {
         return engine_writable(ctx);
 }
+static struct fs_standing backend_standing(void *ctx) {
+        const struct engine *e = ctx;
+        return (struct fs_standing){atomic_load(&e->primary_epoch), atomic_load(&e->early_answers)};
+}
 static void backend_arm(void *ctx, uint64_t at_ms) {
         struct engine *e = ctx;
         engine_lock(e);
@@ -644,6 +649,7 @@ struct fs_backend engine_backend(struct engine *e) {
                 .reserve = backend_reserve,
                 .release = backend_release,
                 .writable = backend_writable,
+                .standing = backend_standing,
                 .arm = backend_arm,
                 .realtime = backend_realtime,
                 .monotonic_ms = backend_monotonic_ms,

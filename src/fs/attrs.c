@@ -12,12 +12,8 @@ void fs_getattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct f
 
 static void finish_attr(struct flight *f, const struct op_result *r) {
         errint_t error = r->error;
-        if (f->node && f->with_size) { /* the truncation that came with it may have failed */
-                (void)pthread_mutex_lock(&f->node->lock);
-                if (error == 0 && f->node->error_seq != f->error_seq)
-                        error = f->node->error;
-                (void)pthread_mutex_unlock(&f->node->lock);
-        }
+        if (error == 0 && f->truncation) /* it may have failed */
+                error = sequence_take_error(f->node, f->truncation);
         if (error < 0)
                 reply_err(f->w.reply, error == -ENOENT ? -ESTALE : error);
         else
@@ -36,20 +32,23 @@ static void finish_truncate(struct gate *g, errint_t error) {
 
 /* The new size is gathered like a write. After ftruncate(2) or open(O_TRUNC), the caller's close sends it together with what is written
  * next. truncate(2) has no close: it is sent now and answered when it is stable. */
-static void truncate_alone(struct fs *fs, struct node *n, bool close_follows, struct fs_reply *r) {
-        if (close_follows) {
+static void truncate_alone(struct fs *fs, struct node *n, struct write_sequence *call, struct fs_reply *r) {
+        if (!call) {
                 reply_attr(fs, n->ino, r);
                 return;
         }
         struct gate *g = gate_new(fs, r, finish_truncate);
         g->ino = n->ino;
+        g->sequence = sequence_ref(call);
         gate_fail(g, node_flush_behind(n, g));
         gate_pass(g);
 }
 
-static errint_t truncate_gather(struct fs *fs, const struct fs_caller *c, struct node *n, const struct fs_set *s, struct handle *h) {
+static errint_t truncate_gather(struct fs *fs, const struct fs_caller *c, struct node *n, const struct fs_set *s, struct handle *h,
+                                struct write_sequence *call) {
         struct gather_args w = {.what = GATHER_TRUNCATE,
                                 .handle = h,
+                                .sequence = call,
                                 .length = s->size,
                                 .kill_suid = (s->set & FS_SET_KILL_SUID) != 0,
                                 .kill_sgid = c->kill_sgid,
@@ -67,7 +66,7 @@ static errint_t type_check(struct fs *fs, uint64_t ino, bool size, struct attr *
         const struct state *s = shared_state_read(fs->config.state);
         errint_t r = tree_getattr(s->tree, ino, ret);
         shared_state_done_read(fs->config.state);
-        if (r < 0)
+        if (r < 0 || (S_ISREG(ret->mode) && path_is_stale(fs, ino, false)))
                 return -ESTALE;
         if (size && !S_ISREG(ret->mode))
                 return S_ISDIR(ret->mode) ? -EISDIR : -EINVAL;
@@ -111,13 +110,6 @@ static void drop_caps(struct fs *fs, struct node *n, const struct fs_caller *c, 
         flight_go(f);
 }
 
-static uint64_t errors_seen(struct node *n) {
-        (void)pthread_mutex_lock(&n->lock);
-        uint64_t seen = n->error_seq;
-        (void)pthread_mutex_unlock(&n->lock);
-        return seen;
-}
-
 static bool more_than_size(const struct fs_set *s) {
         return (s->set & ~(unsigned)(FS_SET_SIZE | FS_SET_KILL_SUID | FS_SET_CTIME)) != 0;
 }
@@ -157,13 +149,14 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
         if (S_ISDIR(a.mode) && rule_locks_break(fs, c, ino, s, r))
                 return;
         CLEANUP(node_unrefp) struct node *n = size ? node_get(fs, ino) : node_find(fs, ino);
-        uint64_t seen = n ? errors_seen(n) : 0;
         bool may_be_opening = size && !more_than_size(s) && fh == 0 && s->size == 0;
         CLEANUP(handle_unrefp) struct handle *opening = may_be_opening ? opening_take(n, c->pid) : NULL;
+        struct handle *h = fh != 0 && size ? handle_of(fh) : opening;
+        CLEANUP(sequence_unrefp) struct write_sequence *call = size && !h ? sequence_for_call(n) : NULL;
         if (may_be_opening && !opening && handle_record_take_opening(fs, ino, c->pid))
                 error = -EIO;
         else if (size)
-                error = truncate_gather(fs, c, n, s, fh != 0 ? handle_of(fh) : opening);
+                error = truncate_gather(fs, c, n, s, h, call);
         if (error < 0) {
                 r->ops->err(r, error);
                 return;
@@ -172,7 +165,7 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
         if (size && !more_than_size(s)) {
                 if (opening)
                         redirect_truncated(n, opening);
-                truncate_alone(fs, n, fh != 0 || opening, r);
+                truncate_alone(fs, n, call, r);
                 return;
         }
         if (n)
@@ -185,8 +178,7 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
                 drop_caps(fs, n, c, ino);
         struct flight *f = flight_new(fs, n, c, OP_SETATTR, r);
         fill_setattr(f, &a, s);
-        f->with_size = size;
-        f->error_seq = seen;
+        f->truncation = sequence_ref(h ? h->sequence : call);
         flight_go(f);
 }
 

@@ -157,7 +157,7 @@ static errint_t recover_handle(struct fs *fs, const uint64_t *words) {
         if (lost)
                 lose(h, gone ? -ESTALE : -EIO);
         else if (h->sequence)
-                sequence_lose(n, h->sequence, false, "the daemon crashed");
+                sequence_lose(n, h->sequence, false, 0, "the daemon crashed");
         return 0;
 }
 

@@ -23,7 +23,7 @@ static void open_virtual(struct fs *fs, const struct fs_caller *c, uint64_t ino,
 }
 
 static bool is_damaged(const struct fs *fs, uint64_t ino) {
-        size_t low = 0, high = atomic_load(&fs->replaced) ? 0 : fs->config.n_damaged;
+        size_t low = 0, high = atomic_load(&fs->takeovers) > 0 ? 0 : fs->config.n_damaged;
         while (low < high) {
                 size_t middle = low + (high - low) / 2;
                 if (fs->config.damaged[middle] == ino)
@@ -47,8 +47,10 @@ static errint_t open_check(struct fs *fs, uint64_t ino, int flags) {
                 return S_ISDIR(a.mode) ? -EISDIR : S_ISLNK(a.mode) ? -ELOOP : -ENXIO;
         if (is_damaged(fs, ino))
                 return -EIO;
+        if ((flags & O_ACCMODE) == O_RDONLY && !(flags & O_TRUNC))
+                return 0;
         /* Programs that ignore the result of close(2) exist: what is known to fail fails here. */
-        return (flags & O_ACCMODE) != O_RDONLY || (flags & O_TRUNC) ? fs_writable(fs) : 0;
+        return path_is_stale(fs, ino, true) ? -ESTALE : fs_writable(fs);
 }
 
 void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, bool kill_suid, struct fs_reply *r) {
@@ -57,6 +59,8 @@ void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, 
                 open_virtual(fs, c, ino, flags, r);
                 return;
         }
+        /* First, so that a removal is seen either by the use or by the check. */
+        CLEANUP(path_use_freep) struct path_use *use = (flags & O_ACCMODE) != O_RDONLY ? path_use_new(fs, ino, 0) : NULL;
         errint_t error = open_check(fs, ino, flags);
         if (error == 0)
                 error = unlinked_admit_open(fs, c->uid, false);
@@ -68,6 +72,8 @@ void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, 
                 return;
         }
         struct handle *h = handle_new(steal_pointer(&n), HANDLE_FILE, flags, c);
+        if (use)
+                sequence_set_use(h->sequence, steal_pointer(&use));
         if (flags & O_TRUNC) { /* only where the kernel leaves it to us (FUSE_ATOMIC_O_TRUNC) */
                 struct gather_args w = {.what = GATHER_TRUNCATE,
                                         .handle = h,
@@ -264,6 +270,21 @@ static errint_t allocate(struct fs *fs, struct handle *h, int mode, uint64_t off
         return r < 0 ? r : node_change(h->node, w);
 }
 
+struct allocation {
+        struct handle *handle;
+        int mode;
+        uint64_t offset, length;
+        struct gather_args args;
+};
+
+static void allocate_now(struct flight *f, const struct op_result *r) {
+        struct allocation *a = f->owned[0];
+        errint_t error = r->error < 0 ? r->error : allocate(f->fs, a->handle, a->mode, a->offset, a->length, &a->args);
+        handle_unref(a->handle);
+        reply_err(f->w.reply, error);
+}
+
+/* What most modes do depends on the size, and no operation can express that. So this node first makes sure that it is not behind. */
 void fs_fallocate(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, int mode, uint64_t offset, uint64_t length,
                   struct fs_reply *r) {
         struct handle *h = handle_of(fh);
@@ -271,13 +292,21 @@ void fs_fallocate(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64
         errint_t error = write_check(fs, h, false);
         if (error == 0 && (length == 0 || offset > INT64_MAX || length > INT64_MAX - offset))
                 error = -EINVAL;
-        if (error == 0) {
-                /* The request does not say whether setuid has to go, as a WRITE does: root may keep it. */
-                struct gather_args w = {
-                        .handle = h, .kill_suid = c->uid != 0, .kill_sgid = c->kill_sgid, .now = fs_now(fs), .caller = handle_caller(h, c)};
-                error = allocate(fs, h, mode, offset, length, &w);
+        if (error < 0) {
+                r->ops->err(r, error);
+                return;
         }
-        r->ops->err(r, error);
+        /* The request does not say whether setuid has to go, as a WRITE does: root may keep it. */
+        struct gather_args w = {
+                .handle = h, .kill_suid = c->uid != 0, .kill_sgid = c->kill_sgid, .now = fs_now(fs), .caller = handle_caller(h, c)};
+        if (!fs_can_lag(fs) || mode == FALLOC_FL_KEEP_SIZE || mode == FALLOC_FL_ZERO_RANGE) {
+                r->ops->err(r, allocate(fs, h, mode, offset, length, &w));
+                return;
+        }
+        struct flight *f = flight_new(fs, NULL, c, OP_NOTHING, r);
+        (void)flight_own(f, &(struct allocation){handle_ref(h), mode, offset, length, w}, sizeof(struct allocation));
+        f->finish = allocate_now;
+        flight_go(f);
 }
 
 /* --- closing and syncing */

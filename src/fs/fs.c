@@ -33,6 +33,7 @@ struct fs *fs_new(const struct fs_config *config) {
         struct crash_table *losses = config->incomplete_table ? config->incomplete_table : config->crash_table;
         fs->incomplete = incomplete_new(losses);
         fs->unreported = unreported_new(losses);
+        fs->path_uses = path_uses_new();
         fs->rule_locks = rule_locks_new();
         fs->idle_claims = idle_claims_new();
         past_init(fs);
@@ -74,6 +75,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         if (atomic_load(&fs->paused))
                 return;
         strays_release(fs);
+        path_uses_tick(fs, now_ms);
         survivors_tick(fs, now_ms);
         temp_tick(fs, now_ms);
         budget_log(fs->budget, now_ms);
@@ -140,6 +142,7 @@ void fs_free(struct fs *fs) {
         past_done(fs);
         history_done(fs);
         events_done(fs);
+        path_uses_free(fs->path_uses);
         unreported_free(fs->unreported);
         incomplete_free(fs->incomplete);
         grants_free(fs->grants);
@@ -247,6 +250,7 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
         mapping_changed(fs, changes);
         rule_locks_changed(fs, changes, seq);
         if (!local) {
+                path_uses_changed(fs, changes);
                 redirect_changed(fs, changes);
                 temp_changed(fs, changes);
         }
@@ -262,6 +266,7 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
                 (void)pthread_mutex_lock(&n->lock);
                 uint64_t unused = n->open == 0 ? gather_drop(n) : 0;
                 gather_orphaned(n);
+                n->removed_here = local;
                 (void)pthread_mutex_unlock(&n->lock);
                 if (unused > 0)
                         backend_of(fs)->release(backend_of(fs)->ctx, unused);

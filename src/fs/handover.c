@@ -365,6 +365,7 @@ static errint_t load_handle(struct fs *fs, struct dec *d) {
         struct node *n = node_reopen(fs, ino, kind, saved & SAVED_GONE);
         struct handle *h = handle_new_numbered(n, (enum handle_kind)kind, flags, &opener, fh);
         n->tmpfile = saved & SAVED_TMPFILE;
+        n->removed_here = true; /* or long ago */
         n->error_seen = saved & SAVED_ERROR_SEEN;
         if (saved & SAVED_OPENING)
                 opening_begin(h);

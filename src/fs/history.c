@@ -184,9 +184,18 @@ static void carry_over(struct node *n, struct tree *now, const struct tree *from
         unlinked_review(n->fs, now, n->ino);
 }
 
+bool history_has_other_path(struct fs *fs, const struct tree *old, uint64_t ino) {
+        char before[LIMIT_PATH], after[LIMIT_PATH];
+        struct attr a;
+        if (tree_getattr(old, ino, &a) < 0)
+                return false;
+        return tree_path(old, ino, before, sizeof(before)) < 0 || tree_path(fs->config.state->state.tree, ino, after, sizeof(after)) < 0 ||
+               strcmp(before, after) != 0;
+}
+
 void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
         fs->base = fs->config.state->state.pos;
-        atomic_store(&fs->replaced, true);
+        (void)atomic_fetch_add(&fs->takeovers, 1);
         struct tree *now = fs->config.state->state.tree;
         if (backend_of(fs)->kernel_knows)
                 tree_keep_removed(now);
@@ -208,6 +217,7 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
                         inode_is_gone(fs, ino);
         locks_replaced(fs, old);
         incomplete_replaced(fs, old->tree, lost_ino);
+        path_uses_replaced(fs, old->tree);
         sequences_replaced(fs, &fs->config.state->state, old->tree);
         rule_locks_restart(fs, fs->base.seq);
 }

@@ -21,9 +21,11 @@
 #include "lock/lock_budget.h"
 #include "lock/mapping.h"
 #include "write/incomplete.h"
+#include "write/path_use.h"
 #include "write/redirect.h"
 #include "write/retry.h"
 #include "write/sequence.h"
+#include "write/unchanged.h"
 #include "write/unreported.h"
 #include "temp/temp.h"
 #include "limits/unlinked.h"
@@ -74,8 +76,7 @@ struct gather {
         uint64_t kernel_offset; /* of an append: where the kernel put the first byte in its cache */
         uint64_t reserved;      /* room in the store */
         struct redirect redirect;
-        bool emptied; /* truncated when it was empty already: that counts only if a write follows */
-        uint64_t emptied_epoch;
+        struct unchanged unchanged;
         struct fs_guard *guard;
         GSList *sequences;
 };
@@ -88,6 +89,7 @@ struct node {
         unsigned open;    /* handles */
         bool pinned;      /* in the tree, once, while there are handles; changes under the state's write lock */
         bool tmpfile;     /* O_TMPFILE, not linked yet */
+        _Atomic bool removed_here; /* if it has no name: no other node took the last one */
         _Atomic bool gone; /* its number may be another file's: written under both locks, and under the state's. -ESTALE for whoever has it */
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
         _Atomic unsigned fsyncs;      /* under way; needs no lock, nor does: */
@@ -144,6 +146,7 @@ enum change_what { GATHER_WRITE, GATHER_TRUNCATE, GATHER_ZERO, GATHER_TOUCH /* t
 struct gather_args {
         enum change_what what;
         const struct handle *handle; /* through which; NULL: none */
+        struct write_sequence *sequence; /* of the call, if it has no handle; else node_change sets it */
         const struct fs_guard *guard; /* node_change makes it */
         const void *p;           /* WRITE */
         uint64_t offset, length; /* TRUNCATE: length is the new size */
@@ -170,6 +173,7 @@ void gather_orphaned(struct node *n); /* its last name is gone: it will add noth
 void gather_recount(struct node *n, const struct tree *t); /* it has got or lost a temporary name */
 /* A flight was applied, refused or given up: drops what is no longer needed. */
 void gather_settled(struct node *n);
+void gather_unsettled(struct node *n); /* a flight has to be applied again, or has become another. node->lock is enough */
 
 /* quota.c */
 uint32_t quota_owner(const struct tree *t, const struct node *n); /* whose limit counts for its content; 0: nobody's */
@@ -221,16 +225,19 @@ struct flight {
         uint64_t reserved, kernel_offset;
         struct fs_guard *guard;
         GSList *sequences;   /* CONTENT */
-        struct fence *fence; /* CONTENT: its guard's, if it has one */
+        struct fence *fence; /* its guard's, if it has one */
         uint64_t number;     /* CONTENT: of its request, once that was applied here */
-        uint64_t emptied_epoch; /* CONTENT: a truncation was left out, as the file was empty in this epoch; 0: none was */
+        struct unchanged unchanged; /* CONTENT */
+        struct path_use *use; /* of a call; a content's are those of its sequences */
+        uint64_t use_mark;
+        uint64_t epoch, takeovers; /* where it was last applied here; see flight_epoch */
         bool kill_sgid;      /* CONTENT: the operation before it takes setgid away */
         struct gate *gate;   /* FENCE, or an UNLOCK that somebody waits for */
         struct lock_request *lock;
         struct temp *temp;   /* ADOPT of a file with a temporary name */
         struct flight *then; /* RESERVE_INO: the create that needs the numbers */
         struct lock_reservation reservation; /* UNLOCK */
-        uint64_t error_seq;  /* FENCE, with_size: of the node; later errors count */
+        uint64_t error_seq;  /* FENCE: of the node; later errors count */
         errint_t (*prepare)(struct flight *f);                                          /* right before it is launched */
         void (*applied_fn)(struct flight *f, struct state *s, const struct op_result *r); /* under the state's write lock */
         void (*finish)(struct flight *f, const struct op_result *r);                    /* without locks: replies */
@@ -240,8 +247,9 @@ struct flight {
         struct { enum open_kind kind; unsigned tries, notices; } opening; /* waits for a mapping's claim */
         uint64_t ino;
         uint64_t named[2];     /* RENAME, LINK, ADOPT: the files that get a name, unless they are incomplete; 0: none */
-        bool with_size;        /* a SETATTR that a truncation came with */
+        struct write_sequence *truncation; /* SETATTR: that of the truncation that it came with; a reference */
         errint_t failed;       /* by applied_fn */
+        bool stale;            /* its ENOENT is due to a stale path */
         bool not_unique;       /* its EEXIST is a rule's: the name itself is free */
         struct attr tmp_attr;  /* O_TMPFILE; a lock directory that is being broken */
         const uint8_t *tmp_acl;
@@ -260,6 +268,7 @@ void node_pump(struct node *n);
 void flight_spare_drop(struct fs *fs);
 void flight_applied(struct flight *f, struct state *s, const struct op_result *result); /* state's write lock held */
 void flight_overrules(const struct flight *f); /* likewise: what it did is seen here at once */
+uint64_t flight_epoch(const struct flight *f); /* in which this node saw it applied in its present history; 0: it did not */
 void flight_done(void *ctx, const struct op_result *result);
 errint_t adopt_prepare(struct flight *f); /* names.c: fills an OP_ADOPT from its orphan */
 errint_t orphan_set_acl(struct tree *t, uint64_t ino, const struct op *creation, const uint8_t *acl, size_t len); /* len 0: none */
@@ -278,14 +287,15 @@ struct gate {
         bool barrier; /* ask for one when open */
         bool ordered; /* see fs_backend.barrier */
         struct position began; /* fsync of a file: its barrier covers this and the file's own flights */
-        struct handle *handle; /* whose error it reports; a reference; NULL: any */
+        struct handle *handle; /* of a close or fsync; a reference */
+        struct write_sequence *sequence; /* whose loss it reports; a reference. With neither, it reports any */
         uint64_t ino;
         void (*finish)(struct gate *g, errint_t error);
         void (*on_done)(void *ctx);
         void *ctx;
 };
 struct gate *gate_new(struct fs *fs, struct fs_reply *reply, void (*finish)(struct gate *g, errint_t error));
-/* node->lock held: waits for all that is queued there now. seen: node->error_seq, from which on errors count if the gate has no handle. */
+/* node->lock held: waits for all that is queued there now. seen: node->error_seq, from which on errors count if the gate reports any. */
 void gate_fence(struct gate *g, struct node *n, uint64_t seen);
 errint_t gate_error(struct gate *g, struct node *n, uint64_t seen); /* node->lock held: what it has to tell of n */
 void gate_pass(struct gate *g);                  /* one less to wait for */
@@ -343,7 +353,7 @@ struct room {
 };
 struct fs {
         struct fs_config config;
-        _Atomic bool replaced; /* the first state is gone, and with it the damage that config names */
+        _Atomic uint64_t takeovers; /* after the first, the damage that config names is gone */
         _Atomic uint64_t gather_ms;
         struct shard shards[FS_SHARDS];
         _Atomic uint64_t growth;     /* bytes that gathered writes will add to the tree */
@@ -378,6 +388,7 @@ struct fs {
         struct temps *temps;
         struct incomplete *incomplete;
         struct unreported *unreported;
+        struct path_uses *path_uses;
         struct rule_locks *rule_locks;
         struct mapping_log mapping_log;
         struct idle_claims *idle_claims;
@@ -411,6 +422,7 @@ uint64_t locks_take_resumed(struct fs *fs, uint64_t unique); /* the number under
 void history_save(struct fs *fs, struct enc *e);
 void history_load(struct fs *fs, struct dec *d);
 void history_recover(struct fs *fs, const struct crash_view *v, uint64_t lost_ino);
+bool history_has_other_path(struct fs *fs, const struct tree *old, uint64_t ino); /* than in old; false if that lacks it */
 void history_init(struct fs *fs);
 void history_done(struct fs *fs);
 /* past.c. state's lock held (to follow: for writing) */
@@ -423,6 +435,8 @@ void past_attr(struct fs *fs, struct attr *a);          /* what stat has to show
 void past_overrule(struct fs *fs, uint64_t ino);        /* a local change: the present is shown. Lock or not */
 void past_remove(struct fs *fs, uint64_t ino, uint64_t seq); /* nobody will be told of that change. Lock or not */
 #define backend_of(fs) (&(fs)->config.backend)
+static inline bool fs_can_lag(const struct fs *fs) { return backend_of(fs)->standing != NULL; }
+static inline struct fs_standing fs_standing(struct fs *fs) { return backend_of(fs)->standing(backend_of(fs)->ctx); } /* if it can */
 static inline void fs_count(struct fs *fs, enum metric id, uint64_t n) { metric_add(fs->config.metrics, id, n); }
 /* No lock held. budget_log; budget_refuse followed by it. */
 void fs_log_refusals(struct fs *fs);

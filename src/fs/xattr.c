@@ -28,7 +28,9 @@ static errint_t target_check(struct fs *fs, uint64_t ino, const char *name, bool
         const struct state *s = shared_state_read(fs->config.state);
         r = tree_getattr(s->tree, ino, ret);
         shared_state_done_read(fs->config.state);
-        return r < 0 ? -ESTALE : removes ? fs_removable(fs) : fs_writable(fs);
+        if (r < 0 || (S_ISREG(ret->mode) && path_is_stale(fs, ino, false)))
+                return -ESTALE;
+        return removes ? fs_removable(fs) : fs_writable(fs);
 }
 
 static void finish_done(struct flight *f, const struct op_result *r) {

@@ -50,7 +50,7 @@ struct edge_req {
         uint64_t ino;           /* of the request */
         bool is_dir;            /* an OPENDIR: what to undo when nobody waits for the answer any more */
         bool loses_setuid;      /* a WRITE that changes the mode */
-        bool fleeting;          /* a GETATTR whose answer the kernel must not keep */
+        bool fleeting;          /* the kernel must not keep the attributes of its answer */
         const char *name;       /* of a LOOKUP */
         bool counted;           /* a LOOKUP whose inode is known already (known.h) */
         bool names_directory;   /* a RENAME: the kernel has a directory under one of its names */

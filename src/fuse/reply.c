@@ -389,6 +389,8 @@ static void reply_entry(struct fs_reply *r, const struct fs_entry *entry) {
                 notify_known(q.edge->notify, entry->ino);
         if (q.req)
                 edge_entry_out(q.edge, entry, grant_name(&q, entry), &out);
+        if (q.fleeting)
+                out.attr_valid = 0;
         if (q.req && fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) == 0) {
                 if (out.attr_valid != 0 && out.nodeid != 0)
                         recheck(q.edge, entry->ino, entry->seq);

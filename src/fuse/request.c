@@ -144,6 +144,7 @@ static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
 static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name) {
         struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
+        q->fleeting = true; /* the kernel would put these attributes over those of a later change */
         fs_link(fs_of(req), &c, ino, parent, name, &q->reply);
         edge_req_end(q);
 }

@@ -431,7 +431,7 @@ struct request *request_delivered(struct repl *r, const struct wire_op *op);
 void request_applied(struct repl *r, struct request *q, const struct op_result *result);
 void request_adopted(struct repl *r);
 void request_lost(struct repl *r, const struct state *now, uint64_t lost_ino); /* before `now` is taken over */
-bool request_is_fenced(const struct request *q); /* it must not be sent */
+bool request_is_fenced(const struct repl *r, const struct request *q); /* it must not be sent */
 void request_refuse_fenced(struct repl *r, struct request *q);
 void request_answer(struct repl *r); /* those that are stable, or early and acknowledged here */
 void request_grace(struct repl *r); /* refuses what has waited long enough */

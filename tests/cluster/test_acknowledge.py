@@ -108,6 +108,25 @@ def the_next_holder_of_a_lock_sees_the_writes(c):
             c.write(n, 'counter', str(i + 1))
 
 
+@test(timeout=120)
+def a_change_under_a_lock_waits_for_all(c):
+    job = 'touch /run/locked; until [ -e /run/go ]; do sleep 0.05; done; %s; touch /run/changed'
+    run = c.mnt(1).parent / 'run'
+    c.write(1, 'lock', '')
+    for holder in ('flock lock', 'coterie lock name --ttl=10m --'):
+        for change in ('echo 1 >counter', 'mv counter moved'):
+            for name in ('locked', 'go', 'changed'):
+                (run / name).unlink(missing_ok=True)
+            process = start(c, f"{holder} sh -ec '{job % change}'")
+            c.wait((run / 'locked').exists, 30, holder)
+            with stopped(c, 3):
+                (run / 'go').touch()
+                c.wait(lambda: is_waiting(c), 30, change)
+                time.sleep(0.2)
+                eq((run / 'changed').exists(), False, f'{change} under {holder} has returned')
+            eq(c.wait_ended(process, holder), 0)
+
+
 @test(timeout=90)
 def the_others_acknowledge_in_batches(c):
     began, before = time.monotonic(), c.status(2)['counters']['messages_sent']
@@ -143,6 +162,10 @@ def a_lost_change_is_recorded_and_not_confirmed(c):
     top.mkdir()
     for name in ('conf', 'conf.tmp', 'moved'):
         c.write(1, f'site/{name}', 'old')
+    (c.mnt(1) / 'held').mkdir()
+    c.coterie(1, 'rule', 'add', 'held', 'lock', '/held/*', 'after=2m')
+    lock = c.mnt(1) / 'held/site'
+    lock.mkdir()
 
     def change():
         c.write(1, 'site/conf.tmp', 'new')
@@ -152,6 +175,9 @@ def a_lost_change_is_recorded_and_not_confirmed(c):
     records = json.loads(c.coterie(1, 'conflicts', '--json').stdout)
     eq(sorted(r['path'] for r in records), ['/site/conf.tmp', '/site/elsewhere', '/site/moved'])
     wait_alarm(c, ALL, 3)
+    eq((error_of(os.rmdir, lock), lock.exists()), (errno.EIO, False), 'its holder is told')
+    lock.mkdir()
+    lock.rmdir()
     c.coterie(1, 'conflicts', 'drop', '/site/elsewhere')
     c.coterie(1, 'restart')
     c.wait_primary(ALL, 60, synced=3)

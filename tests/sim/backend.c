@@ -86,6 +86,11 @@ static errint_t backend_writable(void *ctx) {
 
         return (x->primary || x->settling) && !x->failed ? 0 : -EROFS;
 }
+static struct fs_standing backend_standing(void *ctx) {
+        const struct node *x = ctx;
+
+        return (struct fs_standing){x->primary ? x->primary_epoch : 0, x->repl ? repl_early_answers(x->repl) : 0};
+}
 static errint_t backend_reserve(void *ctx, uint64_t bytes, bool frees) {
         struct node *x = ctx;
         errint_t e = backend_writable(x);
@@ -158,6 +163,7 @@ void driver_backend(struct node *x, struct fs_backend *ret) {
                                    .reserve = backend_reserve,
                                    .release = backend_release,
                                    .writable = backend_writable,
+                                   .standing = backend_standing,
                                    .invalidate_inode = backend_invalidate_inode,
                                    .arm = backend_arm,
                                    .realtime = backend_realtime,

@@ -243,6 +243,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 break;
         case EFFECT_ROLE:
                 x->primary = f->role.primary;
+                x->primary_epoch = f->role.epoch;
                 x->settling = f->role.settling;
                 x->epoch = f->role.epoch;
                 sim_trace(x->sim, "node %u %s epoch %" G_GUINT64_FORMAT " seq %" G_GUINT64_FORMAT ": %s", x->i + 1,

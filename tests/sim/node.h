@@ -95,6 +95,7 @@ struct node {
         uint64_t appended, written, flushed, dirty_since;
         uint64_t timer_at[4], tick_at;
         bool primary, settling;
+        uint64_t primary_epoch;
         uint64_t epoch;
         struct record *record; /* of the state */
         uint64_t conflicts, takeovers;

@@ -3,15 +3,19 @@
 
 #include <stdatomic.h>
 
+#define ANY_EPOCH UINT64_MAX
+
 struct fence {
         _Atomic unsigned refs;
         _Atomic bool closed;
+        _Atomic uint64_t epoch;
 };
 
 struct fence *fence_new(void) {
         struct fence *f = NEW(struct fence);
 
         atomic_init(&f->refs, 1);
+        atomic_init(&f->epoch, ANY_EPOCH);
         return f;
 }
 
@@ -33,4 +37,17 @@ void fence_close(struct fence *f) {
 
 bool fence_is_closed(const struct fence *f) {
         return f && atomic_load(&f->closed);
+}
+
+void fence_limit(struct fence *f, uint64_t epoch) {
+        uint64_t before = ANY_EPOCH;
+
+        if (f && !atomic_compare_exchange_strong(&f->epoch, &before, epoch) && before != epoch)
+                atomic_store(&f->epoch, 0);
+}
+
+bool fence_allows_epoch(const struct fence *f, uint64_t epoch) {
+        const uint64_t only = f ? atomic_load(&f->epoch) : ANY_EPOCH;
+
+        return only == ANY_EPOCH || (only == epoch && only != 0);
 }

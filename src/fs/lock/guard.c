@@ -75,6 +75,10 @@ struct fence *fs_guard_fence(const struct fs_guard *g) {
         return g ? g->fence : NULL;
 }
 
+struct fence *guard_fence_ref(const struct fs_guard *g) {
+        return g ? fence_ref(g->fence) : fence_new();
+}
+
 bool guard_is_fenced(const struct fs_guard *g) {
         return fence_is_closed(fs_guard_fence(g));
 }

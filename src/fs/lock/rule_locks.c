@@ -12,6 +12,7 @@ struct rule_locks {
         pthread_mutex_t lock; /* protects the rest */
         GHashTable *seen;     /* of struct observation, by ino */
         uint64_t start_seq, start_ms;
+        _Atomic uint64_t lost_below; /* directories with lower numbers existed at the last loss */
 };
 
 struct rule_locks *rule_locks_new(void) {
@@ -65,6 +66,28 @@ void rule_locks_changed(struct fs *fs, const struct change_set *changes, uint64_
                         (void)g_hash_table_remove(l->seen, &c->ino);
                 (void)pthread_mutex_unlock(&l->lock);
         }
+}
+
+void rule_locks_lost_changes(struct fs *fs) {
+        struct tree_usage usage;
+
+        tree_usage(fs->config.state->state.tree, &usage);
+        atomic_store(&fs->rule_locks->lost_below, usage.next_ino);
+}
+
+uint64_t rule_locks_find(struct fs *fs, uint64_t parent, const char *name) {
+        const struct tree *t = shared_state_read(fs->config.state)->tree;
+        struct rule_lock lock;
+        uint64_t ino = 0;
+        const bool found = tree_lookup(t, parent, name, strlen(name), &ino) == 0 &&
+                           rule_lock_find(t, ino, &lock);
+
+        shared_state_done_read(fs->config.state);
+        return found ? ino : 0;
+}
+
+bool rule_locks_spans_loss(struct fs *fs, uint64_t ino) {
+        return ino != 0 && ino < atomic_load(&fs->rule_locks->lost_below);
 }
 
 /* A directory that is older than its rule counts from the first request to break it. */

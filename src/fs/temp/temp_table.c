@@ -193,6 +193,7 @@ void temp_drop(struct fs *fs, struct tree *t, struct temp *e) {
         if (temp_by_ino(fs, n->ino) == e)
                 (void)g_hash_table_remove(fs->temps->by_ino, &n->ino);
         g_queue_push_tail_link(&fs->temps->removed, &e->link);
+        n->removed_here = unlinks;
         if (unlinks)
                 unlinked_keep(fs, t, n->ino);
 }

@@ -50,6 +50,8 @@ void flight_unref(struct flight *f) {
         blob_unref(f->source);
         fs_guard_free(f->guard);
         sequences_free(f->sequences);
+        sequence_unref(f->truncation);
+        path_use_free(f->use);
         fence_unref(f->fence);
         if (f->node)
                 node_unref(f->node);
@@ -138,7 +140,8 @@ static bool launch_to_orphan(struct flight *f) {
                 (void)pthread_mutex_lock(&f->node->lock);
                 f->launched = true;
                 (void)pthread_mutex_unlock(&f->node->lock);
-                result = apply_to_orphan(f, s->tree);
+                result = f->orphan_result = apply_to_orphan(f, s->tree);
+                f->orphaned = true;
                 mark_applied(f, result.error);
                 unlinked_review(fs, s->tree, f->node->ino);
         }
@@ -217,6 +220,16 @@ static bool is_refused(const struct flight *f) {
         return guard_is_fenced(f->guard) || sequences_have_failed(f->sequences);
 }
 
+/* A change under a lock has to be seen by the next holder, whatever becomes of this node. */
+static bool may_be_answered_early(const struct flight *f) {
+        return op_kind_has(f->op.kind, OP_KEPT_IF_LOST) && !f->guard && !unchanged_omits(&f->unchanged);
+}
+
+static void omit_edit(struct op *op) {
+        op->write.keep = op->write.size = BLOB_KEEP_ALL;
+        op->write.n_extents = 0;
+}
+
 static void launch_to_backend(struct flight *f) {
         struct fs *fs = f->fs;
         const struct fs_backend *b = backend_of(fs);
@@ -225,9 +238,11 @@ static void launch_to_backend(struct flight *f) {
         struct op op = f->op; /* the flight's own stays as it is: it may have to be applied to an orphan, by another thread */
         for (size_t i = 0; i < ARRAY_LEN(f->named) && r == 0; i++)
                 r = f->named[i] != 0 ? incomplete_check(fs, f->named[i]) : 0;
+        if (unchanged_omits(&f->unchanged))
+                omit_edit(&op);
         if (r == 0)
                 r = quota_admit(fs, &op);
-        if (r == 0 && f->kind == FLIGHT_CONTENT)
+        if (r == 0 && f->kind == FLIGHT_CONTENT && !unchanged_omits(&f->unchanged))
                 r = content_payload(f, &op, &payload);
         if (f->node) {
                 (void)pthread_mutex_lock(&f->node->lock);
@@ -244,16 +259,18 @@ static void launch_to_backend(struct flight *f) {
         uint64_t token = 0;
         bool synced = f->node && atomic_load(&f->node->fsyncs) > 0 && (f->kind == FLIGHT_CONTENT || op.kind == OP_ADOPT);
         unsigned flags = (synced ? SUBMIT_SYNCED : 0u) | (f->followed ? SUBMIT_FOLLOWED : 0u) | (f->background ? SUBMIT_BACKGROUND : 0u) |
-                         (op_kind_has(op.kind, OP_KEPT_IF_LOST) ? SUBMIT_ORDINARY : 0u);
+                         (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u);
+        f->use_mark = path_uses_mark(fs);
         b->submit(b->ctx, &op, fence_of(f), flags, flight_done, f, &token);
         waiting_launched(fs, &f->w, token);
         payload_done(fs, &payload);
 }
 
 /* false: it changes an orphan, and must wait until what was sent before has been answered (perhaps with ENOENT, and applied to the
- * orphan then): else the older would overwrite the newer. */
+ * orphan then): else the older would overwrite the newer. While its path is in doubt, only the cluster can say whether it may. */
 static bool flight_launch(struct flight *f, bool alone) {
         uint64_t ino;
+        bool in_doubt = sequences_bind(f->sequences, f->fence) || path_use_bind(f->use, f->fence);
         if (f->node && atomic_load(&f->node->temp.in_doubt)) { /* see struct temp_mark */
                 if (alone)
                         launch_to_backend(f);
@@ -265,20 +282,22 @@ static bool flight_launch(struct flight *f, bool alone) {
                 shared_state_done_read(f->fs->config.state);
                 if (orphan && !alone)
                         return false;
-                if (orphan && launch_to_orphan(f))
+                if (orphan && !in_doubt && launch_to_orphan(f))
                         return true;
         }
         launch_to_backend(f);
         return true;
 }
 
-/* A new name waits for the writes whose loss would make the file incomplete. */
+/* A new name waits for the writes whose loss would make the file incomplete. Nothing overtakes an edit that may still have to be sent. */
 static bool depends_on(const struct flight *f, const struct flight *before) {
+        if (unchanged_omits(&before->unchanged))
+                return true;
         return f->named[0] != 0 ? sequences_start_file(before->sequences) : sequences_intersect(before->sequences, f->sequences);
 }
 
 static bool has_to_wait(const struct node *n, const struct flight *f) {
-        for (const struct flight *before = n->queue; (f->sequences || f->named[0] != 0) && before != f; before = before->next)
+        for (const struct flight *before = n->queue; before != f; before = before->next)
                 if (!before->done && depends_on(f, before))
                         return true;
         return f->held_back || n->retry.waiting;
@@ -318,7 +337,12 @@ void node_pump(struct node *n) {
 
 void flight_go(struct flight *f) {
         struct node *n = f->node ? node_ref(f->node) : NULL;
+        if (f->w.reply && op_kind_has(f->op.kind, OP_KEPT_IF_LOST))
+                f->use = path_use_new(f->fs, op_target(&f->op, 0).ino, op_target(&f->op, 1).ino);
+        if (f->use)
+                f->fence = guard_fence_ref(f->guard);
         if (!n) {
+                (void)path_use_bind(f->use, f->fence);
                 flight_ref(f);
                 launch_to_backend(f);
                 flight_unref(f);
@@ -333,15 +357,16 @@ void flight_go(struct flight *f) {
 
 /* --- landing */
 
-/* The file was empty only in the state of a node that was cut off. Further writes would mix with its content. */
-static bool missed_truncation(const struct flight *f, const struct state *s) {
-        struct attr a;
-        return f->emptied_epoch != 0 && f->emptied_epoch != s->pos.epoch && tree_getattr(s->tree, f->node->ino, &a) == 0 && a.size > 0;
+uint64_t flight_epoch(const struct flight *f) {
+        return f->takeovers == atomic_load(&f->fs->takeovers) ? f->epoch : 0;
 }
 
 void flight_applied(struct flight *f, struct state *s, const struct op_result *result) {
         struct op_result r = *result;
-        if (r.error == -ENOENT && !f->orphaned && changes_orphan(f, s->tree)) { /* its last name went first */
+        f->epoch = s->pos.epoch;
+        f->takeovers = atomic_load(&f->fs->takeovers);
+        f->stale = r.error == -ENOENT && !fence_allows_epoch(f->fence, s->pos.epoch);
+        if (r.error == -ENOENT && !f->stale && !f->orphaned && changes_orphan(f, s->tree)) { /* its last name went first */
                 f->orphan_result = apply_to_orphan(f, s->tree);
                 f->orphaned = true;
         }
@@ -351,13 +376,12 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
                 f->number = fs_last_request(f->fs, s);
         if (f->node)
                 atomic_store(&f->node->applied_seq, s->pos.seq);
-        mark_applied(f, r.error);
+        if (r.error < 0 || f->orphaned || !unchanged_omits(&f->unchanged) || unchanged_applied(f, s))
+                mark_applied(f, r.error);
         if (f->orphaned)
                 unlinked_review(f->fs, s->tree, op_target(&f->op, 0).ino);
         if (f->applied_fn)
                 f->applied_fn(f, s, &r);
-        if (missed_truncation(f, s))
-                f->failed = -EIO;
         if (f->w.reply && f->w.reply->ops->placed)
                 f->w.reply->ops->placed(f->w.reply, s->pos);
 }
@@ -369,13 +393,15 @@ static const char *reason_for_loss(const struct flight *f, errint_t error) {
                 return "it was gathered with writes that had to be refused";
         if (error == -EROFS)
                 return "this node was read-only";
+        if (error == -ESTALE && !atomic_load(&f->node->gone))
+                return "another node had replaced, moved or removed the file";
         return error == -EIO ? "the cluster did not confirm it" : strerror(-error);
 }
 
 static void fail_sequences(const struct flight *f, errint_t error) {
         const char *why = reason_for_loss(f, error);
         for (const GSList *l = f->sequences; l; l = l->next)
-                sequence_lose(f->node, l->data, f->edit.size != BLOB_KEEP_ALL, why);
+                sequence_lose(f->node, l->data, f->edit.size != BLOB_KEEP_ALL || f->unchanged.epoch != 0, error, why);
         node_flush_refused(f->node);
 }
 
@@ -403,7 +429,7 @@ static void content_answered(struct flight *f, const struct op_result *r) {
         if (r->error < 0)
                 fail_sequences(f, r->error);
         bool moved = (f->op.write.flags & WRITE_APPEND) && r->offset != f->kernel_offset;
-        if (r->error < 0 || moved) /* the kernel's pages show what is not in the file, or not there */
+        if (r->error < 0 || moved || f->unchanged.state == UNCHANGED_WRONG) /* the kernel's pages show what is not in the file, or not there */
                 backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, n->ino);
 }
 
@@ -437,7 +463,7 @@ static void node_retire(struct node *n, struct flight *f) {
 void flight_done(void *ctx, const struct op_result *result) {
         struct flight *f = ctx;
         struct op_result r = f->orphaned ? f->orphan_result : *result;
-        if (f->kind == FLIGHT_CONTENT && retry_takes(f, r.error)) {
+        if (f->kind == FLIGHT_CONTENT && (retry_takes(f, r.error) || unchanged_takes(f, r.error))) {
                 flight_unref(f);
                 return;
         }
@@ -447,6 +473,12 @@ void flight_done(void *ctx, const struct op_result *result) {
                 r.error = -EEXIST;
         if (r.error == -ENOLCK && fence_of(f))
                 r.error = -EIO;
+        if (r.error == -ENOENT && f->stale)
+                r.error = -ESTALE;
+        if (r.error == -EROFS && f->unchanged.state == UNCHANGED_WRONG) /* the times have changed */
+                r.error = -EIO;
+        if (flight_epoch(f) != 0 && result->error != -EIO)
+                path_uses_confirm(f->fs, f->use_mark, f->epoch);
         if (f->failed < 0 && r.error == 0)
                 r.error = f->failed;
         if (f->kind == FLIGHT_CONTENT)

@@ -157,6 +157,7 @@ static void gate_open(struct gate *g) {
         g->finish(g, atomic_load(&g->error));
         waiting_remove(g->fs, &g->w);
         handle_unref(g->handle);
+        sequence_unref(g->sequence);
         free(g);
 }
 
@@ -187,17 +188,20 @@ void gate_pass(struct gate *g) {
                 gate_open(g);
 }
 
-/* What a fence has to tell. node->lock held. */
+/* What a fence has to tell. A writer learns of its own losses. An fsync through a descriptor that has written nothing can only mean the
+ * writes of others, so it learns of theirs, once. node->lock held. */
 errint_t gate_error(struct gate *g, struct node *n, uint64_t seen) {
         struct handle *h = g->handle;
-        bool lost = h && (sequence_take_loss(h->sequence) || sequence_has_failed(h->sequence));
-        if ((h ? h->error_seen : seen) == n->error_seq)
-                return lost ? sequence_error(n) : 0;
-        if (h) {
-                h->error_seen = n->error_seq;
+        if (!h && !g->sequence)
+                return seen == n->error_seq ? 0 : n->error;
+        errint_t error = sequence_take_error(n, h ? h->sequence : g->sequence);
+        if (h && g->barrier && !sequence_has_written(h->sequence) && h->error_seen != n->error_seq)
+                error = n->error;
+        if (error < 0)
                 n->error_seen = true;
-        }
-        return n->error;
+        if (h && (error < 0 || sequence_has_written(h->sequence)))
+                h->error_seen = n->error_seq;
+        return error;
 }
 
 void gate_fence(struct gate *g, struct node *n, uint64_t seen) {

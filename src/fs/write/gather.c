@@ -254,15 +254,18 @@ bool gather_is_refused(const struct node *n) {
         return guard_is_fenced(n->g.guard) || sequences_have_failed(n->g.sequences);
 }
 
-/* The current gather ends where the next change would not fit into its operation, or would be refused with it. */
+/* The current gather ends where the next change would not fit into its operation, or would be refused with it. A truncation
+ * that seemed to change nothing goes alone, unless the file is written anew. */
 static errint_t gather_begin(struct node *n, struct blob *base, struct gather_args *w) {
         const struct edit *e = &n->g.edit;
-        bool refused = gather_is_refused(n);
-        if (!n->g.dirty || (edit_is_none(e) && !refused))
+        const struct unchanged *cut = &n->g.unchanged;
+        bool rewrites = cut->size == 0 && w->what == GATHER_WRITE && !w->append;
+        bool ends = gather_is_refused(n) || (unchanged_omits(cut) && !rewrites);
+        if (!n->g.dirty || (edit_is_none(e) && !ends))
                 return 0;
         bool append = w->what == GATHER_WRITE && w->append && e->size == BLOB_KEEP_ALL; /* after a truncation the end is known */
         bool full = edit_is_full(e) || (w->what == GATHER_WRITE && e->data_bytes + w->length > OP_CONTENT_MAX);
-        if (!refused && !full && (w->what == GATHER_TOUCH || e->append == append))
+        if (!ends && !full && (w->what == GATHER_TOUCH || e->append == append))
                 return 0;
         w->queued = true;
         return gather_detach(n, base);
@@ -332,9 +335,8 @@ static void gather_stamp(struct node *n, const struct tree *t, struct gather_arg
                 g->plain_mode = a.mode & 07777 & ~(uint32_t)(S_ISUID | S_ISGID);
         }
         guard_merge(&g->guard, w->guard);
-        sequences_add(&g->sequences, w->handle ? w->handle->sequence : NULL);
-        if (w->handle)
-                sequence_set_locked(w->handle->sequence, guard_locks_file(w->guard));
+        sequences_add(&g->sequences, w->sequence);
+        sequence_gathered(w->sequence, guard_locks_file(w->guard));
         g->time = w->now;
         g->redirect = (struct redirect){0};
         n->withdrawn = NULL;
@@ -393,11 +395,8 @@ static errint_t gather_truncate(struct node *n, const struct tree *t, const stru
                 sequence_emptied(n, w->handle->sequence, w->resumed);
         if (w->length == 0 && !w->resumed)
                 incomplete_clear(n->fs->incomplete, n->ino);
-        if (w->length == size && n->g.edit.size == BLOB_KEEP_ALL && !any_pending(n)) {
-                n->g.emptied = size == 0 && w->handle;
-                n->g.emptied_epoch = n->fs->config.state->state.pos.epoch;
-                return 0; /* times alone: it must not cut what somebody else appends meanwhile */
-        }
+        if (w->length == size && edit_is_none(&n->g.edit) && !any_pending(n) && unchanged_truncation(n, size))
+                return 0;
         errint_t r = view_edit(n, t, &w->caller, w->length, NULL, w->length);
         if (r == 0)
                 edit_truncate(&n->g.edit, w->length);
@@ -406,13 +405,14 @@ static errint_t gather_truncate(struct node *n, const struct tree *t, const stru
 
 /* The file may be empty only on this node, if it is behind the others. What is written now replaces their content all the same. */
 static errint_t gather_rewrite(struct node *n, const struct tree *t, struct gather_args *w) {
-        if (!n->g.emptied || w->append || !edit_is_none(&n->g.edit))
+        if (!unchanged_omits(&n->g.unchanged))
                 return gather_write(n, t, w);
         bool was_filled = view_size(n) > 0;
         errint_t r = view_edit(n, t, &w->caller, 0, NULL, 0);
         if (r < 0)
                 return r;
         edit_truncate(&n->g.edit, 0);
+        n->g.unchanged = (struct unchanged){0};
         r = gather_write(n, t, w);
         w->misplaced = was_filled;
         return r;
@@ -501,11 +501,8 @@ errint_t gather_detach(struct node *n, struct blob *base) {
         errint_t r = gather_view(n, base, &view);
         if (r < 0)
                 return r;
-        /* The same bytes as before cost no payload: new times alone. What somebody else changes meanwhile then simply comes later. */
-        if (!edit_is_none(&g->edit) && !any_pending(n) && blob_equal(view, base))
-                edit_done(&g->edit);
-        else
-                edit_simplify(&g->edit, blob_size(view));
+        bool may_be_unchanged = !edit_is_none(&g->edit) && !any_pending(n);
+        edit_simplify(&g->edit, blob_size(view));
         if (g->drop_caps && !gather_is_refused(n))
                 queue_drop_caps(n);
         if (g->kill_sgid && !gather_is_refused(n))
@@ -521,9 +518,11 @@ errint_t gather_detach(struct node *n, struct blob *base) {
         f->reserved = g->reserved;
         f->kernel_offset = g->kernel_offset;
         f->kill_sgid = g->kill_sgid;
-        f->emptied_epoch = g->emptied && blob_size(view) == 0 && edit_is_none(&f->edit) ? g->emptied_epoch : 0;
+        f->unchanged = g->unchanged;
+        if (may_be_unchanged)
+                unchanged_write(f, base);
         f->guard = steal_pointer(&g->guard);
-        f->fence = f->guard ? fence_ref(fs_guard_fence(f->guard)) : fence_new();
+        f->fence = guard_fence_ref(f->guard);
         f->sequences = steal_pointer(&g->sequences);
         f->op.write.ino = n->ino;
         f->op.write.flags = (f->edit.append ? WRITE_APPEND : 0u) | (g->kill_suid ? WRITE_KILL_SUID : 0u);
@@ -553,6 +552,11 @@ uint64_t gather_drop(struct node *n) {
 
 void gather_orphaned(struct node *n) {
         account(n, 0);
+}
+
+void gather_unsettled(struct node *n) {
+        set_overlay(n, true);
+        n->view_stale = true;
 }
 
 void gather_settled(struct node *n) {

@@ -1,6 +1,7 @@
 /* incomplete.c: see incomplete.h. */
 #include "incomplete.h"
 
+#include "base/hold.h"
 #include "base/log.h"
 #include "fs/crash.h"
 #include "internal.h"
@@ -13,9 +14,11 @@ struct incomplete_entry {
         uint64_t ino; /* 0: no longer in the table, because its number means another file */
         struct incomplete *table;
         struct crash_record *record;
+        struct crash_record *answered_record;
         unsigned writers;
         int refusals;
         bool lost;
+        bool answered; /* what it has lost had been answered early */
         bool logged; /* a refused rename; a program may try again and again */
 };
 
@@ -66,6 +69,10 @@ static void set_lost(struct incomplete_entry *e, bool lost) {
         e->lost = lost;
         e->logged = false;
         crash_set(e->record, WORD_LOST, lost);
+        if (lost)
+                return;
+        e->answered = false;
+        crash_remove(e->table->records, steal_pointer(&e->answered_record));
 }
 
 /* Frees the entry unless a writer still has it. */
@@ -124,6 +131,37 @@ bool incomplete_is(struct incomplete *t, uint64_t ino) {
         return lost;
 }
 
+void incomplete_lacks_answered(struct incomplete *t, uint64_t ino) {
+        const struct crash_item item = {
+                .words = {[UNREPORTED_INO] = ino, [UNREPORTED_LASTING] = 1}};
+
+        HOLD(&t->lock);
+        struct incomplete_entry *e = find_or_add(t, ino);
+        set_lost(e, true);
+        if (!e->answered)
+                e->answered_record =
+                        crash_add(t->records, CRASH_UNREPORTED, UNREPORTED_WORDS, &item);
+        e->answered = true;
+}
+
+bool incomplete_fails_sync(struct incomplete *t, uint64_t ino) {
+        HOLD(&t->lock);
+        const struct incomplete_entry *e = g_hash_table_lookup(t->entries, &ino);
+        return e && e->answered;
+}
+
+void incomplete_forget_answered(struct incomplete *t) {
+        HOLD(&t->lock);
+        g_autoptr(GList) all = g_hash_table_get_keys(t->entries);
+        for (const GList *l = all; l; l = l->next) {
+                struct incomplete_entry *e = l->data;
+                if (!e->answered)
+                        continue;
+                set_lost(e, false);
+                drop_if_unused(e);
+        }
+}
+
 void incomplete_clear(struct incomplete *t, uint64_t ino) {
         if (atomic_load(&t->n_lost) == 0)
                 return;
@@ -151,23 +189,12 @@ void incomplete_changed(struct fs *fs, const struct change_set *changes) {
 }
 
 /* A file that a damaged tree lacked keeps its entry when the node heals. */
-static bool has_other_path(const struct tree *old, const struct tree *now, uint64_t ino) {
-        char before[LIMIT_PATH];
-        char after[LIMIT_PATH];
-        struct attr a;
-
-        if (tree_getattr(old, ino, &a) < 0)
-                return false;
-        return tree_path(old, ino, before, sizeof(before)) < 0 ||
-               tree_path(now, ino, after, sizeof(after)) < 0 || strcmp(before, after) != 0;
-}
-
 void incomplete_replaced(struct fs *fs, const struct tree *old, uint64_t lost_ino) {
         (void)pthread_mutex_lock(&fs->incomplete->lock);
         g_autoptr(GList) all = g_hash_table_get_keys(fs->incomplete->entries);
         for (const GList *l = all; l; l = l->next) {
                 struct incomplete_entry *e = l->data;
-                if (e->ino >= lost_ino && has_other_path(old, fs->config.state->state.tree, e->ino))
+                if (e->ino >= lost_ino && history_has_other_path(fs, old, e->ino))
                         drop(e);
         }
         (void)pthread_mutex_unlock(&fs->incomplete->lock);
@@ -204,7 +231,6 @@ void fs_inherit_incomplete(struct fs *fs, const struct crash_view *v, bool resta
         char name[FS_LOG_NAME];
         struct crash_item item;
 
-        unreported_inherit(fs->unreported, v);
         for (size_t at = 0; crash_next(v, CRASH_INCOMPLETE, &at, &item);) {
                 const uint64_t ino = item.words[WORD_INO];
                 const bool was_lost = item.words[WORD_LOST] != 0;
@@ -218,6 +244,7 @@ void fs_inherit_incomplete(struct fs *fs, const struct crash_view *v, bool resta
                                     "cannot be renamed or linked until it is written again",
                                     name_of(fs, ino, name));
         }
+        unreported_inherit(fs, v);
 }
 
 void incomplete_resumed(struct incomplete *t) {

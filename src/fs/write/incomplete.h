@@ -30,6 +30,10 @@ void incomplete_count_refusal(struct incomplete_entry *e, int delta);
 
 void incomplete_clear(struct incomplete *t, uint64_t ino); /* it was emptied or removed */
 bool incomplete_is(struct incomplete *t, uint64_t ino);
+/* The file lacks a change that was answered early, so its fsync fails too (unreported.h). */
+void incomplete_lacks_answered(struct incomplete *t, uint64_t ino);
+bool incomplete_fails_sync(struct incomplete *t, uint64_t ino);
+void incomplete_forget_answered(struct incomplete *t); /* clears all such files */
 void incomplete_changed(struct fs *fs, const struct change_set *changes);
 /* With the state's write lock; the arguments are those of fs_replaced. */
 void incomplete_replaced(struct fs *fs, const struct tree *old, uint64_t lost_ino);

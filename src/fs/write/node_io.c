@@ -145,7 +145,9 @@ errint_t node_change(struct node *n, struct gather_args *w) {
         if (r < 0)
                 return r;
         CLEANUP(fs_guard_freep) struct fs_guard *guard = guard_for_write(n, w->handle, w->caller.pid, w->mapped);
-        if (guard_is_fenced(guard) || (w->handle && sequence_has_failed(w->handle->sequence)))
+        if (w->handle)
+                w->sequence = w->handle->sequence;
+        if (guard_is_fenced(guard) || sequence_has_failed(w->sequence))
                 return sequence_error(n);
         w->guard = guard;
         while ((r = change_once(n, w)) == -EAGAIN) {

@@ -95,6 +95,15 @@ static bool is_write(struct fs *fs, const struct change *c) {
         return error == 0 && a.mtime.sec == a.ctime.sec && a.mtime.nsec == a.ctime.nsec;
 }
 
+/* The other node's write may have come before the truncation. The node's lock is held. */
+static bool may_be_later(const struct node *n) {
+        const GSList *l = n->g.sequences;
+
+        while (l && !sequence_may_be_later(l->data))
+                l = l->next;
+        return l != NULL;
+}
+
 void redirect_changed(struct fs *fs, const struct change_set *changes) {
         for (size_t i = 0; i < changes->n && atomic_load(&fs->overlays) != 0; i++) {
                 CLEANUP(node_unrefp) struct node *n = node_find(fs, changes->items[i].ino);
@@ -102,7 +111,7 @@ void redirect_changed(struct fs *fs, const struct change_set *changes) {
                         continue;
                 uint64_t unused = 0;
                 (void)pthread_mutex_lock(&n->lock);
-                if (n->g.redirect.held_until_ms != 0) {
+                if (n->g.redirect.held_until_ms != 0 && !may_be_later(n)) {
                         n->withdrawn = n->g.redirect.handle;
                         unused = gather_drop(n);
                 }

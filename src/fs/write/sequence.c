@@ -13,6 +13,10 @@ struct write_sequence {
         _Atomic bool failed;
         _Atomic bool unreported;       /* appends were lost, and no call has said so */
         _Atomic uint64_t acknowledged; /* the request that carried its last writes; 0: none */
+        _Atomic errint_t cause;        /* of the loss, until an fsync or close has returned it; or 0 */
+        struct path_use *use;          /* by which its file was found */
+        bool has_written;
+        bool is_call;                  /* it belongs to one call, which reports its loss */
         bool appends;                  /* O_APPEND: the writes do not depend on each other */
         bool locked;                   /* its last write was made under a lock on its file */
         bool rewrites;                 /* it began with an empty file */
@@ -52,10 +56,29 @@ struct write_sequence *sequence_new(struct node *n, int open_flags) {
         return s;
 }
 
+void sequence_set_use(struct write_sequence *s, struct path_use *use) {
+        s->use = use;
+}
+
+struct write_sequence *sequence_for_call(struct node *n) {
+        struct write_sequence *s = sequence_new(n, 0);
+
+        s->is_call = true;
+        s->use = path_use_new(n->fs, n->ino, 0);
+        return s;
+}
+
+struct write_sequence *sequence_ref(struct write_sequence *s) {
+        if (s)
+                (void)atomic_fetch_add(&s->refs, 1);
+        return s;
+}
+
 void sequence_unref(struct write_sequence *s) {
         if (!s || atomic_fetch_sub(&s->refs, 1) != 1)
                 return;
         end_file(s, false);
+        path_use_free(s->use);
         free(s);
 }
 
@@ -67,13 +90,32 @@ errint_t sequence_error(const struct node *n) {
         return atomic_load(&n->gone) ? -ESTALE : -EIO;
 }
 
-void sequence_set_locked(struct write_sequence *s, bool locked) {
-        if (s)
-                s->locked = locked;
+void sequence_gathered(struct write_sequence *s, bool locked) {
+        if (!s)
+                return;
+        s->locked = locked;
+        s->has_written = true;
 }
 
 bool sequence_take_loss(struct write_sequence *s) {
         return s && s->appends && atomic_exchange(&s->unreported, false);
+}
+
+errint_t sequence_take_error(const struct node *n, struct write_sequence *s) {
+        const errint_t cause = s ? atomic_exchange(&s->cause, 0) : 0;
+        const bool lost = sequence_take_loss(s) || sequence_has_failed(s);
+
+        if (cause < 0)
+                return cause;
+        return lost ? sequence_error(n) : 0;
+}
+
+bool sequence_has_written(const struct write_sequence *s) {
+        return s && s->has_written;
+}
+
+bool sequence_may_be_later(const struct write_sequence *s) {
+        return s && path_use_may_be_later(s->use);
 }
 
 /* --- lists */
@@ -87,8 +129,7 @@ static bool contains(const GSList *list, const struct write_sequence *s) {
 void sequences_add(GSList **list, struct write_sequence *s) {
         if (!s || contains(*list, s))
                 return;
-        (void)atomic_fetch_add(&s->refs, 1);
-        *list = g_slist_prepend(*list, s);
+        *list = g_slist_prepend(*list, sequence_ref(s));
 }
 
 void sequences_free(GSList *list) {
@@ -115,9 +156,31 @@ bool sequences_start_file(const GSList *list) {
         return list != NULL;
 }
 
+bool sequences_bind(const GSList *list, struct fence *fence) {
+        bool in_doubt = false;
+
+        for (; list; list = list->next)
+                in_doubt |= path_use_bind(((struct write_sequence *)list->data)->use, fence);
+        return in_doubt;
+}
+
+/* A cause such as EROFS says that nothing has happened. That is no longer true of all the writes
+ * that the next fsync or close answers for, if later ones have had another outcome. */
+static void outcome_differs(struct write_sequence *s) {
+        errint_t cause = atomic_load(&s->cause);
+
+        if (cause < 0 && !sequence_has_failed(s))
+                (void)atomic_compare_exchange_strong(&s->cause, &cause, -EIO);
+}
+
 void sequences_acknowledged(const GSList *list, uint64_t number) {
-        for (; list && number != 0; list = list->next)
-                atomic_store(&((struct write_sequence *)list->data)->acknowledged, number);
+        for (; list; list = list->next) {
+                struct write_sequence *s = list->data;
+                outcome_differs(s);
+                path_use_succeeded(s->use);
+                if (number != 0)
+                        atomic_store(&s->acknowledged, number);
+        }
 }
 
 /* --- failing */
@@ -131,8 +194,12 @@ static bool can_go_on(const struct node *n, const struct write_sequence *s, bool
         return s->appends && !s->locked && !(truncation && s->rewrites) && !atomic_load(&n->gone);
 }
 
-/* Returns true if that is news. The node's lock is held. */
-static bool record_loss(struct write_sequence *s, bool fails) {
+/* Returns true if that is news. `cause` may be 0. The node's lock is held. */
+static bool record_loss(struct write_sequence *s, bool fails, errint_t cause) {
+        if (!sequence_has_failed(s) && atomic_load(&s->cause) == 0)
+                atomic_store(&s->cause, cause);
+        else if (atomic_load(&s->cause) != cause)
+                outcome_differs(s);
         if (!fails)
                 return !sequence_has_failed(s) && !atomic_exchange(&s->unreported, true);
         end_file(s, true);
@@ -152,16 +219,16 @@ static void log_loss(const struct tree *t, struct loss loss, const char *why) {
 }
 
 static void lose(struct node *n, struct write_sequence *s, bool always, bool truncation,
-                 const char *why) {
+                 errint_t cause, const char *why) {
         const bool gone = atomic_load(&n->gone); /* its number may be reused */
 
         if (!s)
                 return;
         (void)pthread_mutex_lock(&n->lock);
         struct loss loss = {n->ino, always || !can_go_on(n, s, truncation)};
-        bool is_news = record_loss(s, loss.fails);
+        bool is_news = record_loss(s, loss.fails, cause);
         (void)pthread_mutex_unlock(&n->lock);
-        if (!is_news)
+        if (!is_news || s->is_call)
                 return;
         const struct tree *t = shared_state_read(n->fs->config.state)->tree;
         log_loss(gone ? NULL : t, loss, why);
@@ -169,11 +236,12 @@ static void lose(struct node *n, struct write_sequence *s, bool always, bool tru
 }
 
 void sequence_fail(struct node *n, struct write_sequence *s, const char *why) {
-        lose(n, s, true, false, why);
+        lose(n, s, true, false, 0, why);
 }
 
-void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, const char *why) {
-        lose(n, s, false, truncation, why);
+void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, errint_t cause,
+                   const char *why) {
+        lose(n, s, false, truncation, cause, why);
 }
 
 struct takeover {
@@ -188,7 +256,7 @@ static void judge(struct takeover *t, struct write_sequence *s, const struct nod
         if (atomic_load(&s->acknowledged) <= t->highest)
                 return;
         atomic_store(&s->acknowledged, 0);
-        if (record_loss(s, loss.fails))
+        if (record_loss(s, loss.fails, 0))
                 (void)g_array_append_vals(t->losses, &loss, 1);
 }
 
@@ -326,6 +394,7 @@ static void load_sequence(struct node *n, struct write_sequence *s, struct dec *
         else if (saved & (SAVED_REWRITES | SAVED_FOUND_EMPTY))
                 sequence_starts_file(n, s);
         atomic_store(&s->acknowledged, dec_varint(d));
+        s->has_written = atomic_load(&s->acknowledged) != 0 || (saved & (SAVED_FAILED | SAVED_UNREPORTED));
         s->refused_offset = dec_varint(d);
         const uint8_t *refused = dec_bytes(d, REFUSED_KEPT, &len);
         if (!d->err && len > 0)
@@ -344,5 +413,8 @@ void sequences_load(struct fs *fs, struct dec *d) {
                         return;
                 }
                 load_sequence(h->node, h->sequence, d);
+                const bool lost = h->sequence->failed || h->sequence->unreported;
+                if (lost && h->error_seen + 1 == h->node->error_seq) /* only the last is saved */
+                        atomic_store(&h->sequence->cause, h->node->error);
         }
 }

@@ -5,6 +5,8 @@
  * they have gathered or queued is dropped, and further writes, fsync and close return EIO. A
  * sequence that writes its file from the start leaves it incomplete then (incomplete.h).
  *
+ * A loss is reported to the sequences that had writes in it, and to no other writer.
+ *
  * Appends do not depend on each other, unless their writer has locked the file. Their sequence
  * reports a loss once, and goes on.
  *
@@ -21,13 +23,21 @@
 
 struct handle;
 struct node;
+struct path_use;
 struct write_sequence;
 
 struct write_sequence *sequence_new(struct node *n, int open_flags);
-void sequence_unref(struct write_sequence *s);
+void sequence_set_use(struct write_sequence *s, struct path_use *use); /* of a new one; takes it */
+struct write_sequence *sequence_for_call(struct node *n); /* one without an open file; no lock held */
+struct write_sequence *sequence_ref(struct write_sequence *s);
+void sequence_unref(struct write_sequence *s); /* with no lock held, or the node's */
+DEFINE_FREEP(sequence_unref, struct write_sequence)
 bool sequence_has_failed(const struct write_sequence *s); /* takes no lock */
 errint_t sequence_error(const struct node *n);            /* -EIO, or -ESTALE if the file is gone */
 bool sequence_take_loss(struct write_sequence *s); /* true once for lost appends; takes no lock */
+/* What its fsync or close returns: the cause of a loss once, and then EIO if it has failed. */
+errint_t sequence_take_error(const struct node *n, struct write_sequence *s);
+bool sequence_may_be_later(const struct write_sequence *s); /* see path_use_may_be_later */
 
 /* Lists of sequences, a reference each. The node's lock is held. */
 void sequences_add(GSList **list, struct write_sequence *s);
@@ -35,19 +45,22 @@ void sequences_free(GSList *list);
 bool sequences_have_failed(const GSList *list);
 bool sequences_intersect(const GSList *a, const GSList *b);
 bool sequences_start_file(const GSList *list); /* one of them writes it from its start */
-void sequence_set_locked(struct write_sequence *s, bool locked); /* at each accepted write */
+void sequence_gathered(struct write_sequence *s, bool locked); /* at each accepted write */
+bool sequence_has_written(const struct write_sequence *s);
 /* The file was truncated to nothing through this sequence. The node's lock is held. */
 void sequence_emptied(struct node *n, struct write_sequence *s, bool resumed);
 void sequence_starts_file(struct node *n,
                           struct write_sequence *s); /* it found it empty; likewise */
 
 /* With no lock held. */
+bool sequences_bind(const GSList *list, struct fence *fence); /* path_use_bind; true if any is */
 /* The writes of a flight were acknowledged as this node's request `number`; 0: it needed none. */
 void sequences_acknowledged(const GSList *list, uint64_t number);
 /* Fails the sequence, and logs the file and the reason if that is news. */
 void sequence_fail(struct node *n, struct write_sequence *s, const char *why);
 /* The same for lost writes, unless they are independent appends. truncation: one went with them. */
-void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, const char *why);
+void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, errint_t cause,
+                   const char *why);
 /* Before a write(2). -EIO: it would leave out one that was refused. */
 errint_t sequence_admit(struct handle *h, uint64_t offset, const void *p, size_t len);
 /* After it, with its result. */

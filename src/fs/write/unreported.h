@@ -11,7 +11,11 @@
 
 #include "base/crash_table.h"
 
+/* The words of CRASH_UNREPORTED. Lasting records belong to entries of incomplete.h. */
+enum { UNREPORTED_INO, UNREPORTED_LASTING, UNREPORTED_WORDS };
+
+struct fs;
 struct unreported;
 struct unreported *unreported_new(struct crash_table *records); /* which may be NULL */
 void unreported_free(struct unreported *u);                     /* the records stay */
-void unreported_inherit(struct unreported *u, const struct crash_view *v);
+void unreported_inherit(struct fs *fs, const struct crash_view *v); /* after the incomplete files */

@@ -57,6 +57,10 @@ bool early_elsewhere(const struct repl *r) {
         return false;
 }
 
+unsigned repl_early_answers(const struct repl *r) {
+        return (is_wanted(r) ? EARLY_HERE : 0u) | (early_elsewhere(r) ? EARLY_ELSEWHERE : 0u);
+}
+
 bool early_applies(const struct repl *r, const struct request *q) {
         if (q->flags & SUBMIT_BACKGROUND)
                 return true;

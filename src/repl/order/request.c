@@ -125,15 +125,17 @@ static bool refuse_unsupported(struct repl *r, struct request *q) {
         return true;
 }
 
-bool request_is_fenced(const struct request *q) {
-        return q->sent == 0 && fence_is_closed(q->fence) && !repl_variant(VARIANT_UNFENCED);
+bool request_is_fenced(const struct repl *r, const struct request *q) {
+        return q->sent == 0 && (fence_is_closed(q->fence) || !fence_allows_epoch(q->fence, r->choice.epoch)) &&
+               !repl_variant(VARIANT_UNFENCED);
 }
 
 /* One that was sent in an earlier round is not in this epoch's state, but other nodes may have applied it. */
 void request_refuse_fenced(struct repl *r, struct request *q) {
         if (q->unsure)
                 (void)conflict_one(r, r->state, q->op, r->state->pos);
-        reply_error(r, q->token, q->unsure ? -EIO : -ENOLCK);
+        int refusal = fence_is_closed(q->fence) ? -ENOLCK : -ESTALE;
+        reply_error(r, q->token, q->unsure ? -EIO : refusal);
         request_remove(r, q);
 }
 

@@ -105,7 +105,7 @@ static void pump_small(struct repl *r, struct wire_traffic *t) {
         uint32_t number = r->own_number + 1;
         struct request *q = r->next_send;
         size_t n = 0, n_early = 0;
-        while (q && is_synced(q) == synced && !request_is_fenced(q) && window_open(r, q) && e.len + q->op->len <= WIRE_BODY_MAX) {
+        while (q && is_synced(q) == synced && !request_is_fenced(r, q) && window_open(r, q) && e.len + q->op->len <= WIRE_BODY_MAX) {
                 mark_begun(r, q, number);
                 mark_sent(r, q, number);
                 enc_raw(&e, q->op->bytes, q->op->len);
@@ -166,7 +166,7 @@ void send_pump(struct repl *r) {
                 return;
         struct wire_traffic t;
         while (r->next_send && window_open(r, r->next_send)) {
-                if (request_is_fenced(r->next_send)) {
+                if (request_is_fenced(r, r->next_send)) {
                         request_refuse_fenced(r, r->next_send);
                         continue;
                 }

@@ -14,7 +14,7 @@ struct fake_item {
         void *ctx;
         uint64_t token;
         struct fence *fence;
-        bool barrier, withdrawn;
+        bool barrier, withdrawn, sent;
         struct op_result result;
 };
 
@@ -82,7 +82,7 @@ static struct op_result apply(struct fake *k, const void *head, size_t head_len,
         ck_assert_int_eq(op_decode(head, head_len, payload, payload_len, &op, &scratch), 0);
         change_set_init(&changes);
         struct state *s = shared_state_write(k->state);
-        ck_assert_int_eq(state_apply(s, 1, &op, head, head_len, &changes, &result), 0);
+        ck_assert_int_eq(state_apply(s, k->epoch, &op, head, head_len, &changes, &result), 0);
         if (done_ctx)
                 fs_applied(k->fs, done_ctx, &result);
         uint64_t seq = s->pos.seq;
@@ -110,6 +110,8 @@ static void item_apply(struct fake *k, struct fake_item *i) {
                 i->result = (struct op_result){.error = -EINTR};
         else if (fence_is_closed(i->fence))
                 i->result = (struct op_result){.error = -ENOLCK};
+        else if (!i->sent && !fence_allows_epoch(i->fence, k->epoch))
+                i->result = (struct op_result){.error = -ESTALE};
         else if (k->refuse < 0)
                 i->result = (struct op_result){.error = k->refuse};
         else if (i->barrier)
@@ -152,6 +154,10 @@ void fake_again(struct fake *k) {
         (void)pthread_mutex_lock(&k->lock);
         push(&k->to_apply_tail, i);
         (void)pthread_mutex_unlock(&k->lock);
+}
+void fake_sent(struct fake *k) {
+        for (struct fake_item *i = k->to_apply; i; i = i->next)
+                i->sent = true;
 }
 void fake_all(struct fake *k) {
         while (k->to_apply || k->to_answer) {
@@ -215,6 +221,7 @@ static void b_submit(void *ctx, struct op *op, struct fence *fence, unsigned fla
         struct fake *k = ctx;
         (void)pthread_mutex_lock(&k->lock);
         k->synced += (flags & SUBMIT_SYNCED) != 0;
+        k->ordinary += (flags & SUBMIT_ORDINARY) != 0;
         struct fake_item *i = item_new(k, op);
         i->done = done;
         i->ctx = done_ctx;
@@ -352,6 +359,11 @@ static void b_self(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnation) {
         *ret_incarnation = 1;
 }
 
+static struct fs_standing b_standing(void *ctx) {
+        const struct fake *k = ctx;
+        return (struct fs_standing){k->catching_up ? 0 : k->epoch, k->early};
+}
+
 void fake_fs_config(struct fake *k, void (*change)(struct fs_config *c)) {
         struct fs_config c = {
                 .state = k->state,
@@ -361,6 +373,7 @@ void fake_fs_config(struct fake *k, void (*change)(struct fs_config *c)) {
                             .reserve = b_reserve,
                             .release = b_release,
                             .writable = b_writable,
+                            .standing = b_standing,
                             .invalidate_inode = b_invalidate,
                             .arm = b_arm,
                             .realtime = b_realtime,
@@ -391,6 +404,7 @@ struct fake *fake_new(enum fake_mode mode) {
         k->to_apply_tail = &k->to_apply;
         k->to_answer_tail = &k->to_answer;
         k->room = UINT64_MAX;
+        k->epoch = 1;
         k->now_ms = 5000;
         k->now = (struct timestamp){1700000000, 0};
         fake_fs_config(k, NULL);

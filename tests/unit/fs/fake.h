@@ -29,7 +29,7 @@ struct fake {
         pthread_t threads[2];
         uint64_t numbers, tokens, remote_numbers;
         /* what was asked for */
-        unsigned submits, kinds[OP_KIND_COUNT], synced, barriers, withdrawn, invalidated;
+        unsigned submits, kinds[OP_KIND_COUNT], synced, ordinary, barriers, withdrawn, invalidated;
         struct position barrier_upto;
         uint64_t payload_raw, payload_stored, last_invalidated;
         struct { uint32_t flags; uint64_t keep, size; size_t n_extents; struct extent first; enum content_form form; uint64_t raw_len; struct timestamp time; } last_write;
@@ -38,6 +38,9 @@ struct fake {
         uint64_t room; /* bytes that reserve gives; UINT64_MAX: any */
         errint_t refuse; /* answer to every operation, without applying it */
         errint_t not_writable;
+        uint64_t epoch; /* of the next operation */
+        bool catching_up; /* for the backend's standing, as is: */
+        unsigned early;
         /* the cluster log, and what nodes say of themselves: this one is 1, "alpha", the other 2, "beta" */
         char said[512];      /* "severity program: text|…" */
         errint_t refuse_say;
@@ -52,6 +55,7 @@ void fake_fs_config(struct fake *k, void (*change)(struct fs_config *c)); /* bef
 void fake_apply(struct fake *k);  /* BY_HAND: the oldest that was submitted */
 void fake_answer(struct fake *k); /* BY_HAND: the oldest that was applied (or barrier) */
 void fake_again(struct fake *k);  /* BY_HAND: the oldest that was applied waits to be applied once more, in another history */
+void fake_sent(struct fake *k);   /* BY_HAND: what was submitted has passed the check of its epoch */
 void fake_all(struct fake *k);    /* BY_HAND: everything, until nothing is left */
 unsigned fake_waiting(struct fake *k);
 void fake_advance(struct fake *k, uint64_t ms); /* clocks; ticks if armed */

@@ -139,7 +139,7 @@ START_TEST(a_log_reports_a_loss_once) {
         come_back(&s);
         ck_assert_int_eq(do_append(s.k, s.ino, s.fh, 0, "a"), -EIO);
         ck_assert_int_eq(do_append(s.k, s.ino, s.fh, 0, "b"), 0);
-        ck_assert_int_eq(do_fsync(s.k, s.ino, s.fh), -EROFS);
+        ck_assert_int_eq(do_fsync(s.k, s.ino, s.fh), -EIO); /* not EROFS: "b" is in the file */
         ck_assert_int_eq(do_fsync(s.k, s.ino, s.fh), 0);
         ck_assert_int_eq(install(&s), 0);
         expect(&s, "b");

@@ -41,9 +41,15 @@ static void check(struct world *w) {
         ck_assert_int_eq(memcmp(got, w->want, w->size), 0);
 }
 
+/* fallocate(2) then sends no operation: the fake cannot do that without memory. */
+static void standalone(struct fs_config *c) {
+        c->backend.standing = NULL;
+}
+
 static unsigned failing_at(unsigned n) {
         struct world w = {.k = fake_new(FAKE_BY_HAND)};
         char spec[64];
+        fake_fs_config(w.k, standalone);
         w.ino = do_create(w.k, INO_ROOT, "f", 0600, &w.fh);
         (void)snprintf(spec, sizeof(spec), "alloc=ENOMEM@%u", n);
         ck_assert_int_eq(failpoint_set(spec), 0);

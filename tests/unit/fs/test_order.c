@@ -182,22 +182,23 @@ START_TEST(late_errors_stay) {
         ck_assert_uint_ge(k->invalidated, 1); /* the kernel's pages show what is not there */
         ck_assert_str_eq(do_read_text(k, f, fh), "good");
         ck_assert_int_eq(do_flush(k, f, reader), 0);
-        ck_assert_int_eq(do_fsync(k, f, fh), -ENOSPC); /* once to everybody who writes */
+        ck_assert_int_eq(do_fsync(k, f, fh), -ENOSPC); /* the cause, once */
         ck_assert_int_eq(do_fsync(k, f, fh), -EIO); /* and for good to whose write it was */
         ck_assert_int_eq(do_flush(k, f, fh), -EIO);
-        ck_assert_int_eq(do_flush(k, f, other), -ENOSPC);
-        ck_assert_int_eq(do_flush(k, f, other), 0);
-        /* nobody was told: the next who opens it is */
+        ck_assert_int_eq(do_flush(k, f, other), 0); /* it has lost nothing */
+        ck_assert_int_eq(do_fsync(k, f, other), -ENOSPC); /* nor written, so it asks about the others' writes */
+        ck_assert_int_eq(do_fsync(k, f, other), 0);
+        /* nobody was told: the next who opens and syncs it is */
         ck_assert_int_eq(do_text(k, f, other, 0, "lost"), 0);
         k->refuse = -EIO;
         fake_advance(k, 1000);
         fake_all(k);
         k->refuse = 0;
         uint64_t third = do_open(k, f, O_RDWR);
-        ck_assert_int_eq(do_flush(k, f, third), -EIO);
+        ck_assert_int_eq(do_fsync(k, f, third), -EIO);
         ck_assert_int_eq(do_flush(k, f, fh), -EIO);
         uint64_t fourth = do_open(k, f, O_RDWR);
-        ck_assert_int_eq(do_flush(k, f, fourth), 0);
+        ck_assert_int_eq(do_fsync(k, f, fourth), 0);
         /* the failing flush itself */
         ck_assert_int_eq(do_text(k, f, fourth, 0, "lost"), 0);
         k->refuse = -EROFS;
@@ -229,8 +230,7 @@ START_TEST(failed_beneath_gathered) {
         k->refuse = 0;
         ck_assert_int_eq(a.error, -EIO);
         ck_assert_str_eq(do_read_text(k, f, fh), "geed");
-        ck_assert_int_eq(do_flush(k, f, other), -EIO); /* told once of the other's loss */
-        ck_assert_int_eq(do_flush(k, f, other), 0);
+        ck_assert_int_eq(do_flush(k, f, other), 0); /* the loss was not its own */
         ck_assert_str_eq(do_read_text(k, f, fh), "geed");
         do_release(k, f, other);
         do_release(k, f, fh);

@@ -13,6 +13,9 @@ enum submit_flag {
         SUBMIT_BACKGROUND = 1 << 3,
 };
 
+/* The members that run with `acknowledge = local`. */
+enum early_answers { EARLY_HERE = 1 << 0, EARLY_ELSEWHERE = 1 << 1 };
+
 /* An inode of the surviving tree, at or above a path whose change was discarded. */
 struct lost_change {
         uint64_t ino;

@@ -121,6 +121,13 @@ struct fs_holder { /* who was granted a lock */
         uint64_t start, end;
 };
 
+/* How far this node's copy can be trusted. If the node is primary in an epoch and nobody else answers early, it has every change that was
+ * answered in that epoch. Whether a later epoch has begun without it shows only when an operation of its own is ordered. */
+struct fs_standing {
+        uint64_t epoch; /* in which this node is primary; 0: it is not */
+        unsigned early; /* enum early_answers */
+};
+
 /* What the request layer needs of the rest. */
 struct fs_backend {
         /* Hands over an operation: encodes it under the next origin, steps the machine. The op and all it points to are copied before
@@ -128,8 +135,8 @@ struct fs_backend {
          * returns). token names it for withdraw, which knows only those that wait and ignores others. Calls in order are applied in
          * order. submit reserves the room in the store that the operation needs by itself; what the request layer reserved for gathered
          * writes is released right before. When the operation has been applied, and before done, fs_applied is called with done_ctx.
-         * fence: may be NULL; -ENOLCK if it is closed before the operation is sent. flags: enum submit_flag, of which some let
-         * done come before the operation is stable. */
+         * fence: may be NULL; -ENOLCK if it is closed before the operation is sent, -ESTALE if it does not allow the epoch.
+         * flags: enum submit_flag, of which some let done come before the operation is stable. */
         void (*submit)(void *ctx, struct op *op, struct fence *fence, unsigned flags, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
         /* For the operations up to `upto` if its epoch is still the current one, otherwise for all that have been applied.
          * ordered: one of them was submitted after the caller began, and so follows all that other nodes had answered by then. */
@@ -138,6 +145,7 @@ struct fs_backend {
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
         void (*release)(void *ctx, uint64_t bytes);
         errint_t (*writable)(void *ctx); /* 0, or -EROFS: no quorum, store failed */
+        struct fs_standing (*standing)(void *ctx); /* under any lock; NULL: this node has the only copy */
         bool (*restriction)(void *ctx, char *buf, size_t size); /* for fs_restriction; may be NULL */
         bool (*has_tree)(void *ctx);     /* under any lock; NULL: always. Without one the root answers EIO instead of looking empty */
         /* Tells the kernel to forget pages (and attributes) of an inode: an append that landed elsewhere, an orphan … Queued. */

@@ -286,6 +286,8 @@ struct repl_status {
 void repl_status(const struct repl *r, struct repl_status *ret);
 /* Every operation up to it is stable: no fault takes it away where quorums intersect. 0: not known, as after a start and in a history just taken over. */
 uint64_t repl_stable_seq(const struct repl *r);
+/* Who may answer a change before all synced members have it: enum early_answers. */
+unsigned repl_early_answers(const struct repl *r);
 /* False until the node belongs to a cluster, unless it brought files from an epoch of another, as
  * a restored backup does. A transfer that was interrupted leaves no epoch. */
 bool repl_has_tree(const struct repl *r);
