@@ -1,5 +1,6 @@
 """Calls on a node whose copy is behind: each takes effect or fails."""
 import errno
+import multiprocessing
 import os
 import signal
 import stat
@@ -182,7 +183,14 @@ def with_local_acknowledgement_the_last_synced_write_stays(c):
 
 @test(timeout=120)
 def a_writer_does_not_get_the_error_of_another(c):
-    control = Control(c.mnt(3).parent / 'run/coterie')  # a fork would close the descriptors
+    def start_corosync():
+        if stopped.wait(100):
+            c.script('start', 3, 'corosync')
+    # A later fork would close copies of the descriptors, and that would take the errors.
+    stopped = multiprocessing.Event()
+    starter = multiprocessing.Process(target=start_corosync, daemon=True)
+    starter.start()
+    control = Control(c.mnt(3).parent / 'run/coterie')
     corosync = int(c.script('pid', 3, 'corosync').stdout)
     flags = os.O_WRONLY | os.O_APPEND | os.O_CREAT
     unlucky, other = (os.open(c.mnt(3) / 'log', flags) for _ in range(2))
@@ -191,7 +199,8 @@ def a_writer_does_not_get_the_error_of_another(c):
         os.kill(corosync, signal.SIGKILL)
         c.wait(lambda: not control.status()['writable'], 30, 'node 3 is read-only')
         eq(error_of(os.close, unlucky), 'EROFS')
-        c.script('start', 3, 'corosync')
+        stopped.set()
+        starter.join()
         c.wait_primary(ALL, 60, synced=3)
         os.write(other, b'later\n')
         os.fsync(other)
