@@ -3,8 +3,9 @@ import os
 import time
 from pathlib import Path
 
+from daemon import wait_until
 from filler import leave_free
-from harness import at_most, eq, test
+from harness import at_least, at_most, eq, test
 from workload import difference, snapshot
 
 RARE_SECONDS = 10.1  # DISK_MAPPED_RARE_MS
@@ -44,6 +45,38 @@ def writes_on_a_full_disk_keep_the_mtime_and_survive_a_kill(t):
         time.sleep(0.02)
     at_most(len(times), 5, 'modification times')  # the kernel may write the pages back meanwhile
     survives_a_kill(d)
+
+
+def write_without_a_new_mtime(d):
+    """Returns the log's mtime, which a write has not changed."""
+    for i in range(20):
+        before = os.stat(f'{d.db}-oplog').st_mtime_ns
+        time.sleep(0.02)  # a tick of the kernel's clock
+        (d.mnt / 'second').write_text(os.urandom(4).hex())
+        if os.stat(f'{d.db}-oplog').st_mtime_ns == before:
+            return before
+        time.sleep(0.1 * i)  # a burst is written without the mapping
+    raise AssertionError('every write changed the mtime')
+
+
+@test
+def the_mtime_follows_at_a_flush_and_after_a_kill(t):
+    _, d = mapping_daemon(t)
+    before = write_without_a_new_mtime(d)
+    d.sync()
+    at_least(os.stat(f'{d.db}-oplog').st_mtime_ns, before + 1, 'mtime after a flush')
+    before = write_without_a_new_mtime(d)
+    survives_a_kill(d)
+    at_least(os.stat(f'{d.db}-oplog').st_mtime_ns, before + 1, 'mtime after the next start')
+
+
+@test(timeout=180)
+def the_mtime_follows_without_a_flush(t):
+    _, d = mapping_daemon(t)
+    before = write_without_a_new_mtime(d)
+    barriers = d.counters()['barriers']
+    wait_until(lambda: os.stat(f'{d.db}-oplog').st_mtime_ns > before, 120, 'a new mtime')
+    eq(d.counters()['barriers'], barriers)
 
 
 @test

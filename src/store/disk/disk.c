@@ -19,7 +19,7 @@
 struct system_file {
         struct disk_file base;
         int fd;
-        bool read_only, untimed, drop_cache;
+        bool read_only, drop_cache;
         struct disk_mapped *mapped; /* may be NULL */
         size_t zfs_record_size;     /* of a log on ZFS, else 0 */
 };
@@ -58,21 +58,12 @@ static errint_t system_rename(struct disk *d, const char *from, const char *to) 
         return rename(from, to) < 0 ? -errno : 0;
 }
 
-/* *ret: a descriptor of the directory that holds the path. */
-static errint_t open_dir(const char *path_in_it, int *ret) {
-        g_autofree char *dir = g_path_get_dirname(path_in_it);
-        *ret = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        return *ret < 0 ? -errno : 0;
-}
-
 static errint_t system_sync_dir(struct disk *d, const char *path_in_it) {
         DISK_WAIT();
         (void)d;
-        cleanup_fd int fd = -1;
-        errint_t r = open_dir(path_in_it, &fd);
-        if (r < 0)
-                return r;
-        return fsync(fd) < 0 ? -errno : 0;
+        g_autofree char *dir = g_path_get_dirname(path_in_it);
+        cleanup_fd int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        return fd < 0 || fsync(fd) < 0 ? -errno : 0;
 }
 
 static errint_t system_make_dir(struct disk *d, const char *path) {
@@ -115,9 +106,6 @@ static void system_close(struct disk_file *f) {
         DISK_WAIT();
         struct system_file *sf = CONTAINER_OF(f, struct system_file, base);
         disk_mapped_free(sf->mapped);
-        /* Whatever was written, by a predecessor that was killed too: backups that go by the times shall see a change. */
-        if (sf->untimed)
-                (void)futimens(sf->fd, (const struct timespec[2]){{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}}); /* only a hint */
         if (sf->drop_cache)
                 (void)posix_fadvise(sf->fd, 0, 0, POSIX_FADV_DONTNEED); /* only a hint */
         (void)close(sf->fd); /* whatever had to be durable was flushed before, and its error seen there */
@@ -281,17 +269,6 @@ static errint_t system_lock(struct disk_file *f) {
 
 static const struct disk_ops system_ops;
 
-/* Puts an untimed descriptor in the place of *fd, where there is such a thing and this process may have it; otherwise all is as before. */
-static bool make_untimed(const char *path, int how, int *fd) {
-        cleanup_fd int dir = -1;
-        int other;
-        if (open_dir(path, &dir) < 0 || disk_xfs_untimed(*fd, dir, how & ~(O_CREAT | O_EXCL), &other) < 0)
-                return false;
-        (void)close(*fd); /* nothing was written through it */
-        *fd = other;
-        return true;
-}
-
 static errint_t system_open(struct disk *d, const char *path, unsigned flags, struct disk_file **ret) {
         DISK_WAIT();
         (void)d;
@@ -314,7 +291,6 @@ static errint_t system_open(struct disk *d, const char *path, unsigned flags, st
                 return -errno;
         if (!S_ISREG(st.st_mode)) /* O_NONBLOCK above: a fifo here must not hang the daemon */
                 return S_ISDIR(st.st_mode) ? -EISDIR : -EINVAL;
-        bool untimed = (flags & DISK_UNTIMED) && make_untimed(path, how, &fd);
         if (flags & DISK_NO_READAHEAD)
                 (void)posix_fadvise(fd, 0, 0, POSIX_FADV_RANDOM); /* only a hint */
         if (flags & DISK_UNCACHED) {
@@ -323,7 +299,6 @@ static errint_t system_open(struct disk *d, const char *path, unsigned flags, st
         }
         struct system_file *sf = NEW(struct system_file);
         sf->drop_cache = flags & DISK_DROP_CACHE;
-        sf->untimed = untimed;
         sf->mapped = (flags & DISK_LOG) && disk_journals_times(path) ? disk_mapped_new(fd) : NULL;
         sf->zfs_record_size = (flags & DISK_LOG) ? disk_zfs_record_size(fd) : 0;
         sf->base.ops = &system_ops;

@@ -5,6 +5,10 @@
  * flushes are rare, a write dirties the next pages too, and the following ones cost no commit. The
  * bytes are in the page cache either way, and survive the process.
  *
+ * Backups go by the mtime, so after such writes it is set at the next flush, at the close, or after
+ * DISK_MAPPED_LAG_MS. That is longer than the kernel leaves a page dirty, so while writes go on,
+ * one of them changes the mtime first and the timer costs nothing.
+ *
  * Only the kernel touches the mapping. A full disk, a read error or a truncated file therefore
  * raises no SIGBUS: the call returns false, and the caller uses write(2).
  *
@@ -14,6 +18,7 @@
 #include "base/base.h"
 
 #define DISK_MAPPED_RARE_MS 10000u /* flushes are rare if a write has waited this long for one */
+#define DISK_MAPPED_LAG_MS  45000u /* the longest that the mtime is behind a write */
 
 struct disk_mapped;
 /* Borrows fd, whose size must stay as it is. NULL if pages are larger than the log's. */

@@ -130,7 +130,7 @@ errint_t oplog_writer_open(struct oplog *l, enum sync_level level, enum sync_met
         errint_t r = check_method(l->disk, l->path, level, method, direct, padding, &info);
         if (r < 0)
                 return r;
-        unsigned flags = DISK_UNTIMED | (level == LEVEL_FILE ? 0 : DISK_LOG);
+        unsigned flags = level == LEVEL_FILE ? 0 : DISK_LOG;
         if (level == LEVEL_FILE)
                 flags |= method == SYNC_OPEN_DATASYNC ? DISK_DSYNC : method == SYNC_OPEN_SYNC ? DISK_SYNC : 0;
         if (direct && level == LEVEL_FILE) {

@@ -74,15 +74,11 @@ static struct counters counters_read(const struct probe *p) {
 }
 
 /* --- one measurement ----------------------------------------------------------------------------------------------------------------- */
-static errint_t open_file(struct probe *p, unsigned flags, struct disk_file **ret) {
-        return disk_open(p->disk, p->path, flags | DISK_UNTIMED, ret); /* as the log is opened */
-}
-
 static errint_t prepare(struct probe *p, enum probe_state state) {
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         if (state == PROBE_ZEROED && p->zeroed)
                 return 0;
-        errint_t r = open_file(p, 0, &f);
+        errint_t r = disk_open(p->disk, p->path, 0, &f);
         if (r == 0)
                 r = f->ops->truncate(f, 0);
         p->zeroed = false;
@@ -132,7 +128,7 @@ static errint_t measure(struct probe *p, struct probe_result *x, double seconds)
                          (x->method == SYNC_OPEN_SYNC ? DISK_SYNC : 0);
         errint_t r = prepare(p, x->state);
         if (r == 0)
-                r = open_file(p, flags, &f);
+                r = disk_open(p->disk, p->path, flags, &f);
         if (r != 0) {
                 x->error = r;
                 return r == -EINVAL || r == -EOPNOTSUPP ? 0 : r;
@@ -164,7 +160,7 @@ static errint_t measure(struct probe *p, struct probe_result *x, double seconds)
  */
 static errint_t settle(struct probe *p) {
         CLEANUP(disk_closep) struct disk_file *f = NULL;
-        errint_t r = open_file(p, 0, &f);
+        errint_t r = disk_open(p->disk, p->path, 0, &f);
         return r < 0 ? r : disk_sync(f, SYNC_SYNCFS);
 }
 
@@ -178,7 +174,7 @@ static errint_t isolated(struct probe *p) {
                 err = settle(p);
         if (err < 0)
                 return err;
-        err = open_file(p, 0, &f);
+        err = disk_open(p->disk, p->path, 0, &f);
         if (err < 0)
                 return err;
         /* Within one tick of the clock of time stamps there would be no new one to commit. */

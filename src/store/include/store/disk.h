@@ -20,7 +20,6 @@ enum {
         DISK_DIRECT = 8, /* -EINVAL where the filesystem refuses O_DIRECT */
         DISK_DSYNC = 16,
         DISK_SYNC = 32,
-        DISK_UNTIMED = 64, /* where the filesystem can: writes leave the file's times alone, closing sets them */
         /* Hints for a file that is rewritten page by page. Readahead and large writes leave large folios in the page cache, and ext4
          * walks all buffers of a folio at each write to it. */
         DISK_NO_READAHEAD = 128,
