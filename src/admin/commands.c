@@ -6,6 +6,8 @@
 #include "base/nearest.h"
 #include "base/text.h"
 #include "base/utc.h"
+#include "core/changed_since.h"
+#include "core/feed.h"
 #include "report/report_locks.h"
 
 #include <jansson.h>
@@ -377,6 +379,21 @@ static void run_log(struct ctl_call *c) {
         messages_command(targets_of(c)->messages, c);
 }
 
+static void run_changed_since(struct ctl_call *c) {
+        struct shared_state *state = targets_of(c)->state;
+        struct position since;
+        char body[32];
+
+        if (position_parse(ctl_call_word(c, 0), &since) < 0) {
+                ctl_call_fail(c, CTL_USAGE, "usage: changed-since POSITION PATH");
+                return;
+        }
+        const enum changed_since answer = changed_since(shared_state_read(state), ctl_call_word(c, 1), since);
+        shared_state_done_read(state);
+        const int n = snprintf(body, sizeof(body), "{\"answer\": %d}", (int)answer);
+        ctl_call_reply(c, CTL_OK, "", body, (size_t)n);
+}
+
 static void run_conflicts(struct ctl_call *c) {
         if (conflict_alarm_is_clear(targets_of(c)->alarm))
                 fs_forget_losses(targets_of(c)->fs);
@@ -450,6 +467,7 @@ const struct ctl_command daemon_commands[] = {
         {"rule", 1, 5, RULE_USAGE, run_rule, NULL},
         {"log", 1, 5, "log append SEVERITY TAG TEXT | read AFTER COUNT SEVERITY SINCE", run_log, "read"},
         {"node", 1, 3, "node set KEY VALUE | unset KEY | get [NODE [KEY]]", run_node, "get"},
+        {"changed-since", 2, 2, "changed-since POSITION PATH", run_changed_since, NULL},
         {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
         {"txn", 1, 2, "txn TABLE-LENGTH [dry-run]", run_txn, NULL},
         {"catch-up", 0, 0, "catch-up", run_catch_up, NULL},

@@ -96,6 +96,7 @@ static void add_transaction(struct conflicts *c, const struct engine_conflict *l
 
         r->paths = NEW(struct discarded);
         r->paths->pos = lost->pos;
+        r->paths->base = (struct discarded_base){lost->pos, op->time};
         errint_t error = txn_list_wanted(lost->old ? lost->old->tree : empty, op, r->paths);
         for (size_t i = 0; i < r->paths->n; i++)
                 r->len += r->paths->items[i].attr.size;

@@ -169,6 +169,7 @@ struct scrap {
 
 struct late_op {
         uint64_t seq, epoch;
+        uint64_t applied_seq; /* of a request that was given up: how far this node was then, in `epoch` */
         struct opbuf *op;
 };
 struct op_queue { /* ascending sequences */

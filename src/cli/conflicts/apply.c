@@ -4,8 +4,10 @@
 #include "common/interrupt.h"
 #include "common/progress.h"
 #include "item.h"
+#include "later.h"
 #include "print.h"
 #include "txn/submit.h"
+#include <fcntl.h>
 #include <inttypes.h>
 #include <sys/stat.h>
 
@@ -21,6 +23,8 @@ struct run {
         GHashTable *entries;       /* inode key or name key -> array of open entries */
         GHashTable *links;         /* inode key -> the path where this run restored it */
         GHashTable *replaced;      /* set of paths whose previous version is kept */
+        GHashTable *looks;         /* in bulk: record -> struct later_look, before any change */
+        const struct stored_conflict *putting;
         bool keep_failed;
         int exit;
 };
@@ -47,6 +51,18 @@ static void index_entry(GHashTable *entries, char *key, struct stored_conflict *
         same = same ? g_ptr_array_ref(same) : g_ptr_array_new();
         g_ptr_array_add(same, s);
         g_hash_table_insert(entries, key, same);
+}
+
+int apply_catch_up(const struct apply_target *target) {
+        if (target->feature_level >= FEATURE_LEVEL_TXN)
+                return submit_catch_up(target->cli);
+        /* Any operation will do, and this one undoes nobody's change. */
+        const struct timespec atime_only[2] = {{.tv_nsec = UTIME_NOW}, {.tv_nsec = UTIME_OMIT}};
+        if (utimensat(target->root, "", atime_only, AT_EMPTY_PATH) < 0)
+                return cli_fail(target->cli, CTL_FAILED,
+                                "cannot write to the tree: %s; see `coterie status`",
+                                strerror(errno));
+        return 0;
 }
 
 errint_t apply_read_current(const struct apply_target *target, const struct discarded_item *item,
@@ -85,9 +101,42 @@ errint_t apply_shape(const struct apply_target *target, struct discarded_item *i
         return 0;
 }
 
+/* --- what is held back */
+
+static void look_at_all(struct run *run) {
+        CLEANUP(later_freep) struct later *later = later_new(run->target, run->dir);
+
+        for (size_t i = 0; i < run->records->len && !interrupted(); i++) {
+                struct stored_conflict *s = run->records->pdata[i];
+                progress_done(i);
+                if (s->record.incomplete)
+                        continue;
+                const struct later_look look = later_look(later, s);
+                g_hash_table_insert(run->looks, s, g_memdup2(&look, sizeof(look)));
+        }
+}
+
 static bool is_held_back(const struct run *run, const struct stored_conflict *s) {
-        return run->target->in_bulk && !s->record.incomplete &&
-               s->record.item.certainty == CERTAINTY_ESTIMATED;
+        const struct later_look *look = g_hash_table_lookup(run->looks, s);
+
+        return look &&
+               (look->change != LATER_NONE || s->record.item.certainty == CERTAINTY_ESTIMATED);
+}
+
+static void report_held_back(struct run *run, const struct stored_conflict *s) {
+        const struct later_look *look = g_hash_table_lookup(run->looks, s);
+
+        run->exit = s->record.item.certainty == CERTAINTY_ESTIMATED
+                            ? print_failure(run->target->cli, &s->record, ESTIMATE_TEXT)
+                            : print_held_back(run->target->cli, &s->record, look->change);
+}
+
+/* In bulk, only the state that was found to be unchanged may be replaced. */
+static errint_t check_replaceable(const struct run *run, const struct stored_conflict *s,
+                                  const struct discarded_item *old) {
+        const struct later_look *look = g_hash_table_lookup(run->looks, s);
+
+        return !look || hash128_equal(look->state, later_state(old)) ? 0 : -EEXIST;
 }
 
 /* --- replaced versions */
@@ -114,10 +163,12 @@ static errint_t keep_one(struct run *run, const struct discarded_item *old) {
         return r;
 }
 
-static errint_t keep_state(void *run, const char *path, const struct mounted_state *state) {
+static errint_t keep_state(void *ctx, const char *path, const struct mounted_state *state) {
         const struct discarded_item old = item_from_state(path, state);
+        struct run *run = ctx;
+        errint_t r = check_replaceable(run, run->putting, &old);
 
-        return keep_one(run, &old);
+        return r < 0 ? r : keep_one(run, &old);
 }
 
 /* Keeps all versions in a few files, which spares keep_one two flushes per path. Errors are left
@@ -182,7 +233,8 @@ static void apply_setting(struct run *run, struct stored_conflict *s) {
                         finish(run, s, 0);
                 return;
         }
-        if (r == 0 && old.value != x->value && (r = keep_one(run, &old)) == 0) {
+        if (r == 0 && old.value != x->value && (r = check_replaceable(run, s, &old)) == 0 &&
+            (r = keep_one(run, &old)) == 0) {
                 int exit = cli_ask(run->target->cli, 3,
                                    (const char *const[]){"set", x->path, value}, NULL);
                 if (exit != 0) {
@@ -209,40 +261,79 @@ static bool needs_transaction(const struct run *run, const struct discarded_item
                (rule_shape(rules, path, &node) == 0 && !mounted_same(&node, &wanted));
 }
 
-static errint_t put_by_transaction(struct run *run, const struct discarded_item *x) {
-        CLEANUP(mounted_state_done) struct mounted_state old = {0};
-        CLEANUP(txn_builder_done) struct txn_builder builder;
-        struct txn_entry e = {
-                .path = x->path, .action = TXN_PUT, .set = TXN_SET_ALL, .node = item_to_node(x)};
+/* Only a transaction replaces a path on a condition that all members check; a new name is created
+ * exclusively anyway. It makes no hard links, and would part those of a file that is right. */
+static bool prefers_transaction(const struct run *run, const struct discarded_item *x,
+                                const struct discarded_item *old) {
+        const bool has_links = x->kind == DISCARDED_ENTRY && !S_ISDIR(x->attr.mode) &&
+                               (x->attr.nlink > 1 || x->hard_link);
+
+        return run->target->feature_level >= FEATURE_LEVEL_TXN && old->kind == DISCARDED_ENTRY &&
+               (run->target->in_bulk || x->kind == DISCARDED_REMOVAL) && !has_links &&
+               txn_path_check(x->path) == 0 && !conflict_item_same(x, old);
+}
+
+/* The errors that have a remedy here, and that the daemon would report in other words. */
+static errint_t check_room(const struct run *run, const struct discarded_item *x,
+                           const struct discarded_item *old) {
+        g_autoptr(GPtrArray) entries = NULL;
         cleanup_fd int parent = -1;
         const char *name = "";
-        errint_t r;
+        errint_t r = mounted_parent(run->target->root, x->path, &parent, &name);
+
+        if (r < 0 || !S_ISDIR(old->attr.mode) ||
+            (x->kind == DISCARDED_ENTRY && S_ISDIR(x->attr.mode)))
+                return r;
+        r = mounted_list(run->target->root, x->path, &entries);
+        return r == 0 && entries->len > 0 ? -ENOTEMPTY : r;
+}
+
+static errint_t put_by_transaction(struct run *run, const struct discarded_item *x,
+                                   const struct discarded_item *old) {
+        CLEANUP(txn_builder_done) struct txn_builder builder;
+        const bool exists = old->kind == DISCARDED_ENTRY;
+        struct txn_entry e = {.path = x->path,
+                              .action = TXN_DELETE,
+                              .condition = exists ? TXN_IF_STATE : TXN_IF_ABSENT,
+                              .state = later_state(old),
+                              .node = item_to_node(x)};
+        errint_t r = check_room(run, x, old);
 
         txn_builder_init(&builder);
-        if ((r = mounted_parent(run->target->root, x->path, &parent, &name)) < 0 ||
-            (r = mounted_read_at(parent, name, &old)) < 0)
-                return r;
+        if (x->kind == DISCARDED_ENTRY) {
+                e.action = TXN_PUT;
+                e.set = TXN_SET_ALL;
+                if (run->target->feature_level >= FEATURE_LEVEL_ATIME)
+                        e.set |= TXN_SET_ATIME;
+        }
         if (!S_ISREG(e.node.mode) && !S_ISLNK(e.node.mode))
                 e.set &= ~(unsigned)TXN_SET_CONTENT;
-        e.condition = old.node.mode ? TXN_IF_STATE : TXN_IF_ABSENT;
-        e.state = txn_node_state(&old.node);
-        if (old.node.mode && !mounted_same(&old.node, &e.node))
-                r = keep_state(run, x->path, &old);
+        if (S_ISDIR(e.node.mode) && S_ISDIR(old->attr.mode)) /* it keeps its own times */
+                e.set &= ~(unsigned)(TXN_SET_MTIME | TXN_SET_ATIME);
+        if (r == 0 && exists && !conflict_item_same(old, x))
+                r = keep_one(run, old);
         if (r < 0 || (r = txn_builder_add(&builder, &e)) < 0)
                 return r;
-        return submit_txn(run->target->cli, &builder) == 0 ? 0 : -ECANCELED;
+        const int exit = submit_txn(run->target->cli, &builder);
+        if (exit == CTL_CONDITION)
+                return -EEXIST;
+        return exit == 0 ? 0 : -ECANCELED;
 }
 
 static errint_t put(struct run *run, const struct stored_conflict *s) {
-        CLEANUP(conflict_item_done) struct discarded_item x = {0};
+        CLEANUP(conflict_item_done) struct discarded_item x = {0}, old = {0};
         g_autofree char *temporary = g_strdup_printf(".coterie-apply-%08" PRIx32, s->record.tag);
         g_autofree char *key = inode_key(s);
         errint_t r = conflict_dir_read(run->dir, s, &x);
 
-        if (r < 0 || (r = apply_shape(run->target, &x)) < 0)
+        if (r < 0 || (r = apply_shape(run->target, &x)) < 0 ||
+            (r = item_read(run->target->root, x.path, &old)) < 0)
                 return r;
-        if (needs_transaction(run, &x, temporary))
-                return put_by_transaction(run, &x);
+        if (!conflict_item_same(&old, &x) && (r = check_replaceable(run, s, &old)) < 0)
+                return r;
+        if (needs_transaction(run, &x, temporary) || prefers_transaction(run, &x, &old))
+                return put_by_transaction(run, &x, &old);
+        run->putting = s;
         bool linked = x.kind == DISCARDED_ENTRY && x.attr.nlink > 1;
         bool unshared = x.kind == DISCARDED_ENTRY && x.attr.nlink == 1 && x.operation == OP_LINK;
         const char *restored = linked ? g_hash_table_lookup(run->links, key) : NULL;
@@ -256,7 +347,7 @@ static errint_t put(struct run *run, const struct stored_conflict *s) {
                                                  .ctx = run});
         /* A file that has lost a write cannot be exchanged. A transaction makes no hard links. */
         if (r == -EIO && x.kind == DISCARDED_ENTRY && !linked)
-                r = put_by_transaction(run, &x);
+                r = put_by_transaction(run, &x, &old);
         if (r == 0 && linked)
                 g_hash_table_insert(run->links, steal_pointer(&key), s->record.item.path);
         return r;
@@ -406,7 +497,7 @@ static void apply_in_order(struct run *run) {
                 apply_one(run, all[i]);
                 /* A directory may have been restored as the parent of another path. */
                 if (is_held_back(run, all[i]) && !g_hash_table_contains(run->done, all[i]))
-                        fail(run, all[i], ESTIMATE_TEXT);
+                        report_held_back(run, all[i]);
         }
 }
 
@@ -427,6 +518,7 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
         g_autoptr(GHashTable) links = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         g_autoptr(GHashTable) replaced =
                 g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        g_autoptr(GHashTable) looks = g_hash_table_new_full(NULL, NULL, NULL, g_free);
         CLEANUP(conflict_dir_freep) struct conflict_dir *kept = NULL;
         struct run run = {.target = target,
                           .dir = dir,
@@ -436,7 +528,8 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
                           .deferred = deferred,
                           .entries = entries,
                           .links = links,
-                          .replaced = replaced};
+                          .replaced = replaced,
+                          .looks = looks};
         errint_t r;
 
         for (size_t i = 0; i < dir->records->len; i++) {
@@ -448,6 +541,10 @@ int apply_records(const struct apply_target *target, const struct conflict_dir *
                 index_entry(entries, name_key(s), s);
                 if (s->record.item.attr.ino != 0)
                         index_entry(entries, inode_key(s), s);
+        }
+        if (target->in_bulk && records->len > 0) {
+                progress_step(target->cli, "looking for changes", records->len, PROGRESS_SHARE);
+                look_at_all(&run);
         }
         progress_step(target->cli, "saving the current versions", records->len, PROGRESS_SHARE);
         keep_in_advance(&run);

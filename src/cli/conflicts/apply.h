@@ -11,14 +11,18 @@ struct apply_target {
         int root;            /* the mount */
         struct position pos; /* of the tree, for the ids of replaced versions */
         uint32_t node;
+        uint64_t feature_level;
         struct rule_shaper *rules;
-        bool in_bulk; /* nobody has named the records, so estimates are left alone */
+        bool in_bulk; /* nobody has named the records, so estimates and changed paths stay */
 };
 
 struct apply_summary {
         unsigned applied, replaced; /* paths and settings */
 };
 
+/* Waits until this node has applied all that the cluster has ordered so far, so that what is read
+ * next is no stale copy. Prints the error and returns the exit code. */
+int apply_catch_up(const struct apply_target *target);
 /* The current state of the item's path or setting. -ENOKEY: the daemon has no such setting. */
 errint_t apply_read_current(const struct apply_target *target, const struct discarded_item *item,
                             struct discarded_item *ret);

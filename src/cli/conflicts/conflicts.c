@@ -3,6 +3,7 @@
 #include "commands.h"
 #include "common/interrupt.h"
 #include "common/progress.h"
+#include "later.h"
 #include "legacy.h"
 #include "select.h"
 #include "txn/submit.h"
@@ -70,6 +71,7 @@ static int ask_daemon(struct command *c) {
         c->target.pos.epoch = cli_number(c->status, "epoch");
         c->target.pos.seq = cli_number(c->status, "sequence");
         c->target.node = (uint32_t)cli_number(json_object_get(c->status, "cluster"), "node");
+        c->target.feature_level = cli_number(c->status, "feature_level");
         return exit;
 }
 
@@ -79,7 +81,8 @@ static int open_mount(struct command *c) {
 
         if (fd >= 0 && fstatfs(fd, &fs) == 0 && fs.f_type == FUSE_SUPER_MAGIC)
                 c->target.root = steal_fd(&fd);
-        if (c->verb == SHOW)
+        if ((c->verb == LIST || c->verb == SHOW) &&
+            (c->target.root < 0 || !cli_flag(c->status, "writable")))
                 return 0;
         if (!c->status)
                 return cli_fail(c->cli, CTL_USAGE, "%s needs the running daemon",
@@ -90,7 +93,7 @@ static int open_mount(struct command *c) {
         if (c->verb == APPLY && !cli_flag(c->status, "writable"))
                 return cli_fail(c->cli, CTL_FAILED, "this node is read-only; see `coterie status`");
         c->target.rules = rule_shaper_new();
-        return cli_number(c->status, "feature_level") >= FEATURE_LEVEL_RULES
+        return c->target.feature_level >= FEATURE_LEVEL_RULES
                        ? submit_load_rules(c->cli, c->target.rules)
                        : 0;
 }
@@ -130,6 +133,21 @@ static int load(struct command *c) {
 }
 
 /* --- list, show, diff */
+
+/* A read-only node may be behind, so it cannot tell. */
+static void mark_later_changes(const struct command *c) {
+        CLEANUP(later_freep)
+        struct later *later = c->target.rules ? later_new(&c->target, c->dir) : NULL;
+
+        if (!c->status && !c->selection.kept && c->selected->len > 0)
+                (void)cli_fail(c->cli, 0,
+                               "with --db, paths that have changed since are not marked");
+        for (size_t i = 0; c->status && i < c->selected->len; i++) {
+                struct row *row = c->selected->pdata[i];
+                if (row->record->status == CONFLICT_OPEN && !row->record->incomplete)
+                        row->later = later ? later_of_row(later, row) : LATER_UNKNOWN;
+        }
+}
 
 /* Returns whether there are any. */
 static bool print_other_holders(const struct command *c, FILE *out) {
@@ -212,6 +230,26 @@ static int inspect(const struct command *c, const struct row *row) {
 
 /* --- apply, drop */
 
+/* Takes the version 1 rows whose paths have changed out of the selection, and returns them. They
+ * are not converted, because that would fix the content that their operations apply to. */
+static GPtrArray *hold_back_legacy(const struct command *c) {
+        CLEANUP(later_freep) struct later *later = NULL;
+        GPtrArray *held = g_ptr_array_new_with_free_func(g_free);
+
+        for (unsigned i = c->selected->len; c->all && i-- > 0;) {
+                struct row *row = c->selected->pdata[i];
+                if (!row->legacy || row->record->incomplete)
+                        continue;
+                later = later ? later : later_new(&c->target, c->dir);
+                row->later = later_of_row(later, row);
+                if (row->later == LATER_NONE)
+                        continue;
+                g_ptr_array_insert(held, 0, g_memdup2(row, sizeof(*row)));
+                g_ptr_array_remove_index(c->selected, i);
+        }
+        return held;
+}
+
 /* Replaces the selected version 1 rows with version 2 rows. */
 static int convert(struct command *c) {
         g_autoptr(GHashTable) chosen = g_hash_table_new(NULL, NULL);
@@ -245,12 +283,22 @@ static int convert(struct command *c) {
 
 static int apply(struct command *c) {
         g_autoptr(GHashTable) chosen = g_hash_table_new(NULL, NULL);
-        int converted = convert(c);
+        int exit = c->selected->len > 0 ? apply_catch_up(&c->target) : 0;
 
+        if (exit != 0)
+                return exit;
+        g_autoptr(GPtrArray) held = hold_back_legacy(c);
+        int converted = convert(c);
+        for (size_t i = 0; i < held->len; i++) {
+                const struct row *row = held->pdata[i];
+                /* If it was converted with a path that depends on it, apply_records reports it. */
+                if (g_hash_table_contains(c->dir->legacy, row->id))
+                        converted = print_held_back(c->cli, row->record, row->later);
+        }
         for (size_t i = 0; i < c->selected->len; i++)
                 g_hash_table_add(chosen, ((const struct row *)c->selected->pdata[i])->stored);
-        int exit = apply_records(&c->target, c->dir, chosen, arg_given(&c->cli->args, "--keep"),
-                                 &c->summary);
+        exit = apply_records(&c->target, c->dir, chosen, arg_given(&c->cli->args, "--keep"),
+                             &c->summary);
         return exit != 0 ? exit : converted;
 }
 
@@ -320,10 +368,12 @@ static int cli_conflicts(struct cli *cli) {
         progress_end();
         if (exit != 0)
                 return exit;
-        if (c.verb == LIST)
-                return list(&c);
         if (c.verb != DROP && c.selected->len > 0 && (exit = open_mount(&c)) != 0)
                 return exit;
+        if (c.verb == LIST || (c.verb == SHOW && !arg_given(&cli->args, "--content")))
+                mark_later_changes(&c);
+        if (c.verb == LIST)
+                return list(&c);
         if (c.verb == APPLY || c.verb == DROP)
                 return change(&c);
         for (size_t i = 0; i < c.selected->len; i++)
@@ -345,7 +395,8 @@ const struct cli_command command_conflicts = COMMAND(
                     "coterie conflicts --kept\n"
                     "coterie conflicts drop --all --kept",
         .options = OPTIONS(
-                OPTION("--all", "every record, instead of those named; apply skips estimates",
+                OPTION("--all",
+                       "every record, instead of those named; apply skips estimates and changed paths",
                        .inherited = true),
                 OPTION("--kept",
                        "use the versions that raise no alarm: replaced, superseded, or saved as a precaution",

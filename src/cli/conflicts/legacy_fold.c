@@ -269,7 +269,20 @@ static void summarize_setting(const struct op *op, struct conflict_record *r) {
                 discarded_set_value(&r->item, &s, settings_find(name->text, name->len));
 }
 
-static void summarize(struct legacy_path *p) {
+/* That of the first operation, so that the records of one takeover share it. */
+static struct discarded_base base_of(const struct legacy *l) {
+        const struct legacy_op *first = l->ops->pdata[0];
+        struct discarded_base base = {first->record.pos, first->op.time};
+
+        for (size_t i = 1; i < l->ops->len; i++) {
+                const struct legacy_op *o = l->ops->pdata[i];
+                if (timestamp_cmp(o->op.time, base.requested) < 0)
+                        base.requested = o->op.time;
+        }
+        return base;
+}
+
+static void summarize(struct legacy_path *p, struct discarded_base base) {
         const struct legacy_file *f = legacy_final_file(p);
         GString *sources = g_string_new(NULL);
         uint64_t bytes = 0;
@@ -293,6 +306,7 @@ static void summarize(struct legacy_path *p) {
                          .node = last->op.origin.node,
                          .has_caller = true,
                          .caller = last->op.caller},
+                .base = base,
                 .status = CONFLICT_OPEN,
                 .saved = last->record.when,
                 .tag = (uint32_t)g_ascii_strtoull(strrchr(last->name, '-') + 1, NULL, 16),
@@ -329,8 +343,9 @@ static void fold(struct legacy *l) {
         }
         for (size_t i = 0; i < l->files->len; i++)
                 list_file(l, l->files->pdata[i]);
+        const struct discarded_base base = base_of(l);
         for (size_t i = 0; i < l->listed->len; i++)
-                summarize(l->listed->pdata[i]);
+                summarize(l->listed->pdata[i], base);
         g_ptr_array_sort(l->listed, by_first_op);
         l->entangled = l->entangled && l->listed->len > 1;
 }

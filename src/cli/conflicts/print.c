@@ -48,6 +48,10 @@ int print_failure(const struct cli *cli, const struct conflict_record *r, const 
         return cli_fail(cli, CTL_FAILED, "%s: %s: %s", conflict_id(r, id), path, why);
 }
 
+int print_held_back(const struct cli *cli, const struct conflict_record *r, enum later_change why) {
+        return print_failure(cli, r, why == LATER_CHANGED ? CHANGED_TEXT : MAYBE_CHANGED_TEXT);
+}
+
 void print_unreadable(const struct cli *cli, const struct conflict_dir *dir, const char *name,
                       errint_t error) {
         cleanup_free char *shown = cli_shown(name);
@@ -116,6 +120,20 @@ static char *what_text(const struct row *row) {
         return g_string_free(s, false);
 }
 
+static char *marked_text(const struct row *row) {
+        static const char *const marks[] = {[LATER_UNKNOWN] = " (may have changed since)",
+                                            [LATER_CHANGED] = " (changed since)"};
+        g_autofree char *what = what_text(row);
+
+        return g_strconcat(what, marks[row->later], NULL);
+}
+
+static const char *later_text(enum later_change later) {
+        if (later == LATER_CHANGED)
+                return "changed";
+        return later == LATER_UNKNOWN ? "unknown" : "";
+}
+
 static const char *old_name(const struct row *row) {
         return row->legacy ? row->legacy->renamed_from : NULL;
 }
@@ -160,6 +178,7 @@ static json_t *row_json(const struct row *row) {
                 {"status", json_string(conflict_status_text(row->record->status))},
                 {"contested", json_boolean(x->contested)},
                 {"estimate", json_boolean(x->certainty == CERTAINTY_ESTIMATED)},
+                {"later_change", json_string(later_text(row->later))},
         };
         json_t *o = json_object();
 
@@ -180,7 +199,7 @@ void print_list(const struct cli *cli, const GPtrArray *rows) {
         table_row(t, (const char *const[]){"ID", "KEPT", "NODE", "PATH", "STATE"});
         for (size_t i = 0; i < rows->len; i++) {
                 const struct row *row = rows->pdata[i];
-                g_autofree char *paths = paths_text(row), *what = what_text(row);
+                g_autofree char *paths = paths_text(row), *what = marked_text(row);
                 char saved[UTC_TEXT], node[16] = "-";
                 if (row->record->item.node != 0)
                         (void)snprintf(node, sizeof(node), "%u", row->record->item.node);
@@ -207,7 +226,7 @@ static void print_xattrs(const char *label, const struct discarded_item *x) {
 
 void print_row(const struct cli *cli, const struct row *row) {
         const struct discarded_item *x = &row->record->item;
-        g_autofree char *paths = paths_text(row), *what = what_text(row);
+        g_autofree char *paths = paths_text(row), *what = marked_text(row);
         cleanup_free char *link =
                 x->kind == DISCARDED_ENTRY && x->hard_link ? quoted(x->hard_link) : NULL;
         char saved[UTC_TEXT];

@@ -1,6 +1,9 @@
 /* conflict_record.c: see core/conflict_record.h. */
 #include "core/conflict_record.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #define MAGIC   "CoterieX"
 #define VERSION 2u
 
@@ -191,6 +194,42 @@ errint_t conflict_record_decode(struct dec *d, struct conflict_record *ret) {
 void conflict_record_done(struct conflict_record *r) {
         conflict_item_done(&r->item);
         free(steal_pointer(&r->sources));
+}
+
+/* --- the base */
+
+#define NS_PER_SEC 1000000000u
+
+const char *conflict_base_text(const struct discarded_base *base, char buf[CONFLICT_BASE_TEXT]) {
+        buf[0] = '\0';
+        if (base->pos.epoch != 0)
+                (void)snprintf(buf, CONFLICT_BASE_TEXT, "@%" PRIu64 ".%" PRIu64 "@%" PRIu64,
+                               base->pos.epoch, base->pos.seq, lineage_time_ns(base->requested));
+        return buf;
+}
+
+/* Reads the separator and the number that follows it. */
+static bool take_number(const char **at, char separator, uint64_t *ret) {
+        if (!*at || **at != separator)
+                return false;
+        const char *digits = ++*at;
+        for (*ret = 0; **at >= '0' && **at <= '9'; ++*at)
+                if (__builtin_mul_overflow(*ret, 10, ret) ||
+                    __builtin_add_overflow(*ret, **at - '0', ret))
+                        return false;
+        return *at > digits;
+}
+
+struct discarded_base conflict_base_of_name(const char *name) {
+        const char *at = strchr(name, '@');
+        struct position pos = {0};
+        uint64_t ns = 0;
+
+        if (!take_number(&at, '@', &pos.epoch) || !take_number(&at, '.', &pos.seq) ||
+            !take_number(&at, '@', &ns))
+                return (struct discarded_base){0};
+        return (struct discarded_base){pos,
+                                       {(int64_t)(ns / NS_PER_SEC), (uint32_t)(ns % NS_PER_SEC)}};
 }
 
 /* --- contents */

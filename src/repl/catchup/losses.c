@@ -429,6 +429,7 @@ struct discarded *losses_find(const struct fork *f) {
                          .list = NEW(struct discarded)};
 
         w.list->pos = f->ours.state->pos;
+        w.list->base.pos = f->theirs.state->pos;
         if (f->ours.n_spans == 0 && !f->ours.estimated)
                 return w.list;
         for (size_t i = 0; i < settings_count(); i++)

@@ -47,6 +47,17 @@ static void log_kept(struct repl *r, size_t kept) {
                 repl_log(r, 4, "requests with an unknown outcome that are not in the cluster's history, kept as conflicts: %zu", kept);
 }
 
+static void queue_given_up(struct repl *r, struct request *q) {
+        order_queue(&r->given_up, q->number, r->state->pos.epoch, opbuf_ref(q->op));
+        r->given_up.items[r->given_up.n - 1].applied_seq = r->state->pos.seq;
+}
+
+/* For its conflict record: what the others changed from the next epoch on is later than the request. */
+static struct position position_of_loss(const struct repl *r, const struct late_op *x) {
+        const struct position next = {x->epoch + 1, x->applied_seq};
+        return position_cmp(next, r->state->pos) < 0 ? next : r->state->pos;
+}
+
 /* Its caller is told that nobody knows; it is never sent again. If a takeover has undone it, and saved nothing because it was going to be
  * sent again, its record does not wait for an epoch, which this daemon may never see. */
 static void give_up(struct repl *r, struct request *q) {
@@ -54,7 +65,7 @@ static void give_up(struct repl *r, struct request *q) {
         if (q->fate == FATE_APPLIED && conflict_one(r, r->state, q->op, r->state->pos))
                 log_kept(r, 1);
         else if (r->given_up.bytes + q->op->len <= REPL_CONFLICT_BYTES)
-                order_queue(&r->given_up, q->number, 0, opbuf_ref(q->op));
+                queue_given_up(r, q);
         else
                 repl_log(r, 4,
                          "request %" PRIu64 " has an unknown outcome and gets no conflict record if it is lost: too many are waiting for "
@@ -79,7 +90,7 @@ static void judge_given_up(struct repl *r) {
         size_t kept = 0;
         r->given_up = (struct op_queue){0};
         for (size_t i = lost.at; i < lost.n; i++)
-                kept += conflict_one(r, r->state, lost.items[i].op, r->state->pos);
+                kept += conflict_one(r, r->state, lost.items[i].op, position_of_loss(r, &lost.items[i]));
         order_queue_drop(&lost);
         free(lost.items);
         log_kept(r, kept);

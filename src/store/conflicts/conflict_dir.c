@@ -105,6 +105,7 @@ static errint_t load_file(struct conflict_dir *dir, struct conflict_file *f) {
                         continue;
                 }
                 conflict_status_decode(status.data[i], &s.record);
+                s.record.base = conflict_base_of_name(f->name);
                 s.status_on_disk = s.record.status;
                 if (s.record.status == CONFLICT_DROPPED)
                         conflict_record_done(&s.record);

@@ -105,15 +105,16 @@ errint_t conflict_dir_add(const struct conflict_dir *dir, const struct conflict_
         /* Only the daemon writes without the lock, so each name has one writer at a time. */
         const char *temporary = dir->locked ? "adding" : "adding.unlocked";
         struct stat st;
-        char name[64];
+        char base[CONFLICT_BASE_TEXT], name[64 + CONFLICT_BASE_TEXT];
 
         if (n == 0)
                 return flush(dir->fd); /* an earlier try may have ended just before its flush */
         if (n > UINT32_MAX)
                 return -EOVERFLOW;
         struct timestamp now = next_time(dir);
-        (void)snprintf(name, sizeof(name), "%" PRId64 "-%016" PRIx64 CONFLICT_FILE_SUFFIX, now.sec,
-                       env_random64(env_system()));
+        (void)snprintf(name, sizeof(name), "%" PRId64 "-%016" PRIx64 "%s" CONFLICT_FILE_SUFFIX,
+                       now.sec, env_random64(env_system()),
+                       conflict_base_text(&records->base, base));
         if (fstat(dir->fd, &st) < 0)
                 return -errno;
         /* An unprivileged daemon must be able to count what root adds. */
@@ -154,6 +155,7 @@ errint_t conflict_dir_save(const char *db, const struct discarded *list) {
                         continue;
                 records[n++] = (struct conflict_record){
                         .item = *x,
+                        .base = list->base,
                         .incomplete = x->certainty == CERTAINTY_UNREADABLE,
                         .status = x->precaution ? CONFLICT_PRECAUTION : CONFLICT_OPEN};
         }

@@ -31,6 +31,7 @@ struct conflict_header {
 
 struct conflict_record {
         struct discarded_item item; /* attr.size is the size of the content */
+        struct discarded_base base; /* the same for all records of a file, and part of its name */
         enum conflict_status status;
         struct timestamp saved; /* orders the records of one path */
         uint32_t tag;           /* the last part of the id */
@@ -56,6 +57,11 @@ errint_t conflict_record_encode(const struct conflict_record *r, struct enc *e);
  * has failed too. */
 errint_t conflict_record_decode(struct dec *d, struct conflict_record *ret);
 void conflict_record_done(struct conflict_record *r);
+
+/* "@EPOCH.SEQUENCE@NANOSECONDS" for a file's name, or "" without a base. */
+#define CONFLICT_BASE_TEXT 72u
+const char *conflict_base_text(const struct discarded_base *base, char buf[CONFLICT_BASE_TEXT]);
+struct discarded_base conflict_base_of_name(const char *name); /* zeros if it has none */
 
 errint_t conflict_content_encode(const struct blob *content, struct enc *e);
 errint_t conflict_content_decode(const void *p, size_t n, uint64_t size, struct blob **ret);

@@ -49,7 +49,14 @@ struct discarded_item {
         struct op_caller caller;
 };
 
+/* What a later change is later than. All zeros: unknown. */
+struct discarded_base {
+        struct position pos;        /* of the surviving tree when the items were listed */
+        struct timestamp requested; /* of a failed request, by this node's clock; else zero */
+};
+
 struct discarded {
+        struct discarded_base base;
         struct position pos;          /* of the state that is given up */
         struct discarded_item *items; /* a directory comes before what it contains */
         size_t n, cap;

@@ -58,7 +58,7 @@ bool conflict_dir_holds(const struct conflict_dir *dir, const struct discarded_i
 errint_t conflict_dir_commit(struct conflict_dir *dir);
 
 /* Writes one file, all or nothing, with two flushes. A record whose `saved` is zero gets a tag and
- * a time after all loaded records. The snapshot does not change. */
+ * a time after all loaded records. All get the first one's base. The snapshot does not change. */
 errint_t conflict_dir_add(const struct conflict_dir *dir, const struct conflict_record *records,
                           size_t n);
 /* Adds the items of the list that the directory does not hold yet. */
