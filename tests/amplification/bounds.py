@@ -13,6 +13,7 @@ REPLACE = {128: (1536, 1536), KIB: (3072, 2048), 4 * KIB: (1.8 * 4 * KIB, 4 * KI
            64 * KIB: (1.15 * 64 * KIB, 0.45 * 64 * KIB), MIB: (1.15 * MIB, 0.4 * MIB)}
 BEYOND_HISTORY = 512 * MIB  # the history keeps the first 256 MiB of old contents where they are
 ISOLATED = {'ext4': 17 * KIB, 'xfs': 4 * KIB}  # and 1.1 times the size
+XFS_MTIME = 3300  # measured for 1 KiB: XFS writes the log's inode every 30 s; larger updates pay no more for it
 PARTS_SHORT = ('create and write', 'write, in extents')
 
 
@@ -102,7 +103,7 @@ def at_level_file(fs, long):
 def waiting(fs, long):
     for on in (fs,) if long else ISOLATED:
         for size in (KIB, 64 * KIB, MIB) if long else (KIB, 64 * KIB):
-            most = {'bytes': ISOLATED[on] + 1.1 * size} if on in ISOLATED else {}
+            most = {'bytes': ISOLATED[on] + 1.1 * size + (XFS_MTIME if (on, size) == ('xfs', KIB) else 0)} if on in ISOLATED else {}
             yield Case('isolated update of %d B, %s' % (size, on), lambda d, on=on, size=size: named.isolated(d, on, size, n=named.MANY_ISOLATED if long else 15),
                        waits=True, **most)
     if fs == 'ext4':

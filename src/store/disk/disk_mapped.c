@@ -23,7 +23,7 @@ struct disk_mapped {
         uint64_t dirty_since_ms;
         uint64_t ahead_from, ahead_end, ahead_ms; /* which pages were dirtied last, and when */
 
-        bool owes_time;           /* a write has left the mtime at owed_mtime */
+        bool owes_time; /* a write has left the mtime at owed_mtime */
         struct timespec owed_mtime;
         uint64_t owed_since_ms;
         pthread_cond_t changed; /* of owes_time or ending */

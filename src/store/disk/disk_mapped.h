@@ -6,8 +6,8 @@
  * bytes are in the page cache either way, and survive the process.
  *
  * Backups go by the mtime, so after such writes it is set at the next flush, at the close, or after
- * DISK_MAPPED_LAG_MS. That is longer than the kernel leaves a page dirty, so while writes go on,
- * one of them changes the mtime first and the timer costs nothing.
+ * DISK_MAPPED_LAG_MS. That is longer than the kernel leaves a page dirty by default, so while
+ * writes go on, one of them usually changes the mtime first.
  *
  * Only the kernel touches the mapping. A full disk, a read error or a truncated file therefore
  * raises no SIGBUS: the call returns false, and the caller uses write(2).
