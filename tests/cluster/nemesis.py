@@ -95,6 +95,32 @@ class StoppedCorosync(Stopped):
     what = 'corosync'
 
 
+class Behind(Nemesis):
+    """One node stands still until the others have gone on without it for a while."""
+    what = 'corosync'
+
+    def once(self):
+        n = self.r.choice(ALL)
+        self.c.script('stop', n, self.what)
+        self.c.wait_primary([m for m in ALL if m != n], 60, synced=2)
+        self.pause(1, 2)
+        self.c.script('cont', n, self.what)
+
+
+class BehindDaemon(Behind):
+    what = 'daemon'
+
+
+class Lagging(Nemesis):
+    """The daemons stand still in turn, too briefly to be expelled."""
+
+    def once(self):
+        for n in self.r.sample(ALL, 3):
+            self.c.script('stop', n, 'daemon')
+            self.pause(0.2, 0.8)
+            self.c.script('cont', n, 'daemon')
+
+
 class FullDisk(Nemesis):
     def once(self):
         n = self.r.choice(ALL)

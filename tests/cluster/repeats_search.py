@@ -1,0 +1,167 @@
+"""Searches for one order of the steps in a directory that explains their results.
+
+Each node has one client there, so a state of the search is how far each client has come, and the
+tree. The search is depth-first, and visits no state twice. The order must respect this:
+
+- Each client's steps keep their order: a node never goes back in time.
+- An operation comes after every step that had ended when it began.
+- A read comes after the operations that its node had to show by then. It can come before others
+  that had returned, so a node that is behind reads an old tree.
+- An operation with an unknown outcome happens at any time before its client's next one, or never.
+- Once a node has made a change that is lost or unknown, it may show a history that nobody keeps.
+  Its reads prove nothing until it has joined a later epoch, or an operation of it has stayed.
+"""
+import collections
+
+from repeats_model import CHANGES, REFUSED, UNKNOWN, Handle, effects, is_torn, listing, tree_of
+
+BUDGET = 400_000  # states
+
+# at: the index of its next step. unknown: (step, handle) of operations that may still happen.
+# doubt: the epoch in which it made a change that may be lost, or None.
+Client = collections.namedtuple('Client', 'at handle unknown doubt', defaults=(0, None, (), None))
+
+
+class Unexplained(AssertionError):
+    """No order explains the steps."""
+
+
+class Undecided(AssertionError):
+    """The budget ran out. That is no pass."""
+
+
+def must_show(read, operation):
+    return read.begun > operation.shown_at and read.epoch >= operation.shown_epoch
+
+
+class Search:
+    def __init__(self, steps, final):
+        self.steps, self.final = steps, final
+        kept = [s for s in steps if s.outcome != REFUSED and s.what != 'fsync']
+        self.lines = [[s for s in kept if s.node == n] for n in sorted({s.node for s in kept})]
+        self.windows = {s: self.window(s) for s in kept if s.what in CHANGES}
+
+    def window(self, operation):
+        """For each client, the least and the most steps that it has taken before the operation."""
+        return [(0, len(line)) if line[0].node == operation.node else
+                (max((i + 1 for i, s in enumerate(line) if s.ended < operation.begun), default=0),
+                 next((i for i, s in enumerate(line) if must_show(s, operation)), len(line)))
+                for line in self.lines]
+
+    def is_due(self, operation, clients):
+        return all(low <= c.at <= high for c, (low, high) in zip(clients, self.windows[operation]))
+
+    def under_way(self, read, tree, clients):
+        """The trees after one more operation of another node, which had begun by then."""
+        for line, client in zip(self.lines, clients):
+            coming = [(s, client.handle) for s in line[client.at:client.at + 1]]
+            for step, handle in (*client.unknown, *coming):
+                if step.node != read.node and step.what in CHANGES and step.begun < read.ended:
+                    yield from (e.tree for e in effects(step, tree, handle) if e.ordered)
+
+    def read(self, step, tree, clients, client):
+        """The handles that the client can have after a read."""
+        if step.what != 'unexpected' and (client.doubt is not None or step.may_go_back):
+            found = [None, *(Handle(e.inode) for e in tree if e)]
+            return found if step.what in ('find', 'open') else [client.handle]
+        handles = [e.handle for e in effects(step, tree, client.handle) if not e.ordered]
+        if step.what in CHANGES or step.what == 'equals' or (handles and step.what != 'find'):
+            return handles
+        for later in self.under_way(step, tree, clients):
+            handles += [e.handle for e in effects(step, later, client.handle)]
+            handles += [client.handle] * is_torn(step, tree, later, client.handle)
+        return handles
+
+    def take(self, step, tree, clients, client):
+        """Yields the tree and the client after its next step, the likeliest first."""
+        client = client._replace(at=client.at + 1)
+        if client.doubt is not None and step.epoch > client.doubt:
+            client = client._replace(doubt=None)
+        if step.outcome == UNKNOWN:
+            yield tree, client._replace(unknown=(*client.unknown, (step, client.handle)),
+                                        doubt=step.after)
+            return
+        if step.may_be_skipped:
+            yield tree, client
+        if step.what in CHANGES and self.is_due(step, clients):
+            for effect in effects(step, tree, client.handle):
+                if effect.ordered:
+                    yield effect.tree, Client(client.at, effect.handle)
+        if step.what not in CHANGES or step.what == 'open':
+            for handle in self.read(step, tree, clients, client):
+                yield tree, client._replace(handle=handle)
+        elif any(not e.ordered for e in effects(step, tree, client.handle)):
+            yield tree, client
+        if step.may_be_lost:
+            handle = None if step.what in ('make', 'open') else client.handle
+            yield tree, client._replace(handle=handle, doubt=step.after)
+
+    def settle(self, tree, clients, client):
+        """Yields the same after one of its unknown operations. Earlier ones then never happen."""
+        for i, (step, handle) in enumerate(client.unknown):
+            if self.is_due(step, clients):
+                for effect in effects(step, tree, handle):
+                    if effect.ordered:
+                        yield effect.tree, client._replace(unknown=client.unknown[i + 1:])
+
+    def successors(self, state):
+        tree, clients = state
+        going = [k for k, line in enumerate(self.lines) if clients[k].at < len(line)]
+        for k in sorted(going, key=lambda k: self.lines[k][clients[k].at].ended):
+            step = self.lines[k][clients[k].at]
+            for new, client in self.take(step, tree, clients, clients[k]):
+                yield new, (*clients[:k], client, *clients[k + 1:])
+        for k in range(len(clients)):
+            for new, client in self.settle(tree, clients, clients[k]):
+                yield new, (*clients[:k], client, *clients[k + 1:])
+
+    def is_goal(self, state):
+        tree, clients = state
+        return (all(c.at == len(line) for c, line in zip(clients, self.lines))
+                and any(effects(self.final, tree, None)))
+
+    def is_dead(self, clients):
+        """A client has read past an operation that another one cannot avoid."""
+        for line, client in zip(self.lines, clients):
+            step = line[client.at] if client.at < len(line) else None
+            if (step and step.what in ('make', 'remove', 'link', 'put', 'apply')
+                    and not step.may_be_lost
+                    and any(c.at > high for c, (_, high) in zip(clients, self.windows[step]))):
+                return True
+        return False
+
+    def run(self, tree, budget):
+        start = (tree, (Client(),) * len(self.lines))
+        seen, stack, furthest, depth = set(), [iter([start])], start, 0
+        while stack:
+            state = next(stack[-1], None)
+            if state is None:
+                stack.pop()
+                continue
+            if state in seen or self.is_dead(state[1]):
+                continue
+            seen.add(state)
+            if self.is_goal(state):
+                return len(seen)
+            if (taken := sum(c.at for c in state[1])) > depth:
+                furthest, depth = state, taken
+            if len(seen) >= budget:
+                raise Undecided(f'no answer after {budget} states\n' + self.describe(furthest))
+            stack.append(self.successors(state))
+        raise Unexplained('no order explains the calls\n' + self.describe(furthest))
+
+    def describe(self, state):
+        """The steps around the furthest point that the search has reached."""
+        tree, clients = state
+        stuck = [line[c.at] for c, line in zip(clients, self.lines) if c.at < len(line)]
+        steps = sorted([*self.steps, self.final], key=lambda s: s.begun)
+        stuck = stuck or [self.final]
+        first = min(map(steps.index, stuck))
+        return '\n'.join([f'the longest order leads to {listing(tree)}, and not past the marks:',
+                          *(('> ' if s in stuck else '  ') + str(s) for i, s in enumerate(steps)
+                            if first - 40 <= i <= first + 25 or s in stuck)])
+
+
+def explain(start, steps, final, budget=BUDGET):
+    """`start` is a listing. Returns the number of states, or raises Unexplained or Undecided."""
+    return Search(steps, final).run(tree_of(start), budget)
