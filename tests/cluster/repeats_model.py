@@ -256,6 +256,9 @@ CHANGES = {'make': make, 'open': open_or_create, 'overwrite': overwrite, 'rewrit
            'remove': remove, 'rename': rename, 'link': link, 'put': put, 'apply': apply,
            'early truncation': truncate_early}
 TRANSACTIONS = ('put', 'apply')
+GIVE_HANDLE = ('find', 'open', 'make')
+USE_HANDLE = ('shows', 'unlinked', 'overwrite', 'rewrite', 'append', 'truncate',
+              'early truncation', 'chmod', 'xattr', 'rename', 'link')
 
 
 def effects(step, tree, handle):

@@ -13,7 +13,8 @@ tree. The search is depth-first, and visits no state twice. The order must respe
 """
 import collections
 
-from repeats_model import CHANGES, REFUSED, UNKNOWN, Handle, effects, is_torn, listing, tree_of
+from repeats_model import (CHANGES, GIVE_HANDLE, REFUSED, UNKNOWN, USE_HANDLE, Handle, effects,
+                           is_torn, listing, tree_of)
 
 BUDGET = 400_000  # states
 
@@ -40,12 +41,26 @@ class Search:
         kept = [s for s in steps if s.outcome != REFUSED and s.what != 'fsync']
         self.lines = [[s for s in kept if s.node == n] for n in sorted({s.node for s in kept})]
         self.windows = {s: self.window(s) for s in kept if s.what in CHANGES}
+        self.required = {s: self.requires(s) for s in kept}
+        self.needs_handle = set()  # the steps after which a client still uses its handle
+        for line in self.lines:
+            needed = False
+            for step in reversed(line):
+                if needed:
+                    self.needs_handle.add(step)
+                needed = step.what in USE_HANDLE or (needed and step.what not in GIVE_HANDLE)
 
     def window(self, operation):
         """For each client, the least and the most steps that it has taken before the operation."""
         return [(0, len(line)) if line[0].node == operation.node else
                 (max((i + 1 for i, s in enumerate(line) if s.ended < operation.begun), default=0),
                  next((i for i, s in enumerate(line) if must_show(s, operation)), len(line)))
+                for line in self.lines]
+
+    def requires(self, read):
+        """For each client, how many steps it takes to pass all that the read may have to show."""
+        return [max((i + 1 for i, s in enumerate(line)
+                     if s.node != read.node and must_show(read, s)), default=0)
                 for line in self.lines]
 
     def is_due(self, operation, clients):
@@ -104,13 +119,31 @@ class Search:
                     if effect.ordered:
                         yield effect.tree, client._replace(unknown=client.unknown[i + 1:])
 
+    def moves(self, k, tree, clients):
+        step = self.lines[k][clients[k].at]
+        for new, client in self.take(step, tree, clients, clients[k]):
+            if step not in self.needs_handle:
+                client = client._replace(handle=None)
+            yield new, (*clients[:k], client, *clients[k + 1:])
+
+    def is_harmless(self, step, clients):
+        """If this step is possible now, no order is lost by taking it first."""
+        if step.what in CHANGES and step.outcome != UNKNOWN:
+            return False
+        if step.what == 'find' and step in self.needs_handle:
+            return False  # later, it may find another inode
+        return all(c.at >= least for c, least in zip(clients, self.required[step]))
+
     def successors(self, state):
         tree, clients = state
-        going = [k for k, line in enumerate(self.lines) if clients[k].at < len(line)]
-        for k in sorted(going, key=lambda k: self.lines[k][clients[k].at].ended):
-            step = self.lines[k][clients[k].at]
-            for new, client in self.take(step, tree, clients, clients[k]):
-                yield new, (*clients[:k], client, *clients[k + 1:])
+        coming = {k: line[clients[k].at] for k, line in enumerate(self.lines)
+                  if clients[k].at < len(line)}
+        for k, step in coming.items():
+            if self.is_harmless(step, clients) and (move := next(self.moves(k, *state), None)):
+                yield move
+                return
+        for k in sorted(coming, key=lambda k: coming[k].ended):
+            yield from self.moves(k, tree, clients)
         for k in range(len(clients)):
             for new, client in self.settle(tree, clients, clients[k]):
                 yield new, (*clients[:k], client, *clients[k + 1:])

@@ -63,10 +63,27 @@ static void break_adoption(struct op *op) {
         }
 }
 
+/* A write of the bytes that this node has already becomes one of the times alone. */
+static void break_write(const struct node *x, struct op *op) {
+        CLEANUP(blob_unrefp) struct blob *content = NULL;
+        uint8_t bytes[64];
+
+        if (!repl_variant(VARIANT_SAME_BYTES_DROPPED) || op->payload.form != FORM_RAW ||
+            op->payload.len == 0 || tree_content(x->state->tree, op->write.ino, &content) < 0 ||
+            blob_read(content, 0, bytes, sizeof(bytes)) != op->payload.len ||
+            memcmp(bytes, op->payload.data, op->payload.len) != 0)
+                return;
+        op->payload = (struct op_payload){0};
+        op->write.n_extents = 0;
+        op->write.keep = op->write.size = BLOB_KEEP_ALL;
+}
+
 static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, void (*done)(void *, const struct op_result *),
                            void *done_ctx, uint64_t *ret_token) {
         if (op->kind == OP_ADOPT)
                 break_adoption(op);
+        if (op->kind == OP_WRITE)
+                break_write(ctx, op);
         submit_copy(ctx, (struct request){.kind = REQUEST_OPERATION, .from_fs = true, .fence = fence, .flags = flags}, op, done, done_ctx,
                     ret_token);
 }

@@ -350,6 +350,8 @@ static void begin(struct client *c) {
                 temp_client_begin(c);
         } else if (s->config.slow_writers && sim_chance(s, 40)) {
                 rewrite_begin(c);
+        } else if (s->config.repeats && sim_chance(s, 50)) {
+                switch_begin(c);
         } else if (dice < 55) { /* a register: one writer of each per node, so that no two writes are gathered into one */
                 bool write = dice < 28;
                 c->name = (unsigned)sim_below(s, REGISTERS / CLIENTS_PER_NODE) * CLIENTS_PER_NODE +

@@ -16,3 +16,5 @@ void lease_desk_replaced(struct node *x);
 void clients_node_died(struct node *x); /* what was asked of it will never be answered */
 
 void rewrite_applied(struct node *x, uint64_t ino); /* checks the content that a write has left */
+struct record;
+void switch_applied(const struct node *x, struct record *r, uint64_t ino); /* notes it in r */

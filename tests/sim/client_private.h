@@ -1,4 +1,4 @@
-/* client_private.h: a client's inside, for client.c, client_lock.c, client_rewrite.c and client_temp.c. */
+/* client_private.h: a client's inside, for client.c and the programs in client_*.c. */
 #pragma once
 
 #include "client.h"
@@ -21,6 +21,11 @@ struct rewrite {
         unsigned steps, index; /* writes that are left; the next piece */
         uint64_t offset;
         bool has_lost; /* a close has failed */
+};
+enum switch_way { SWITCH_REWRITE, SWITCH_OVERWRITE, SWITCH_FTRUNCATE, SWITCH_TRUNCATE };
+struct switching {
+        enum switch_way way;
+        const char *value; /* a truncation takes its length */
 };
 struct client;
 struct call { /* one request under way */
@@ -47,6 +52,7 @@ struct client {
         GHashTable *seen; /* ino -> value last read */
         struct temp_file temp;
         struct rewrite rewrite;
+        struct switching switching;
         void (*after_pause)(struct client *c);
         /* of a locker */
         struct hold want;
@@ -79,6 +85,7 @@ uint64_t client_value_read(const struct client *c);    /* of the data that the l
 
 void temp_client_begin(struct client *c);
 void rewrite_begin(struct client *c);
+void switch_begin(struct client *c);
 void locker_begin(struct client *c);
 void locker_died(struct client *c);
 void locker_answered(struct client *c, int error); /* 0: it has the lock */

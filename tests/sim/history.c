@@ -193,6 +193,8 @@ void history_commit(struct node *x, const struct repl_effect *f) {
                         holds_applied(x, r->value, &r->origin);
                 if (r->kind == OP_WRITE && s->config.slow_writers)
                         rewrite_applied(x, f->commit.op->write.ino);
+                if (r->kind == OP_WRITE && s->config.repeats)
+                        switch_applied(x, r, f->commit.op->write.ino);
         } else if (r->parent != x->record) {
                 sim_violation(s, VERDICT_SAFETY, "history", "node %u reaches a known state at %" G_GUINT64_FORMAT " from another one",
                               x->i + 1, r->seq);

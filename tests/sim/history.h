@@ -20,6 +20,11 @@ struct record {
         size_t head_len, payload_len;
         struct op_result result;
         uint64_t ino, value; /* a register's write */
+        struct {             /* with --repeats: what a write has left */
+                uint64_t ino, size;
+                char start[4];
+                uint64_t returned_at; /* us; 0: its caller has not been told of a success */
+        } written;
 };
 
 struct history *history_new(struct sim *s);

@@ -62,6 +62,7 @@ static void usage(FILE *to) {
                     "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N[,SCRIPT:N]]: so many seeds of each, one after the other\n"
                     "  --old-release     all nodes speak protocol version 1 until the faults end\n"
                     "  --slow-writers    the programs keep files open and locked across faults, and write in steps\n"
+                    "  --repeats         the programs also write the same few values again and again\n"
                     "  --temp-names      the programs mostly write files through temporary names\n"
                     "  --txn             every node also submits transactions\n"
                     "  --flood           writers fill the ring whenever a node catches up\n"
@@ -340,6 +341,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
         case 'W':
                 p->config.slow_writers = true;
                 break;
+        case 'Q':
+                p->config.repeats = true;
+                break;
         case 'E':
                 p->config.temp_names = true;
                 break;
@@ -400,6 +404,7 @@ int main(int argc, char **argv) {
                                                 {"old-release", 0, 0, 'O'},
                                                 {"temp-names", 0, 0, 'E'},
                                                 {"slow-writers", 0, 0, 'W'},
+                                                {"repeats", 0, 0, 'Q'},
                                                 {"flood", 0, 0, 'F'},
                                                 {"hung-disk", 0, 0, 'U'},
                                                 {"local", 0, 0, 'A'},

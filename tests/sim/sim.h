@@ -127,6 +127,7 @@ struct sim_config {
         uint64_t hash_seed;
         int script;          /* a scripted schedule instead of drawn faults; -1: none */
         bool old_release;    /* all nodes speak protocol version 1 until the faults end */
+        bool repeats;        /* the clients also write the same few values again and again */
         bool slow_writers;   /* the clients keep files open and locked across faults, and write in steps */
         bool temp_names;     /* the clients mostly write through temporary names */
         bool txn;            /* every node also submits transactions */
