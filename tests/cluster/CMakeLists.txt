@@ -10,6 +10,8 @@ add_test(NAME cluster.checker COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOUR
 set_tests_properties(cluster.checker PROPERTIES LABELS quick TIMEOUT 30)
 add_test(NAME cluster.kept_checker COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/kept.py)
 set_tests_properties(cluster.kept_checker PROPERTIES LABELS quick TIMEOUT 30)
+add_test(NAME cluster.repeats_checker COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_repeats.py)
+set_tests_properties(cluster.repeats_checker PROPERTIES LABELS quick TIMEOUT 60)
 
 # A wall clock that jumps, for the daemons of one nemesis.
 add_library(clockjump MODULE clockjump.c)

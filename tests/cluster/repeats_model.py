@@ -20,6 +20,7 @@ GATHER_TIME = 1
 Entry = collections.namedtuple('Entry', 'inode kind data mode xattr')
 # The inode that a client has found. `emptied`: its O_TRUNC has taken effect already.
 Handle = collections.namedtuple('Handle', 'inode emptied', defaults=(False,))
+LOST = Handle('an inode of a history that was discarded')
 # One way in which a step can have happened. `ordered`: as an operation, and not as a read.
 Effect = collections.namedtuple('Effect', 'tree handle ordered')
 
@@ -146,11 +147,11 @@ def edit(variants):
     """A change through the handle. That of a file without a name stays on its node."""
     def change(tree, handle, _step, *args):
         entry = entry_of(tree, handle)
-        if not entry:
+        if entry:
+            for fields in variants(entry, handle, *args):
+                yield Effect(with_inode(tree, entry._replace(**fields)), handle, True)
+        elif handle != LOST:
             yield Effect(tree, handle, False)
-            return
-        for fields in variants(entry, handle, *args):
-            yield Effect(with_inode(tree, entry._replace(**fields)), handle, True)
     return change
 
 
@@ -228,10 +229,10 @@ def put(tree, handle, step, name, data, mode, condition):
         return
     if condition is not None and condition != (old.data if old else 'absent'):
         return
-    new = old or Entry(step, FILE, data, 0o644, None)
-    new = new._replace(inode=new.inode if new.data == data else step, data=data,
-                       mode=mode or new.mode)
-    yield Effect(with_inode(with_entry(tree, name, new), new), handle, True)
+    new = Entry(step, FILE, data, mode or (old.mode if old else 0o644), old and old.xattr)
+    if old and old.data == data:  # only new content is promised a new inode
+        yield Effect(with_inode(tree, new._replace(inode=old.inode)), handle, True)
+    yield Effect(with_entry(tree, name, new), handle, True)
 
 
 def apply(tree, handle, step, source, delete):

@@ -7,14 +7,15 @@ tree. The search is depth-first, and visits no state twice. The order must respe
 - An operation comes after every step that had ended when it began.
 - A read comes after the operations that its node had to show by then. It can come before others
   that had returned, so a node that is behind reads an old tree.
+- A read may show an operation of another node that is still under way.
 - An operation with an unknown outcome happens at any time before its client's next one, or never.
 - Once a node has made a change that is lost or unknown, it may show a history that nobody keeps.
   Its reads prove nothing until it has joined a later epoch, or an operation of it has stayed.
 """
 import collections
 
-from repeats_model import (CHANGES, GIVE_HANDLE, REFUSED, UNKNOWN, USE_HANDLE, Handle, effects,
-                           is_torn, listing, tree_of)
+from repeats_model import (CHANGES, GIVE_HANDLE, LOST, REFUSED, UNKNOWN, USE_HANDLE, Handle,
+                           effects, is_torn, listing, tree_of)
 
 BUDGET = 400_000  # states
 
@@ -35,6 +36,25 @@ def must_show(read, operation):
     return read.begun > operation.shown_at and read.epoch >= operation.shown_epoch
 
 
+def is_disturbed(operation):
+    """A node that was cut off may have applied it, at another place than the others."""
+    return operation.outcome == UNKNOWN or operation.may_be_lost or not operation.epoch
+
+
+def is_excused(read, client):
+    in_doubt = client.doubt is not None and read.epoch <= client.doubt
+    return read.what != 'unexpected' and (in_doubt or read.may_go_back)
+
+
+def followed_by(line, users):
+    """The steps after which a client passes its handle to one of `users`."""
+    needed = False
+    for step in reversed(line):
+        if needed:
+            yield step
+        needed = step.what in users or (needed and step.what not in GIVE_HANDLE)
+
+
 class Search:
     def __init__(self, steps, final):
         self.steps, self.final = steps, final
@@ -42,13 +62,9 @@ class Search:
         self.lines = [[s for s in kept if s.node == n] for n in sorted({s.node for s in kept})]
         self.windows = {s: self.window(s) for s in kept if s.what in CHANGES}
         self.required = {s: self.requires(s) for s in kept}
-        self.needs_handle = set()  # the steps after which a client still uses its handle
-        for line in self.lines:
-            needed = False
-            for step in reversed(line):
-                if needed:
-                    self.needs_handle.add(step)
-                needed = step.what in USE_HANDLE or (needed and step.what not in GIVE_HANDLE)
+        self.needs_handle = {s for line in self.lines for s in followed_by(line, USE_HANDLE)}
+        self.changes_follow = {s for line in self.lines
+                               for s in followed_by(line, CHANGES.keys() & USE_HANDLE)}
 
     def window(self, operation):
         """For each client, the least and the most steps that it has taken before the operation."""
@@ -67,25 +83,29 @@ class Search:
         return all(low <= c.at <= high for c, (low, high) in zip(clients, self.windows[operation]))
 
     def under_way(self, read, tree, clients):
-        """The trees after one more operation of another node, which had begun by then."""
+        """The trees after one more operation of another node, whose place was not certain yet."""
         for line, client in zip(self.lines, clients):
             coming = [(s, client.handle) for s in line[client.at:client.at + 1]]
             for step, handle in (*client.unknown, *coming):
-                if step.node != read.node and step.what in CHANGES and step.begun < read.ended:
+                if (step.node != read.node and step.what in CHANGES and step.begun < read.ended
+                        and (step.ended > read.begun or is_disturbed(step))):
                     yield from (e.tree for e in effects(step, tree, handle) if e.ordered)
 
     def read(self, step, tree, clients, client):
         """The handles that the client can have after a read."""
-        if step.what != 'unexpected' and (client.doubt is not None or step.may_go_back):
-            found = [None, *(Handle(e.inode) for e in tree if e)]
-            return found if step.what in ('find', 'open') else [client.handle]
+        if is_excused(step, client):
+            if step.what not in GIVE_HANDLE or step not in self.changes_follow:
+                return [client.handle]
+            return [*(Handle(e.inode) for e in tree if e), None if step.may_go_back else LOST]
         handles = [e.handle for e in effects(step, tree, client.handle) if not e.ordered]
-        if step.what in CHANGES or step.what == 'equals' or (handles and step.what != 'find'):
+        if handles or step.what in CHANGES or step.what == 'equals':
             return handles
         for later in self.under_way(step, tree, clients):
-            handles += [e.handle for e in effects(step, later, client.handle)]
-            handles += [client.handle] * is_torn(step, tree, later, client.handle)
-        return handles
+            if any(effects(step, later, client.handle)):
+                return [LOST if step.what == 'find' else client.handle]
+            if is_torn(step, tree, later, client.handle):
+                return [client.handle]
+        return []
 
     def take(self, step, tree, clients, client):
         """Yields the tree and the client after its next step, the likeliest first."""
@@ -108,7 +128,7 @@ class Search:
         elif any(not e.ordered for e in effects(step, tree, client.handle)):
             yield tree, client
         if step.may_be_lost:
-            handle = None if step.what in ('make', 'open') else client.handle
+            handle = LOST if step.what in GIVE_HANDLE else client.handle
             yield tree, client._replace(handle=handle, doubt=step.after)
 
     def settle(self, tree, clients, client):
@@ -126,11 +146,12 @@ class Search:
                 client = client._replace(handle=None)
             yield new, (*clients[:k], client, *clients[k + 1:])
 
-    def is_harmless(self, step, clients):
+    def is_harmless(self, step, clients, client):
         """If this step is possible now, no order is lost by taking it first."""
         if step.what in CHANGES and step.outcome != UNKNOWN:
             return False
-        if step.what == 'find' and step in self.needs_handle:
+        matters = self.changes_follow if is_excused(step, client) else self.needs_handle
+        if step.what == 'find' and step in matters:
             return False  # later, it may find another inode
         return all(c.at >= least for c, least in zip(clients, self.required[step]))
 
@@ -139,7 +160,8 @@ class Search:
         coming = {k: line[clients[k].at] for k, line in enumerate(self.lines)
                   if clients[k].at < len(line)}
         for k, step in coming.items():
-            if self.is_harmless(step, clients) and (move := next(self.moves(k, *state), None)):
+            if (self.is_harmless(step, clients, clients[k])
+                    and (move := next(self.moves(k, *state), None))):
                 yield move
                 return
         for k in sorted(coming, key=lambda k: coming[k].ended):
