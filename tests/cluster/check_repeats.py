@@ -64,7 +64,8 @@ def apply(node, at, source, **fields):
 
 
 def slow_rewrite(gathered):
-    return (find(1, 1) + step(1, 1, 'early truncation', until=5, gathered=gathered)
+    return (find(1, 1) + step(1, 1, 'early truncation', until=5, gathered=gathered,
+                              may_be_skipped=True)
             + step(1, 1, 'rewrite', OFF, until=5) + read(2, 2, b''))
 
 

@@ -182,7 +182,7 @@ class Client:
         begun = opened.begun if flags & os.O_TRUNC else changed.begun
         if flags & os.O_TRUNC and not changed.error:
             self.add(sent, 'early truncation', begun=begun, gathered=changed.ended - begun,
-                     outcome=DONE if sent.outcome == DONE else UNKNOWN)
+                     may_be_skipped=True, outcome=DONE if sent.outcome == DONE else UNKNOWN)
         if not changed.error:
             self.add(sent, what, value, begun=begun, waited=sync)
             return
@@ -324,7 +324,8 @@ class Client:
         """Returns the call, with the outcome that the command reports."""
         call = Call(subprocess.run, [*self.coterie, *words], input=data, capture_output=True)
         status, message = call.value.returncode, call.value.stderr.decode().strip()
-        if status in (EXIT_NO_QUORUM, EXIT_CONDITION) or 'nothing was changed' in message:
+        denies = 'nothing was changed' in message and 'incomplete' not in message
+        if status in (EXIT_NO_QUORUM, EXIT_CONDITION) or denies:
             call.outcome = REFUSED
         elif status != 0:
             call.outcome = UNKNOWN
@@ -351,6 +352,8 @@ class Client:
         call = self.command('apply', f'{self.sources}/{i}', '--to', self.inside,
                             *['--delete'] * delete)
         self.add(call, 'apply', SOURCES[i], delete, waited=True)
+        if call.outcome != REFUSED:  # a second transaction may correct what the first overlooked
+            self.add(call, 'apply', SOURCES[i], delete, waited=True, may_be_skipped=True)
         if call.outcome == DONE:
             self.add(call, 'equals', SOURCES[i], delete)
 

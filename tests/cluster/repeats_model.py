@@ -37,12 +37,12 @@ class Step:
     before: int = 1  # the node's epoch before and after the call; 0: it was not synced
     after: int = 1
     gathered: float = 0  # of an early truncation: the seconds from the open to the write
+    may_be_skipped: bool = False  # the call may have done without this step
     note: str = ''
     # Set by apply_promises():
     shown_at: float = math.inf  # from then on, members of `shown_epoch` and later ones show it
     shown_epoch: float = math.inf
     may_be_lost: bool = False
-    may_be_skipped: bool = False
     may_go_back: bool = False
 
     @property
@@ -309,7 +309,6 @@ def apply_promises(steps, local, with_records=(), without_power=()):
         step.may_go_back = step.node in without_power and not step.epoch
         if step.what == 'early truncation':
             # O_TRUNC is an operation of its own only if time or a transaction sends it.
-            step.may_be_skipped = True
             if step.gathered < GATHER_TIME and not any(
                     t.node == step.node and overlaps(t, step.begun, step.begun + step.gathered)
                     for t in transactions):

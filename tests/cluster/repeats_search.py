@@ -180,7 +180,7 @@ class Search:
         for line, client in zip(self.lines, clients):
             step = line[client.at] if client.at < len(line) else None
             if (step and step.what in ('make', 'remove', 'link', 'put', 'apply')
-                    and not step.may_be_lost
+                    and not step.may_be_lost and not step.may_be_skipped
                     and any(c.at > high for c, (_, high) in zip(clients, self.windows[step]))):
                 return True
         return False
