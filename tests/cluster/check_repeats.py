@@ -8,7 +8,8 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
-from repeats_model import DIRECTORY, FILE, REFUSED, UNKNOWN, Step, apply_promises  # noqa: E402
+from repeats_model import (DIRECTORY, FILE, REFUSED, UNKNOWN, PowerCut, Step,  # noqa: E402
+                           apply_promises)
 from repeats_search import Undecided, Unexplained, explain  # noqa: E402
 
 ON, OFF = b'on\n', b'off\n'
@@ -16,6 +17,7 @@ BEHIND = {'before': 1, 'after': 1}  # all other steps are in epoch 2
 LATER = {'before': 3, 'after': 3}
 LOCAL = {'local': True}
 RECORDS = {'local': True, 'with_records': (1,)}
+POWER_CUT = {'local': True, 'power_cuts': [PowerCut(1, 5, 6)]}
 
 
 def file(data, mode=0o644, xattr=None):
@@ -105,7 +107,7 @@ ACCEPTED = {
                                              ends(OFF, file(OFF))),
     'local: another node shows it later': (write(1, 1, OFF) + read(2, 2, ON), ends(OFF), LOCAL),
     'local: lost with a record': (write(1, 1, OFF) + read(1, 2, OFF), ends(ON), RECORDS),
-    'local: lost with the power': (write(1, 1, OFF), ends(ON), {**LOCAL, 'without_power': (1,)}),
+    'local: lost with the power': (write(1, 1, OFF), ends(ON), POWER_CUT),
     'local: another fsync got the error': (
         write(1, 1, OFF) + fsync(1, 2, outcome=UNKNOWN) + fsync(1, 3), ends(ON), RECORDS),
     'local: the first winner is lost': (create(1, 1) + create(2, 2), ends(ON, c=file(b'')),
@@ -153,6 +155,8 @@ REJECTED = {
     'local: the writer reads old bytes': (write(1, 1, OFF) + read(1, 2, ON), ends(OFF), LOCAL),
     'local: lost without a record': (write(1, 1, OFF), ends(ON), LOCAL),
     'local: lost although fsync succeeded': (write(1, 1, OFF) + fsync(1, 2), ends(ON), RECORDS),
+    'local: lost with the power after an fsync': (write(1, 1, OFF) + fsync(1, 2), ends(ON),
+                                                  POWER_CUT),
     'local: a transaction is lost': (put(1, 1, OFF), ends(ON), RECORDS),
     'local: a lost write is read after rejoining': (
         write(1, 1, OFF) + read(1, 2, OFF, **LATER), ends(ON), RECORDS),

@@ -23,6 +23,7 @@ Handle = collections.namedtuple('Handle', 'inode emptied', defaults=(False,))
 LOST = Handle('an inode of a history that was discarded')
 # One way in which a step can have happened. `ordered`: as an operation, and not as a read.
 Effect = collections.namedtuple('Effect', 'tree handle ordered')
+PowerCut = collections.namedtuple('PowerCut', 'node begun ended')
 
 
 @dataclasses.dataclass(eq=False)
@@ -287,26 +288,25 @@ def overlaps(step, begun, ended):
     return step.begun <= ended and step.ended >= begun
 
 
-def is_confirmed(step, fsyncs):
-    """An fsync on its node has succeeded since, and none has reported a loss before that."""
+def is_confirmed(step, fsyncs, power_cuts):
+    """An fsync on its node has succeeded since, and would have reported its loss: no other fsync
+    has failed before that, and the node has not rebooted."""
     own = [f for f in fsyncs if f.node == step.node]
     good = min((f.ended for f in own if f.outcome == DONE and f.waited and f.begun >= step.ended),
                default=None)
-    return good is not None and not any(
-        f.outcome != DONE and overlaps(f, step.begun, good) for f in own)
+    failures = [*(f for f in own if f.outcome != DONE), *power_cuts]
+    return good is not None and not any(overlaps(f, step.begun, good) for f in failures)
 
 
-def apply_promises(steps, local, with_records=(), without_power=()):
-    """Completes all steps of a run.
-
-    `with_records`: the nodes that saved conflict records. `without_power`: those that lost power.
-    """
+def apply_promises(steps, local, with_records=(), power_cuts=()):
+    """Completes all steps of a round. `with_records`: the nodes that saved conflict records."""
     fsyncs = [s for s in steps if s.what == 'fsync']
     transactions = [s for s in steps if s.what in TRANSACTIONS]
     barriers = sorted((s for s in fsyncs + transactions
                        if s.outcome == DONE and s.waited and s.after), key=lambda s: s.ended)
     for step in steps:
-        step.may_go_back = step.node in without_power and not step.epoch
+        cuts = [cut for cut in power_cuts if cut.node == step.node]
+        step.may_go_back = not step.epoch and any(cut.begun < step.ended for cut in cuts)
         if step.what == 'early truncation':
             # O_TRUNC is an operation of its own only if time or a transaction sends it.
             if step.gathered < GATHER_TIME and not any(
@@ -318,7 +318,8 @@ def apply_promises(steps, local, with_records=(), without_power=()):
         shown_by = step
         if local and not step.waited:
             shown_by = next((b for b in barriers if b.begun >= step.ended), None)
-            step.may_be_lost = (step.node in without_power
-                                or step.node in with_records and not is_confirmed(step, fsyncs))
+            step.may_be_lost = (
+                (step.node in with_records or any(cut.ended > step.begun for cut in cuts))
+                and not is_confirmed(step, fsyncs, cuts))
         if shown_by and shown_by.after:
             step.shown_at, step.shown_epoch = shown_by.ended, shown_by.after

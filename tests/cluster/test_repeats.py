@@ -20,7 +20,7 @@ from cluster import FACTOR
 from harness import at_least, eq, group_options, test, volume
 from nemesis import ALL, NEMESES, Behind, BehindDaemon, Lagging
 from repeats_client import SOURCES, Client, final_step, make_sources
-from repeats_model import CHANGES, DONE, apply_promises
+from repeats_model import CHANGES, DONE, REFUSED, UNKNOWN, PowerCut, apply_promises
 from repeats_search import explain
 
 group_options(__name__, long=True, serial_if_long=True, seconds=80)
@@ -50,18 +50,19 @@ def schedule(r):
 
 
 class PowerWatch:
-    """The cluster as a nemesis sees it; notes which nodes lose power."""
+    """The cluster as a nemesis sees it; notes when nodes lose power."""
 
     def __init__(self, c):
-        self.c, self.without_power = c, set()
+        self.c, self.power_cuts = c, []
 
     def __getattr__(self, name):
         return getattr(self.c, name)
 
     def script(self, command, *words):
+        begun = time.monotonic()
+        self.c.script(command, *words)
         if command == 'powercut':
-            self.without_power.update(words)
-        return self.c.script(command, *words)
+            self.power_cuts += [PowerCut(n, begun, time.monotonic()) for n in words]
 
 
 class Run:
@@ -156,7 +157,7 @@ class Run:
         with_records = self.settle()
         every = [step for of_one in steps.values() for step in of_one]
         local = self.acknowledge == 'local' and 'file' not in needs(kind)[0]
-        apply_promises(every, local, with_records, watch.without_power)
+        apply_promises(every, local, with_records, watch.power_cuts)
         self.outcomes.update((s.what, s.outcome) for s in every if s.what in CHANGES)
         for directory in directories:
             self.judge(directory, steps[directory])
@@ -189,7 +190,7 @@ class Run:
             self.round(kind)
         self.c.notes.append(
             f'{len(self.faults)} rounds ({", ".join(sorted(set(self.faults)))}); changes: '
-            + ', '.join(f'{self.count(o)} {o}' for o in (DONE, 'refused', 'unknown'))
+            + ', '.join(f'{self.count(o)} {o}' for o in (DONE, REFUSED, UNKNOWN))
             + f'; the longest search had {self.states} states')
         for what in CHANGES.keys() - {'early truncation'}:
             at_least(self.outcomes[what, DONE], 1, f'successful calls of the kind {what}')
