@@ -103,8 +103,11 @@ class Behind(Nemesis):
         n = self.r.choice(ALL)
         self.c.script('stop', n, self.what)
         self.c.wait_primary([m for m in ALL if m != n], 60, synced=2)
-        self.pause(1, 2)
+        self.while_behind(n)
         self.c.script('cont', n, self.what)
+
+    def while_behind(self, node):
+        self.pause(1, 2)
 
 
 class BehindDaemon(Behind):

@@ -27,13 +27,23 @@ group_options(__name__, long=True, serial_if_long=True, seconds=80)
 
 TOKEN_MS = 1000
 SECONDS = volume(25, 900)
-# For each directory, the mean seconds between the actions of a client. Quick clients collide.
-# Slow ones begin a call late in a fault, and leave its result for others to see.
-PAUSES = (0.01, 0.05, 0.2, *[0.7] * 8, *[1.5] * 16)
-ACTIONS = 100  # of a client in a round, at most
+# How the clients of a directory work. `pause`: the mean seconds between their actions.
+Pace = collections.namedtuple('Pace', 'pause actions on_cue', defaults=(False,))
+# Quick clients collide, and slow ones leave their results for others to see. Both are soon stuck in
+# a call if their node is behind. So some begin only on a cue: first the others, then that node.
+PACES = (Pace(0.01, 100), Pace(0.05, 100), Pace(0.2, 100), *[Pace(1, 100)] * 9,
+         *[Pace(0.05, 2, on_cue=True)] * 24)
 BEHIND = (Behind, Lagging, Behind, BehindDaemon)
 # A power cut of all nodes may take back what was not flushed, which cluster.matrix judges.
 OTHERS = tuple(n for n in NEMESES.values() if not hasattr(n, 'only'))
+
+Worker = collections.namedtuple('Worker', 'node directory pace process pipe')
+
+
+def tell(workers, word):
+    for w in workers:
+        w.pipe.send(word)
+    return workers
 
 
 def needs(nemesis):
@@ -83,48 +93,65 @@ class Run:
             self.started_with = options, preload
         self.c.wait_primary(ALL, 60, synced=3)
 
-    def work(self, node, directory, pause, seed, stop, pipe):
+    def work(self, node, directory, pace, seed, pipe):
         """The process of one client."""
         c = self.c
-        os.umask(0o022)
         os.chdir(c.mnt(node) / directory)
         coterie = ['nsenter', '-t', str(c.init_pid(node)), '-m', '-n', '-u', '-p', '--',
                    str(c.bin / 'coterie')]
         client = Client(node, random.Random(seed), '../.coterie/status', coterie,
                         f'/mnt/{directory}', self.sources)
         pipe.send('ready')
-        client.run(pause, ACTIONS, stop.poll)
+        pipe.recv()
+        client.run(pace.pause, pace.actions, stop=pipe.poll)
         pipe.send(client.steps)
+        time.sleep(3600)  # until it is killed, so that its pipe stays open
+
+    def start_worker(self, node, directory, pace):
+        ours, theirs = self.processes.Pipe()
+        process = self.processes.Process(
+            target=self.work, args=(node, directory, pace, self.random.random(), theirs))
+        process.start()
+        theirs.close()
+        return Worker(node, directory, pace, process, ours)
+
+    def strike(self, nemesis, workers):
+        """Lets the workers begin, and has the fault come and go."""
+        cued = [w for w in workers if w.pace.on_cue and isinstance(nemesis, Behind)]
+
+        def while_behind(node):
+            ahead = tell([w for w in cued if w.node != node], 'begin')
+            self.c.wait(lambda: all(w.pipe.poll() for w in ahead), 30, 'the others make changes')
+            tell([w for w in cued if w.node == node], 'begin')
+            nemesis.pause(0.7, 1.2)
+
+        nemesis.while_behind = while_behind
+        tell([w for w in workers if w not in cued], 'begin')
+        nemesis.pause(0.2, 0.6)
+        nemesis.once()
+        nemesis.mend()
+        self.c.wait_primary(ALL, 90, synced=3)
+        nemesis.pause(0.1, 0.4)
 
     def record(self, nemesis, directories):
         """Returns the steps by directory."""
-        stop, stopper = self.processes.Pipe(duplex=False)
-        clients, steps = [], {d: [] for d in directories}
+        workers, steps = [], {d: [] for d in directories}
         try:
-            for directory, pause in zip(directories, PAUSES):
+            for directory, pace in zip(directories, PACES):
                 for node in ALL:
-                    ours, theirs = self.processes.Pipe(duplex=False)
-                    process = self.processes.Process(target=self.work, args=(
-                        node, directory, pause, self.random.random(), stop, theirs))
-                    process.start()
-                    theirs.close()
-                    clients.append((directory, process, ours))
-            for _, _, pipe in clients:
-                pipe.recv()
-            nemesis.pause(0.2, 0.6)
-            nemesis.once()
-            nemesis.mend()
-            self.c.wait_primary(ALL, 90, synced=3)
-            nemesis.pause(0.1, 0.4)
-            stopper.send('stop')
-            for directory, _, pipe in clients:
-                assert pipe.poll(90 * FACTOR), f'a client in {directory} hangs'
-                steps[directory] += pipe.recv()
+                    workers.append(self.start_worker(node, directory, pace))
+            for w in workers:
+                w.pipe.recv()
+            self.strike(nemesis, workers)
+            for w in tell(workers, 'stop'):
+                assert w.pipe.poll(90 * FACTOR), f'node {w.node} hangs in {w.directory}'
+                steps[w.directory] += w.pipe.recv()
         finally:
-            for _, process, pipe in clients:
-                process.kill()
-                process.join(10)
-                pipe.close()
+            for w in workers:
+                w.process.kill()
+            for w in workers:
+                w.process.join(1)
+                w.pipe.close()
         return steps
 
     def settle(self):
@@ -148,7 +175,7 @@ class Run:
         c, number = self.c, len(self.faults)
         self.faults.append(kind.__name__)
         self.prepare(kind)
-        directories = [f'{number}-{i}' for i in range(len(PAUSES))]
+        directories = [f'{number}-{i}' for i in range(len(PACES))]
         for directory in directories:
             shutil.copytree(self.sources / '0', c.mnt(1) / directory)
         self.barrier()
