@@ -357,18 +357,18 @@ class Client:
         if call.outcome == DONE:
             self.add(call, 'equals', SOURCES[i], delete)
 
-    WEIGHTS = {look: 14, rewrite: 16, save_again: 14, overwrite: 8, append: 4, create: 3,
+    WEIGHTS = {look: 14, rewrite: 16, save_again: 22, overwrite: 8, append: 4, create: 3,
                truncate: 7, chmod: 5, xattr: 4, unlink: 4, rmdir: 2, mkdir: 1, symlink: 1,
                rename: 4, link: 3, put: 3, apply: 4}
 
-    def run(self, pause, actions, stop):
+    def run(self, pause, actions, name_weights, stop):
         """Acts until `stop(seconds)`, which waits, returns true. `pause`: the mean in between."""
         epoch = self.epoch()
         for _ in range(actions):
             if stop(self.random.expovariate(1 / pause)):
                 break
             first = len(self.steps)
-            name = self.random.choices(NAMES, (6, 2, 1))[0]
+            name = self.random.choices(NAMES, name_weights)[0]
             action = self.random.choices(list(self.WEIGHTS), self.WEIGHTS.values())[0]
             action(self, name)
             if action is not Client.look and self.random.random() < 0.6:

@@ -28,11 +28,12 @@ group_options(__name__, long=True, serial_if_long=True, seconds=80)
 TOKEN_MS = 1000
 SECONDS = volume(25, 900)
 # How the clients of a directory work. `pause`: the mean seconds between their actions.
-Pace = collections.namedtuple('Pace', 'pause actions on_cue', defaults=(False,))
+Pace = collections.namedtuple('Pace', 'pause actions name_weights on_cue',
+                              defaults=((6, 2, 1), False))
 # Quick clients collide, and slow ones leave their results for others to see. Both are soon stuck in
 # a call if their node is behind. So some begin only on a cue: first the others, then that node.
 PACES = (Pace(0.01, 100), Pace(0.05, 100), Pace(0.2, 100), *[Pace(1, 100)] * 9,
-         *[Pace(0.05, 2, on_cue=True)] * 24)
+         *[Pace(0.05, 2, (1, 0, 0), on_cue=True)] * 24)
 BEHIND = (Behind, Lagging, Behind, BehindDaemon)
 # A power cut of all nodes may take back what was not flushed, which cluster.matrix judges.
 OTHERS = tuple(n for n in NEMESES.values() if not hasattr(n, 'only'))
@@ -103,7 +104,7 @@ class Run:
                         f'/mnt/{directory}', self.sources)
         pipe.send('ready')
         pipe.recv()
-        client.run(pace.pause, pace.actions, stop=pipe.poll)
+        client.run(pace.pause, pace.actions, pace.name_weights, stop=pipe.poll)
         pipe.send(client.steps)
         time.sleep(3600)  # until it is killed, so that its pipe stays open
 
