@@ -16,7 +16,7 @@ FILE, DIRECTORY, SYMLINK = 'file', 'directory', 'symlink'
 DONE, REFUSED, UNKNOWN = 'done', 'refused', 'unknown'
 GATHER_TIME = 1
 
-# `inode` is the step that made it, and `data` the content or a symlink's target.
+# `inode` is any value that tells inodes apart, and `data` the content or a symlink's target.
 Entry = collections.namedtuple('Entry', 'inode kind data mode xattr')
 # The inode that a client has found. `emptied`: its O_TRUNC has taken effect already.
 Handle = collections.namedtuple('Handle', 'inode emptied', defaults=(False,))

@@ -15,9 +15,9 @@ tree. The search is depth-first, and visits no state twice. The order must respe
 import collections
 
 from repeats_model import (CHANGES, GIVE_HANDLE, LOST, REFUSED, UNKNOWN, USE_HANDLE, Handle,
-                           effects, is_torn, listing, tree_of)
+                           effects, is_torn, links, listing, tree_of)
 
-BUDGET = 400_000  # states
+BUDGET = 1_000_000  # states
 
 # at: the index of its next step. unknown: (step, handle) of operations that may still happen.
 # doubt: the epoch in which it made a change that may be lost, or None.
@@ -53,6 +53,22 @@ def followed_by(line, users):
         if needed:
             yield step
         needed = step.what in users or (needed and step.what not in GIVE_HANDLE)
+
+
+def renumbered(state):
+    """Gives each inode the number of its first name, so that states which differ only in who made
+    the inodes are equal."""
+    tree, clients = state
+    numbers = {e.inode: i for e, i in zip(tree, links(tree)) if e}
+
+    def follow(handle):
+        if handle and handle.inode in numbers:
+            return Handle(numbers[handle.inode], handle.emptied)
+        return LOST if handle == LOST else None
+
+    return (tuple(e and e._replace(inode=numbers[e.inode]) for e in tree),
+            tuple(Client(c.at, follow(c.handle), tuple((s, follow(h)) for s, h in c.unknown),
+                         c.doubt) for c in clients))
 
 
 class Search:
@@ -202,7 +218,7 @@ class Search:
                 furthest, depth = state, taken
             if len(seen) >= budget:
                 raise Undecided(f'no answer after {budget} states\n' + self.describe(furthest))
-            stack.append(self.successors(state))
+            stack.append(map(renumbered, self.successors(state)))
         raise Unexplained('no order explains the calls\n' + self.describe(furthest))
 
     def describe(self, state):
