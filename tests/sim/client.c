@@ -346,12 +346,12 @@ static void begin(struct client *c) {
         c->life = c->x->life;
         c->fh = c->ino = 0;
         s->operations++;
-        if (s->config.temp_names && sim_chance(s, 70)) {
+        if (c->id == SWITCHER) {
+                switch_begin(c);
+        } else if (s->config.temp_names && sim_chance(s, 70)) {
                 temp_client_begin(c);
         } else if (s->config.slow_writers && sim_chance(s, 40)) {
                 rewrite_begin(c);
-        } else if (s->config.repeats && sim_chance(s, 50)) {
-                switch_begin(c);
         } else if (dice < 55) { /* a register: one writer of each per node, so that no two writes are gathered into one */
                 bool write = dice < 28;
                 c->name = (unsigned)sim_below(s, REGISTERS / CLIENTS_PER_NODE) * CLIENTS_PER_NODE +
@@ -439,10 +439,12 @@ static void wake(struct sim *s, void *object, uint64_t value) {
         (void)value;
         if (c->busy || s->clients->stopped)
                 return;
-        if (c->x->up && !c->x->paused && c->x->repl && !cluster_node_idles(c->x))
-                c->id < CLIENTS_PER_NODE ? begin(c) : locker_begin(c);
-        else
+        if (!c->x->up || c->x->paused || !c->x->repl || cluster_node_idles(c->x) || (c->id == SWITCHER && !switch_is_due(c)))
                 think(c);
+        else if (c->id < CLIENTS_PER_NODE || c->id == SWITCHER)
+                begin(c);
+        else
+                locker_begin(c);
 }
 
 static void think(struct client *c) {
@@ -451,7 +453,7 @@ static void think(struct client *c) {
                               ? sim_between(s, 50 * SIM_MS, 400 * SIM_MS)
                               : sim_between(s, 100, sim_chance(s, 10) ? 2 * SIM_S : 200 * SIM_MS);
 
-        if (c->id >= CLIENTS_PER_NODE)
+        if (c->id >= CLIENTS_PER_NODE && c->id != SWITCHER)
                 us += sim_between(s, 20 * SIM_MS, 400 * SIM_MS);
         if (!cluster_is_plain(s)) /* there the editors do most of the work */
                 us *= 2 * s->n;
@@ -499,16 +501,17 @@ static void watch(struct sim *s, void *object, uint64_t value) {
 
 struct clients *clients_new(struct sim *s) {
         struct clients *all = NEW(struct clients);
+        unsigned per_node = CLIENTS_PER_NODE + LOCKERS_PER_NODE + s->config.repeats;
 
-        all->n = s->n * (CLIENTS_PER_NODE + LOCKERS_PER_NODE);
+        all->n = s->n * per_node;
         all->all = xcalloc(all->n, sizeof *all->all);
         all->left_behind = g_array_new(FALSE, FALSE, sizeof(struct temp_file));
         s->clients = all;
         for (unsigned k = 0; k < all->n; k++) {
                 struct client *c = &all->all[k];
 
-                c->x = &s->nodes[k / (CLIENTS_PER_NODE + LOCKERS_PER_NODE)];
-                c->id = k % (CLIENTS_PER_NODE + LOCKERS_PER_NODE);
+                c->x = &s->nodes[k / per_node];
+                c->id = k % per_node;
                 c->seen = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_free);
                 think(c);
         }

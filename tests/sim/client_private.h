@@ -7,6 +7,7 @@
 
 #define CLIENTS_PER_NODE 2u
 #define LOCKERS_PER_NODE 2u /* these take locks, and nothing else */
+#define SWITCHER         (CLIENTS_PER_NODE + LOCKERS_PER_NODE) /* the id of one more, with --repeats */
 
 #define TEMP_FILE_SIZE 48u /* too small to be compressed */
 
@@ -72,6 +73,7 @@ struct clients {
         unsigned n;
         bool stopped;
         uint64_t next_value, next_owner;
+        uint64_t switched_seq; /* of the latest change that returned to a SWITCHER */
         GArray *left_behind; /* struct temp_file */
 };
 
@@ -85,6 +87,7 @@ uint64_t client_value_read(const struct client *c);    /* of the data that the l
 
 void temp_client_begin(struct client *c);
 void rewrite_begin(struct client *c);
+bool switch_is_due(const struct client *c);
 void switch_begin(struct client *c);
 void locker_begin(struct client *c);
 void locker_died(struct client *c);

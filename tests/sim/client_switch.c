@@ -1,4 +1,4 @@
-/* client_switch.c: programs that set a few files to the same few values again and again
+/* client_switch.c: one program on each node sets a file to the same few values again and again
  * (--repeats). A change can then look like no change on a node that is behind, which numbered
  * values never do.
  *
@@ -13,6 +13,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+
+#define NAME       "switch"
+#define FLOWING_US (50 * SIM_MS)
 
 static const char *const values[] = {"on\n", "off\n", ""};
 static const char *const ways[] = {
@@ -55,8 +58,10 @@ static void judge(struct client *c) {
                 if (r->written.ino != c->ino)
                         continue;
                 if (shows(r, w)) {
-                        if (r->written.returned_at == 0 && r->origin.node == c->x->i + 1)
+                        if (r->written.returned_at == 0 && r->origin.node == c->x->i + 1) {
                                 r->written.returned_at = s->now;
+                                s->clients->switched_seq = r->seq;
+                        }
                         return;
                 }
                 if (r->written.returned_at == 0 || r->written.returned_at >= c->begun)
@@ -108,18 +113,11 @@ static void opened(struct client *c, int error) {
                          false, false, client_call(c, changed));
 }
 
-/* Each client of a node has its own file, so that no two changes are gathered into one. */
-static void name_of(const struct client *c, char name[16]) {
-        (void)snprintf(name, 16, "s%u", c->id);
-}
-
 static void found(struct client *c, int error) {
         enum switch_way way = c->switching.way;
-        char name[16];
 
-        name_of(c, name);
         if (error == -ENOENT)
-                fs_create(c->x->fs, &client_caller, INO_ROOT, name, S_IFREG | 0644,
+                fs_create(c->x->fs, &client_caller, INO_ROOT, NAME, S_IFREG | 0644,
                           O_WRONLY | O_CREAT | O_EXCL, client_call(c, client_finish));
         else if (error < 0)
                 client_finish(c, error);
@@ -131,13 +129,20 @@ static void found(struct client *c, int error) {
                         client_call(c, opened));
 }
 
+/* A call that begins early in a fault waits until its end, and may be ordered before all that the
+ * others did meanwhile. So it begins only while operations flow, or if its node has missed one. */
+bool switch_is_due(const struct client *c) {
+        const struct sim *s = c->x->sim;
+        const struct record *r = c->x->record;
+
+        return r && (r->seq < s->clients->switched_seq || s->now - r->applied_at < FLOWING_US);
+}
+
 void switch_begin(struct client *c) {
         struct sim *s = c->x->sim;
         enum switch_way way = (enum switch_way)sim_below(s, ARRAY_LEN(ways));
         size_t n_values = ARRAY_LEN(values) - (way == SWITCH_OVERWRITE); /* not the empty one */
-        char name[16];
 
         c->switching = (struct switching){.way = way, .value = values[sim_below(s, n_values)]};
-        name_of(c, name);
-        fs_lookup(c->x->fs, &client_caller, INO_ROOT, name, client_call(c, found));
+        fs_lookup(c->x->fs, &client_caller, INO_ROOT, NAME, client_call(c, found));
 }
