@@ -169,7 +169,14 @@ class Search:
         matters = self.changes_follow if is_excused(step, client) else self.needs_handle
         if step.what == 'find' and step in matters:
             return False  # later, it may find another inode
+        return self.misses_nothing(step, clients)
+
+    def misses_nothing(self, step, clients):
         return all(c.at >= least for c, least in zip(clients, self.required[step]))
+
+    def urgency(self, step, clients):
+        """Reads are tried first: a node that is behind reads trees that the others have left."""
+        return (step.what in CHANGES or not self.misses_nothing(step, clients), step.ended)
 
     def successors(self, state):
         tree, clients = state
@@ -180,7 +187,7 @@ class Search:
                     and (move := next(self.moves(k, *state), None))):
                 yield move
                 return
-        for k in sorted(coming, key=lambda k: coming[k].ended):
+        for k in sorted(coming, key=lambda k: self.urgency(coming[k], clients)):
             yield from self.moves(k, tree, clients)
         for k in range(len(clients)):
             for new, client in self.settle(tree, clients, clients[k]):
