@@ -259,8 +259,8 @@ CHANGES = {'make': make, 'open': open_or_create, 'overwrite': overwrite, 'rewrit
            'early truncation': truncate_early}
 TRANSACTIONS = ('put', 'apply')
 GIVE_HANDLE = ('find', 'open', 'make')
-USE_HANDLE = ('shows', 'unlinked', 'overwrite', 'rewrite', 'append', 'truncate',
-              'early truncation', 'chmod', 'xattr', 'rename', 'link')
+IN_PLACE = ('overwrite', 'rewrite', 'append', 'truncate', 'early truncation')
+USE_HANDLE = ('shows', 'unlinked', *IN_PLACE, 'chmod', 'xattr', 'rename', 'link')
 
 
 def effects(step, tree, handle):
@@ -273,13 +273,13 @@ def effects(step, tree, handle):
         yield Effect(tree, handle, False)
 
 
-def is_torn(step, old_tree, new_tree, handle):
-    """A read during a rewrite in place may combine one version's bytes with the other's size."""
-    old, new = entry_of(old_tree, handle), entry_of(new_tree, handle)
-    if step.what != 'shows' or step.args[0] != 'data' or not old or not new:
+def is_torn(step, tree, handle):
+    """Whether a read got the file's bytes, but with the size of another version."""
+    entry = entry_of(tree, handle)
+    if step.what != 'shows' or step.args[0] != 'data' or not entry:
         return False
-    return any(step.args[1] == a[:len(b)].ljust(len(b), b'\0')
-               for a, b in ((old.data, new.data), (new.data, old.data)))
+    size = len(step.args[1])
+    return step.args[1] == entry.data[:size].ljust(size, b'\0')
 
 
 # --- the promises that depend on other calls, also those in other directories

@@ -14,8 +14,8 @@ tree. The search is depth-first, and visits no state twice. The order must respe
 """
 import collections
 
-from repeats_model import (CHANGES, GIVE_HANDLE, LOST, REFUSED, UNKNOWN, USE_HANDLE, Handle,
-                           effects, is_torn, links, listing, tree_of)
+from repeats_model import (CHANGES, GIVE_HANDLE, IN_PLACE, LOST, REFUSED, UNKNOWN, USE_HANDLE,
+                           Handle, effects, is_torn, links, listing, tree_of)
 
 BUDGET = 1_000_000  # states
 
@@ -119,9 +119,14 @@ class Search:
         for later in self.under_way(step, tree, clients):
             if any(effects(step, later, client.handle)):
                 return [LOST if step.what == 'find' else client.handle]
-            if is_torn(step, tree, later, client.handle):
-                return [client.handle]
+        if is_torn(step, tree, client.handle) and self.may_meet_a_write(step):
+            return [client.handle]
         return []
+
+    def may_meet_a_write(self, read):
+        """Whether another node's change in place can have reached its node during the read."""
+        return any(s.what in IN_PLACE and s.node != read.node and s.begun < read.ended
+                   and not must_show(read, s) for s in self.windows)
 
     def take(self, step, tree, clients, client):
         """Yields the tree and the client after its next step, the likeliest first."""
