@@ -99,6 +99,8 @@ ACCEPTED = {
         find(3, 1) + put(1, 2, OFF) + step(3, 3, 'rewrite', b''), ends(OFF)),
     'a slow rewrite shows the empty file': (slow_rewrite(2), ends(OFF)),
     'a read during a rewrite is short': (write(1, 1, OFF) + read(2, 1, b'off'), ends(OFF)),
+    'a read is short while its node catches up': (
+        write(1, 1, OFF) + write(1, 2, OFF) + read(3, 3, b'off', before=1, after=0), ends(OFF)),
     'hard links share their content': (LINKED, ends(OFF, c=file(OFF), links=(0, 1, 0))),
     'a rename moves the file': (step(1, 1, 'rename', 'b', 'a'),
                                 ends(OFF, None, links=(0, 1, 1))),

@@ -273,12 +273,12 @@ def effects(step, tree, handle):
         yield Effect(tree, handle, False)
 
 
-def is_torn(step, tree, handle):
-    """Whether a read got the file's bytes, but with the size of another version."""
-    entry = entry_of(tree, handle)
+def is_torn(step, handle, bytes_from, size_from=None):
+    """Whether a read got the file's bytes from one tree, and its size from another, or any."""
+    entry, other = entry_of(bytes_from, handle), size_from and entry_of(size_from, handle)
     if step.what != 'shows' or step.args[0] != 'data' or not entry:
         return False
-    size = len(step.args[1])
+    size = len(other.data if other else step.args[1])
     return step.args[1] == entry.data[:size].ljust(size, b'\0')
 
 

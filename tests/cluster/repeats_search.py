@@ -119,14 +119,17 @@ class Search:
         for later in self.under_way(step, tree, clients):
             if any(effects(step, later, client.handle)):
                 return [LOST if step.what == 'find' else client.handle]
-        if is_torn(step, tree, client.handle) and self.may_meet_a_write(step):
+            if any(is_torn(step, client.handle, *pair) for pair in ((tree, later), (later, tree))):
+                return [client.handle]
+        if is_torn(step, client.handle, tree) and self.may_skip_versions(step):
             return [client.handle]
         return []
 
-    def may_meet_a_write(self, read):
-        """Whether another node's change in place can have reached its node during the read."""
-        return any(s.what in IN_PLACE and s.node != read.node and s.begun < read.ended
-                   and not must_show(read, s) for s in self.windows)
+    def may_skip_versions(self, read):
+        """Whether its node can have got a late change in place during the read, or several."""
+        arriving = [s for s in self.windows if s.what in IN_PLACE and s.node != read.node
+                    and not s.may_be_skipped and s.begun < read.ended and not must_show(read, s)]
+        return len(arriving) > 1 or any(s.ended < read.begun for s in arriving)
 
     def take(self, step, tree, clients, client):
         """Yields the tree and the client after its next step, the likeliest first."""
