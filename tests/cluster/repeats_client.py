@@ -374,7 +374,9 @@ class Client:
             if action is not Client.look and self.random.random() < 0.6:
                 self.look(name)
             before, epoch = epoch, self.epoch()
+            # Commands would go on through a new mount, while the old one shows what it has cached.
+            disconnected = not epoch and Call(os.statvfs, '.').error == errno.ENOTCONN
             for step in self.steps[first:]:
-                step.before, step.after = before, epoch
-            if not epoch and stop(0.3):
+                step.before, step.after, step.may_go_back = before, epoch, disconnected
+            if disconnected or (not epoch and stop(0.3)):
                 break

@@ -39,12 +39,12 @@ class Step:
     after: int = 1
     gathered: float = 0  # of an early truncation: the seconds from the open to the write
     may_be_skipped: bool = False  # the call may have done without this step
+    may_go_back: bool = False  # its mount was disconnected, or its node had lost power
     note: str = ''
     # Set by apply_promises():
     shown_at: float = math.inf  # from then on, members of `shown_epoch` and later ones show it
     shown_epoch: float = math.inf
     may_be_lost: bool = False
-    may_go_back: bool = False
 
     @property
     def epoch(self):
@@ -306,7 +306,7 @@ def apply_promises(steps, local, with_records=(), power_cuts=()):
                        if s.outcome == DONE and s.waited and s.after), key=lambda s: s.ended)
     for step in steps:
         cuts = [cut for cut in power_cuts if cut.node == step.node]
-        step.may_go_back = not step.epoch and any(cut.begun < step.ended for cut in cuts)
+        step.may_go_back |= not step.epoch and any(cut.begun < step.ended for cut in cuts)
         if step.what == 'early truncation':
             # O_TRUNC is an operation of its own only if time or a transaction sends it.
             if step.gathered < GATHER_TIME and not any(
