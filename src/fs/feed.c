@@ -169,6 +169,9 @@ void feed_applied(struct feed *f, struct position pos, const struct op *op, cons
 void feed_replaced(struct feed *f, struct position pos) {
         uint64_t keep = MAX_OF(atomic_load(&f->published), atomic_load(&f->tail));
         PRE(f->begun);
+        for (uint64_t i = 0; i < f->size / BLOCK; i++) /* they would point into the middle of new records */
+                if (atomic_load_explicit(&f->starts[i], memory_order_relaxed) >= keep)
+                        atomic_store_explicit(&f->starts[i], 0, memory_order_release);
         f->head = keep;
         atomic_store(&f->published, keep); /* all of it was overwritten, or nothing changes */
         append_mark(f, pos, pos);

@@ -216,6 +216,30 @@ START_TEST(replaced) {
 }
 END_TEST
 
+/* Where a discarded record began, there is the middle of a new one. */
+START_TEST(search_after_a_takeover) {
+        char name[200] = "";
+        for (size_t len = 150; len < sizeof(name); len++) {
+                struct rig r;
+                rig_begin(&r);
+                for (unsigned i = 0; i < 300; i++) {
+                        (void)snprintf(name, sizeof(name), "lost%u", i);
+                        make(&r, name);
+                }
+                r.pos = (struct position){2, 300};
+                feed_replaced(r.feed, r.pos);
+                for (unsigned i = 0; i < 60; i++) {
+                        (void)snprintf(name, sizeof(name), "%0*u", (int)len, i);
+                        make(&r, name);
+                }
+                make(&r, "last");
+                stable(&r, r.pos.seq);
+                ck_assert_str_eq(since(&r, 2, r.pos.seq - 1), "2.361 /last; ");
+                rig_done(&r);
+        }
+}
+END_TEST
+
 START_TEST(a_position_of_another_history) {
         struct rig r;
         rig_begin(&r);
@@ -442,6 +466,7 @@ static Suite *suite_feed(void) {
                                       begun_in_the_middle,
                                       ahead,
                                       replaced,
+                                      search_after_a_takeover,
                                       a_position_of_another_history,
                                       overtaken,
                                       much_that_is_not_stable,
