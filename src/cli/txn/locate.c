@@ -114,6 +114,26 @@ int plan_locate(const struct cli *cli, const char *argument, bool follow, int *r
         return locate(cli, argument, options, false, NULL, ret_root, ret_path);
 }
 
+bool plan_locate_direct(const struct cli *cli, const char *argument, bool follow, int *ret_root,
+                        char **ret_path) {
+        const struct resolve_options options = {.missing = true, .keep_last = !follow};
+        g_autoptr(GPtrArray) links = g_ptr_array_new_with_free_func(g_free);
+        g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
+        g_autofree char *error = NULL;
+        cleanup_free char *path = NULL;
+        cleanup_fd int root = -1;
+        struct cli quiet = *cli;
+
+        quiet.error = &error;
+        if (locate(&quiet, argument, options, false, &(struct plan_followed){links, unfollowed},
+                   &root, &path) != 0 ||
+            !path || links->len > 0)
+                return false;
+        *ret_root = steal_fd(&root);
+        *ret_path = steal_pointer(&path);
+        return true;
+}
+
 int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
                      const struct plan_followed *followed, int *ret_root, char **ret_path) {
         const struct resolve_options options = {

@@ -25,6 +25,9 @@ bool plan_is_in_a_tree(const char *directory);
  * not exist. The caller closes *ret_root and frees *ret_path. */
 int plan_locate(const struct cli *cli, const char *argument, bool follow, int *ret_root,
                 char **ret_path);
+/* The same without a message. False: it failed, or the path leads through a symlink in the tree. */
+bool plan_locate_direct(const struct cli *cli, const char *argument, bool follow, int *ret_root,
+                        char **ret_path);
 /* The symlinks in the tree that a path led through. Free the items with g_free. */
 struct plan_followed {
         GPtrArray *links;
