@@ -481,10 +481,6 @@ static uint64_t victim_of(struct fs *fs, const struct fs_caller *c) {
         return known ? c->victim : 0;
 }
 
-static void finish_removal(struct flight *f, const struct op_result *r) {
-        reply_err(f->w.reply, r->error == 0 && rule_locks_spans_loss(f->fs, f->ino) ? -EIO : r->error);
-}
-
 /* What is gathered for a file that loses its last name need not be sent: nobody else would see it. With other names it is flushed,
  * so that the ctime that the unlink gives it comes last. */
 static void go_away(struct fs *fs, const struct fs_caller *c, enum op_kind kind, uint64_t parent, const char *name, struct fs_reply *r) {
@@ -492,6 +488,8 @@ static void go_away(struct fs *fs, const struct fs_caller *c, enum op_kind kind,
         if (temp_remove(fs, c, kind, parent, name, r)) /* also without a quorum: a writer cleans up after its rename failed */
                 return;
         errint_t error = old_name_check(fs, parent, name);
+        if (error == 0 && kind == OP_RMDIR && rule_locks_take_loss(fs, parent, name))
+                error = -EIO;
         if (error < 0) {
                 r->ops->err(r, error);
                 return;
@@ -503,8 +501,7 @@ static void go_away(struct fs *fs, const struct fs_caller *c, enum op_kind kind,
         f->op.unlink.parent = parent;
         f->op.unlink.name = flight_own_name(f, name);
         f->op.victim = victim_of(fs, c);
-        f->ino = kind == OP_RMDIR ? rule_locks_find(fs, parent, name) : 0;
-        f->finish = finish_removal;
+        f->finish = finish_plain;
         flight_go(f);
 }
 

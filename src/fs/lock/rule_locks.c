@@ -1,6 +1,7 @@
 /* rule_locks.c: see rule_locks.h. */
 #include "rule_locks.h"
 
+#include "base/hold.h"
 #include "core/rule.h"
 #include "internal.h"
 
@@ -12,7 +13,8 @@ struct rule_locks {
         pthread_mutex_t lock; /* protects the rest */
         GHashTable *seen;     /* of struct observation, by ino */
         uint64_t start_seq, start_ms;
-        _Atomic uint64_t lost_below; /* directories with lower numbers existed at the last loss */
+        uint64_t lost_below; /* directories with lower numbers existed at the last loss */
+        GHashTable *told;    /* those of them whose rmdir has reported it */
 };
 
 struct rule_locks *rule_locks_new(void) {
@@ -20,11 +22,13 @@ struct rule_locks *rule_locks_new(void) {
 
         (void)pthread_mutex_init(&l->lock, NULL);
         l->seen = g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);
+        l->told = g_hash_table_new(NULL, NULL);
         return l;
 }
 
 void rule_locks_free(struct rule_locks *l) {
         g_hash_table_destroy(l->seen);
+        g_hash_table_destroy(l->told);
         (void)pthread_mutex_destroy(&l->lock);
         free(l);
 }
@@ -72,22 +76,22 @@ void rule_locks_lost_changes(struct fs *fs) {
         struct tree_usage usage;
 
         tree_usage(fs->config.state->state.tree, &usage);
-        atomic_store(&fs->rule_locks->lost_below, usage.next_ino);
+        HOLD(&fs->rule_locks->lock);
+        fs->rule_locks->lost_below = usage.next_ino;
+        g_hash_table_remove_all(fs->rule_locks->told);
 }
 
-uint64_t rule_locks_find(struct fs *fs, uint64_t parent, const char *name) {
+bool rule_locks_take_loss(struct fs *fs, uint64_t parent, const char *name) {
         const struct tree *t = shared_state_read(fs->config.state)->tree;
+        struct rule_locks *l = fs->rule_locks;
         struct rule_lock lock;
         uint64_t ino = 0;
-        const bool found = tree_lookup(t, parent, name, strlen(name), &ino) == 0 &&
-                           rule_lock_find(t, ino, &lock);
+        const bool is_lock = tree_lookup(t, parent, name, strlen(name), &ino) == 0 &&
+                             rule_lock_find(t, ino, &lock);
 
         shared_state_done_read(fs->config.state);
-        return found ? ino : 0;
-}
-
-bool rule_locks_spans_loss(struct fs *fs, uint64_t ino) {
-        return ino != 0 && ino < atomic_load(&fs->rule_locks->lost_below);
+        HOLD(&l->lock);
+        return is_lock && ino < l->lost_below && g_hash_table_add(l->told, GSIZE_TO_POINTER(ino));
 }
 
 /* A directory that is older than its rule counts from the first request to break it. */

@@ -18,7 +18,6 @@ bool rule_locks_break(struct fs *fs, const struct fs_caller *c, uint64_t ino,
                       const struct fs_set *s, struct fs_reply *r);
 
 /* Nothing tells which changes are made under a lock directory, so they may be answered early. If
- * this node loses such changes, the rmdir of each lock directory that existed then reports it. */
+ * this node loses such changes, the first rmdir of each lock directory that existed then fails. */
 void rule_locks_lost_changes(struct fs *fs); /* with the state's lock */
-uint64_t rule_locks_find(struct fs *fs, uint64_t parent, const char *name); /* 0: it is no lock */
-bool rule_locks_spans_loss(struct fs *fs, uint64_t ino);
+bool rule_locks_take_loss(struct fs *fs, uint64_t parent, const char *name); /* with no lock */

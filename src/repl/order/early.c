@@ -50,15 +50,19 @@ void early_announce(struct repl *r) {
                 view_ask_round(r, ROUND_QUORUM);
 }
 
-bool early_elsewhere(const struct repl *r) {
+static bool any_other_announced(const struct repl *r) {
         for (size_t i = 0; i < r->n_members && !r->config.plain_acks; i++)
                 if (i != r->self && has_announced(&r->members[i]))
-                        return !repl_variant(VARIANT_BARRIER_UNORDERED);
+                        return true;
         return false;
 }
 
+bool early_elsewhere(const struct repl *r) {
+        return any_other_announced(r) && !repl_variant(VARIANT_BARRIER_UNORDERED);
+}
+
 unsigned repl_early_answers(const struct repl *r) {
-        return (is_wanted(r) ? EARLY_HERE : 0u) | (early_elsewhere(r) ? EARLY_ELSEWHERE : 0u);
+        return (is_wanted(r) ? EARLY_HERE : 0u) | (any_other_announced(r) ? EARLY_ELSEWHERE : 0u);
 }
 
 bool early_applies(const struct repl *r, const struct request *q) {
