@@ -361,6 +361,7 @@ void fs_fsync(struct fs *fs, uint64_t ino, uint64_t fh, bool datasync, struct fs
         g->ino = ino;
         (void)pthread_mutex_lock(&h->node->lock);
         g->ordered = h->node->g.dirty && !edit_is_none(&h->node->g.edit);
+        bool scratch = h->node->tmpfile || h->node->removed_here;
         (void)pthread_mutex_unlock(&h->node->lock);
         bool temporary = temp_publish(fs, h->node->ino, g);
         const struct state *s = shared_state_read(fs->config.state);
@@ -368,7 +369,7 @@ void fs_fsync(struct fs *fs, uint64_t ino, uint64_t fh, bool datasync, struct fs
         g->began = s->pos;
         shared_state_done_read(fs->config.state);
         g->handle = handle_ref(h);
-        g->barrier = temporary || !orphan; /* an unlinked file lives in memory alone */
+        g->barrier = temporary || !orphan || !scratch; /* a scratch file lives in memory alone */
         gate_fail(g, node_flush_behind(h->node, g));
         gate_pass(g);
 }

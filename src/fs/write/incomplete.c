@@ -19,7 +19,7 @@ struct incomplete_entry {
         int refusals;
         bool lost;
         bool answered; /* what it has lost had been answered early */
-        bool logged; /* a refused rename; a program may try again and again */
+        bool logged;   /* a refused rename; a program may try again and again */
 };
 
 struct incomplete {

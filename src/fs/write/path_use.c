@@ -214,7 +214,8 @@ static bool follow(struct fs *fs, const struct tree *tree, const struct change_s
 
         HOLD(&fs->path_uses->lock);
         for (const GList *l = fs->path_uses->waiting.head; l; l = l->next) {
-                for (const struct change *c = changes->items; c < changes->items + changes->n; c++) {
+                for (const struct change *c = changes->items; c < changes->items + changes->n;
+                     c++) {
                         if (!takes_name(c) || !is_affected(l->data, tree, c))
                                 continue;
                         set_moved(l->data, early && c->kind == CHANGE_INODE_GONE ? 0 : now.epoch);

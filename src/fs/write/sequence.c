@@ -13,14 +13,14 @@ struct write_sequence {
         _Atomic bool failed;
         _Atomic bool unreported;       /* appends were lost, and no call has said so */
         _Atomic uint64_t acknowledged; /* the request that carried its last writes; 0: none */
-        _Atomic errint_t cause;        /* of the loss, until an fsync or close has returned it; or 0 */
-        struct path_use *use;          /* by which its file was found */
+        _Atomic errint_t cause; /* of the loss, until an fsync or close has returned it; or 0 */
+        struct path_use *use;   /* by which its file was found */
         bool has_written;
-        bool is_call;                  /* it belongs to one call, which reports its loss */
-        bool appends;                  /* O_APPEND: the writes do not depend on each other */
-        bool locked;                   /* its last write was made under a lock on its file */
-        bool rewrites;                 /* it began with an empty file */
-        GBytes *refused;               /* the start of the write that has to come next, or NULL */
+        bool is_call;    /* it belongs to one call, which reports its loss */
+        bool appends;    /* O_APPEND: the writes do not depend on each other */
+        bool locked;     /* its last write was made under a lock on its file */
+        bool rewrites;   /* it began with an empty file */
+        GBytes *refused; /* the start of the write that has to come next, or NULL */
         uint64_t refused_offset;
         struct incomplete_entry *entry; /* while it writes the file from its start without a loss */
 };
@@ -394,7 +394,8 @@ static void load_sequence(struct node *n, struct write_sequence *s, struct dec *
         else if (saved & (SAVED_REWRITES | SAVED_FOUND_EMPTY))
                 sequence_starts_file(n, s);
         atomic_store(&s->acknowledged, dec_varint(d));
-        s->has_written = atomic_load(&s->acknowledged) != 0 || (saved & (SAVED_FAILED | SAVED_UNREPORTED));
+        s->has_written =
+                atomic_load(&s->acknowledged) != 0 || (saved & (SAVED_FAILED | SAVED_UNREPORTED));
         s->refused_offset = dec_varint(d);
         const uint8_t *refused = dec_bytes(d, REFUSED_KEPT, &len);
         if (!d->err && len > 0)

@@ -16,6 +16,6 @@ enum { UNREPORTED_INO, UNREPORTED_LASTING, UNREPORTED_WORDS };
 
 struct fs;
 struct unreported;
-struct unreported *unreported_new(struct crash_table *records); /* which may be NULL */
-void unreported_free(struct unreported *u);                     /* the records stay */
+struct unreported *unreported_new(struct crash_table *records);     /* which may be NULL */
+void unreported_free(struct unreported *u);                         /* the records stay */
 void unreported_inherit(struct fs *fs, const struct crash_view *v); /* after the incomplete files */

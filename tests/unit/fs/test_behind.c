@@ -331,6 +331,7 @@ START_TEST(a_file_that_was_open_first_stays_writable) {
                         rejoin(&s);
                 ck_assert_int_eq(do_append(s.k, s.ino, s.fh, 0, "line"), 0);
                 ck_assert_int_eq(do_fsync(s.k, s.ino, s.fh), 0);
+                ck_assert_uint_eq(s.k->barriers, 1); /* its caller cannot know that it is gone */
                 expect(&s, "line");
                 fake_free(s.k);
         }
