@@ -116,13 +116,15 @@ def paths_are_those_of_the_shell(t: Context) -> None:
     for path in ('../link', './target', t.dir / 'shortcut/target'):
         put(d, path, bytes(Path(path)), cwd=d.mnt / 'd').check_returncode()
         eq((d.mnt / 'd/target').read_bytes(), bytes(Path(path)))
+    (d.mnt / 'empty').mkdir()
     before = snapshot(d.mnt, times=True)
     for path, status, says in (
             (t.dir / 'outside', 2, 'outside the tree'), ('out', 2, 'outside the tree'),
             (f'{d.mnt}x', 2, 'outside the tree'), ('.coterie/x', 2, 'a virtual file'),
             ('none/f', 1, 'its directory does not exist'), ('d', 1, 'Is a directory'),
             ('.', 1, 'Is a directory'), ('new/', 1, 'Is a directory'), ('loop', 1, 'symbolic'),
-            ('d/target/f', 1, 'Not a directory'), ('n' * 256, 1, 'too long')):
+            ('d/target/f', 1, 'Not a directory'), ('n' * 256, 1, 'too long'),
+            ('empty', 1, 'Is a directory')):
         refused(put(d, path, b'x', cwd=d.mnt), status, says)
     src = source(t, {'f': ''})
     for argv, status, says in (

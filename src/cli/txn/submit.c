@@ -86,16 +86,6 @@ int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_n
         return *ret_no_room ? 0 : report(cli, &result);
 }
 
-int submit_txn_if_current(const struct cli *cli, struct txn_builder *b, bool *ret_outdated) {
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
-        int exit = request(cli, b, false, &result);
-
-        if (exit != 0 || !ret_outdated)
-                return exit ?: report(cli, &result);
-        *ret_outdated = result.status == CTL_CONDITION;
-        return *ret_outdated ? 0 : report(cli, &result);
-}
-
 bool submit_attempt(const struct cli *cli, struct txn_builder *b) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
 

@@ -13,8 +13,6 @@ int submit_txn(const struct cli *cli, struct txn_builder *b);
 int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_no_room);
 /* For a caller that has another way: a refusal is not printed. True: it was applied. */
 bool submit_attempt(const struct cli *cli, struct txn_builder *b);
-/* As submit_txn, but a condition that fails only sets *ret_outdated, if that is not NULL. */
-int submit_txn_if_current(const struct cli *cli, struct txn_builder *b, bool *ret_outdated);
 /* Fails as the transaction would on this node's tree, and changes nothing. */
 int submit_dry_run(const struct cli *cli, struct txn_builder *b);
 /* Returns when this node shows every change that had returned on any node before the call, and has

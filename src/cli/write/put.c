@@ -1,7 +1,6 @@
 /* put.c: `coterie put`: replaces one file, optionally as a compare-and-swap. */
 #include "base/io.h"
 #include "commands.h"
-#include "mounted/mounted.h"
 #include "service/check.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
@@ -49,70 +48,33 @@ static int read_input(const struct cli *cli, struct blob **ret) {
         return r < 0 ? cli_fail(cli, CTL_FAILED, "standard input: %s", strerror(-r)) : 0;
 }
 
-struct put {
-        const struct cli *cli;
-        struct txn_entry wanted; /* owns its content */
-        bool has_content;
-};
-
-/* Makes the entry hold only if the path is as this node shows it, and so is no symlink. */
-static bool expect_same_state(int root, struct txn_entry *e) {
-        CLEANUP(mounted_state_done) struct mounted_state now = {0};
-
-        if (mounted_read(root, e->path, &now) < 0 || S_ISLNK(now.node.mode))
-                return false;
-        e->condition = now.node.mode ? TXN_IF_STATE : TXN_IF_ABSENT;
-        e->state = txn_node_state(&now.node);
-        return true;
-}
-
-/* With ret_outdated, this node may be behind, and that is set instead of failing for it. */
-static int put_at(struct put *p, int root, const char *path, bool *ret_outdated) {
-        const struct cli *cli = p->cli;
-        const char *argument = cli->args.words[0];
+static int cli_put(struct cli *cli) {
+        struct txn_entry e = plan_put_entry();
         CLEANUP(txn_builder_done) struct txn_builder b;
+        CLEANUP(blob_unrefp) struct blob *content = NULL;
+        cleanup_free char *path = NULL;
+        cleanup_fd int root = -1;
+        const char *argument = cli->args.words[0];
 
         txn_builder_init(&b);
+        int exit = take_options(cli, &e);
+        const bool follow = e.condition != TXN_IF_ABSENT; /* like O_EXCL */
+        /* The transaction fails at a symlink that this node has missed, but one that it follows may
+         * be outdated. */
+        if (exit == 0 && !plan_locate_direct(cli, argument, follow, &root, &path))
+                exit = submit_catch_up(cli) ?: plan_locate(cli, argument, follow, &root, &path);
+        if (exit != 0 || !path)
+                return exit;
         if (!path[1] || g_str_has_suffix(argument, "/"))
                 return submit_fail_path(cli, CTL_FAILED, argument, strerror(EISDIR));
-        int exit = p->has_content ? 0 : read_input(cli, &p->wanted.node.content);
-        struct txn_entry e = p->wanted;
-        p->has_content = true;
         e.path = path;
-        if (exit != 0 || (exit = plan_protect(cli, root, &e)) != 0)
+        exit = read_input(cli, &content) ?: plan_protect(cli, root, &e);
+        if (exit != 0)
                 return exit;
-        const bool guesses = ret_outdated && e.condition == TXN_IF_ANY;
-        if (guesses && (*ret_outdated = !expect_same_state(root, &e)))
-                return 0;
+        e.node.content = content;
         errint_t r = txn_builder_add(&b, &e);
-        if (r < 0)
-                return submit_fail_path(cli, CTL_FAILED, argument, strerror(-r));
-        return check_services(cli, &e, 1)
-                       ?: submit_txn_if_current(cli, &b, guesses ? ret_outdated : NULL);
-}
-
-/* Usually one transaction suffices. If a symlink is involved, or the file is not as it looked, this
- * node catches up before it resolves the path. */
-static int put(struct put *p) {
-        const char *argument = p->cli->args.words[0];
-        const bool follow = p->wanted.condition != TXN_IF_ABSENT; /* like O_EXCL */
-        cleanup_free char *guessed = NULL, *path = NULL;
-        cleanup_fd int first_root = -1, root = -1;
-        bool outdated = !plan_locate_direct(p->cli, argument, follow, &first_root, &guessed);
-        int exit = outdated ? 0 : put_at(p, first_root, guessed, &outdated);
-
-        if (exit != 0 || !outdated)
-                return exit;
-        exit = submit_catch_up(p->cli) ?: plan_locate(p->cli, argument, follow, &root, &path);
-        return exit != 0 || !path ? exit : put_at(p, root, path, NULL);
-}
-
-static int cli_put(struct cli *cli) {
-        struct put p = {.cli = cli, .wanted = plan_put_entry()};
-        const int exit = take_options(cli, &p.wanted) ?: put(&p);
-
-        blob_unref(p.wanted.node.content);
-        return exit;
+        return r < 0 ? submit_fail_path(cli, CTL_FAILED, argument, strerror(-r))
+                     : (check_services(cli, &e, 1) ?: submit_txn(cli, &b));
 }
 
 const struct cli_command command_put = COMMAND(
