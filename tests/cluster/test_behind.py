@@ -179,6 +179,11 @@ def with_local_acknowledgement_the_last_synced_write_stays(c):
             eq(result, 'ok')
         eq(contents(c, 'switch'), {b'on'}, f'round {i}')
     set_acknowledge(c, 'all')
+    c.coterie(3, 'sync')
+    with open(c.mnt(3) / 'switch', 'wb', buffering=0) as f:  # it was open first, so it stays usable
+        (c.mnt(1) / 'switch').unlink()
+        f.write(b'on')
+        os.fsync(f.fileno())
 
 
 @test(timeout=120)

@@ -39,7 +39,7 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         char why[RESOLVE_WHY];
         cleanup_fd int root = -1;
 
-        if (plan_is_in_a_tree(into))
+        if (!merge && plan_is_in_a_tree(into)) /* it has to be empty */
                 submit_try_catch_up(cli);
         if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);

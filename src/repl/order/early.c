@@ -45,8 +45,9 @@ static bool is_wanted(const struct repl *r) {
 }
 
 void early_announce(struct repl *r) {
-        if (repl_phase(r) == PHASE_ACTIVE && is_wanted(r) && !r->healing &&
-            !has_announced(repl_me(r)))
+        if (repl_phase(r) != PHASE_ACTIVE || r->healing)
+                return;
+        if (has_announced(repl_me(r)) ? !r->config.acknowledge_local : is_wanted(r))
                 view_ask_round(r, ROUND_QUORUM);
 }
 

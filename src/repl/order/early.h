@@ -13,7 +13,7 @@ struct fork;
 struct early *early_new(void);
 void early_free(struct early *e);
 
-/* After each event. Asks for a round if this node's STATE has not announced the option. */
+/* After each event. Asks for a round if the option has changed since this node's STATE. */
 void early_announce(struct repl *r);
 /* Whether a change may have been answered on another member, and not have arrived here yet. */
 bool early_elsewhere(const struct repl *r);
