@@ -1,6 +1,11 @@
 /* text.c: see base/text.h. */
 #include "base/text.h"
 
+#include "base/log.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
 #include <string.h>
 
 /* The sequence of more than one byte at p (no overlong forms, surrogates or values above 10FFFF), and its code point; 0 if there is none.
@@ -69,4 +74,20 @@ errint_t text_escape(const void *p, size_t n, char *out, size_t max, size_t *ret
         }
         *ret_len = len;
         return n > 0 ? -E2BIG : 0;
+}
+
+char *text_shown(const char *s) {
+        size_t n = strlen(s);
+
+        if (text_is_printable(s, n))
+                return xstrdup(s);
+        char *quoted = xmalloc(4 * n + 8);
+        (void)log_quote(s, n, quoted, 4 * n + 8); /* returns quoted */
+        return quoted;
+}
+
+struct counted counted(uint64_t n, const char *one, const char *several) {
+        struct counted c;
+        (void)snprintf(c.text, sizeof(c.text), "%" PRIu64 " %s", n, n == 1 ? one : several);
+        return c;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/log.h"
+#include "base/text.h"
 #include "ctl/client.h"
 #include "options/arguments.h"
 
@@ -52,16 +53,10 @@ const json_t *cli_node(const json_t *list, uint64_t node); /* the entry with tha
 bool cli_flag_or_text(const json_t *o, const char *key, const char *text_key, const char *pattern);
 void cli_bytes(uint64_t v, char *buf, size_t size); /* "1.5 MiB" */
 
-/* "1 backup", "2 backups". */
-struct counted {
-        char text[64];
-};
-struct counted counted(uint64_t n, const char *one, const char *several);
-
 /* Left-aligned columns, as wide as their widest cell. Cells are copied. */
 struct table;
 /* What a terminal would act on is escaped, between quotes: names of files and programs are whatever their users like. malloc'ed. */
-char *cli_shown(const char *s);
+#define cli_shown(s) text_shown(s)
 struct table *table_new(size_t columns);
 void table_row(struct table *t, const char *const *cells); /* copied, as cli_shown */
 void table_print(struct table *t, FILE *f);

@@ -1,5 +1,5 @@
 /* fuzz_service.c: a service's definition. It is either complete, or has one line that says why. */
-#include "definition.h"
+#include "rollout/definition.h"
 
 #include "base/text.h"
 

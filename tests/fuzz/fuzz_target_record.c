@@ -1,6 +1,6 @@
 /* fuzz_target_record.c: a record of a service's targets. What decodes has only one encoding, and
  * no longer decodes with a flipped bit. */
-#include "../../src/cli/service/target_files.h"
+#include "rollout/target_files.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -13,7 +13,7 @@ Sources = dict[str, str]  # path below src -> text
 ORDER = {
     'admin': ['common', 'cluster', 'feed', 'history', 'images', 'leases', 'scrub', 'settings',
               'report', ''],
-    'cli': ['options', 'common', 'mounted', 'txn', 'history', 'service', 'write', 'conflicts',
+    'cli': ['options', 'common', 'txn', 'history', 'service', 'write', 'conflicts',
             'archive', 'pmxcfs', 'repo', 'measure', 'cluster', 'observe', 'control', 'locks',
             'rule', 'doctor', 'help', ''],
 }
@@ -32,7 +32,7 @@ PLUMBING = [
 
 PLANTED = [
     ('cli/txn/x.c', '#include "service/check.h"', 'may not include'),
-    ('cli/mounted/x.h', '# include <conflicts/item.h>', 'may not include'),
+    ('cli/common/x.h', '# include <conflicts/item.h>', 'may not include'),
     ('cli/cli.h', '#include "txn/plan.h"', 'may not include'),
     ('admin/scrub/x.c', '#include "report/report_locks.h"', 'may not include'),
     ('admin/include/admin/scrubber.h', '#include "admin/report.h"', 'may not include'),

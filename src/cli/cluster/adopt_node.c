@@ -6,10 +6,10 @@
 #include "base/program.h"
 #include "host.h"
 #include "mounted/mounted.h"
-#include "service/command.h"
-#include "service/paths.h"
-#include "service/target.h"
-#include "service/target_files.h"
+#include "rollout/command.h"
+#include "rollout/paths.h"
+#include "rollout/target.h"
+#include "rollout/target_files.h"
 
 #include <fnmatch.h>
 #include <string.h>

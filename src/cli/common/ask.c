@@ -32,12 +32,6 @@ int cli_usage(const struct cli *cli, const char *problem) {
         return cli_fail(cli, CTL_USAGE, "%s", error);
 }
 
-struct counted counted(uint64_t n, const char *one, const char *several) {
-        struct counted c;
-        (void)snprintf(c.text, sizeof(c.text), "%" PRIu64 " %s", n, n == 1 ? one : several);
-        return c;
-}
-
 int cli_done(const struct cli *cli, const char *fmt, ...) {
         va_list ap;
 

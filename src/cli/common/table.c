@@ -22,16 +22,6 @@ struct table *table_new(size_t columns) {
         return t;
 }
 
-char *cli_shown(const char *s) {
-        size_t n = strlen(s);
-
-        if (text_is_printable(s, n))
-                return xstrdup(s);
-        char *quoted = xmalloc(4 * n + 8);
-        (void)log_quote(s, n, quoted, 4 * n + 8); /* returns quoted */
-        return quoted;
-}
-
 void table_row(struct table *t, const char *const *cells) {
         t->cells = xrealloc(t->cells, (t->rows + 1) * t->columns * sizeof(*t->cells));
         for (size_t i = 0; i < t->columns; i++)

@@ -1,8 +1,8 @@
 /* doctor_services.c: the services of this node, and nodes that no longer follow theirs. */
 #include "doctor.h"
 
+#include "rollout/target.h"
 #include "service/roster.h"
-#include "service/target.h"
 
 #include <unistd.h>
 

@@ -1,11 +1,11 @@
 /* check.c: see check.h. */
 #include "check.h"
 
-#include "command.h"
 #include "common/progress.h"
-#include "paths.h"
-#include "preview.h"
-#include "target.h"
+#include "rollout/command.h"
+#include "rollout/paths.h"
+#include "rollout/preview.h"
+#include "rollout/target.h"
 #include "txn/plan.h"
 
 #include <string.h>

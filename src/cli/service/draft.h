@@ -3,7 +3,7 @@
  * changed or printed. Main thread only. */
 #pragma once
 
-#include "definition.h"
+#include "rollout/definition.h"
 
 struct draft {
         char *file, *text;   /* where it belongs, and its content */

@@ -5,7 +5,7 @@
  * Main thread only. */
 #pragma once
 
-#include "decision.h"
+#include "rollout/decision.h"
 #include "view.h"
 
 struct report {

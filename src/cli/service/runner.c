@@ -17,9 +17,9 @@
 #include "base/env.h"
 #include "common/interrupt.h"
 #include "rollback.h"
+#include "rollout/target.h"
 #include "roster.h"
 #include "runner_private.h"
-#include "target.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cli.h"
-#include "definition.h"
+#include "rollout/definition.h"
 
 /* Returns when interrupted() says so. It outlasts the daemon, and logs to standard error. */
 void runner_run(const struct cli *cli, const struct definition *d);

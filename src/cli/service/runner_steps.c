@@ -7,9 +7,9 @@
 #include "runner_private.h"
 
 #include "base/env.h"
-#include "command.h"
 #include "common/interrupt.h"
-#include "target.h"
+#include "rollout/command.h"
+#include "rollout/target.h"
 
 #include <inttypes.h>
 #include <pwd.h>

@@ -1,9 +1,9 @@
 /* status.c: `coterie service status` and `coterie service wait`. */
 #include "base/env.h"
 #include "common/progress.h"
+#include "rollout/target.h"
 #include "roster.h"
 #include "service.h"
-#include "target.h"
 #include "view.h"
 
 #include <inttypes.h>

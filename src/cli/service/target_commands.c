@@ -3,10 +3,10 @@
 #include "base/io.h"
 #include "check.h"
 #include "common/unified.h"
-#include "paths.h"
+#include "rollout/paths.h"
+#include "rollout/target.h"
+#include "rollout/target_disk.h"
 #include "service.h"
-#include "target.h"
-#include "target_disk.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
 

@@ -4,7 +4,7 @@
 #include "base/env.h"
 #include "core/feed.h"
 #include "mounted/mounted.h"
-#include "target.h"
+#include "rollout/target.h"
 #include "txn/plan.h"
 
 #include <string.h>

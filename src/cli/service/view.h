@@ -5,7 +5,7 @@
 #include "cli.h"
 #include "core/state.h"
 #include "ctl/service_report.h"
-#include "paths.h"
+#include "rollout/paths.h"
 
 struct view_node {
         uint64_t id;

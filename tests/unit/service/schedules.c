@@ -6,7 +6,7 @@
  * ones, the rollouts must come to rest. */
 #include "unit.h"
 
-#include "service/decision.h"
+#include "rollout/decision.h"
 
 #include <string.h>
 

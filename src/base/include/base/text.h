@@ -10,3 +10,11 @@ bool text_is_printable(const void *p, size_t n);
 /* Appends "\xNN" for each byte to be escaped, the rest as it is: the result is printable. It has no zero byte at its end. -E2BIG: longer than
  * max; *ret_len is what fits, and whole units. */
 errint_t text_escape(const void *p, size_t n, char *out, size_t max, size_t *ret_len);
+/* The text itself if it is printable; else escaped, between quotes. malloc'ed. */
+char *text_shown(const char *s);
+
+/* "1 backup", "2 backups". */
+struct counted {
+        char text[64];
+};
+struct counted counted(uint64_t n, const char *one, const char *several);

@@ -1,5 +1,5 @@
 /* mounted_read.c: the reading half of mounted.h. */
-#include "mounted.h"
+#include "mounted/mounted.h"
 
 #include "base/io.h"
 

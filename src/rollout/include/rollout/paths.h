@@ -6,7 +6,7 @@
  * Main thread only. */
 #pragma once
 
-#include "definition.h"
+#include "rollout/definition.h"
 
 #include <jansson.h>
 

@@ -1,8 +1,8 @@
 /* target_disk.c: see target_disk.h. */
-#include "target_disk.h"
+#include "rollout/target_disk.h"
 
-#include "cli.h"
-#include "target.h"
+#include "base/text.h"
+#include "rollout/target.h"
 
 #include <fcntl.h>
 #include <linux/openat2.h>
@@ -18,7 +18,7 @@ void target_on_progress(void (*progress)(void *ctx), void *ctx) {
 }
 
 char *disk_refusal(const char *path, const char *text) {
-        cleanup_free char *shown = cli_shown(path);
+        cleanup_free char *shown = text_shown(path);
 
         return g_strdup_printf("%s: %s", shown, text);
 }

@@ -1,5 +1,5 @@
 /* definition.c: see definition.h. */
-#include "definition.h"
+#include "rollout/definition.h"
 
 #include "base/keyfile.h"
 #include "base/log.h"

@@ -2,7 +2,7 @@
  * target.h. The caller keeps other installations out. Main thread only. */
 #pragma once
 
-#include "target_files.h"
+#include "rollout/target_files.h"
 
 struct target_write {
         GTree *wanted;

@@ -1,5 +1,5 @@
 /* decision.c: see decision.h. */
-#include "decision.h"
+#include "rollout/decision.h"
 
 #define FOR_PEERS(p, f) for (const struct peer *p = (f)->peers; p < (f)->peers + (f)->n_peers; p++)
 

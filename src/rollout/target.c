@@ -4,12 +4,12 @@
  * good copy, with the local files that were replaced since. `installed` is what the targets should
  * hold. `pending` is flushed before a target is touched, and becomes `installed` once the targets
  * are flushed. Whoever finds it therefore knows of an interruption, and goes back to `good`. */
-#include "target.h"
+#include "rollout/target.h"
 
 #include "base/io.h"
-#include "cli.h"
-#include "preview.h"
-#include "target_disk.h"
+#include "base/text.h"
+#include "rollout/preview.h"
+#include "rollout/target_disk.h"
 #include "target_write.h"
 
 #include <sys/file.h>
@@ -44,7 +44,7 @@ char *target_state_directory(const char *service) {
 
 static void records_done(struct records *r) {
         if (r->n_saved > 0) {
-                cleanup_free char *shown = cli_shown(r->saved);
+                cleanup_free char *shown = text_shown(r->saved);
                 *r->note = g_strdup_printf("saved %s in %s",
                                            counted(r->n_saved, "local file", "local files").text,
                                            shown);

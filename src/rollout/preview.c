@@ -2,7 +2,7 @@
  *
  * A tmpfs covers the mount point. It gets the directories on the way to each changed path, with
  * copies of their files. Every other directory is a bind mount from the tree. */
-#include "preview.h"
+#include "rollout/preview.h"
 
 #include "base/io.h"
 #include "mounted/mounted.h"

@@ -14,7 +14,7 @@
 #include "target_write.h"
 
 #include "base/env.h"
-#include "target_disk.h"
+#include "rollout/target_disk.h"
 
 #include <stdio.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
  *
  * The new version is built under a temporary name and exchanged with the old one. The old one is
  * then read again, so that a write between the first look and the exchange is kept too. */
-#include "mounted.h"
+#include "mounted/mounted.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

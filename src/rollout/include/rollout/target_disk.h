@@ -3,7 +3,7 @@
 #pragma once
 
 #include "mounted/mounted.h"
-#include "target_files.h"
+#include "rollout/target_files.h"
 
 #define DISK_STATE(name) CLEANUP(mounted_state_done) struct mounted_state name = {0}
 #define DISK_WORK        ".coterie-work" /* begins the name of an installation's own directory */

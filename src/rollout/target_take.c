@@ -1,10 +1,10 @@
 /* target_take.c: the part of target.h that reads the tree: which files a target gets, and with
  * which modes and owners. Root reads here what any user may have written, so this file decides what
  * such a user can obtain. docs/reference/targets.md gives the rules. */
-#include "target.h"
+#include "rollout/target.h"
 
-#include "paths.h"
-#include "target_disk.h"
+#include "rollout/paths.h"
+#include "rollout/target_disk.h"
 
 #include <grp.h>
 #include <pwd.h>

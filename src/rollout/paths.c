@@ -1,11 +1,11 @@
 /* paths.c: see paths.h. */
-#include "paths.h"
+#include "rollout/paths.h"
 
 #include "base/resolve.h"
-#include "cli.h"
+#include "base/text.h"
 #include "core/feed.h"
 #include "mounted/mounted.h"
-#include "target.h"
+#include "rollout/target.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -74,7 +74,7 @@ static char *resolve_one(struct resolution *r, const char *path) {
                 return g_strdup_printf("path %s: %s", path, why);
         if (add_path(r, resolve_below(r->mountpoint, resolved)))
                 return NULL;
-        cleanup_free char *mountpoint = cli_shown(r->mountpoint);
+        cleanup_free char *mountpoint = text_shown(r->mountpoint);
         return g_strdup_printf("path %s is outside the tree, which is mounted at %s", path,
                                mountpoint);
 }
@@ -136,7 +136,7 @@ json_int_t paths_spared(const struct definition *d, const char *mountpoint, cons
 
         g_free(resolve_named(d, mountpoint, &named));
         for (size_t i = 0; i < json_array_size(paths); i++) {
-                bool known = cli_flag(good_links, path_at(paths, i));
+                bool known = json_is_true(json_object_get(good_links, path_at(paths, i)));
                 for (size_t k = 0; k < json_array_size(named); k++)
                         known = known || covers(path_at(named, k), path_at(paths, i));
                 spared |= (json_int_t)!known << i;

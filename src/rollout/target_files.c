@@ -1,5 +1,5 @@
 /* target_files.c: see target_files.h. */
-#include "target_files.h"
+#include "rollout/target_files.h"
 
 #include <sys/stat.h>
 

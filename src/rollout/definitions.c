@@ -1,9 +1,9 @@
 /* definitions.c: finds the files of definition.h, and decides whether to trust them. */
-#include "definition.h"
+#include "rollout/definition.h"
 
 #include "base/mounts.h"
 #include "base/resolve.h"
-#include "cli.h"
+#include "base/text.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -44,7 +44,7 @@ static void check_chain(void *problem, const char *path, const char *rest) {
         (void)rest;
         while (!*found) {
                 const char *why = distrust(at);
-                cleanup_free char *shown = cli_shown(at);
+                cleanup_free char *shown = text_shown(at);
                 if (why)
                         *found = g_strdup_printf("refusing %s: %s", shown, why);
                 if (!at[1])
@@ -76,7 +76,7 @@ static char *open_trusted(const char *path, const char *shown, FILE **ret) {
 static struct definition *load(const char *file) {
         g_autofree char *name = g_strndup(file, strlen(file) - strlen(SUFFIX));
         g_autofree char *path = g_build_filename(definitions_directory(), file, NULL);
-        cleanup_free char *shown = cli_shown(path);
+        cleanup_free char *shown = text_shown(path);
         FILE *f = NULL;
         char *problem = open_trusted(path, shown, &f);
         struct definition *d = definition_parse(name, shown, f);

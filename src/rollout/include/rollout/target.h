@@ -9,7 +9,7 @@
  * Nothing is printed. Main thread only. */
 #pragma once
 
-#include "definition.h"
+#include "rollout/definition.h"
 
 #include <jansson.h>
 

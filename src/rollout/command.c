@@ -1,6 +1,6 @@
 /* command.c: see command.h. The output goes to a file in memory: with a pipe, a daemon that the
  * command starts would get SIGPIPE later. */
-#include "command.h"
+#include "rollout/command.h"
 
 #include "base/child.h"
 #include "base/io.h"

@@ -1,0 +1,1 @@
+coterie_library(mounted USES base core repo)

@@ -1,0 +1,1 @@
+coterie_library(rollout USES base core mounted LIBS PkgConfig::JANSSON)
