@@ -25,7 +25,8 @@ extern const struct command_group command_groups[]; /* ended by one without a ti
                      (c) = *++next)
 
 int cluster_status(struct cli *cli); /* observe/status.c */
-int service_adopt(struct cli *cli);  /* cluster/adopt.c */
+/* What `cluster enroll` runs for `service adopt`; see service/adopt_node.h. */
+char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *reply);
 
 /* help/help.c */
 void help_print_overview(FILE *f);

@@ -3,7 +3,7 @@
 #include "setup.h"
 
 #include "addresses.h"
-#include "adopt_node.h"
+#include "commands.h"
 #include "core/feature.h"
 #include "ctl/accounts.h"
 #include "host.h"

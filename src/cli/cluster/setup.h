@@ -17,7 +17,7 @@
  * retire   | the same                      | is_node, report
  * withdraw | the same                      | the same; leaves corosync alone. Unknown up to 0.3.0
  *
- * So does `service adopt`; see adopt_node.h.
+ * So does `service adopt`; see service/adopt_node.h.
  *
  * A request names its kind in "request". `key` is base64. Each of `links` has `peer`, an address of
  * the cluster, and `address` if one was given. A reply has "reply", which is ENROLL_VERSION, and

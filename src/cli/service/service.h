@@ -3,6 +3,7 @@
 
 #include "cli.h"
 
+int service_adopt(struct cli *cli);  /* adopt.c */
 int service_run(struct cli *cli);    /* run.c */
 int service_status(struct cli *cli); /* status.c */
 int service_wait(struct cli *cli);

@@ -5,13 +5,13 @@
  * rollout does the rest: it saves what it replaces, and turns a symlink into a copy. So the command
  * never touches the service's files, and a second run completes an interrupted one. */
 #include "adopt_node.h"
-#include "commands.h"
+#include "cluster/conf_files.h"
+#include "cluster/remote.h"
 #include "common/unified.h"
-#include "conf_files.h"
 #include "config/options.h"
 #include "mounted/mounted.h"
-#include "remote.h"
 #include "repl/repl.h"
+#include "service.h"
 #include "txn/submit.h"
 
 #include <string.h>

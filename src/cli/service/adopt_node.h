@@ -1,6 +1,6 @@
 /* adopt_node.h: one node's part of `coterie service adopt`. Main thread only.
  *
- * The request "adopt" (setup.h) has "step", "service", "directory" and "offer" (service/draft.h),
+ * The request "adopt" (cluster/setup.h) has "step", "service", "directory" and "offer" (draft.h),
  * "excluded" (one pattern per line), and "cluster" and "node", which say whom it is meant for.
  * Each step can be repeated.
  *
@@ -14,7 +14,8 @@
  * after "start", it means that no runner was started. */
 #pragma once
 
-#include "service/draft.h"
+#include "commands.h"
+#include "draft.h"
 #include "txn/plan.h"
 
 struct adopt_node {
@@ -34,4 +35,3 @@ void adopt_node_done(struct adopt_node *n);
 char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t *list,
                       struct plan *plan);
 char *adopt_node_check(const struct adopt_node *n); /* runs the service's check on what is here */
-char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *reply);

@@ -4,7 +4,7 @@
 #include "base/child.h"
 #include "base/io.h"
 #include "base/program.h"
-#include "host.h"
+#include "cluster/host.h"
 #include "mounted/mounted.h"
 #include "rollout/command.h"
 #include "rollout/paths.h"
