@@ -14,6 +14,7 @@
 #include "list.h"
 #include "restoration.h"
 
+#include "mounted/links.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
 
@@ -358,6 +359,19 @@ static int run(struct revert *r) {
         return r->dry_run ? dry_run(r) : carry_out(r);
 }
 
+static int refuse_foreign_links(const struct session *s) {
+        for (guint i = 0; i < s->links->len; i++) {
+                g_autofree char *whole = g_strconcat(s->mountpoint, s->links->pdata[i], NULL);
+                cleanup_free char *link = cli_shown(whole), *end = session_shown(s, s->path);
+                if (links_is_foreign(whole))
+                        return cli_fail(s->cli, CTL_FAILED,
+                                        "the symlink %s belongs to another user; nothing was "
+                                        "changed; to revert what the path leads to, give %s",
+                                        link, end);
+        }
+        return 0;
+}
+
 static int cli_revert(struct cli *cli) {
         SESSION(s, cli);
         CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
@@ -380,7 +394,8 @@ static int cli_revert(struct cli *cli) {
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0])
                                ?: list_check_links(&s, r.when, CTL_USAGE);
-        if (exit != 0 || (exit = submit_load_rules(cli, rules)) != 0)
+        exit = exit ?: refuse_foreign_links(&s) ?: submit_load_rules(cli, rules);
+        if (exit != 0)
                 return exit;
         exit = run(&r);
         if (!r.dry_run && !may_leave_unfinished(&r) && (exit == 0 || (r.holds && !r.started)))

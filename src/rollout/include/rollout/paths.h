@@ -19,7 +19,8 @@
 char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret);
 json_t *paths_linked(const struct definition *d, const char *mountpoint); /* as an object's keys */
 /* A bit for each of `paths` that a revert must leave alone: the definition does not name it, and no
- * link of the last good state led to it. `good_links` is from paths_linked. */
+ * link of the last good state led to it; or only another user's link leads there (mounted/links.h).
+ * `good_links` is from paths_linked. */
 json_int_t paths_spared(const struct definition *d, const char *mountpoint, const json_t *paths,
                         const json_t *good_links);
 bool paths_overlap(const json_t *paths, const char *path); /* it is at, above or below one */
