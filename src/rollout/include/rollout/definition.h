@@ -16,6 +16,8 @@ struct definition_target {
         const char *path;   /* one of the definition's paths */
         char *local;        /* absolute and not "/"; without ".", ".." and needless slashes */
         char *user, *group; /* both NULL without `owner` */
+        bool merges;        /* `install = merge` */
+        bool names_install; /* the key `install` is given */
 };
 
 struct definition {
