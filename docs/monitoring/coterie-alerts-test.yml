@@ -44,6 +44,8 @@ tests:
       - {series: 'coterie_catching_up_received_bytes{instance="a"}', values: '0+1000x20 0x160'}
       - {series: 'coterie_sequence{instance="a"}', values: '1+10x180'}
       - {series: 'coterie_stable_sequence{instance="a"}', values: '0+10x180'}
+      # a holder that soon closes its lost lock is no alarm
+      - {series: 'coterie_fenced_processes{instance="a"}', values: '0x12 1x3 0x164'}
       - {series: 'coterie_conflict_records{instance="a"}', values: '0x180'}
       - {series: 'coterie_conflict_records_in_memory{instance="a"}', values: '0x180'}
       - {series: 'coterie_tree_bytes{instance="a"}', values: '800x180'}
@@ -101,6 +103,7 @@ tests:
       - {series: 'coterie_catching_up_received_bytes{instance="a"}', values: '1000x180'}
       - {series: 'coterie_sequence{instance="a"}', values: '20x180'}
       - {series: 'coterie_stable_sequence{instance="a"}', values: '10x180'}
+      - {series: 'coterie_fenced_processes{instance="a"}', values: '2x180'}
       - {series: 'coterie_conflict_records{instance="a"}', values: '5x180'}
       - {series: 'coterie_conflict_holder_records{instance="a",node="2"}', values: '5x180'}
       - {series: 'coterie_conflict_records_in_memory{instance="a"}', values: '1x180'}
@@ -146,6 +149,7 @@ tests:
           - {labels: '{alertname="CoterieMemberJoins"}', value: 1}
           - {labels: '{alertname="CoterieCatchingUpStuck"}', value: 1}
           - {labels: '{alertname="CoterieLags"}', value: 1}
+          - {labels: '{alertname="CoterieProcessesFenced"}', value: 1}
           - {labels: '{alertname="CoterieConflicts"}', value: 1}
           - {labels: '{alertname="CoterieConflictsInCluster"}', value: 1}
           - {labels: '{alertname="CoterieConflictsInMemory"}', value: 1}

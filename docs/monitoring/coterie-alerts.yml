@@ -167,6 +167,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: operations wait for a member that does not confirm them"
           remedy: "run coterie members to see whose confirmed position is not advancing"
+      - alert: CoterieProcessesFenced
+        expr: coterie_fenced_processes > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value }} processes have lost a lock, and their changes fail"
+          remedy: "run coterie status there to see which, and restart those programs"
       - alert: CoterieConflicts
         expr: coterie_conflict_records > 0
         labels: {severity: warning}

@@ -46,7 +46,7 @@ static bool needs_tree(struct ctl_call *c) {
 }
 
 static void run_status(struct ctl_call *c) {
-        reply_text(c, report_status(targets_of(c)->report));
+        reply_text(c, report_status(targets_of(c)->report, ctl_call_peer(c).reader));
 }
 
 static void run_locks(struct ctl_call *c) {

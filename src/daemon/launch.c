@@ -1,6 +1,7 @@
 /* launch.c: running a daemon: signals, the loop, foreground and background. */
 #include "daemon/daemon.h"
 #include "admin/owner_names.h"
+#include "admin/holders.h"
 #include "base/disk_wait.h"
 #include "wiring.h"
 
@@ -50,6 +51,7 @@ static void begin_liveness(struct daemon *d) {
 static void run(struct daemon *d, int signals) {
         struct status_text status = {0};
         struct owner_lookup *lookup = NULL;
+        uint64_t review_ms = 0;
 
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
@@ -65,6 +67,7 @@ static void run(struct daemon *d, int signals) {
                                 fs_node_renamed(d->fs);
                 }
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
+                due_ms = sooner(due_ms, holders_tick(d->fs, &review_ms));
                 due_ms = sooner(due_ms, extension_tick(&d->extension));
                 status_text_update(&status, &d->cluster, d->fs);
                 daemon_follow_group(d);

@@ -78,6 +78,22 @@ def socket_of(d):
 
 
 @test
+def members_learn_no_private_name_of_an_incomplete_file(t):
+    d = daemon(t)
+    (d.mnt / 'closed').mkdir(0o700)
+    with subprocess.Popen(['sh', '-c', 'exec 3>"$0/open" 4>"$0/closed/secret"; echo; read x', d.mnt],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as writer:
+        writer.stdout.readline()
+        d.stop()
+        d.start()
+    eq([f['path'] for f in d.status()['incomplete_files']], ['/open', '/closed/secret'])
+    for text in (coterie(d, 'status', '--json').stdout, coterie(d, 'status').stdout,
+                 coterie(d, 'doctor').stdout, (d.mnt / '.coterie/status').read_text()):
+        eq(('/open counts' in text, 'secret' in text, 'closed' in text), (True, False, False), text)
+        assert 'inode %d counts' % (d.mnt / 'closed/secret').stat().st_ino in text, text
+
+
+@test
 def members_look(t):
     d = daemon(t)
     st = socket_of(d)

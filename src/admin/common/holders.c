@@ -1,9 +1,11 @@
 /* holders.c: see admin/holders.h. */
 #include "admin/holders.h"
 
+#include "base/env.h"
 #include "base/log.h"
 #include "base/mounts.h"
 #include "base/proc.h"
+#include "fs/refused.h"
 
 #include <fcntl.h>
 #include <glib.h>
@@ -18,6 +20,7 @@
 
 #define AUTOBIND_DIGITS 5u /* see unix(7) */
 #define DEPTH_MAX       64u
+#define REVIEW_MS       2000
 
 uint32_t holder_connection(int fd) {
         struct sockaddr_un peer = {0};
@@ -107,6 +110,15 @@ bool holder_has_closed(int32_t pid, uint64_t ino, uint32_t device) {
                 if (descends_from(all[i], pid) && may_have_lock(&s, all[i]))
                         return false;
         return true;
+}
+
+int holders_tick(struct fs *fs, uint64_t *due_ms) {
+        if (env_now_ms() >= *due_ms) {
+                if (!fs_review_fenced(fs))
+                        return -1;
+                *due_ms = env_now_ms() + REVIEW_MS;
+        }
+        return REVIEW_MS;
 }
 
 /* A user's mount serves only that user's processes. */

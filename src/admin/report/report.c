@@ -7,6 +7,7 @@
 #include "config/small_vm.h"
 #include "report_locks.h"
 #include "report_metrics.h"
+#include "report_refused.h"
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -236,7 +237,7 @@ static uint64_t written_per_day(const struct report_sources *src) {
         return (uint64_t)((double)(report_written_bytes(src->metrics) - src->written_at_start) * day_ms / (double)uptime_ms);
 }
 
-char *report_status(const struct report_sources *src) {
+char *report_status(const struct report_sources *src, bool public) {
         struct engine_status s;
         json_t *root = json_object();
 
@@ -277,6 +278,7 @@ char *report_status(const struct report_sources *src) {
         if (!src->cluster->standalone)
                 set(root, "fencing",
                     json_pack("{sbsb}", "sees_parents", holders_parents_visible(), "sees_descriptors", holders_descriptors_visible()));
+        report_refused(src->state, src->fs, public, root);
         set(root, "conflicts", conflicts_object(src));
         set(root, "conflicts_save_failed", json_boolean(conflict_alarm_save_failed(src->alarm)));
         set(root, "conflicts_elsewhere", other_holders(src));
@@ -348,7 +350,7 @@ errint_t report_virtual(const struct report_sources *src, const char *name, stru
         cleanup_free char *out = NULL;
 
         if (strcmp(name, "status") == 0)
-                out = report_status(src);
+                out = report_status(src, true);
         else if (strcmp(name, "metrics") == 0)
                 out = report_metrics(src);
         else if (strcmp(name, "members") == 0)

@@ -7,6 +7,7 @@
 #include "fields.h"
 #include "core/mapping_claim.h"
 #include "base/log.h"
+#include "fs/refused.h"
 #include "fuse/replay.h"
 
 #include <inttypes.h>
@@ -70,7 +71,7 @@ static bool open_to_all(const struct tree *tree, uint64_t dir) {
 }
 
 /* Can everybody list all directories on the way? Who of several classes of users somebody is decides the kernel, so all must be let in. */
-static bool path_is_public(const struct tree *tree, const char *path) {
+bool report_path_is_public(const struct tree *tree, const char *path) {
         uint64_t ino = INO_ROOT;
         for (const char *p = path; *p; p += strcspn(p, "/")) {
                 p += *p == '/';
@@ -93,7 +94,7 @@ static void add(struct locks_report *r, const struct lock_info *i, int64_t age) 
         (void)r->net->ops->node_name(r->net, i->owner.node, node, sizeof(node)); /* unknown: "-" */
         if (i->ino)
                 (void)tree_path(r->tree, i->ino, path, sizeof(path)); /* none: it was removed */
-        if (r->public && !path_is_public(r->tree, path))
+        if (r->public && !report_path_is_public(r->tree, path))
                 path[0] = '\0';
         size_t len = strlen(log_quote(path, strlen(path), quoted, sizeof(quoted)));
         if (len > LONG_PATH && (r->long_paths += len) > LONG_PATHS_ROOM)
@@ -158,6 +159,7 @@ errint_t report_locks_lines(struct shared_state *state, struct net *net, struct 
 /* Of a lost lock, only the holder and the file are known. */
 static void add_fenced(struct locks_report *r, struct shared_state *state, struct fs *fs) {
         cleanup_free struct fs_fenced *all = NULL;
+        (void)fs_review_fenced(fs); /* those that are left are listed */
         for (size_t k = 0, n = fs_list_fenced(fs, &all); k < n; k++) {
                 struct lock_info i = {.what = LOCK_FLOCK, .ino = all[k].ino, .owner.node = r->net->ops->node_id(r->net), .pid = all[k].pid};
                 caller_program(i.pid, i.program);

@@ -15,6 +15,8 @@ char *report_locks(struct shared_state *state, struct fs *fs, struct net *net,
 /* Appends the content of .coterie/locks, which is always public. Stops when e is full. */
 errint_t report_locks_lines(struct shared_state *state, struct net *net, struct fuse_edge *edge,
                             struct enc *e);
+/* Whether every user can list each directory on this path. */
+bool report_path_is_public(const struct tree *tree, const char *path);
 
 /* kernel_locks.c: the locks that the kernel manages itself on the mount: all locks with
  * posix_locks=local, otherwise flock(2) on directories. */

@@ -5,6 +5,7 @@
 #include "admin/report.h"
 #include "base/disk_wait.h"
 #include "fields.h"
+#include "report_refused.h"
 #include "service_metrics.h"
 #include <jansson.h>
 #include <stdio.h>
@@ -54,6 +55,7 @@ static void print_node(const struct report_sources *src, FILE *f, const struct e
         const struct gauge gauges[] = {
                 {"primary", "1 if this node is in the primary partition", s->repl.primary},
                 {"writable", "1 if the mount is writable", report_writable(src)},
+                {"fenced_processes", "processes whose changes are refused because they have lost a lock", report_fenced_count(src->fs)},
                 {"store_failed", "1 if the database has failed and refuses writes", report_store_failed(src, s)},
                 {"stalled", "1 if the corosync ring is stalled and calls fail", s->repl.stalled},
                 {"store_waiting", "1 if operations are waiting for the disk", s->stalled},

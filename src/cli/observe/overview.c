@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define NEARLY_FULL_PERCENT 90u
+#define REFUSED_SHOWN       5u
 
 /* Rows that share one label. */
 struct rows {
@@ -208,6 +209,24 @@ static void advise_on_tree(struct rows *advice, const json_t *s) {
                 add(advice, "the last scrub left damage: run `coterie doctor`");
 }
 
+/* key: that of a list whose entries share one remedy; total: the key of its full length. */
+static void refused_rows(struct rows *rows, const json_t *s, const char *key, const char *total) {
+        const json_t *list = json_object_get(s, key);
+        const size_t shown = MIN_OF(json_array_size(list), (size_t)REFUSED_SHOWN);
+
+        for (size_t i = 0; i < shown; i++)
+                add(rows, "%s", cli_text(json_array_get(list, i), "finding"));
+        if (cli_number(s, total) > shown)
+                add(rows, "%" PRIu64 " more: run `coterie doctor` as root",
+                    cli_number(s, total) - shown);
+}
+
+static void advise_on_refused(struct rows *advice, const json_t *list, const char *subject) {
+        if (json_array_size(list) > 0)
+                add(advice, "for each %s: %s", subject,
+                    cli_text(json_array_get(list, 0), "remedy"));
+}
+
 void overview_print(const json_t *status) {
         struct table *t = table_new(2);
         struct rows conflicts = {.table = t, .label = "conflicts"};
@@ -220,6 +239,10 @@ void overview_print(const json_t *status) {
         for (size_t i = 0; i < json_array_size(slow); i++)
                 add(&slow_rows, "%s", cli_text(json_array_get(slow, i), "finding"));
         conflict_rows(&conflicts, status);
+        refused_rows(&(struct rows){.table = t, .label = "fenced"}, status, "fenced_processes",
+                     "fenced_processes_total");
+        refused_rows(&(struct rows){.table = t, .label = "incomplete"}, status, "incomplete_files",
+                     "incomplete_files_total");
         for (size_t i = 0; i < json_array_size(slow); i++)
                 add(&advice, "node %" PRIu64 ": %s", cli_number(json_array_get(slow, i), "node"),
                     cli_text(json_array_get(slow, i), "remedy"));
@@ -228,6 +251,8 @@ void overview_print(const json_t *status) {
                 add(&advice, LOCAL_MODE_FINDING "; " LOCAL_MODE_REMEDY);
         if (conflicts.n > 0)
                 add(&advice, "apply or drop the discarded changes");
+        advise_on_refused(&advice, json_object_get(status, "fenced_processes"), "fenced process");
+        advise_on_refused(&advice, json_object_get(status, "incomplete_files"), "incomplete file");
         advise_on_tree(&advice, status);
         if (advice.n == 0)
                 add(&advice, "nothing to do");

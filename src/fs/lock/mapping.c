@@ -483,6 +483,10 @@ errint_t mapping_check_write(struct node *n) {
         return is_mapped_elsewhere(n->fs, n->ino) ? -EBUSY : 0;
 }
 
+bool mapping_is_lost(struct node *n) {
+        return is_lost(n);
+}
+
 bool mapping_is_announcing(struct node *n) {
         return mapping_of(n).announcing;
 }

@@ -71,6 +71,8 @@ void mapping_guard_write(struct flight *f);
 errint_t mapping_check_lock(struct fs *fs, uint64_t ino);
 /* The same, and -ENOLCK for an owner that has locked another such file. */
 errint_t mapping_check_setlk(struct handle *h, uint64_t owner);
+/* This node has stored and lost the claim. */
+bool mapping_is_lost(struct node *n);
 /* A record lock was released. */
 void mapping_unlocked(struct node *n);
 /* Answers a write through a direct handle, once the page cache cannot show the old bytes. */

@@ -89,21 +89,3 @@ void survivors_tick(struct fs *fs, uint64_t now_ms) {
         if (grants_any_inherited(fs))
                 backend_of(fs)->arm(backend_of(fs)->ctx, now_ms + EXIT_CHECK_MS);
 }
-
-size_t fs_list_fenced(struct fs *fs, struct fs_fenced **ret) {
-        size_t n = 0;
-
-        survivors_review(fs, NULL);
-        g_autoptr(GArray) all = grants_list_lost(fs);
-        *ret = xcalloc(((size_t)2 * all->len) + 1, sizeof(**ret));
-        for (guint i = 0; i < all->len; i++) {
-                const struct lost_grant *g = &g_array_index(all, struct lost_grant, i);
-                const int32_t pids[] = {g->who.locker, g->inherited ? 0 : g->who.opener};
-                for (size_t k = 0; k < ARRAY_LEN(pids); k++)
-                        if (pids[k] > 0 && !process_with(fs, pids[k]).exited)
-                                (*ret)[n++] = (struct fs_fenced){
-                                        .ino = g->id.ino < FS_LEASE ? g->id.ino : 0,
-                                        .pid = pids[k]};
-        }
-        return n;
-}

@@ -3,7 +3,8 @@
  * Each has a lost grant (grants.h), and so is fenced, until it exits or closes the lock's
  * descriptor. If the mount was taken over, that descriptor is a lost handle, whose release arrives
  * here. A descriptor of an earlier mount, or a lease's connection, is closed without a word to this
- * daemon. The backend is asked about those before the process is refused or listed.
+ * daemon. The backend is asked about those before the process is refused, and by
+ * fs_review_fenced.
  *
  * Private to fs. Any thread, with no lock held. */
 #pragma once

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "core/op_traits.h"
 #include "core/rule.h"
+#include "fs/refused.h"
 
 #define COOKIE_BASE (UINT64_C(1) << 62) /* above those of the tree */
 
@@ -120,6 +121,18 @@ void temp_path(struct fs *fs, const struct temp *e, char *ret, size_t size) {
         g_autofree char *path = known ? g_build_filename(dir, e->text, NULL) : g_strdup(e->text);
 
         (void)log_quote(path, strlen(path), ret, size);
+}
+
+errint_t fs_local_path(struct fs *fs, const struct tree *t, uint64_t ino, char *ret, size_t size) {
+        const struct temp *e = temp_by_ino(fs, ino);
+
+        if (!e || e->state != TEMP_LOCAL)
+                return tree_is_orphan(t, ino) ? -ENOENT : tree_path(t, ino, ret, size);
+        const errint_t r = tree_path(t, e->key.dir, ret, size);
+        if (r < 0)
+                return r;
+        g_autofree char *path = g_build_filename(ret, e->text, NULL);
+        return g_strlcpy(ret, path, size) < size ? 0 : -ENAMETOOLONG;
 }
 
 errint_t temp_edit_by_rules(struct fs *fs, const struct tree *t, struct op *op) {

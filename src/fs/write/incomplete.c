@@ -4,11 +4,14 @@
 #include "base/hold.h"
 #include "base/log.h"
 #include "fs/crash.h"
+#include "fs/refused.h"
 #include "internal.h"
 #include "lock/lock_request.h"
 
 /* The words of CRASH_INCOMPLETE. */
 enum { WORD_INO, WORD_LOST, WORDS };
+/* The values of WORD_LOST. Daemons up to 0.4.0 read all but 0 as LOSS_WRITE. */
+enum loss { LOSS_NONE, LOSS_WRITE, LOSS_INTERRUPTED };
 
 struct incomplete_entry {
         uint64_t ino; /* 0: no longer in the table, because its number means another file */
@@ -17,7 +20,7 @@ struct incomplete_entry {
         struct crash_record *answered_record;
         unsigned writers;
         int refusals;
-        bool lost;
+        enum loss lost;
         bool answered; /* what it has lost had been answered early */
         bool logged;   /* a refused rename; a program may try again and again */
 };
@@ -64,8 +67,8 @@ static struct incomplete_entry *find_or_add(struct incomplete *t, uint64_t ino) 
         return e;
 }
 
-static void set_lost(struct incomplete_entry *e, bool lost) {
-        (void)atomic_fetch_add(&e->table->n_lost, (unsigned)(lost - e->lost));
+static void set_lost(struct incomplete_entry *e, enum loss lost) {
+        (void)atomic_fetch_add(&e->table->n_lost, (unsigned)(!e->lost - !lost));
         e->lost = lost;
         e->logged = false;
         crash_set(e->record, WORD_LOST, lost);
@@ -77,12 +80,16 @@ static void set_lost(struct incomplete_entry *e, bool lost) {
 
 /* Frees the entry unless a writer still has it. */
 static void drop(struct incomplete_entry *e) {
-        set_lost(e, false);
+        set_lost(e, LOSS_NONE);
         crash_remove(e->table->records, steal_pointer(&e->record));
         (void)g_hash_table_steal(e->table->entries, e);
         e->ino = 0;
         if (e->writers == 0)
                 free(e);
+}
+
+static bool is_refused(const struct incomplete_entry *e) {
+        return e->lost || e->refusals > 0;
 }
 
 static void drop_if_unused(struct incomplete_entry *e) {
@@ -106,7 +113,7 @@ void incomplete_writer_end(struct incomplete_entry *e, bool lost, bool refused) 
         struct incomplete *t = e->table;
         (void)pthread_mutex_lock(&t->lock);
         if (lost || refused)
-                set_lost(e, true);
+                set_lost(e, LOSS_WRITE);
         e->refusals -= refused;
         e->writers--;
         drop_if_unused(e);
@@ -137,7 +144,7 @@ void incomplete_lacks_answered(struct incomplete *t, uint64_t ino) {
 
         HOLD(&t->lock);
         struct incomplete_entry *e = find_or_add(t, ino);
-        set_lost(e, true);
+        set_lost(e, LOSS_WRITE);
         if (!e->answered)
                 e->answered_record =
                         crash_add(t->records, CRASH_UNREPORTED, UNREPORTED_WORDS, &item);
@@ -157,7 +164,7 @@ void incomplete_forget_answered(struct incomplete *t) {
                 struct incomplete_entry *e = l->data;
                 if (!e->answered)
                         continue;
-                set_lost(e, false);
+                set_lost(e, LOSS_NONE);
                 drop_if_unused(e);
         }
 }
@@ -168,7 +175,7 @@ void incomplete_clear(struct incomplete *t, uint64_t ino) {
         (void)pthread_mutex_lock(&t->lock);
         struct incomplete_entry *e = g_hash_table_lookup(t->entries, &ino);
         if (e) {
-                set_lost(e, false);
+                set_lost(e, LOSS_NONE);
                 drop_if_unused(e);
         }
         (void)pthread_mutex_unlock(&t->lock);
@@ -212,7 +219,7 @@ errint_t incomplete_check(struct fs *fs, uint64_t ino) {
 
         (void)pthread_mutex_lock(&fs->incomplete->lock);
         struct incomplete_entry *e = g_hash_table_lookup(fs->incomplete->entries, &ino);
-        bool refused = e && (e->lost || e->refusals > 0);
+        bool refused = e && is_refused(e);
         bool is_news = refused && !e->logged;
         if (is_news)
                 e->logged = true;
@@ -224,7 +231,46 @@ errint_t incomplete_check(struct fs *fs, uint64_t ino) {
         return refused ? -EIO : 0;
 }
 
+static int by_inode(const void *left, const void *right) {
+        const struct fs_incomplete *a = left, *b = right;
+
+        return (a->ino > b->ino) - (a->ino < b->ino);
+}
+
+static enum incomplete_cause cause_of(const struct incomplete_entry *e) {
+        if (e->answered)
+                return INCOMPLETE_DISCARDED;
+        return e->lost == LOSS_INTERRUPTED ? INCOMPLETE_INTERRUPTED : INCOMPLETE_LOST_WRITE;
+}
+
+size_t fs_list_incomplete(struct fs *fs, struct fs_incomplete **ret) {
+        struct incomplete *t = fs->incomplete;
+        GHashTableIter iter;
+        gpointer key = NULL;
+        size_t n = 0;
+
+        (void)pthread_mutex_lock(&t->lock);
+        struct fs_incomplete *all =
+                xcalloc((size_t)g_hash_table_size(t->entries) + 1, sizeof(*all));
+        g_hash_table_iter_init(&iter, t->entries);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                const struct incomplete_entry *e = key;
+                if (is_refused(e))
+                        all[n++] = (struct fs_incomplete){e->ino, cause_of(e)};
+        }
+        (void)pthread_mutex_unlock(&t->lock);
+        qsort(all, n, sizeof(*all), by_inode);
+        *ret = all;
+        return n;
+}
+
 /* --- the previous daemon's records */
+
+static enum loss inherited_loss(uint64_t word, bool restart) {
+        if (word == LOSS_NONE)
+                return restart ? LOSS_NONE : LOSS_INTERRUPTED;
+        return word == LOSS_INTERRUPTED ? LOSS_INTERRUPTED : LOSS_WRITE;
+}
 
 void fs_inherit_incomplete(struct fs *fs, const struct crash_view *v, bool restart, bool damaged) {
         struct incomplete *t = fs->incomplete;
@@ -237,7 +283,7 @@ void fs_inherit_incomplete(struct fs *fs, const struct crash_view *v, bool resta
                 if (ino == 0 || !(restart || damaged || fs_is_linked(fs, ino)))
                         continue;
                 (void)pthread_mutex_lock(&t->lock);
-                set_lost(find_or_add(t, ino), was_lost || !restart);
+                set_lost(find_or_add(t, ino), inherited_loss(item.words[WORD_LOST], restart));
                 (void)pthread_mutex_unlock(&t->lock);
                 if (!was_lost && !restart)
                         log_warning("%s was being written when the previous daemon ended: it "

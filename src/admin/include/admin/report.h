@@ -35,7 +35,8 @@ struct report_sources {
 /* Whether the mount takes all changes, at least after a wait. */
 bool report_writable(const struct report_sources *src);
 uint64_t report_written_bytes(const struct metrics *m); /* to the files of the store */
-char *report_status(const struct report_sources *src);  /* JSON */
+/* JSON. With `public`, omits paths that not every user can list. */
+char *report_status(const struct report_sources *src, bool public);
 char *report_metrics(const struct report_sources *src); /* Prometheus text format */
 char *report_usage(struct shared_state *shared);        /* JSON, per user */
 /* Appends the content of .coterie/NAME to e. Returns -ENOENT if no report has that name. */

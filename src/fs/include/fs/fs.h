@@ -259,11 +259,6 @@ void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid, uint32_t connect
 void fs_lease_ended(struct fs *fs, uint64_t owner);
 /* The process `locker` held the lock when the previous daemon ended. It is fenced until it closes the lock's descriptor. */
 void fs_inherit_holder(struct fs *fs, const struct fs_holder *holder);
-struct fs_fenced {
-        uint64_t ino; /* 0: a lease */
-        int32_t pid;
-};
-size_t fs_list_fenced(struct fs *fs, struct fs_fenced **ret); /* the holders of lost locks; malloc'ed. Without locks */
 void fs_locks_stalled(struct fs *fs); /* the ring makes no progress: whoever waits for a lock gets ENOLCK */
 
 /* An attribute that every inode has and no listing shows: "EPOCH SEQUENCE" of the last change of it or, of a directory, of anything below. The same as
