@@ -143,8 +143,7 @@ static errint_t absent(struct mounted_state *ret) {
         return 0;
 }
 
-errint_t mounted_read_at(int parent, const char *name, struct mounted_state *ret) {
-        cleanup_fd int fd = open_name(parent, name, O_PATH);
+static errint_t read_inode(int fd, bool with_content, struct mounted_state *ret) {
         struct stat st;
 
         if (fd < 0 || fstat(fd, &st) < 0)
@@ -159,13 +158,23 @@ errint_t mounted_read_at(int parent, const char *name, struct mounted_state *ret
                          .gid = st.st_gid,
                          .rdev = (uint32_t)st.st_rdev}};
         errint_t r = read_xattrs(fd, &x.node);
-        if (r == 0 && (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode)))
+        if (r == 0 && with_content && (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode)))
                 r = read_content(fd, &st, &x.node.content);
         if (r < 0)
                 mounted_state_done(&x);
         else
                 *ret = x;
         return r;
+}
+
+errint_t mounted_read_attributes(int fd, struct mounted_state *ret) {
+        return read_inode(fd, false, ret);
+}
+
+errint_t mounted_read_at(int parent, const char *name, struct mounted_state *ret) {
+        cleanup_fd int fd = open_name(parent, name, O_PATH);
+
+        return read_inode(fd, true, ret);
 }
 
 errint_t mounted_read(int root, const char *path, struct mounted_state *ret) {

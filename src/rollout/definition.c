@@ -12,7 +12,7 @@
 
 #define DURATION_MAX_MS (3600U * 1000U)
 
-static const char *const keys[] = {"path",   "target", "owner",  "standby", "check",
+static const char *const keys[] = {"path",   "target", "owner",  "install", "standby",   "check",
                                    "reload", "health", "settle", "timeout", "on_failure"};
 
 void definition_free(void *definition) {
@@ -60,9 +60,10 @@ static char *unknown_key(const char *key) {
         (void)log_quote(key, strlen(key), quoted, sizeof(quoted));
         return near.name
                        ? g_strdup_printf("unknown key %s; did you mean \"%s\"?", quoted, near.name)
-                       : g_strdup_printf("unknown key %s; valid: path, target, owner, check, "
-                                         "standby, reload, health, settle, timeout, on_failure",
-                                         quoted);
+                       : g_strdup_printf(
+                                 "unknown key %s; valid: path, target, owner, install, "
+                                 "check, standby, reload, health, settle, timeout, on_failure",
+                                 quoted);
 }
 
 static char *take_command(char **command, const char *key, const char *value) {
@@ -121,6 +122,18 @@ static char *take_owner(struct definition *d, const char *value) {
         return NULL;
 }
 
+static char *take_install(struct definition *d, const char *value) {
+        struct definition_target *t = d->n_targets > 0 ? last_target(d) : &d->defaults;
+
+        if (!t || t->names_install)
+                return g_strdup("each install needs its own line \"target = PATH\" before it");
+        t->names_install = true;
+        t->merges = g_ascii_strcasecmp(value, "merge") == 0;
+        return t->merges || g_ascii_strcasecmp(value, "mirror") == 0
+                       ? NULL
+                       : bad_value("install", value, "merge or mirror");
+}
+
 static char *take(struct definition *d, const char *key, const char *value) {
         if (strcmp(key, "path") == 0)
                 return take_path(d, value);
@@ -128,6 +141,8 @@ static char *take(struct definition *d, const char *key, const char *value) {
                 return take_target(d, value);
         if (strcmp(key, "owner") == 0)
                 return take_owner(d, value);
+        if (strcmp(key, "install") == 0)
+                return take_install(d, value);
         if (strcmp(key, "standby") == 0)
                 return take_command(&d->standby, key, value);
         if (strcmp(key, "check") == 0)
@@ -176,6 +191,10 @@ struct definition *definition_parse(const char *name, const char *file, FILE *f)
         for (struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++) {
                 t->user = t->user ?: g_strdup(d->defaults.user);
                 t->group = t->group ?: g_strdup(d->defaults.group);
+                if (!t->names_install) {
+                        t->merges = d->defaults.merges;
+                        t->names_install = d->defaults.names_install;
+                }
         }
         if (!d->problem && ferror(f))
                 d->problem = g_strdup_printf("%s: read error", file);

@@ -12,6 +12,8 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#define COPY_MAX (64 * 1024) /* bytes of an unchanged local file */
+
 struct preview {
         int tree, copy;
         bool local, shares;
@@ -120,13 +122,20 @@ static errint_t bind(int from, int to, const char *name) {
                        : 0;
 }
 
+/* A copy would take memory. Binding every file would take too many mounts. */
+static bool is_large(int root, const char *path) {
+        struct stat st;
+
+        return fstatat(root, path + 1, &st, AT_SYMLINK_NOFOLLOW) == 0 && st.st_size > COPY_MAX;
+}
+
 static errint_t show(const struct preview *p, const char *path, const struct txn_entry *e) {
         CLEANUP(mounted_state_done) struct mounted_state old = {0};
         cleanup_fd int parent = -1, tree_parent = -1;
         const char *name = "";
         const uint32_t type = p->local && !e ? mounted_type(p->tree, path) : 0;
-        const bool shared =
-                type && !S_ISDIR(type) && !S_ISLNK(type) && (p->shares || !S_ISREG(type));
+        const bool shared = type && !S_ISDIR(type) && !S_ISLNK(type) &&
+                            (p->shares || !S_ISREG(type) || is_large(p->tree, path));
         errint_t r = shared ? 0 : mounted_read(p->tree, path, &old);
         if (r == -EXDEV && p->local && e) /* bound by the preview of another target */
                 r = 0;

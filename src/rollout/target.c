@@ -1,315 +1,277 @@
-/* target.c: the records of target.h, and the order in which they change.
+/* target.c: a turn at a service's targets; see target.h.
  *
- * A service's directory has up to three, each a whole state with its contents. `good` is the last
- * good copy, with the local files that were replaced since. `installed` is what the targets should
- * hold. `pending` is flushed before a target is touched, and becomes `installed` once the targets
- * are flushed. Whoever finds it therefore knows of an interruption, and goes back to `good`. */
+ * An installation makes a plan (target_plan.h), records the new listing together with what the
+ * steps replace (target_state.h), and carries the steps out (target_write.h). Going back carries
+ * out the reversed plan in the same way, and needs no new record. */
 #include "rollout/target.h"
 
-#include "base/io.h"
 #include "base/text.h"
 #include "rollout/preview.h"
 #include "rollout/target_disk.h"
+#include "target_acl.h"
+#include "target_contents.h"
+#include "target_local.h"
+#include "target_state.h"
 #include "target_write.h"
 
-#include <sys/file.h>
 #include <unistd.h>
 
-enum record { GOOD, INSTALLED, PENDING, RECORDS };
-static const char *const names[RECORDS] = {"good", "installed", "pending"};
-
-struct records {
-        char *directory, *saved;
-        int lock, fd;
-        GTree *files[RECORDS]; /* empty after an error */
-        errint_t error[RECORDS];
-        unsigned n_saved;
+struct installer {
+        struct target_state state;
+        struct saved_files saved;
+        struct target_outcome *outcome; /* one of these two */
         char **note;
 };
-#define RECORDS_OF(name, ret_note)                                                                 \
-        CLEANUP(records_done) struct records name = {.lock = -1, .fd = -1, .note = (ret_note)}
+#define INSTALLER(name, ...)                                                                       \
+        CLEANUP(installer_done) struct installer name = {.state.lock = -1, __VA_ARGS__}
 
-char *target_state_directory(const char *service) {
-        const char *custom = getenv("COTERIE_SERVICES_DIR");
-        g_autofree char *path =
-                custom && custom[0]
-                        ? g_build_filename(custom, ".state", g_get_host_name(), service, NULL)
-                        : g_build_filename("/var/lib/coterie-service", service, NULL);
-        cleanup_free char *resolved = NULL;
-        char why[RESOLVE_WHY];
-
-        (void)resolve_path(path, (struct resolve_options){.missing = true}, &resolved, why);
-        return g_canonicalize_filename(resolved ?: path, NULL); /* its use reports an error */
+void target_outcome_done(struct target_outcome *outcome) {
+        g_free(outcome->note);
+        g_free(outcome->saved);
+        g_clear_pointer(&outcome->conflicts, g_ptr_array_unref);
 }
 
-static void records_done(struct records *r) {
-        if (r->n_saved > 0) {
-                cleanup_free char *shown = text_shown(r->saved);
-                *r->note = g_strdup_printf("saved %s in %s",
-                                           counted(r->n_saved, "local file", "local files").text,
-                                           shown);
+static void installer_done(struct installer *x) {
+        if (x->saved.n > 0) {
+                cleanup_free char *shown = text_shown(x->saved.directory);
+                *(x->outcome ? &x->outcome->note : x->note) = g_strdup_printf(
+                        "saved %s in %s", counted(x->saved.n, "local file", "local files").text,
+                        shown);
         }
-        for (enum record i = 0; i < RECORDS; i++)
-                g_clear_pointer(&r->files[i], g_tree_unref);
-        cleanup_fdp_(&r->lock);
-        cleanup_fdp_(&r->fd);
-        g_free(r->directory);
-        g_free(r->saved);
+        if (x->outcome && x->saved.n > 0)
+                x->outcome->saved = g_steal_pointer(&x->saved.directory);
+        if (x->outcome)
+                x->outcome->conflicts = g_steal_pointer(&x->saved.conflicts);
+        g_clear_pointer(&x->saved.conflicts, g_ptr_array_unref);
+        g_free(x->saved.directory);
+        target_state_done(&x->state);
 }
 
-static char *record_problem(const struct records *r, enum record i, errint_t error) {
-        g_autofree char *path = g_build_filename(r->directory, names[i], NULL);
-
-        if (error == -EBADMSG)
-                return disk_refusal(path, "it is damaged; the next successful rollout replaces it");
-        if (error == -ENOTSUP)
-                return disk_refusal(path, "a newer Coterie wrote it; upgrade, or remove it");
-        return disk_problem(path, error);
-}
-
-/* Leaves out the replaced local files, except those whose place Coterie still holds in `r`. */
-static GTree *without_local(GTree *files, const struct records *r) {
-        GTree *kept = target_files_new();
-
-        FOR_FILES (f, files)
-                if (f->source[0] || (r && (g_tree_lookup(r->files[INSTALLED], f->path) ||
-                                           g_tree_lookup(r->files[PENDING], f->path))))
-                        target_files_add(kept, f->path, &f->node, f);
-        return kept;
-}
-
-/* If `good` or `installed` is damaged, the other one serves for it. */
-static char *load(struct records *r) {
-        GTree *read[RECORDS] = {0};
-        char *problem = NULL;
-
-        for (enum record i = 0; i < RECORDS; i++) {
-                g_autofree char *path = g_build_filename(r->directory, names[i], NULL);
-                cleanup_free char *bytes = NULL;
-                size_t n = 0;
-                errint_t e = io_read_file(AT_FDCWD, path, TARGET_BYTES_MAX, &bytes, &n);
-                e = e ?: target_files_decode(bytes, n, &read[i]);
-                r->error[i] = e = e == -EIO ? -EBADMSG : e;
-                read[i] = read[i] ?: target_files_new();
-                g_clear_pointer(&r->files[i], g_tree_unref);
-                if (!problem && e != -ENOENT && e != -EBADMSG && (e != -EACCES || r->note))
-                        problem = record_problem(r, i, e);
-        }
-        r->files[PENDING] = without_local(read[PENDING], NULL);
-        r->files[INSTALLED] = without_local(read[r->error[INSTALLED] ? GOOD : INSTALLED], NULL);
-        r->files[GOOD] = without_local(read[r->error[GOOD] ? INSTALLED : GOOD], r);
-        for (enum record i = 0; i < RECORDS; i++)
-                g_tree_unref(read[i]);
-        return problem;
-}
-
-/* All services have one lock, because they may share a target. Readers take none. */
-static char *records_open(struct records *r, const char *service) {
+static char *installer_open(struct installer *x, const char *service) {
         g_autoptr(GDateTime) now = g_date_time_new_now_utc();
         g_autofree char *time = g_date_time_format(now, "%Y%m%dT%H%M%S.%fZ");
+        char *problem = target_state_lock(&x->state, service);
 
-        r->directory = target_state_directory(service);
-        r->saved = g_build_filename(r->directory, "saved", time, NULL);
-        if (r->note &&
-            ((r->fd = open(r->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0 ||
-             (r->lock = openat(r->fd, "../.lock", O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0 ||
-             TEMP_FAILURE_RETRY(flock(r->lock, LOCK_EX)) < 0) &&
-            errno != ENOENT)
-                return disk_problem(r->directory, -errno);
-        return load(r);
-}
-
-static char *store(const struct records *r, enum record i, GTree *files) {
-        CLEANUP(enc_done) struct enc e;
-        cleanup_free char *old = NULL;
-        struct stat st;
-        size_t n = 0;
-
-        enc_init(&e, TARGET_BYTES_MAX);
-        target_files_encode(files, &e);
-        if (e.err == 0 && fstatat(r->fd, names[i], &st, 0) == 0 && st.st_nlink == 1 &&
-            io_read_file(r->fd, names[i], e.len, &old, &n) == 0 && n == e.len &&
-            memcmp(old, e.data, n) == 0)
-                return NULL;
-        return record_problem(
-                r, i, e.err ?: io_replace(r->fd, names[i], e.data, e.len, (struct io_options){0}));
-}
-
-/* `result` is that of a system call in the directory. */
-static char *flushed(const struct records *r, int result) {
-        return disk_problem(r->directory, result < 0 || fsync(r->fd) < 0 ? -errno : 0);
-}
-
-/* A hard link needs no space, so going back works on a full disk. */
-static char *copy_record(const struct records *r, enum record from, enum record to) {
-        (void)unlinkat(r->fd, "link", 0); /* a leftover */
-        return flushed(r, linkat(r->fd, names[from], r->fd, "link", 0)
-                                  ?: renameat(r->fd, "link", r->fd, names[to]));
-}
-
-static struct target_write write_of(const struct records *r, GTree *wanted) {
-        return (struct target_write){.wanted = wanted,
-                                     .installed = r->files[INSTALLED],
-                                     .pending = r->files[PENDING],
-                                     .saved = r->saved};
-}
-
-static char *write_targets(struct records *r, GTree *wanted, const char *only) {
-        struct target_write w = write_of(r, wanted);
-
-        w.only = only;
-        char *problem = target_write(&w);
-        r->n_saved += w.n_saved;
+        x->saved.directory = g_build_filename(x->state.directory, "saved", time, NULL);
         return problem;
-}
-
-static char *return_to(struct records *r, enum record i, const char *only) {
-        char *problem = record_problem(r, i, r->error[i]);
-
-        if (!problem && r->error[PENDING] == -ENOENT)
-                problem = copy_record(r, i, PENDING);
-        problem = problem ?: write_targets(r, r->files[i], only);
-        if (!problem && i != INSTALLED)
-                problem = copy_record(r, i, INSTALLED);
-        return problem ?: flushed(r, unlinkat(r->fd, names[PENDING], 0)) ?: load(r);
-}
-
-/* Each record has passed the check, so the first one that is intact will do. */
-static char *recover(struct records *r) {
-        for (enum record i = 0; r->error[PENDING] != -ENOENT && i < RECORDS; i++)
-                if (r->error[i] == 0)
-                        return return_to(r, i, NULL);
-        return NULL;
 }
 
 /* A target that has left the definition keeps its files, which are local from then on. */
-static void forget_other_targets(struct records *r, GTree *wanted) {
-        g_autoptr(GPtrArray) roots = target_write_roots(
-                &(struct target_write){.wanted = wanted, .installed = wanted, .pending = wanted});
+static GTree *in_targets_of(GTree *wanted, GTree *installed) {
+        g_autoptr(GPtrArray) roots = target_files_roots(wanted);
+        GTree *kept = target_files_new();
 
-        for (enum record i = 0; i < RECORDS; i++) {
-                g_autoptr(GTree) all = r->files[i];
-                r->files[i] = target_files_new();
-                FOR_FILES (f, all)
-                        for (guint k = 0; k < roots->len; k++)
-                                if (resolve_below(roots->pdata[k], f->path))
-                                        target_files_add(r->files[i], f->path, &f->node, f);
+        FOR_FILES (f, installed)
+                for (guint i = 0; i < roots->len; i++)
+                        if (resolve_below(roots->pdata[i], f->path))
+                                (void)target_files_put(kept, f);
+        return kept;
+}
+
+/* --- going back */
+
+/* A file whose earlier content is damaged stays as it is, so that the others can still return. */
+static char *leave_out_damaged(const struct target_state *s, GTree *wanted) {
+        char *damage = NULL;
+
+        FOR_FILES (f, s->found) {
+                g_autoptr(GTree) local = target_files_new();
+                if (f->node.content || !target_file_has_bytes(f) ||
+                    contents_have(s->contents, &f->digest))
+                        continue;
+                ((struct target_file *)g_tree_lookup(wanted, f->path))->found = TARGET_ABOVE;
+                if (!damage && (local_add(local, f->path, true) < 0 ||
+                                !target_file_same(f, g_tree_lookup(local, f->path))))
+                        damage = disk_refusal(f->path, "it cannot be put back, because its stored "
+                                                       "copy is damaged; check the file");
         }
+        return damage;
 }
 
-static char *plan(struct records *r, GTree *wanted, GTree **ret_changes) {
-        forget_other_targets(r, wanted);
-        const struct target_write w = write_of(r, wanted);
-        return target_write_plan(&w, ret_changes);
+static char *go_back(struct installer *x) {
+        struct target_state *s = &x->state;
+        g_autoptr(GTree) from = NULL, to = NULL;
+        struct target_write w = {.contents = s->contents, .saved = &x->saved};
+        TARGET_PLAN(plan);
+
+        if (!s->pending) {
+                g_autofree char *lost =
+                        s->lost_turn ? disk_refusal(s->directory,
+                                                    "the record of an interrupted installation is "
+                                                    "damaged; see `coterie service diff`")
+                                     : NULL;
+                return target_state_abandon(s) ?: g_steal_pointer(&lost);
+        }
+        target_plan_reverse(s->found, s->pending, &from, &to);
+        char *problem = target_write_clean_up(&w, from, to);
+        g_autofree char *damage = problem ? NULL : leave_out_damaged(s, to);
+        problem = problem ?: local_plan(from, to, &plan);
+        problem = problem ?: target_write(&w, &plan);
+        problem = problem ?: target_state_abandon(s);
+        return problem ?: g_steal_pointer(&damage);
 }
 
-/* A local chown stays in force, and so does a directory's mode. A file's owner does not count if
- * that user may have replaced the file in order to receive its content. */
-static void keep_local_attributes(struct target_file *f) {
-        g_autofree char *directory = g_path_get_dirname(f->path);
-        const struct statx st = disk_stat(f->path), parent = disk_stat(directory);
+char *target_restore(const char *service, char **ret_note) {
+        INSTALLER(x, .note = ret_note);
+        char *problem = installer_open(&x, service) ?: go_back(&x);
 
-        if ((st.stx_mode & S_IFMT) != (f->node.mode & S_IFMT) ||
-            (!(f->node.mode & S_IROTH) && (parent.stx_uid != geteuid() || parent.stx_mode & 022)))
-                return;
-        f->node.uid = st.stx_uid;
-        f->node.gid = st.stx_gid;
-        if (S_ISDIR(st.stx_mode))
-                f->node.mode = st.stx_mode;
+        target_state_leave_turn();
+        return problem;
 }
 
-/* Going back must bring back the local files that are about to be replaced, and local owners. */
-static char *extend_good(struct records *r, const char *path) {
-        struct target_file *good = g_tree_lookup(r->files[GOOD], path);
-        const struct target_file *installed = g_tree_lookup(r->files[INSTALLED], path);
-        DISK_STATE(local);
-        errint_t e = disk_read(path, &local);
+char *target_recover(const char *service, char **ret_note) {
+        INSTALLER(x, .note = ret_note);
+        char *problem = installer_open(&x, service);
 
-        if (local.node.mode && !good && !installed)
-                target_files_add(r->files[GOOD], path, &local.node, NULL);
-        if (good && installed && mounted_same(&good->node, &installed->node))
-                keep_local_attributes(good);
-        return disk_problem(path, e);
+        return problem || x.state.is_running ? problem : go_back(&x);
 }
 
-char *target_install(const char *service, GTree *files, char **ret_note) {
-        g_autofree char *directory = target_state_directory(service);
-        g_autofree char *record = g_build_filename(directory, names[GOOD], NULL);
-        g_autoptr(GTree) changes = NULL;
-        RECORDS_OF(r, ret_note);
+/* --- installing */
 
-        if (g_tree_nnodes(files) == 0 && !disk_stat(record).stx_mode)
+static char *begin_turn(void *state) {
+        return target_state_begin(state);
+}
+
+/* `files` is the listing to record. */
+static char *carry_out(struct installer *x, const struct target_plan *plan, GTree *files) {
+        struct target_state *s = &x->state;
+        g_autoptr(GTree) found = target_plan_found(plan);
+        const struct target_write w = {
+                .contents = s->contents, .saved = &x->saved, .begin = begin_turn, .ctx = s};
+        char *problem = target_state_prepare(s, files, found) ?: target_write(&w, plan);
+
+        if (problem) /* the first one counts; if this fails too, the turn stays open */
+                g_free(go_back(x));
+        return problem;
+}
+
+static char *install(struct installer *x, GTree *files) {
+        struct target_state *s = &x->state;
+        g_autoptr(GTree) installed = in_targets_of(files, s->installed);
+        const struct target_write w = {.contents = s->contents, .saved = &x->saved};
+        TARGET_PLAN(plan);
+        char *problem =
+                target_write_clean_up(&w, installed, files) ?: local_plan(installed, files, &plan);
+
+        if (problem || (plan.n_steps == 0 && target_state_is_up_to_date(s, files)))
+                return problem;
+        return target_state_enter_turn(s) ?: carry_out(x, &plan, files);
+}
+
+char *target_install(const char *service, GTree *files, struct target_outcome *ret) {
+        g_autofree char *contents = contents_directory(service);
+        g_autofree char *directory = g_path_get_dirname(contents);
+        INSTALLER(x, .outcome = ret);
+
+        if (g_tree_nnodes(files) == 0 && !disk_stat(directory).stx_mode)
                 return NULL;
-        char *problem = disk_problem(directory, disk_create_parents(record, 0700));
-        problem = problem ?: records_open(&r, service);
-        problem = problem ?: recover(&r) ?: plan(&r, files, &changes);
-        FOR_FILES (f, files)
-                problem = problem ?: extend_good(&r, f->path);
-        /* In this order, going back never removes a target that was only forgotten. */
-        problem = problem ?: store(&r, INSTALLED, r.files[INSTALLED]);
-        problem = problem ?: store(&r, GOOD, r.files[GOOD]);
-        if (problem || g_tree_nnodes(changes) == 0)
-                return problem ?: store(&r, INSTALLED, files);
-        problem = store(&r, PENDING, files) ?: write_targets(&r, files, NULL);
-        problem = problem ?: flushed(&r, renameat(r.fd, names[PENDING], r.fd, names[INSTALLED]));
-        if (problem) /* the first one counts; if this fails too, `pending` stays */
-                g_free(load(&r) ?: recover(&r));
+        char *problem = disk_problem(directory, disk_create_parents(contents, 0700));
+        problem = problem ?: installer_open(&x, service);
+        problem = problem ?: go_back(&x) ?: install(&x, files);
+        if (problem)
+                target_state_leave_turn();
         return problem;
 }
 
 char *target_confirm(const char *service) {
-        g_autofree char *note = NULL;
-        RECORDS_OF(r, &note);
-        char *problem = records_open(&r, service);
+        TARGET_STATE(s);
+        char *problem = target_state_lock(&s, service) ?: target_state_confirm(&s);
 
-        if (problem || r.error[INSTALLED] == -ENOENT)
-                return problem;
-        if (r.error[INSTALLED])
-                return record_problem(&r, INSTALLED, r.error[INSTALLED]);
-        g_autofree char *no_space = store(&r, GOOD, r.files[INSTALLED]);
-        return no_space ? copy_record(&r, INSTALLED, GOOD) : NULL;
+        if (!problem)
+                target_state_leave_turn();
+        return problem;
 }
 
-char *target_restore(const char *service, char **ret_note) {
-        RECORDS_OF(r, ret_note);
-        char *problem = records_open(&r, service);
+/* --- discarding */
 
-        return problem || r.error[GOOD] == -ENOENT ? problem : return_to(&r, GOOD, NULL);
+/* A local chown stays in force. A file's owner does not count if that user may have replaced the
+ * file in order to receive its content. */
+static void keep_local_owner(struct target_file *f, const struct target_file *local) {
+        g_autofree char *directory = g_path_get_dirname(f->path);
+        const struct statx parent = disk_stat(directory);
+
+        if (!local || (local->node.mode ^ f->node.mode) & S_IFMT ||
+            (!(f->node.mode & S_IROTH) && (parent.stx_uid != geteuid() || parent.stx_mode & 022)))
+                return;
+        f->node.uid = local->node.uid;
+        f->node.gid = local->node.gid;
 }
 
-char *target_recover(const char *service, char **ret_note) {
-        RECORDS_OF(r, ret_note);
+/* Marks the file to be put back if it is selected and differs, and else to be left alone. */
+static char *add_discarded(GTree *wanted, struct target_file f, bool selected) {
+        g_autoptr(GTree) listing = target_files_new();
+        const errint_t r = selected ? local_add(listing, f.path, true) : 0;
+        const struct target_file *local = g_tree_lookup(listing, f.path);
+        CLEANUP(enc_done) struct enc xattrs;
 
-        return records_open(&r, service) ?: recover(&r);
+        f.found = selected && !target_file_same(&f, local) ? TARGET_REPLACED : TARGET_ABOVE;
+        keep_local_owner(&f, local);
+        enc_init(&xattrs, OP_HEAD_MAX);
+        acl_carry_over(local, f.node.mode, local && local->node.uid == f.node.uid, &xattrs);
+        f.node.xattrs = xattrs.data;
+        f.node.xattrs_len = xattrs.len;
+        (void)target_files_put(wanted, &f);
+        return disk_problem(f.path, r);
 }
 
 char *target_discard(const char *service, const char *only, char **ret_note) {
-        RECORDS_OF(r, ret_note);
-        char *problem = records_open(&r, service) ?: recover(&r);
+        g_autoptr(GTree) wanted = target_files_new();
+        INSTALLER(x, .note = ret_note);
+        TARGET_PLAN(plan);
+        char *problem = installer_open(&x, service);
 
+        if (!problem && x.state.is_running)
+                return g_strdup("a rollout is in progress on this node; try again after `coterie "
+                                "service wait`");
+        problem = problem ?: go_back(&x) ?: g_strdup(x.state.damage);
         if (problem)
                 return problem;
-        FOR_FILES (f, r.files[INSTALLED])
-                keep_local_attributes(g_tree_lookup(r.files[INSTALLED], f->path));
-        return return_to(&r, INSTALLED, only);
+        FOR_FILES (f, x.state.installed)
+                problem =
+                        problem ?: add_discarded(wanted, *f, !only || resolve_below(only, f->path));
+        problem = problem ?: local_plan(x.state.installed, wanted, &plan);
+        if (problem || plan.n_steps == 0)
+                return problem;
+        return carry_out(&x, &plan, plan.installed) ?: target_state_confirm(&x.state);
 }
 
-/* --- looking */
+/* --- looking ahead */
+
+char *target_foresee(const char *service, GTree *files, struct target_plan *ret) {
+        TARGET_STATE(s);
+        char *problem = target_state_read(&s, service);
+        g_autoptr(GTree) installed = in_targets_of(files, s.pending ?: s.installed);
+
+        return problem ?: local_plan(installed, files, ret);
+}
+
+static char *add_step(GTree *shown, const char *contents, const struct target_step *step) {
+        DISK_STATE(after);
+        char *problem = target_write_node(contents, step, &after);
+
+        (void)target_files_put(shown, &(struct target_file){.path = (char *)(uintptr_t)step->path,
+                                                            .node = after.node});
+        return problem;
+}
 
 /* Covers the nearest directory that exists. A symlink that is to be replaced hides what it leads
  * to, because the preview follows none. */
-static char *preview_target(const char *root, GTree *changes) {
+static char *preview_target(const char *root, const char *contents,
+                            const struct target_plan *plan) {
         g_autoptr(GArray) entries = g_array_new(false, false, sizeof(struct txn_entry));
         g_autoptr(GTree) shown = target_files_new();
         g_autofree char *cover = g_strdup(root);
+        char *problem = NULL;
 
+        FOR_STEPS (step, plan)
+                if (!problem && resolve_below(root, step->path))
+                        problem = add_step(shown, contents, step);
+        if (problem || g_tree_nnodes(shown) == 0)
+                return problem;
         for (; cover[0] && !S_ISDIR(disk_stat(cover).stx_mode); *strrchr(cover, '/') = '\0')
                 if (strcmp(cover, root) != 0)
                         target_files_add(shown, cover, &(struct txn_node){.mode = S_IFDIR | 0755},
                                          NULL);
-        FOR_FILES (f, changes)
-                if (resolve_below(root, f->path))
-                        target_files_add(shown, f->path, &f->node, NULL);
         FOR_FILES (f, shown) {
                 const struct txn_entry e = {.path = resolve_below(cover, f->path),
                                             .action = f->node.mode ? TXN_PUT : TXN_DELETE,
@@ -317,8 +279,6 @@ static char *preview_target(const char *root, GTree *changes) {
                                             .node = f->node};
                 g_array_append_val(entries, e);
         }
-        if (entries->len == 0)
-                return NULL;
         if (!cover[0])
                 return disk_refusal(root, "a target must be in an existing directory other than /");
         return preview_enter_local(cover, strcmp(cover, root) != 0, (void *)entries->data,
@@ -326,55 +286,12 @@ static char *preview_target(const char *root, GTree *changes) {
 }
 
 char *target_preview(const char *service, GTree *files) {
-        g_autoptr(GTree) changes = NULL;
-        RECORDS_OF(r, NULL);
+        g_autofree char *contents = contents_directory(service);
+        g_autoptr(GPtrArray) roots = target_files_roots(files);
+        TARGET_PLAN(plan);
+        char *problem = roots->len > 0 ? target_foresee(service, files, &plan) : NULL;
 
-        if (g_tree_nnodes(files) == 0)
-                return NULL;
-        char *problem = records_open(&r, service) ?: plan(&r, files, &changes);
-
-        if (problem)
-                return problem;
-        const struct target_write w = write_of(&r, files);
-        g_autoptr(GPtrArray) roots = target_write_roots(&w);
         for (guint i = 0; !problem && i < roots->len; i++)
-                problem = preview_target(roots->pdata[i], changes);
-        return problem;
-}
-
-GTree *target_installed(const char *service) {
-        RECORDS_OF(r, NULL);
-
-        g_free(records_open(&r, service)); /* an installation reports it */
-        return g_steal_pointer(&r.files[INSTALLED]);
-}
-
-char *target_changed_files(const struct definition *d, GTree **ret) {
-        RECORDS_OF(r, NULL);
-
-        *ret = target_files_new();
-        if (d->n_targets == 0)
-                return NULL;
-        char *problem = records_open(&r, d->name);
-        for (enum record i = 0; !problem && i < RECORDS; i++)
-                problem = r.error[i] == -ENOENT ? NULL : record_problem(&r, i, r.error[i]);
-        if (r.error[PENDING] != -ENOENT) { /* the differences are Coterie's own */
-                g_autofree char *lock = g_build_filename(r.directory, "../.lock", NULL);
-                r.lock = open(lock, O_RDONLY | O_CLOEXEC);
-                if (problem || r.lock < 0 || flock(r.lock, LOCK_SH | LOCK_NB) < 0)
-                        return problem;
-                problem = load(&r);
-                return problem || r.error[PENDING] == -ENOENT
-                               ? problem
-                               : g_strdup("an installation was interrupted; run `coterie service "
-                                          "recover`");
-        }
-        FOR_FILES (f, r.files[INSTALLED]) {
-                DISK_STATE(local);
-                errint_t e = disk_read(f->path, &local);
-                problem = problem ?: disk_problem(f->path, e);
-                if (e == 0 && !target_file_matches(f, &local.node))
-                        target_files_add(*ret, f->path, &f->node, f);
-        }
+                problem = preview_target(roots->pdata[i], contents, &plan);
         return problem;
 }

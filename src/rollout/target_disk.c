@@ -1,6 +1,7 @@
 /* target_disk.c: see target_disk.h. */
 #include "rollout/target_disk.h"
 
+#include "base/io.h"
 #include "base/text.h"
 #include "rollout/target.h"
 
@@ -8,6 +9,8 @@
 #include <linux/openat2.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#define CHUNK (64U * 1024U)
 
 static void (*on_progress)(void *ctx);
 static void *progress_ctx;
@@ -72,6 +75,75 @@ errint_t disk_read(const char *path, struct mounted_state *ret) {
                          : mounted_read_at(dir, name_of(path), ret);
 }
 
+/* Reading must not cost a write, which a new access time would. */
+static int reopen(int path_fd) {
+        char path[32];
+        int fd = open(fd_path(path_fd, path), O_RDONLY | O_NOATIME | O_CLOEXEC);
+
+        if (fd < 0 && errno == EPERM)
+                fd = open(path, O_RDONLY | O_CLOEXEC);
+        return fd < 0 ? -errno : fd;
+}
+
+static errint_t digest_content(int path_fd, mode_t mode, struct target_digest *ret) {
+        cleanup_fd int fd = S_ISREG(mode) ? reopen(path_fd) : -1;
+        g_autofree char *buffer = g_malloc(CHUNK);
+        bool is_empty = true;
+        struct sha256 h;
+
+        sha256_begin(&h);
+        if (S_ISLNK(mode)) {
+                const ssize_t n = readlinkat(path_fd, "", buffer, CHUNK);
+                if (n < 0)
+                        return -errno;
+                sha256_add(&h, buffer, (size_t)n);
+                is_empty = n == 0;
+        }
+        for (size_t n = CHUNK; S_ISREG(mode) && n == CHUNK; is_empty &= n == 0) {
+                const errint_t r = fd < 0 ? fd : io_read_all(fd, buffer, CHUNK, &n);
+                if (r < 0)
+                        return r;
+                sha256_add(&h, buffer, n);
+        }
+        *ret = (struct target_digest){0};
+        if (!is_empty)
+                sha256_end(&h, ret->bytes);
+        return 0;
+}
+
+/* A descriptor or -errno. Only a directory may be a mount point. */
+static int open_inode(const char *path, mode_t *ret_mode) {
+        cleanup_fd int dir = open_parent(path);
+        cleanup_fd int fd = dir < 0 ? dir : inode_open(dir, name_of(path), O_PATH, INODE_ANY);
+        struct statx st;
+
+        if (fd < 0 || statx(fd, "", AT_EMPTY_PATH, STATX_TYPE, &st) < 0)
+                return fd < 0 ? fd : -errno;
+        if (st.stx_attributes & STATX_ATTR_MOUNT_ROOT && !S_ISDIR(st.stx_mode))
+                return -EXDEV;
+        *ret_mode = st.stx_mode;
+        return steal_fd(&fd);
+}
+
+errint_t disk_describe(const char *path, struct mounted_state *ret,
+                       struct target_digest *ret_digest) {
+        mode_t mode = 0;
+        cleanup_fd int fd = open_inode(path, &mode);
+
+        *ret = (struct mounted_state){0};
+        if (fd < 0)
+                return fd == -ENOENT ? 0 : fd;
+        const errint_t r = ret_digest ? digest_content(fd, mode, ret_digest) : 0;
+        return r ?: mounted_read_attributes(fd, ret);
+}
+
+errint_t disk_digest(const char *path, struct target_digest *ret) {
+        mode_t mode = 0;
+        cleanup_fd int fd = open_inode(path, &mode);
+
+        return fd < 0 ? fd : digest_content(fd, mode, ret);
+}
+
 errint_t disk_list(const char *path, GPtrArray **ret_names) {
         cleanup_fd int fd = open_directory(path, O_PATH);
         CLEANUP(mounted_walk_done)
@@ -102,19 +174,51 @@ errint_t disk_flush_parent(const char *path) {
         return disk_flush(parent);
 }
 
-errint_t disk_create(const char *path, const struct txn_node *node) {
+errint_t disk_flush_file(const char *path) {
+        cleanup_fd int dir = open_parent(path);
+
+        return flush_and_close(
+                dir < 0 ? dir : inode_open(dir, name_of(path), O_RDONLY | O_NONBLOCK, INODE_ANY));
+}
+
+/* Once its blocks are written, the next journal commit covers the file. */
+static errint_t fill_and_write_out(void *content, int fd) {
+        const errint_t r = inode_fill_from_blob(content, fd);
+        const unsigned flags =
+                SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+
+        if (r == 0 && sync_file_range(fd, 0, 0, flags) < 0 && errno != ENOSYS && errno != EPERM)
+                return -errno;
+        return r;
+}
+
+/* An xattr that could be read may need privileges to be set. The file matters more. */
+static errint_t without_xattr(void *ctx, enum inode_step step, const char *xattr, errint_t error) {
+        (void)ctx, (void)xattr;
+        return step == INODE_XATTR && (error == -EPERM || error == -EACCES || error == -EOPNOTSUPP)
+                       ? 0
+                       : error;
+}
+
+errint_t disk_write(const char *path, const struct txn_node *node) {
         cleanup_fd int dir = open_parent(path);
         char text[LIMIT_PATH + 1];
         struct inode_spec spec = mounted_spec(node, text);
         struct inode_id id = INODE_ANY;
 
         spec.attr.atime = spec.attr.mtime = (struct timestamp){.nsec = UTIME_OMIT};
+        spec.fill = fill_and_write_out;
+        spec.refused = S_ISDIR(node->mode) ? NULL : without_xattr;
         errint_t r = dir < 0 ? dir : inode_create(dir, name_of(path), &spec, &id);
         if (S_ISDIR(node->mode) && (r == 0 || r == -EEXIST))
                 return inode_update(dir, name_of(path), id, &spec);
-        if (r < 0 || !S_ISREG(node->mode))
-                return r;
-        return flush_and_close(inode_open(dir, name_of(path), O_RDONLY | O_NONBLOCK, id));
+        return r;
+}
+
+errint_t disk_create(const char *path, const struct txn_node *node) {
+        const errint_t r = disk_write(path, node);
+
+        return r == 0 && S_ISREG(node->mode) ? disk_flush_file(path) : r;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): once for each missing component */

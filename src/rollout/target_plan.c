@@ -58,6 +58,10 @@ static bool overrides_local(const struct target_file *installed, const struct ta
         return !wanted->merges || tree_changed(installed, wanted);
 }
 
+bool target_plan_reads(const struct target_file *installed, const struct target_file *wanted) {
+        return !is_file(wanted) || overrides_local(installed, wanted);
+}
+
 bool target_plan_clears(const struct target_file *installed, const struct target_file *wanted) {
         return is_file(wanted) && overrides_local(installed, wanted) &&
                (wanted->found || (wanted->merges && is_file(installed)));

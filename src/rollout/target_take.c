@@ -5,25 +5,28 @@
 
 #include "rollout/paths.h"
 #include "rollout/target_disk.h"
+#include "target_acl.h"
+#include "target_contents.h"
 
 #include <grp.h>
 #include <pwd.h>
 #include <unistd.h>
 
-#define ACL_ACCESS "system.posix_acl_access"
-#define LINKS_MAX  8U      /* followed within each other */
-#define FILES_MAX  200000U /* links to directories can multiply them */
-#define SEVERAL    ((uid_t) - 1)
+#define LINKS_MAX 8U      /* followed within each other */
+#define FILES_MAX 200000U /* links to directories can multiply them */
+#define SEVERAL   ((uid_t)-1)
 
 struct take {
         const char *mountpoint;
-        GTree *files, *installed; /* NULL if only `linked` is wanted */
+        GTree *files, *installed; /* NULL for a walk that reads no contents */
+        const char *contents;     /* the directory of target_contents.h */
         GPtrArray *linked;
         char *top; /* the path, resolved */
-        bool has_owner, has_files;
+        bool merges, has_owner, has_files;
         uid_t uid;
         gid_t gid;
-        size_t count, bytes;
+        size_t count;
+        uint64_t bytes;
 };
 
 /* How an entry was reached. */
@@ -43,8 +46,7 @@ static bool is_trusted(uid_t uid) {
 }
 
 static bool has_acl(const struct txn_node *n) {
-        return n->xattrs_len > 0 &&
-               memmem(n->xattrs, n->xattrs_len, ACL_ACCESS, strlen(ACL_ACCESS));
+        return acl_is_present(n, NULL);
 }
 
 static bool is_member(uid_t uid, gid_t gid) {
@@ -81,6 +83,32 @@ static bool may_have_placed(const struct way *entry, uid_t uid, gid_t gid) {
         return false;
 }
 
+/* Whoever gets a directory gets at its local files, so only root can have given it away. */
+static bool may_change_hands(const struct way *w, const struct target_file *old,
+                             const struct statx *local) {
+        const uid_t uid = w->node.uid;
+
+        return !S_ISDIR(w->node.mode) || (is_trusted(uid) && old->source_uid != uid) ||
+               (!w->user && !may_have_placed(w, SEVERAL, 0) &&
+                (is_trusted(uid) || old->source_uid != uid || local->stx_uid == uid));
+}
+
+/* A replaced file keeps the local ids, apart from those that were changed in the tree. A record of
+ * version 1 does not tell which those are; the tree's ids then come with a narrower mode. */
+static struct statx follow_tree(const struct way *w, const struct target_file *old,
+                                struct statx local, const struct txn_node *n) {
+        if (!old || old->named_owner || !may_change_hands(w, old, &local))
+                return local;
+        if (old->source_uid == TARGET_NO_ID &&
+            (S_ISDIR(n->mode) || !(old->source_mode & ~n->mode & (S_IRWXG | S_IRWXO))))
+                return local;
+        if (old->source_uid != n->uid)
+                local.stx_uid = n->uid;
+        if (old->source_gid != n->gid)
+                local.stx_gid = n->gid;
+        return local;
+}
+
 static void choose_owner(const struct way *w, const struct statx *local, struct txn_node *n) {
         const bool replaces = (local->stx_mode & S_IFMT) == (n->mode & S_IFMT);
         const bool keeps_directory = replaces && S_ISDIR(n->mode);
@@ -103,7 +131,8 @@ static void choose_owner(const struct way *w, const struct statx *local, struct 
         }
 }
 
-static void add(const struct way *w, const char *source, const char *path) {
+static void add(const struct way *w, const char *source, const char *path,
+                const struct target_digest *digest) {
         struct take *t = w->take;
         const struct target_file *old = g_tree_lookup(t->installed, path);
         const struct statx local = disk_stat(path);
@@ -114,17 +143,43 @@ static void add(const struct way *w, const char *source, const char *path) {
                 n.mode &= ~(w->closed | S_ISUID | (S_ISDIR(n.mode) ? 0 : S_ISGID));
                 if (has_acl(&n) || (w->closed && n.gid != w->group))
                         n.mode &= ~(uint32_t)S_IRWXG | (n.mode & S_IRWXO) << 3;
-                choose_owner(w, &local, &n);
+                const struct statx kept = t->has_owner ? local : follow_tree(w, old, local, &n);
+                choose_owner(w, &kept, &n);
         }
-        const struct target_file like = {.source = in_tree, .source_mode = n.mode};
+        struct target_file f = {.path = (char *)(uintptr_t)path,
+                                .digest = *digest,
+                                .source = in_tree,
+                                .source_mode = n.mode,
+                                .source_uid = t->has_owner ? n.uid : w->node.uid,
+                                .source_gid = t->has_owner ? n.gid : w->node.gid,
+                                .named_owner = t->has_owner,
+                                .merges = t->merges};
         /* A directory may protect local files, so only a chmod by root opens it further. */
         if (S_ISDIR(n.mode) && S_ISDIR(local.stx_mode) &&
             (!old || old->source_mode == n.mode || w->user || !is_trusted(w->node.uid) ||
              may_have_placed(w, SEVERAL, 0)))
                 n.mode = local.stx_mode & (n.mode | ~(uint32_t)0055);
-        target_files_add(t->files, path, &n, &like);
-        t->has_files |= !S_ISDIR(n.mode) && (w->up || blob_size(n.content) > 0 || !local.stx_size);
-        t->bytes += (size_t)blob_size(n.content);
+        f.node =
+                (struct txn_node){.mode = n.mode, .uid = n.uid, .gid = n.gid, .content = n.content};
+        (void)target_files_put(t->files, &f);
+        t->has_files |= !S_ISDIR(n.mode) && (w->up || target_file_has_bytes(&f) || !local.stx_size);
+}
+
+/* The content stays in memory only if the installed file's stored one cannot serve. */
+static errint_t read_item(const struct take *t, const char *source, const char *path,
+                          struct mounted_state *ret, struct target_digest *ret_digest) {
+        const struct target_file *old = g_tree_lookup(t->installed, path);
+
+        if (old && target_file_has_bytes(old)) {
+                const errint_t r = disk_describe(source, ret, ret_digest);
+                if (r < 0 || (target_digest_equal(ret_digest, &old->digest) &&
+                              contents_have(t->contents, ret_digest)))
+                        return r;
+                mounted_state_done(ret);
+        }
+        const errint_t r = disk_read(source, ret);
+        *ret_digest = target_digest_of(ret->node.content);
+        return r;
 }
 
 /* --- links */
@@ -211,10 +266,13 @@ static char *visit(struct way w, const char *source, const char *path) {
         struct take *t = w.take;
         struct way behind = w;
         g_autoptr(GPtrArray) names = NULL;
-        const mode_t mode = disk_stat(source).stx_mode;
+        const struct statx st = disk_stat(source);
+        const mode_t mode = st.stx_mode;
+        struct target_digest digest = {0};
         cleanup_free char *end = S_ISLNK(mode) ? follow(&behind, source) : NULL;
         DISK_STATE(item);
 
+        t->bytes += S_ISREG(mode) ? st.stx_size : 0;
         if (++t->count > FILES_MAX || t->bytes > TARGET_BYTES_MAX / 2)
                 return disk_refusal(t->top, "a target holds at most 200000 files and 512 MiB");
         if (end && (++behind.links > LINKS_MAX || resolve_below(end, source)))
@@ -225,12 +283,14 @@ static char *visit(struct way w, const char *source, const char *path) {
                 watch(t, end);
         if (end && (behind.per_node || disk_stat(end).stx_mode))
                 return visit(behind, end, path);
-        errint_t r = txn_path_check(path) ?: t->files ? disk_read(source, &item) : 0;
+        errint_t r = txn_path_check(path)
+                             ?: t->files ? read_item(t, source, path, &item, &digest)
+                                         : 0;
         w.node = item.node;
         if (r == 0 && w.node.mode && !permits(&w.node, w.user, S_ISDIR(w.node.mode) ? 5 : 4))
                 return refuse_link(path);
         if (S_ISREG(w.node.mode) || S_ISDIR(w.node.mode) || (S_ISLNK(w.node.mode) && w.up))
-                add(&w, source, path);
+                add(&w, source, path, &digest);
         if (r == 0 && S_ISDIR(t->files ? w.node.mode : mode))
                 r = disk_list(source, &names);
         char *problem = disk_problem(source, r);
@@ -345,32 +405,63 @@ static char *take_target(struct take t, const struct definition_target *target, 
         char *problem = target->user ? find_owner(&t, target) : NULL;
 
         t.files = files;
+        t.merges = target->merges;
         problem = problem ?: locate(target->local, t.mountpoint, &root);
         problem = problem ?: visit_path(&t, target->path, root);
-        if (problem || (!t.has_files && lenient))
+        if (problem)
                 return problem;
-        if (!t.has_files)
+        /* The tree's root exists even if there is no tree, or a new one. */
+        const struct target_file *top = g_tree_lookup(files, root);
+        const bool is_there = t.has_files || (t.merges && top && strcmp(top->source, "/") != 0);
+        if (!is_there && lenient)
+                return NULL;
+        if (!is_there)
                 return disk_refusal(target->path,
                                     "it is missing or empty, so the target stays as it is; put "
                                     "the files there");
-        const struct target_file *top = g_tree_lookup(files, root);
         const mode_t mode = disk_stat(root).stx_mode;
         if (mode && !S_ISLNK(mode) && (mode & S_IFMT) != (top->node.mode & S_IFMT))
                 return disk_refusal(
                         root, "a path and its target must both be directories, or both be files");
         FOR_FILES (f, files)
-                target_files_add(all, f->path, &f->node, f);
+                (void)target_files_put(all, f);
         return NULL;
+}
+
+static char *check_limits(struct take t, const struct definition *d) {
+        uint64_t total = 0;
+        char *problem = NULL;
+
+        for (size_t i = 0; !problem && i < d->n_targets; i++) {
+                t.bytes = t.count = 0;
+                problem = visit_path(&t, d->targets[i].path, d->targets[i].local);
+                if (!problem && (total += t.bytes) > TARGET_BYTES_MAX)
+                        problem = disk_refusal(d->targets[i].path,
+                                               "the targets of a service hold at most 1 GiB");
+        }
+        return problem;
+}
+
+static bool is_same_mount(struct statx a, struct statx b) {
+        return a.stx_ino == b.stx_ino && a.stx_dev_major == b.stx_dev_major &&
+               a.stx_dev_minor == b.stx_dev_minor;
 }
 
 char *target_take(const struct definition *d, const char *mountpoint, bool lenient, GTree **ret) {
         g_autoptr(GTree) files = target_files_new(), installed = target_installed(d->name);
         g_autoptr(GPtrArray) linked = g_ptr_array_new_with_free_func(g_free);
-        const struct take t = {.mountpoint = mountpoint, .installed = installed, .linked = linked};
-        char *problem = NULL;
+        g_autofree char *contents = contents_directory(d->name);
+        const struct take t = {.mountpoint = mountpoint,
+                               .installed = installed,
+                               .contents = contents,
+                               .linked = linked};
+        const struct statx mount = disk_stat(mountpoint);
+        char *problem = check_limits(t, d);
 
         for (size_t i = 0; !problem && i < d->n_targets; i++)
                 problem = take_target(t, &d->targets[i], lenient, files);
+        if (!problem && d->n_targets > 0 && !is_same_mount(mount, disk_stat(mountpoint)))
+                problem = disk_refusal(mountpoint, "the tree was unmounted while it was read");
         if (!problem)
                 *ret = g_steal_pointer(&files);
         return problem;

@@ -1,20 +1,24 @@
 /* target_write.c: see target_write.h.
  *
  * New files are first written to a work directory beside the target, so that a full disk stops an
- * installation before it has changed anything. One changed file is then one rename.
+ * installation before it has changed anything. Each changed file is then one rename. That is all
+ * for a target that merges. The record of the turn (target_state.h) covers a crash in between.
  *
- * Several changes have to appear at once, yet the directory must keep its inode for bind mounts,
- * watches and open descriptors. So a copy made of hard links takes the target's name for a moment,
- * the original is changed out of sight, and a second exchange brings it back. What other programs
- * do to the visible directory is mirrored to the other one around each exchange. A marker with the
- * copy's inode number tells a later call which of the two has the name.
+ * In a mirror, several changes have to appear at once, yet the directory must keep its inode for
+ * bind mounts, watches and open descriptors. So the changes are made in a copy of hard links, which
+ * is exchanged with the target. The original then catches up out of sight, and a second exchange
+ * brings it back; a watcher that hears of a file meanwhile finds the new one under its path. What
+ * other programs do to the visible directory is mirrored to the other one around each exchange. A
+ * marker with the copy's inode number tells a later call which of the two has the name.
  *
- * A target that cannot be exchanged, such as a mount point, is changed file by file. The record
- * `pending` of target.c covers that, and the time between two targets. */
+ * A mirror that cannot be exchanged, such as a mount point, is changed file by file too. */
 #include "target_write.h"
 
 #include "base/env.h"
 #include "rollout/target_disk.h"
+#include "target_acl.h"
+#include "target_contents.h"
+#include "target_local.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -22,109 +26,81 @@
 #define QUIET_MS    20U /* without a change by another program, before an exchange */
 #define PATIENCE_MS 1000U
 
+/* One target. */
 struct site {
-        struct target_write *write;
-        const char *root;
-        char *work, *copy, *spare; /* the last two are in the first */
-        GTree *changes;
+        const struct target_write *write;
+        GTree *installed, *wanted;
+        char *root, *work, *copy, *spare; /* the last two are in `work` */
+        const struct target_step *steps;
+        size_t n_steps;
 };
-
-/* --- planning */
-
-static bool becomes_empty(const char *directory, GTree *changes) {
-        g_autoptr(GPtrArray) names = NULL;
-        bool empty = disk_list(directory, &names) == 0;
-
-        for (guint i = 0; empty && i < names->len; i++) {
-                g_autofree char *path = g_build_filename(directory, names->pdata[i], NULL);
-                empty = g_tree_lookup(changes, path);
-        }
-        return empty;
-}
-
-static char *plan_path(const struct target_write *w, const char *path, GTree *changes) {
-        const struct target_file *f = g_tree_lookup(w->wanted, path);
-        const struct txn_node node = f ? f->node : (struct txn_node){0};
-        DISK_STATE(local);
-
-        if (w->only && !resolve_below(w->only, path) && !resolve_below(path, w->only))
-                return NULL;
-        errint_t r = disk_read(path, &local);
-        if (r < 0 || (node.mode == local.node.mode && node.uid == local.node.uid &&
-                      node.gid == local.node.gid && blob_equal(node.content, local.node.content)))
-                return disk_problem(path, r);
-        if (S_ISDIR(local.node.mode) && !S_ISDIR(node.mode) && !becomes_empty(path, changes))
-                return f && f->source[0] ? disk_refusal(path, "a directory with local files is in "
-                                                              "the way; move them elsewhere")
-                                         : NULL;
-        target_files_add(changes, path, &node, NULL);
-        return NULL;
-}
-
-static GTree *all_files(const struct target_write *w) {
-        GTree *all = g_tree_new_with_data(path_compare, NULL);
-        GTree *const states[] = {w->installed, w->pending, w->wanted};
-
-        for (size_t i = 0; i < G_N_ELEMENTS(states); i++)
-                FOR_FILES (f, states[i])
-                        g_tree_insert(all, f->path, (void *)(uintptr_t)f);
-        return all;
-}
-
-char *target_write_plan(const struct target_write *w, GTree **ret) {
-        g_autoptr(GTree) all = all_files(w);
-        char *problem = NULL;
-
-        *ret = target_files_new();
-        FOR_FILES_BACKWARD (f, all)
-                problem = problem ?: plan_path(w, f->path, *ret);
-        return problem;
-}
-
-GPtrArray *target_write_roots(const struct target_write *w) {
-        g_autoptr(GTree) all = all_files(w);
-        GPtrArray *roots = g_ptr_array_new();
-
-        FOR_FILES (f, all)
-                if (roots->len == 0 || !path_is_below(f->path, roots->pdata[roots->len - 1]))
-                        g_ptr_array_add(roots, f->path);
-        return roots;
-}
 
 /* --- local files */
 
-/* Saves the file that belongs at `path` and is now at `at`, unless Coterie has put it there. */
-static char *save(struct target_write *w, const char *path, const char *at) {
-        g_autofree char *to = g_strconcat(w->saved, path, NULL);
-        GTree *const states[] = {w->installed, w->pending, w->wanted};
-        DISK_STATE(local);
-        DISK_STATE(earlier);
-        errint_t r = disk_read(at, &local) ?: disk_read(to, &earlier);
+static void add_conflict(struct saved_files *saved, const char *path) {
+        saved->conflicts = saved->conflicts ?: g_ptr_array_new_with_free_func(g_free);
+        g_ptr_array_add(saved->conflicts, g_strdup(path));
+}
 
-        if (r < 0 || !local.node.mode || S_ISDIR(local.node.mode) ||
-            (earlier.node.mode && blob_equal(local.node.content, earlier.node.content)))
+/* A second version of a file gets a number after its name. */
+static char *write_saved(struct saved_files *saved, const char *path, const char *at) {
+        g_autofree char *to = g_strconcat(saved->directory, path, NULL);
+        DISK_STATE(local);
+        errint_t r = disk_read(at, &local);
+
+        if (r < 0 || !local.node.mode || S_ISDIR(local.node.mode))
                 return disk_problem(path, r);
-        for (size_t i = 0; i < G_N_ELEMENTS(states); i++)
-                if (target_file_matches(g_tree_lookup(states[i], path), &local.node))
+        for (unsigned version = 2; disk_stat(to).stx_mode; version++) {
+                DISK_STATE(earlier);
+                if (disk_read(to, &earlier) == 0 && !S_ISDIR(earlier.node.mode) &&
+                    blob_equal(local.node.content, earlier.node.content))
                         return NULL;
+                g_free(to);
+                to = g_strdup_printf("%s%s.%u", saved->directory, path, version);
+        }
+        (void)acl_is_present(&local.node, &local.node.mode);
         local.node.xattrs_len = 0;
         local.node.mode &= ~(uint32_t)(S_ISUID | S_ISGID);
-        r = disk_create_parents(to, 0700) ?: disk_remove(to);
-        r = r ?: disk_create(to, &local.node) ?: disk_flush_parent(to);
-        w->n_saved += r == 0 && !earlier.node.mode;
+        r = disk_create_parents(to, 0700) ?: disk_create(to, &local.node) ?: disk_flush_parent(to);
+        saved->n += r == 0;
         return disk_problem(to, r);
 }
 
-/* Saves what only the directory that is out of sight has. */
-static char *save_hidden(const struct site *s) {
+/* Saves the file that belongs at `path` and is now at `at`, unless Coterie has put it there. */
+static char *save(const struct site *s, const char *path, const char *at) {
+        g_autoptr(GTree) listing = target_files_new();
+        const errint_t r = local_add(listing, at, true);
+        const struct target_file *local = g_tree_lookup(listing, at);
+
+        if (!local || S_ISDIR(local->node.mode) ||
+            target_file_same(g_tree_lookup(s->installed, path), local) ||
+            target_file_same(g_tree_lookup(s->wanted, path), local))
+                return disk_problem(path, r);
+        return write_saved(s->write->saved, path, at);
+}
+
+static bool is_replaced(const struct site *s, const char *path) {
+        g_autofree char *at = g_strdup(path);
+
+        while (path_is_below(at, s->root) && !g_tree_lookup(s->installed, at) &&
+               !g_tree_lookup(s->wanted, at))
+                *strrchr(at, '/') = '\0';
+        const struct target_file *wanted = g_tree_lookup(s->wanted, at);
+        return !wanted || !S_ISDIR(wanted->node.mode) || strcmp(at, path) == 0;
+}
+
+/* Saves what only the directory that is out of sight has. Unless `all` is set, it leaves out the
+ * files that only another program can have replaced or removed. */
+static char *save_hidden(const struct site *s, bool all) {
         g_autoptr(GTree) scan = NULL;
         char *problem = disk_problem(s->copy, disk_scan(s->copy, &scan));
 
         for (GTreeNode *at = g_tree_node_first(scan); !problem && at; at = g_tree_node_next(at)) {
                 g_autofree char *path = g_strconcat(s->root, g_tree_node_key(at), NULL);
                 g_autofree char *hidden = g_strconcat(s->copy, g_tree_node_key(at), NULL);
-                if (disk_stat(path).stx_ino != *(uint64_t *)g_tree_node_value(at))
-                        problem = save(s->write, path, hidden);
+                if (disk_stat(path).stx_ino != *(uint64_t *)g_tree_node_value(at) &&
+                    (all || is_replaced(s, path)))
+                        problem = save(s, path, hidden);
         }
         return problem;
 }
@@ -191,15 +167,29 @@ static errint_t create_private(const char *path) {
                 &(struct txn_node){.mode = S_IFDIR | 0700, .uid = geteuid(), .gid = getegid()});
 }
 
-static errint_t hide_original(const struct site *s, GTree **base) {
-        errint_t r = disk_mirror(s->root, s->copy, s->spare, base);
-        g_autofree char *marker = marker_of(s, s->copy);
+static errint_t copy_attributes(const struct site *s, GTree *scan) {
+        errint_t r = 0;
 
-        r = r ?: create_private(marker) ?: disk_flush(s->work);
-        return r ?: disk_flush_parent(s->work) ?: exchange(s, base);
+        for (GTreeNode *at = g_tree_node_first(scan); r == 0 && at; at = g_tree_node_next(at)) {
+                g_autofree char *from = g_strconcat(s->root, g_tree_node_key(at), NULL);
+                g_autofree char *to = g_strconcat(s->copy, g_tree_node_key(at), NULL);
+                DISK_STATE(visible);
+                DISK_STATE(hidden);
+                if (*(uint64_t *)g_tree_node_value(at) != DISK_DIRECTORY)
+                        continue;
+                r = disk_describe(from, &visible, NULL) ?: disk_describe(to, &hidden, NULL);
+                if (r == 0 && S_ISDIR(visible.node.mode) &&
+                    !mounted_same(&visible.node, &hidden.node))
+                        r = disk_create(to, &visible.node);
+        }
+        return r;
 }
 
-/* If the original is still out of sight, it returns with the content of the copy. */
+/* The original returns with the content of the copy. *base is a scan of the original. */
+static char *bring_back(const struct site *s, GTree **base) {
+        return disk_problem(s->root, copy_attributes(s, *base) ?: exchange(s, base));
+}
+
 static char *clean_up(const struct site *s) {
         const struct statx work = disk_stat(s->work);
         g_autoptr(GTree) base = NULL;
@@ -208,12 +198,10 @@ static char *clean_up(const struct site *s) {
                 return NULL;
         if (work.stx_uid != geteuid())
                 return disk_refusal(s->work, "another user has made it; remove it");
-        char *problem = save_hidden(s);
+        char *problem = disk_problem(s->copy, disk_scan(s->copy, &base)) ?: save_hidden(s, true);
         if (!problem && is_exchanged(s))
-                problem = disk_problem(s->root, disk_scan(s->copy, &base) ?: exchange(s, &base));
-        return problem
-                       ?: disk_problem(s->work,
-                                       disk_remove_all(s->work) ?: disk_flush_parent(s->work));
+                problem = bring_back(s, &base);
+        return problem ?: disk_problem(s->work, disk_remove_all(s->work));
 }
 
 /* --- changing */
@@ -226,49 +214,137 @@ static char *hashed_name(const char *directory, const char *prefix, const char *
         return g_build_filename(directory, name, NULL);
 }
 
-static char *prepare(const struct site *s, const struct target_file *f) {
-        g_autofree char *new = hashed_name(s->work, "new", f->path);
-        errint_t r = disk_create_parents(s->work, 0755) ?: disk_create_parents(new, 0700);
+char *target_write_node(const char *contents, const struct target_step *step,
+                        struct mounted_state *ret) {
+        const struct target_file *f = step->after;
+        CLEANUP(enc_done) struct enc xattrs = {0};
 
-        if (r == 0 && f->node.mode && !S_ISDIR(f->node.mode))
-                r = disk_create(new, &f->node);
-        return disk_problem(f->path, r) ?: save(s->write, f->path, f->path);
+        *ret = (struct mounted_state){0};
+        if (!f)
+                return NULL;
+        enc_init(&xattrs, OP_HEAD_MAX);
+        if (f->found)
+                enc_raw(&xattrs, f->node.xattrs, f->node.xattrs_len);
+        else
+                acl_carry_over(step->before, f->node.mode, !step->narrows, &xattrs);
+        ret->node = f->node;
+        ret->node.content = NULL;
+        ret->node.xattrs = g_memdup2(xattrs.data, xattrs.len);
+        ret->node.xattrs_len = xattrs.len;
+        return disk_problem(f->path, xattrs.err) ?: contents_of(contents, f, &ret->node.content);
 }
 
-/* Makes the changes in the target, which is at `at`. */
-static char *apply(const struct site *s, const char *at) {
-        g_autoptr(GTree) touched = g_tree_new_full(path_compare, NULL, g_free, NULL);
+static bool puts_file(const struct target_step *step) {
+        return step->after && !S_ISDIR(step->after->node.mode);
+}
+
+static char *write_new_files(const struct site *s) {
         char *problem = NULL;
 
-        FOR_FILES_BACKWARD (f, s->changes) {
-                g_autofree char *path = g_strconcat(at, f->path + strlen(s->root), NULL);
-                problem =
-                        problem ?: save(s->write, f->path, path); /* if it has changed meanwhile */
-                if (problem ||
-                    (f->node.mode && S_ISDIR(f->node.mode) == S_ISDIR(disk_stat(path).stx_mode)))
-                        continue;
-                errint_t r = disk_remove(path);
-                problem = disk_problem(f->path, r == -ENOTEMPTY && !f->node.mode ? 0 : r);
+        if (s->n_steps > 0)
+                problem = disk_problem(s->root, disk_create_parents(s->work, 0755)
+                                                        ?: create_private(s->work));
+        FOR_STEPS (step, s) {
+                g_autofree char *new = hashed_name(s->work, "new", step->path);
+                DISK_STATE(after);
+                if (!problem && puts_file(step))
+                        problem = target_write_node(s->write->contents, step, &after)
+                                          ?: disk_problem(step->path, disk_write(new, &after.node));
         }
-        FOR_FILES (f, s->changes) {
-                g_autofree char *path = g_strconcat(at, f->path + strlen(s->root), NULL);
-                g_autofree char *new = hashed_name(s->work, "new", f->path);
-                if (!problem && f->node.mode)
-                        problem = disk_problem(f->path, S_ISDIR(f->node.mode)
-                                                                ? disk_create(path, &f->node)
-                                                                : disk_rename(new, path, 0));
+        return problem;
+}
+
+static char *flush_new_files(const struct site *s) {
+        char *problem = NULL;
+
+        FOR_STEPS (step, s) {
+                g_autofree char *new = hashed_name(s->work, "new", step->path);
+                if (!problem && step->after && S_ISREG(step->after->node.mode))
+                        problem = disk_problem(step->path, disk_flush_file(new));
+        }
+        return problem;
+}
+
+static char *save_local_files(const struct site *s) {
+        char *problem = NULL;
+
+        FOR_STEPS (step, s) {
+                if (!problem && step->saves)
+                        problem = save(s, step->path, step->path);
+                if (!problem && step->conflict)
+                        add_conflict(s->write->saved, step->path);
+        }
+        return problem;
+}
+
+/* Another program may have written the file since the plan was made. */
+static char *save_again(const struct site *s, const struct target_step *step, const char *at) {
+        const unsigned before = s->write->saved->n;
+        char *problem = save(s, step->path, at);
+
+        if (s->write->saved->n > before && !step->conflict)
+                add_conflict(s->write->saved, step->path);
+        return problem;
+}
+
+static char *make_room(const struct site *s, const struct target_step *step, const char *at) {
+        const bool is_directory = S_ISDIR(disk_stat(at).stx_mode);
+
+        if (step->after && S_ISDIR(step->after->node.mode) == is_directory)
+                return NULL;
+        char *problem = save_again(s, step, at);
+        const errint_t r = problem ? 0 : disk_remove(at);
+        return problem ?: disk_problem(step->path, r == -ENOTEMPTY && !step->after ? 0 : r);
+}
+
+static char *put(const struct site *s, const struct target_step *step, const char *at) {
+        g_autofree char *new = hashed_name(s->work, "new", step->path);
+
+        if (puts_file(step))
+                return save_again(s, step, at) ?: disk_problem(step->path, disk_rename(new, at, 0));
+        return disk_problem(step->path, disk_create(at, &step->after->node));
+}
+
+/* Makes the changes in the target, which is at `at`, and adds the directories to flush. */
+static char *apply(const struct site *s, const char *at, GTree *touched) {
+        char *problem = NULL;
+
+        for (size_t i = s->n_steps; !problem && i-- > 0;) {
+                g_autofree char *path = g_strconcat(at, s->steps[i].path + strlen(s->root), NULL);
+                problem = make_room(s, &s->steps[i], path);
+        }
+        FOR_STEPS (step, s) {
+                g_autofree char *path = g_strconcat(at, step->path + strlen(s->root), NULL);
+                if (!problem && step->after)
+                        problem = put(s, step, path);
                 g_tree_insert(touched, g_path_get_dirname(path), NULL);
-                if (S_ISDIR(f->node.mode))
+                if (step->after && !puts_file(step))
                         g_tree_insert(touched, g_strdup(path), NULL);
         }
-        for (GTreeNode *d = g_tree_node_first(touched); !problem && d; d = g_tree_node_next(d))
-                problem = disk_problem(s->root, disk_flush(g_tree_node_key(d)));
         return problem;
+}
+
+static GTree *path_set(void) {
+        return g_tree_new_full(path_compare, NULL, g_free, NULL);
+}
+
+static char *flush_all(GTree *directories) {
+        char *problem = NULL;
+
+        for (GTreeNode *d = g_tree_node_first(directories); !problem && d; d = g_tree_node_next(d))
+                problem = disk_problem(g_tree_node_key(d), disk_flush(g_tree_node_key(d)));
+        return problem;
+}
+
+static char *change_copy(const struct site *s) {
+        g_autoptr(GTree) touched = path_set();
+
+        return apply(s, s->copy, touched) ?: flush_all(touched);
 }
 
 /* The target is missing, or is a symlink into the tree. */
 static char *create_whole(const struct site *s, bool exists) {
-        char *problem = apply(s, s->copy);
+        char *problem = change_copy(s);
 
         if (problem)
                 return problem;
@@ -278,71 +354,127 @@ static char *create_whole(const struct site *s, bool exists) {
         return disk_problem(s->root, r ?: disk_flush_parent(s->root));
 }
 
-static char *change(const struct site *s) {
-        const struct target_file *top = g_tree_lookup(s->changes, s->root);
-        const mode_t now = disk_stat(s->root).stx_mode, then = top ? top->node.mode : now;
-        g_autoptr(GTree) base = NULL;
-
-        if (S_ISDIR(then) && !S_ISDIR(now))
-                return create_whole(s, now != 0);
-        if (!S_ISDIR(then) || g_tree_nnodes(s->changes) < 2 || path_is_below(s->work, s->root))
-                return apply(s, s->root);
-        errint_t r = hide_original(s, &base);
-        if (r == 0)
-                return apply(s, s->copy) ?: disk_problem(s->root, exchange(s, &base));
-        const bool unsupported = r == -EXDEV || r == -EBUSY || r == -EINVAL || r == -EPERM ||
-                                 r == -EACCES || r == -EOPNOTSUPP;
-        if (!unsupported || is_exchanged(s))
-                return disk_problem(s->root, r);
-        g_autofree char *marker = marker_of(s, s->copy);
-        return disk_problem(s->copy, disk_remove(marker) ?: disk_remove_all(s->copy))
-                       ?: apply(s, s->root);
+static bool cannot_exchange(errint_t r) {
+        return r == -EXDEV || r == -EBUSY || r == -EINVAL || r == -EPERM || r == -EACCES ||
+               r == -EOPNOTSUPP;
 }
 
-static struct site site_of(struct target_write *w, const char *root) {
+static char *change_at_once(const struct site *s, GTree *touched) {
+        g_autoptr(GTree) base = NULL;
+        errint_t r = disk_mirror(s->root, s->copy, s->spare, &base);
+        g_autofree char *marker = marker_of(s, s->copy);
+        char *problem = r == 0 ? change_copy(s) : NULL;
+
+        if (problem)
+                return problem;
+        r = r ?: create_private(marker) ?: disk_flush(s->work);
+        r = r ?: disk_flush_parent(s->work) ?: exchange(s, &base);
+        if (r == 0)
+                return save_hidden(s, false) ?: bring_back(s, &base);
+        if (!cannot_exchange(r) || is_exchanged(s))
+                return disk_problem(s->root, r);
+        problem = disk_problem(s->work, disk_remove_all(s->work)) ?: write_new_files(s);
+        return problem ?: flush_new_files(s) ?: apply(s, s->root, touched);
+}
+
+static char *change(const struct site *s, GTree *touched) {
+        const struct target_file *top = g_tree_lookup(s->wanted, s->root);
+        const mode_t now = disk_stat(s->root).stx_mode;
+
+        if (s->n_steps == 0)
+                return NULL;
+        if (!top || !S_ISDIR(top->node.mode))
+                return apply(s, s->root, touched);
+        if (!S_ISDIR(now))
+                return create_whole(s, now != 0);
+        if (top->merges || s->n_steps < 2 || path_is_below(s->work, s->root))
+                return apply(s, s->root, touched);
+        return change_at_once(s, touched);
+}
+
+/* --- all targets */
+
+static void site_free(void *site) {
+        struct site *s = site;
+
+        g_free(s->root);
+        g_free(s->work);
+        g_free(s->copy);
+        g_free(s->spare);
+        g_free(s);
+}
+
+static struct site *site_new(struct site s, const char *root) {
         g_autofree char *parent = g_path_get_dirname(root);
         const struct statx st = disk_stat(root);
         const bool inside =
                 S_ISDIR(st.stx_mode) &&
                 (st.stx_attributes & STATX_ATTR_MOUNT_ROOT ||
                  st.stx_dev_minor != disk_stat(parent).stx_dev_minor || access(parent, W_OK) < 0);
-        char *work = hashed_name(inside ? root : parent, DISK_WORK, root);
 
-        return (struct site){.write = w,
-                             .root = root,
-                             .work = work,
-                             .copy = g_strconcat(work, "/copy", NULL),
-                             .spare = g_strconcat(work, "/spare", NULL),
-                             .changes = target_files_new()};
+        s.root = g_strdup(root);
+        s.work = hashed_name(inside ? root : parent, DISK_WORK, root);
+        s.copy = g_strconcat(s.work, "/copy", NULL);
+        s.spare = g_strconcat(s.work, "/spare", NULL);
+        return g_memdup2(&s, sizeof(s));
 }
 
-char *target_write(struct target_write *w) {
-        g_autoptr(GPtrArray) roots = target_write_roots(w);
-        g_autofree struct site *sites = g_new(struct site, roots->len);
-        g_autoptr(GTree) changes = NULL;
-        const guint n = roots->len;
+static GPtrArray *sites_of(const struct target_write *w, GTree *installed, GTree *wanted) {
+        const struct site like = {.write = w, .installed = installed, .wanted = wanted};
+        g_autoptr(GTree) all = g_tree_new_with_data(path_compare, NULL);
+        GPtrArray *sites = g_ptr_array_new_with_free_func(site_free);
+
+        FOR_FILES (f, installed)
+                g_tree_insert(all, f->path, (void *)(uintptr_t)f);
+        FOR_FILES (f, wanted)
+                g_tree_insert(all, f->path, (void *)(uintptr_t)f);
+        g_autoptr(GPtrArray) roots = target_files_roots(all);
+        for (guint i = 0; i < roots->len; i++)
+                g_ptr_array_add(sites, site_new(like, roots->pdata[i]));
+        return sites;
+}
+
+static char *for_each(GPtrArray *sites, char *(*action)(const struct site *s)) {
         char *problem = NULL;
 
-        for (guint i = 0; i < n; i++) {
-                sites[i] = site_of(w, roots->pdata[i]);
-                problem = problem ?: clean_up(&sites[i]);
-        }
-        problem = problem ?: target_write_plan(w, &changes);
-        for (guint i = 0; !problem && i < n; i++)
-                FOR_FILES (f, changes)
-                        if (!problem && resolve_below(sites[i].root, f->path)) {
-                                target_files_add(sites[i].changes, f->path, &f->node, NULL);
-                                problem = prepare(&sites[i], f);
-                        }
-        for (guint i = 0; !problem && i < n; i++)
-                problem = change(&sites[i]);
-        for (guint i = 0; i < n; i++) {
-                g_autofree char *fault = clean_up(&sites[i]);
-                problem = problem ?: g_steal_pointer(&fault);
-                g_free(sites[i].work);
-                g_free(sites[i].copy);
-                g_free(sites[i].spare);
-                g_tree_unref(sites[i].changes);
-        }
+        for (guint i = 0; !problem && i < sites->len; i++)
+                problem = action(sites->pdata[i]);
         return problem;
+}
+
+char *target_write_clean_up(const struct target_write *w, GTree *installed, GTree *wanted) {
+        g_autoptr(GPtrArray) sites = sites_of(w, installed, wanted);
+
+        return for_each(sites, clean_up);
+}
+
+/* Flushes come in groups after the writes, so that a filesystem commits its journal once for each
+ * group. */
+char *target_write(const struct target_write *w, const struct target_plan *plan) {
+        g_autoptr(GPtrArray) sites = sites_of(w, plan->installed, plan->wanted);
+        g_autoptr(GTree) touched = path_set();
+        size_t next = 0;
+
+        for (guint i = 0; i < sites->len; i++) {
+                struct site *s = sites->pdata[i];
+                s->steps = plan->steps + next;
+                for (; next < plan->n_steps && resolve_below(s->root, plan->steps[next].path);
+                     next++)
+                        s->n_steps++;
+        }
+        char *problem = for_each(sites, write_new_files) ?: for_each(sites, flush_new_files);
+        if (!problem && w->begin)
+                problem = w->begin(w->ctx);
+        problem = problem ?: for_each(sites, save_local_files);
+        for (guint i = 0; !problem && i < sites->len; i++)
+                problem = change(sites->pdata[i], touched);
+        for (guint i = 0; i < sites->len; i++) {
+                const struct site *s = sites->pdata[i];
+                g_autofree char *fault = clean_up(s);
+                problem = problem ?: g_steal_pointer(&fault);
+                if (s->n_steps > 0)
+                        g_tree_insert(touched, g_path_get_dirname(s->work), NULL);
+        }
+        g_autofree char *unflushed = flush_all(touched);
+        return problem ?: g_steal_pointer(&unflushed);
 }

@@ -1,19 +1,28 @@
-/* target_write.h: brings the local disk to a wanted state of target_files.h. Problems are as in
+/* target_write.h: carries out a plan (target_plan.h) on the local disk. Problems are as in
  * target.h. The caller keeps other installations out. Main thread only. */
 #pragma once
 
-#include "rollout/target_files.h"
+#include "mounted/mounted.h"
+#include "rollout/target_plan.h"
 
-struct target_write {
-        GTree *wanted;
-        GTree *installed, *pending; /* what Coterie may have put there before; not NULL */
-        const char *only;           /* if set, just the paths at, above and below this one */
-        const char *saved;          /* a new directory, made if a local file has to be saved */
-        unsigned n_saved;
+struct saved_files {
+        char *directory; /* a new one, made if a local file has to be saved */
+        unsigned n;
+        GPtrArray *conflicts; /* as in struct target_outcome */
 };
 
-/* The entries that have to change; a mode of 0 removes. *ret is always set. */
-char *target_write_plan(const struct target_write *w, GTree **ret);
-GPtrArray *target_write_roots(const struct target_write *w); /* the targets; borrows the paths */
-/* Also cleans up after an interrupted call. On success, everything is flushed. */
-char *target_write(struct target_write *w);
+struct target_write {
+        const char *contents; /* the directory of target_contents.h */
+        struct saved_files *saved;
+        /* If set, it is called when the new files are written and no target has changed yet. */
+        char *(*begin)(void *ctx);
+        void *ctx;
+};
+
+/* What the step puts there, with its content and xattrs; all zeros for a removal. */
+char *target_write_node(const char *contents, const struct target_step *step,
+                        struct mounted_state *ret);
+/* Tidies up after an interrupted target_write. Call it before making a plan of these listings. */
+char *target_write_clean_up(const struct target_write *w, GTree *installed, GTree *wanted);
+/* On success, everything is flushed. After a failure, some of the steps may have been made. */
+char *target_write(const struct target_write *w, const struct target_plan *plan);

@@ -74,7 +74,7 @@ def kill_at_every_step(s, states, at_once, disks=()):
     def recover(step):
         if at_once:
             eq(contents(s.target) in ({**OLD, **LOCAL}, {**NEW, **LOCAL}), True, step)
-        if (s.records / 'pending').exists():
+        if (s.records / 'pending.2').exists():
             eq('was interrupted' in s.run('service', 'diff', 'app', status=1), True)
         s.run('service', 'recover', COTERIE_RUN_DIR=str(s.t.dir / 'no-daemon'))
         eq(contents(s.etc) in states, True, f'{step}: {contents(s.etc)}')
@@ -96,10 +96,11 @@ def kill_at_every_step(s, states, at_once, disks=()):
             continue
         with traced(s, '-e', 'trace=' + call, '-e',
                     f'inject={call}:signal=KILL:when={seen[call]}') as (_, strace):
+            before = (s.records / 'installed.2').read_bytes()
             s.change(NEW)
             # The runner's own report takes a varying number of these calls.
             wait_until(lambda: strace.poll() is not None or
-                       b'added' in (s.records / 'good').read_bytes(), 100, 'the kill')
+                       (s.records / 'installed.2').read_bytes() != before, 100, 'the kill')
             kills += strace.poll() is not None
         if disks:
             with power_cut(s, disks):
@@ -142,9 +143,9 @@ def everything_is_flushed_before_it_counts(t):
         elif line.startswith('rename'):
             steps.append('EXCHANGE' if 'EXCHANGE' in line else '>' + line.split('"')[3])
     remaining = iter(steps)
-    for step in ('pending.coterie-partial >pending app new new conf app .coterie-work etc copy sub '
-                 'EXCHANGE etc >a >conf copy added sub EXCHANGE etc >installed app '
-                 'good.coterie-partial >good app').split():
+    for step in ('new new prepared.2 contents app >pending.2 conf app >a >conf copy added sub '
+                 '.coterie-work etc EXCHANGE etc >a >conf copy added sub EXCHANGE etc '
+                 '>installed.2 app').split():
         eq(step in remaining, True, f'{step} in {steps}')
 
 
@@ -165,8 +166,9 @@ def what_others_write_meanwhile_is_kept(t):
         os.kill(worker, signal.SIGCONT)
         s.wait()
         log.write('still open')
-    eq(contents(s.target), {**NEW, **LOCAL, 'a': 'new', 'made/b': 'b', 'log': 'still open'})
-    eq((exchanged, s.saved()), (True, ['packaged']))
+    eq(contents(s.target), {**NEW, **LOCAL, 'a': 'new', 'made/b': 'b', 'log': 'still open',
+                            'conf': 'packaged'})
+    eq((exchanged, s.target.stat().st_ino, s.saved()), (True, inode, []))
 
 
 @test
@@ -207,14 +209,17 @@ def a_slow_disk_does_not_silence_the_runner(t):
 def a_damaged_record_is_reported_and_never_installed(t):
     s = Site(t)
     with s.runner():
-        for number, names in enumerate((['good'], ['installed'], ['good', 'installed'])):
+        for number, pattern in enumerate(('installed.2', 'contents/*', '*/* *.2')):
             good = {'conf': f'good {number}'}
             s.change(good)
             s.wait()
             eq(s.local_changes(), {})
-            for record in (s.records / name for name in names):
-                record.write_bytes(record.read_bytes().replace(b'good ', b'food '))
-            eq('it is damaged' in s.run('service', 'diff', 'app', status=1), True)
+            for record in (p for word in pattern.split() for p in s.records.glob(word)):
+                if record.is_file():
+                    record.write_bytes(record.read_bytes().replace(b'o', b'0'))
+            good['conf'] += ' and edited'
+            write(s.target, good)
+            eq('is damaged' in s.run('service', 'diff', 'app', status=1), True)
             s.change({'conf': 'SICK', 'new': 'x'})
             s.wait(1)
             eq(contents(s.target), good)

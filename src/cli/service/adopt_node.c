@@ -171,10 +171,15 @@ static char *list_shared(const struct adopt_node *n, json_t *list) {
 
         if (problem)
                 return problem;
-        FOR_FILES (f, files)
-                if (resolve_below(n->draft.local, f->path))
-                        list_file(list, f->path, &f->node);
-        return NULL;
+        FOR_FILES (f, files) {
+                struct txn_node node = f->node;
+                if (problem || !resolve_below(n->draft.local, f->path) ||
+                    (problem = target_content(n->draft.definition->name, f, &node.content)))
+                        continue;
+                list_file(list, f->path, &node);
+                blob_unref(node.content);
+        }
+        return problem;
 }
 
 /* On a node that is set up already, they stay until the user decides or the tree changes. */

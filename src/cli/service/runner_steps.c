@@ -170,7 +170,7 @@ static bool test_before_reload(struct steps *s) {
 static bool run_turn(struct steps *s) {
         struct runner *r = s->runner;
         const struct definition *d = r->definition;
-        g_autofree char *note = NULL;
+        TARGET_OUTCOME(outcome);
 
         if (!went_well(s, "install", target_obstacle(d, r->view.mountpoint)) ||
             !went_well(s, "stage", target_take(d, r->view.mountpoint, false, &s->files)) ||
@@ -186,8 +186,8 @@ static bool run_turn(struct steps *s) {
         runner_learn(r, EVENT_RELOADING);
         s->step = "install";
         const bool installed = report_publish(&r->report) &&
-                               went_well(s, "install", target_install(d->name, s->files, &note));
-        report_announce(&r->report, "warning", note);
+                               went_well(s, "install", target_install(d->name, s->files, &outcome));
+        report_announce(&r->report, "warning", outcome.note);
         /* The service may have been stopped meanwhile, or started with the old files. */
         if (!installed || !ask_standby(s) || !reload(s))
                 return false;

@@ -27,6 +27,7 @@ struct mounted_state {
 /* The result owns its xattrs and content; free them with mounted_state_done. */
 errint_t mounted_read(int root, const char *path, struct mounted_state *ret);
 errint_t mounted_read_at(int parent, const char *name, struct mounted_state *ret);
+errint_t mounted_read_attributes(int fd, struct mounted_state *ret); /* all but the content */
 void mounted_state_done(struct mounted_state *s);
 bool mounted_same(const struct txn_node *a, const struct txn_node *b); /* apart from the times */
 struct attr mounted_attr(const struct txn_node *node);

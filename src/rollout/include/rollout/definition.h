@@ -28,7 +28,7 @@ struct definition {
         char *standby;                 /* succeeds if the service is stopped on purpose */
         struct definition_target targets[SERVICE_PATHS_MAX];
         size_t n_targets;
-        struct definition_target defaults; /* has an owner that comes before all targets */
+        struct definition_target defaults; /* has the keys that come before all targets */
         uint64_t settle_ms, timeout_ms;
         bool reverts;
 };

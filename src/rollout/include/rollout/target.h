@@ -1,8 +1,11 @@
-/* target.h: installs a service's paths at their local targets, and keeps the last good copy.
+/* target.h: installs a service's paths at their local targets, and goes back if the turn fails.
  *
  * A turn is target_take, the check behind target_preview, target_install, reload and health, and
  * then target_confirm or target_restore. For a service without targets, all of them succeed and do
  * nothing. Only the functions with a `mountpoint`, which is resolved, need the tree.
+ *
+ * From target_install until one of the last two, a flushed record says how to go back. If the
+ * process dies or the power fails in that time, target_recover goes back.
  *
  * A function that returns char * returns NULL, or a problem of one line to g_free. If it had to
  * save local files, it sets *ret_note to a line that says where, also after a failure; g_free it.
@@ -10,6 +13,7 @@
 #pragma once
 
 #include "rollout/definition.h"
+#include "rollout/target_plan.h"
 
 #include <jansson.h>
 
@@ -25,25 +29,56 @@ GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoin
 
 /* Why this node can install nothing, whatever the tree holds: an unknown owner, or a bad target. */
 char *target_obstacle(const struct definition *d, const char *mountpoint);
-/* Reads what is to be installed into memory (target_files.h); g_tree_unref it. It is from one
- * position if the paths are unchanged afterwards. A missing or empty path is a problem, or with
- * `lenient` is left out. */
+/* Lists what is to be installed (target_files.h); g_tree_unref it. Only the contents that this node
+ * has not stored yet are kept in memory. It is from one position if the paths are unchanged
+ * afterwards. A missing path, or an empty one for a mirror, is a problem, or with `lenient` is left
+ * out. Limits are checked before any content is read. */
 char *target_take(const struct definition *d, const char *mountpoint, bool lenient, GTree **ret);
+/* The content of a file that is installed or was taken; blob_unref it. It may be NULL if empty. */
+char *target_content(const char *service, const struct target_file *f, struct blob **ret);
+
+/* What target_install would do now. An obstacle is a problem. */
+char *target_foresee(const char *service, GTree *files, struct target_plan *ret);
 /* Shows this process the targets as target_install would leave them. Call it in a child. */
 char *target_preview(const char *service, GTree *files);
-/* After a failure, the targets are unchanged or hold the last good copy. */
-char *target_install(const char *service, GTree *files, char **ret_note);
-/* What is installed becomes the last good copy. */
+
+/* What an installation did with local changes. It is filled in after a failure too. */
+struct target_outcome {
+        char *note;  /* as *ret_note. It names none of the files */
+        char *saved; /* the directory with the saved files, if there are any */
+        /* The local paths at which both sides had changed, so that the tree won; or NULL. Each is
+         * saved as `saved` + path, unless the local change was a removal. */
+        GPtrArray *conflicts;
+};
+void target_outcome_done(struct target_outcome *outcome);
+#define TARGET_OUTCOME(name) CLEANUP(target_outcome_done) struct target_outcome name = {0}
+
+/* After a failure, the targets are as they were. */
+char *target_install(const char *service, GTree *files, struct target_outcome *ret);
+/* Ends the turn: what is installed stays. */
 char *target_confirm(const char *service);
-/* Puts the last good copy back. Before the first target_confirm, that is what the targets held. */
+/* Ends the turn: puts back what target_install found, local changes included. Outside a turn, it
+ * does nothing. */
 char *target_restore(const char *service, char **ret_note);
-/* The same, but only if an installation was interrupted. */
+/* The same, but only if the process that began the turn is gone. */
 char *target_recover(const char *service, char **ret_note);
-/* Undoes the local changes at and below `only`, or all of them if that is NULL. */
+/* Undoes the local changes at and below `only`, or all of them if that is NULL. New files stay. */
 char *target_discard(const char *service, const char *only, char **ret_note);
 
 GTree *target_installed(const char *service); /* empty if that is unknown */
-/* The installed files that differ on this node. *ret is set after a problem too. */
+
+struct target_changes {
+        GArray *list;             /* of struct target_change; it points into the listings */
+        GTree *installed, *local; /* a new file has no digest */
+};
+void target_changes_done(struct target_changes *changes);
+#define TARGET_CHANGES(name) CLEANUP(target_changes_done) struct target_changes name = {0}
+/* How the targets differ from what is installed. `with_new` adds the other files and directories in
+ * them, except for ignored names, mount points and what another service has installed. *ret is set
+ * after a problem too. */
+char *target_changes_read(const struct definition *d, bool with_new, struct target_changes *ret);
+
+/* The installed files that differ on this node, with contents. *ret is set after a problem too. */
 char *target_changed_files(const struct definition *d, GTree **ret);
 /* The same as [{"path": LOCAL, "change": "changed"|"removed"}]. */
 char *target_local_changes(const struct definition *d, json_t **ret);

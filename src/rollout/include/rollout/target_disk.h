@@ -14,9 +14,16 @@ char *disk_problem(const char *path, errint_t r); /* NULL for 0 */
 
 struct statx disk_stat(const char *path);                        /* zeros if it cannot be reached */
 errint_t disk_read(const char *path, struct mounted_state *ret); /* a missing path has mode 0 */
+/* The same without the content. ret_digest may be NULL. Needs little memory for any file. */
+errint_t disk_describe(const char *path, struct mounted_state *ret,
+                       struct target_digest *ret_digest);
+errint_t disk_digest(const char *path, struct target_digest *ret);
 errint_t disk_list(const char *path, GPtrArray **ret_names);
 /* An existing directory only gets the attributes. A file is flushed, but its name is not. */
 errint_t disk_create(const char *path, const struct txn_node *node);
+/* disk_create in two halves. Writing all files before flushing any saves journal commits. */
+errint_t disk_write(const char *path, const struct txn_node *node);
+errint_t disk_flush_file(const char *path);
 errint_t disk_create_parents(const char *path, mode_t mode); /* flushed */
 errint_t disk_rename(const char *from, const char *to, unsigned flags);
 errint_t disk_link(const char *from, const char *to);

@@ -4,7 +4,6 @@
  * directory comes right before its entries. Pure, any thread. */
 #pragma once
 
-#include "base/codec.h"
 #include "base/sha256.h"
 #include "core/txn.h"
 
@@ -64,7 +63,3 @@ bool target_file_has_bytes(const struct target_file *f);
 bool target_file_same(const struct target_file *a, const struct target_file *b);
 /* The same for a node with its content. It is false for NULL. */
 bool target_file_matches(const struct target_file *f, const struct txn_node *node);
-
-void target_files_encode(GTree *files, struct enc *e);
-/* -EBADMSG; -ENOTSUP: a newer version. */
-errint_t target_files_decode(const void *p, size_t n, GTree **ret);

@@ -35,6 +35,8 @@ struct target_plan {
 /* The plan holds references to the listings, which must not change. */
 struct target_plan target_plan_make(GTree *installed, GTree *wanted, GTree *local);
 void target_plan_done(struct target_plan *plan);
+/* Whether the plan needs the digest of the local file at their path. One may be NULL. */
+bool target_plan_reads(const struct target_file *installed, const struct target_file *wanted);
 /* Whether `wanted` replaces a local directory with all that is in it. Both may be NULL. */
 bool target_plan_clears(const struct target_file *installed, const struct target_file *wanted);
 

@@ -1,0 +1,88 @@
+/* target_acl.c: see target_acl.h. As an xattr, an ACL is a u32 version and entries of u16 tag, u16
+ * permissions and u32 id; see acl(5) for their meaning. */
+#include "target_acl.h"
+
+#include <sys/stat.h>
+
+#define ACL_ACCESS "system.posix_acl_access"
+#define ENTRY_SIZE 8U
+
+enum tag { USER_OBJ = 1, GROUP_OBJ = 4, MASK = 0x10, OTHER = 0x20 };
+
+static const char *const labels[] = {"security.SMACK64", "security.selinux"};
+
+static bool find(const struct txn_node *node, const char *wanted, struct dec *ret_value) {
+        struct dec d;
+
+        for (dec_init(&d, node->xattrs, node->xattrs_len); dec_left(&d) > 0 && !d.err;) {
+                size_t name_len = 0, len = 0;
+                const uint8_t *name = dec_bytes(&d, dec_left(&d), &name_len);
+                const uint8_t *value = dec_bytes(&d, dec_left(&d), &len);
+                if (!d.err && name_len == strlen(wanted) && memcmp(name, wanted, name_len) == 0) {
+                        dec_init(ret_value, value, len);
+                        return true;
+                }
+        }
+        return false;
+}
+
+static uint32_t permissions_of(struct dec acl, enum tag wanted) {
+        for ((void)dec_u32(&acl); dec_left(&acl) >= ENTRY_SIZE; (void)dec_u32(&acl)) {
+                const unsigned tag = dec_u16(&acl);
+                const uint32_t bits = dec_u16(&acl) & 7U;
+                if (tag == wanted)
+                        return bits;
+        }
+        return 7;
+}
+
+bool acl_is_present(const struct txn_node *node, uint32_t *ret_mode) {
+        struct dec acl;
+
+        if (!find(node, ACL_ACCESS, &acl))
+                return false;
+        if (ret_mode)
+                *ret_mode = node->mode & (~(uint32_t)S_IRWXG | permissions_of(acl, GROUP_OBJ) << 3);
+        return true;
+}
+
+/* The mask grows to admit the group, so the named entries are reduced to what it let through. */
+static uint32_t carried(unsigned tag, uint32_t bits, uint32_t mask, uint32_t mode) {
+        switch (tag) {
+        case USER_OBJ:
+                return mode >> 6 & 7;
+        case GROUP_OBJ:
+                return mode >> 3 & 7;
+        case MASK:
+                return mask | (mode >> 3 & 7);
+        case OTHER:
+                return mode & 7;
+        default:
+                return bits & mask;
+        }
+}
+
+void acl_carry_over(const struct target_file *local, uint32_t mode, bool keeps_acl, struct enc *e) {
+        struct dec value;
+
+        if (!local || !S_ISREG(local->node.mode) || !S_ISREG(mode))
+                return;
+        for (size_t i = 0; i < ARRAY_LEN(labels); i++)
+                if (find(&local->node, labels[i], &value)) {
+                        enc_text(e, labels[i]);
+                        enc_bytes(e, value.p, dec_left(&value));
+                }
+        if (!keeps_acl || !find(&local->node, ACL_ACCESS, &value) ||
+            dec_left(&value) % ENTRY_SIZE != sizeof(uint32_t))
+                return;
+        const uint32_t mask = permissions_of(value, MASK);
+        enc_text(e, ACL_ACCESS);
+        enc_varint(e, dec_left(&value));
+        enc_u32(e, dec_u32(&value));
+        while (dec_left(&value) > 0) {
+                const uint16_t tag = dec_u16(&value);
+                enc_u16(e, tag);
+                enc_u16(e, (uint16_t)carried(tag, dec_u16(&value), mask, mode));
+                enc_u32(e, dec_u32(&value));
+        }
+}

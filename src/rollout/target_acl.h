@@ -1,0 +1,12 @@
+/* target_acl.h: what a replaced file keeps of its local access control. Pure, any thread. */
+#pragma once
+
+#include "base/codec.h"
+#include "rollout/target_files.h"
+
+/* Whether the node has an access ACL. If so, its group bits are the mask, and *ret_mode, which may
+ * be NULL, gets the mode with what the file's group may really do. */
+bool acl_is_present(const struct txn_node *node, uint32_t *ret_mode);
+/* Appends the xattrs for a file of this mode that replaces `local`: its security label and, with
+ * `keeps_acl`, an ACL that grants the named users and groups what they had. */
+void acl_carry_over(const struct target_file *local, uint32_t mode, bool keeps_acl, struct enc *e);
