@@ -187,7 +187,7 @@ def shown(lines):
 def manual():
     """package.guide and package.pacemaker run every block of the pages that are left out here."""
     pages = {*ROOT.glob('docs/*.md'), *ROOT.glob('docs/*/*.md')}
-    return [ROOT / 'README.md', *sorted(pages - {ROOT / 'docs/guide/services.md', ROOT / 'docs/guide/pacemaker.md'})]
+    return [ROOT / 'README.md', *sorted(pages - {ROOT / 'docs/guide/services.md', ROOT / 'docs/guide/direct.md', ROOT / 'docs/guide/pacemaker.md'})]
 
 
 def all_shown():

@@ -1,4 +1,4 @@
-"""Runs every command of docs/guide/services.md, with nginx and sshd under a real systemd."""
+"""Runs every command of docs/guide/services.md and direct.md, under a real systemd."""
 import re
 import time
 
@@ -15,7 +15,8 @@ SITE = 'frontend site\n mode http\n bind :8080\n timeout client 5s\n http-reques
 
 class Guide:
     def __init__(self):
-        sections = (SOURCE / 'docs/guide/services.md').read_text().split('\n## ')[1:]
+        sections = [section for page in ('services.md', 'direct.md') for section in
+                    (SOURCE / 'docs/guide' / page).read_text().split('\n## ')[1:]]
         self.left = {text.partition('\n')[0]: re.findall(r'```sh\n(.*?)```', text, re.S)
                      for text in sections}
 
