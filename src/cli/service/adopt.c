@@ -11,6 +11,7 @@
 #include "config/options.h"
 #include "mounted/mounted.h"
 #include "repl/repl.h"
+#include "rollout/target_plan.h"
 #include "service.h"
 #include "txn/submit.h"
 
@@ -110,8 +111,9 @@ static int begin(struct adoption *a) {
         for (char **pattern = a->here.draft.excluded; *pattern; pattern++)
                 g_string_append_printf(excluded, "%s\n", *pattern);
         if (json_object_update_new(a->request,
-                                   json_pack("{ssssss}", "directory", a->here.draft.local, "offer",
-                                             a->here.draft.offer, "excluded", excluded->str)) < 0)
+                                   json_pack("{ssssssss}", "directory", a->here.draft.local, "text",
+                                             a->here.draft.offer, "offer", a->here.draft.old_offer,
+                                             "excluded", excluded->str)) < 0)
                 return cli_fail(a->cli, CTL_FAILED, "the definition or a pattern is not in UTF-8");
         return 0;
 }
@@ -197,78 +199,122 @@ static int connect_to_members(struct adoption *a) {
         return exit;
 }
 
-static struct blob *content_of(const json_t *file) {
-        size_t len = 0;
-        g_autofree uint8_t *bytes = g_base64_decode(cli_text(file, "content"), &len);
-        struct blob *content = NULL;
+static GTree *listing_of(json_t *list) {
+        GTree *files = target_files_new();
+        const char *name = NULL;
+        const json_t *file = NULL;
 
-        (void)blob_from_bytes(bytes, len, &content); /* without memory, it is shown as empty */
-        return content;
+        json_object_foreach(list, name, file) {
+                size_t len = 0;
+                g_autofree uint8_t *bytes = g_base64_decode(cli_text(file, "content"), &len);
+                struct txn_node node = {.mode = (uint32_t)cli_number(file, "mode")};
+                const errint_t r = blob_from_bytes(bytes, len, &node.content);
+                POST(r != -ENOMEM);
+                target_files_add(files, name, &node, NULL);
+                blob_unref(node.content);
+        }
+        return files;
 }
 
 /* Keys stay off the screen: a file is shown only if everybody can reach and read it. */
-static bool is_public(const json_t *files, const char *name) {
-        g_autofree char *path = g_strdup(name);
-        bool public =
-                name[0] == '/' && (cli_number(json_object_get(files, name), "mode") & S_IROTH);
-
-        for (char *slash; public && (slash = strrchr(path, '/'));) {
+static bool is_public(GTree *files, const struct target_file *f) {
+        if (!f || f->path[0] != '/' || !(f->node.mode & S_IROTH))
+                return false;
+        g_autofree char *path = g_strdup(f->path);
+        for (char *slash; (slash = strrchr(path, '/'));) {
                 *slash = '\0';
-                const json_t *directory = json_object_get(files, path);
-                public = !directory || (cli_number(directory, "mode") & S_IXOTH);
+                const struct target_file *directory = g_tree_lookup(files, path);
+                if (directory && !(directory->node.mode & S_IXOTH))
+                        return false;
         }
-        return public;
+        return true;
 }
 
-/* Returns how many of the member's files would change. */
-static size_t show_differences(const struct adoption *a, const struct member *m) {
-        json_t *has = json_object_get(m->survey, "has");
-        json_t *gets = a->planned ?: json_object_get(m->survey, "gets");
-        const char *name = NULL;
-        json_t *new = NULL;
-        size_t n = 0;
+static void show_step(const struct adoption *a, const struct member *m,
+                      const struct target_plan *plan, const struct target_step *s) {
+        if (!s->before)
+                (void)cli_done(a->cli, "%s: %s will be added", m->name, s->path);
+        else if (s->after && target_digest_equal(&s->before->digest, &s->after->digest))
+                (void)cli_done(a->cli, "%s: %s has mode %04o, not %04o", m->name, s->path,
+                               s->before->node.mode & ALLPERMS, s->after->node.mode & ALLPERMS);
+        else
+                (void)cli_done(a->cli, "%s: %s differs; it will be saved and replaced", m->name,
+                               s->path);
+        if (!a->cli->json && is_public(plan->local, s->before) && is_public(plan->wanted, s->after))
+                (void)cli_unified_diff(a->cli, m->name, s->before->node.content,
+                                       a->plan ? a->members[0].name : "the tree",
+                                       s->after->node.content); /* the line above suffices */
+}
 
-        json_object_foreach(gets, name, new) {
-                const json_t *old = json_object_get(has, name);
-                if (!has || json_equal(old, new))
-                        continue;
-                CLEANUP(blob_unrefp)
-                struct blob *before = content_of(old), *after = content_of(new);
-                n++;
-                if (!old)
-                        (void)cli_done(a->cli, "%s: %s will be added", m->name, name);
-                else if (blob_equal(before, after))
-                        (void)cli_done(a->cli, "%s: %s has mode %04o, not %04o", m->name, name,
-                                       (unsigned)cli_number(old, "mode") & ALLPERMS,
-                                       (unsigned)cli_number(new, "mode") & ALLPERMS);
-                else
-                        (void)cli_done(a->cli, "%s: %s differs; it will be saved and replaced",
-                                       m->name, name);
-                if (!a->cli->json && is_public(has, name) && is_public(gets, name))
-                        (void)cli_unified_diff(a->cli, m->name, before,
-                                               a->plan ? a->members[0].name : "the tree",
-                                               after); /* the line above suffices */
-        }
-        json_object_foreach(has, name, new) {
-                if (!json_object_get(gets, name))
-                        (void)cli_done(a->cli, "%s: %s stays local", m->name, name);
-        }
-        return n;
+/* Shows the member's first installation, and adds the number of its steps to *n. */
+static int show_plan(const struct adoption *a, const struct member *m, size_t *n) {
+        json_t *has = json_object_get(m->survey, "has");
+
+        if (!has)
+                return 0;
+        g_autoptr(GTree) nothing = target_files_new(), local = listing_of(has);
+        g_autoptr(GTree) wanted = listing_of(a->planned ?: json_object_get(m->survey, "gets"));
+        TARGET_PLAN(plan);
+        plan = target_plan_make(nothing, wanted, local);
+        if (plan.obstacle)
+                return cli_fail(a->cli, CTL_FAILED,
+                                "%s: %s is a directory with local files, but would be a file; "
+                                "move it away; nothing was changed",
+                                m->name, plan.obstacle);
+        FOR_STEPS (s, &plan)
+                show_step(a, m, &plan, s);
+        FOR_FILES (f, local)
+                if (!g_tree_lookup(wanted, f->path))
+                        (void)cli_done(a->cli, "%s: %s stays local", m->name, f->path);
+        *n += plan.n_steps;
+        return 0;
+}
+
+static bool is_answered_yes(const char *question) {
+        char answer[16] = "";
+
+        (void)fprintf(stderr, "%s [y/N] ", question);
+        if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
+                (void)fputc('\n', stderr);
+        return g_ascii_tolower(answer[0]) == 'y';
 }
 
 static int confirm(const struct cli *cli) {
-        char answer[16] = "";
-
         if (cli->json)
                 return cli_fail(cli, CTL_FAILED,
                                 "files differ; see them without --json, or accept them with --yes");
-        (void)fputs("Go on? [y/N] ", stderr);
-        if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
-                (void)fputc('\n', stderr);
-        return g_ascii_tolower(answer[0]) == 'y'
-                       ? 0
-                       : cli_fail(cli, CTL_FAILED,
-                                  "nothing was changed; --yes accepts the differences");
+        if (is_answered_yes("Go on?"))
+                return 0;
+        return cli_fail(cli, CTL_FAILED, "nothing was changed; --yes accepts the differences");
+}
+
+/* Without a terminal it asks nothing, since a script's input may be meant for something else. */
+static void offer_merge(struct adoption *a, bool dry_run) {
+        bool offered = false, accepted = arg_given(&a->cli->args, "--yes");
+
+        FOR_MEMBERS (m, a) {
+                if (!json_object_get(m->survey, "offers_merge"))
+                        (void)cli_fail(a->cli, 0,
+                                       "%s has an older Coterie, whose rollouts replace all local "
+                                       "changes; run this again when you have upgraded it",
+                                       m->name);
+                if (!cli_flag(m->survey, "offers_merge"))
+                        continue;
+                offered = true;
+                (void)cli_done(a->cli,
+                               "%s: each rollout and boot replaces the local changes in %s; "
+                               "`install = merge` would keep them",
+                               m->name, a->here.draft.local);
+        }
+        if (!offered)
+                return;
+        if (!accepted && !dry_run && !a->cli->json && isatty(STDIN_FILENO))
+                accepted = is_answered_yes("Add `install = merge`?");
+        if (accepted)
+                (void)cli_done(a->cli, "%s add `install = merge`", dry_run ? "would" : "will");
+        else
+                (void)cli_done(a->cli, "to add `install = merge`, run this with --yes");
+        (void)json_object_set_new(a->request, "merge", json_boolean(accepted));
 }
 
 static int propose(struct adoption *a, bool dry_run) {
@@ -276,7 +322,8 @@ static int propose(struct adoption *a, bool dry_run) {
         size_t differences = 0;
 
         FOR_MEMBERS (m, a)
-                differences += show_differences(a, m);
+                if (show_plan(a, m, &differences) != 0)
+                        return CTL_FAILED;
         if (a->plan)
                 (void)cli_done(a->cli, "%s: %s copy %s to %s (%s)", a->members[0].name, verb,
                                a->here.draft.local, a->here.draft.path,
@@ -325,7 +372,10 @@ int service_adopt(struct cli *cli) {
         for (size_t i = 0; all && i < json_array_size(offline); i++)
                 (void)cli_fail(cli, 0, "%s is left out; run this again when coteried runs there",
                                cli_text(json_array_get(offline, i), "name"));
-        if ((exit = propose(&a, dry_run)) != 0 || dry_run)
+        if ((exit = propose(&a, dry_run)) != 0)
                 return exit;
+        offer_merge(&a, dry_run);
+        if (dry_run)
+                return 0;
         return (a.plan ? plan_submit(a.plan) : 0) ?: carry_out(&a);
 }

@@ -11,7 +11,6 @@
 #include "rollout/target.h"
 #include "rollout/target_files.h"
 
-#include <fnmatch.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -49,8 +48,13 @@ char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt
         if (cli_number(cluster, "node") != cli_number(request, "node") ||
             strcmp(cli_text(cluster, "name"), cli_text(request, "cluster")) != 0)
                 return g_strdup("ssh has reached another machine than that node; check --ssh");
-        char *problem = draft_make(name, cli_text(request, "directory"), cli_text(request, "offer"),
-                                   ret->mountpoint, &ret->draft);
+        const struct draft_request wanted = {
+                .name = name,
+                .directory = cli_text(request, "directory"),
+                .offer = cli_text(request, json_object_get(request, "text") ? "text" : "offer"),
+                .excluded = cli_text(request, "excluded"),
+                .merges = cli_flag(request, "merge")};
+        char *problem = draft_make(&wanted, ret->mountpoint, &ret->draft);
         if (problem)
                 return problem;
         ret->path = resolve_below(ret->mountpoint, ret->draft.path);
@@ -86,15 +90,6 @@ static errint_t anchor_link(const char *top, const char *local, struct txn_node 
         return blob_from_bytes(absolute, strlen(absolute), &node->content);
 }
 
-static bool is_excluded(char *const *patterns, const char *relative) {
-        g_autofree char *name = g_path_get_basename(relative);
-
-        for (; patterns && *patterns; patterns++)
-                if (fnmatch(*patterns, relative, 0) == 0 || fnmatch(*patterns, name, 0) == 0)
-                        return true;
-        return paths_ignore(relative);
-}
-
 char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t *list,
                       struct plan *plan) {
         const char *top = n->draft.local;
@@ -114,7 +109,7 @@ char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t 
                 const char *relative = is_directory && e->path[1] ? e->path + 1 : NULL;
                 g_autofree char *local = g_build_filename(top, relative, NULL);
                 g_autofree char *shared = g_build_filename(n->path, relative, NULL);
-                if (relative && is_excluded(excluded, relative))
+                if (relative && (draft_excludes(excluded, relative) || paths_ignore(relative)))
                         continue;
                 errint_t r = mounted_read(root, e->path, &item);
                 if (r == 0 && S_ISDIR(item.node.mode))
@@ -187,7 +182,7 @@ static bool notes_local_changes(const struct draft *d, json_t *reply) {
         json_auto_t *changes = NULL;
 
         g_free(target_local_changes(d->definition, &changes)); /* the runner reports problems */
-        if (!d->is_written || json_array_size(changes) == 0)
+        if (!d->is_adopted || json_array_size(changes) == 0)
                 return false;
         g_autofree char *text = target_changes_text(d->definition->name, json_array_size(changes),
                                                     cli_text(json_array_get(changes, 0), "path"));
@@ -203,6 +198,7 @@ static char *survey(const struct adopt_node *n, const json_t *request, json_t *r
 
         (void)json_object_update_new(reply, json_pack("{sssososo}", "path", n->path, "steps", steps,
                                                       "has", has, "gets", gets));
+        (void)json_object_set_new(reply, "offers_merge", json_boolean(d->offers_merge));
         if (!d->is_written)
                 (void)json_array_append_new(
                         steps, json_sprintf("write %s, with the target %s", d->file, d->local));

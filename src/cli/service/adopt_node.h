@@ -2,7 +2,8 @@
  *
  * The request "adopt" (cluster/setup.h) has "step", "service", "directory" and "offer" (draft.h),
  * "excluded" (one pattern per line), and "cluster" and "node", which say whom it is meant for.
- * Each step can be repeated.
+ * "text" replaces "offer" for the versions that know the key `install`, and "merge" adds that key
+ * to a definition that lacks it. Each step can be repeated.
  *
  * survey | changes nothing; replies with the keys below
  * start  | writes the definition, and enables and restarts the runner
@@ -10,7 +11,8 @@
  *
  * "path" is the path within the tree, and "steps" says in words what would change. "has" lists the
  * local files, unless there is nothing to compare, and "gets" those that the tree would install.
- * Both map a name, as it is shown, to "mode" and "content" (base64). A "note" is for the user;
+ * Both map a name, as it is shown, to "mode" and "content" (base64). "offers_merge" is absent
+ * up to version 0.4.0. A "note" is for the user;
  * after "start", it means that no runner was started. */
 #pragma once
 

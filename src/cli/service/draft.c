@@ -4,9 +4,12 @@
 #include "base/keyfile.h"
 #include "base/resolve.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 #define USUAL_MOUNT "/etc/cluster.d"
+#define EXCLUDES    "# adopt excludes: "
+#define MERGE       "install = merge\n"
 
 /* docs/services.d is compiled in, because many systems do not keep /usr/share/doc. */
 static const struct {
@@ -19,6 +22,7 @@ void draft_done(struct draft *d) {
         g_free(d->file);
         g_free(d->text);
         g_free(d->offer);
+        g_free(d->old_offer);
         free(d->path);
         g_free(d->local);
         g_strfreev(d->excluded);
@@ -46,6 +50,94 @@ static char *with_mountpoint(const char *text, const char *old, const char *new)
         g_auto(GStrv) parts = g_strsplit(text, from, -1);
 
         return g_strjoinv(to, parts);
+}
+
+/* --- excluded files */
+
+static char **patterns_in(const char *name, const char *text) {
+        g_autofree char *both = g_strconcat(example_of(name), "\n", text, NULL);
+        g_auto(GStrv) lines = g_strsplit_set(both, "\r\n", -1);
+        g_autoptr(GStrvBuilder) patterns = g_strv_builder_new();
+
+        for (char **line = lines; *line; line++) {
+                if (!g_str_has_prefix(*line, EXCLUDES))
+                        continue;
+                g_auto(GStrv) words = g_strsplit(*line + strlen(EXCLUDES), " ", -1);
+                g_strv_builder_addv(patterns, (const char **)(void *)words);
+        }
+        return g_strv_builder_end(patterns);
+}
+
+static char *file_of(const char *name) {
+        return g_strdup_printf("%s/%s.conf", definitions_directory(), name);
+}
+
+char **draft_patterns(const char *name) {
+        g_autofree char *file = file_of(name), *text = NULL;
+
+        (void)g_file_get_contents(file, &text, NULL, NULL); /* its loader reports a problem */
+        return patterns_in(name, text);
+}
+
+bool draft_excludes(char *const *patterns, const char *relative) {
+        g_autofree char *path = g_strdup(relative);
+
+        for (char *slash = path; slash;) {
+                slash = strrchr(path, '/');
+                for (char *const *p = patterns; p && *p; p++)
+                        if (fnmatch(*p, path, 0) == 0 || (slash && fnmatch(*p, slash + 1, 0) == 0))
+                                return true;
+                if (slash)
+                        *slash = '\0';
+        }
+        return false;
+}
+
+/* The definition remembers the patterns, so that `publish --new` leaves those files out too. */
+static void record_patterns(struct draft *d, const char *name, const char *excluded) {
+        g_auto(GStrv) known = patterns_in(name, d->text), given = g_strsplit(excluded, "\n", -1);
+        GString *text = g_string_new(NULL);
+
+        for (char **p = given; *p; p++) {
+                for (char *c = *p; *c; c++)
+                        if (*c == ' ' || g_ascii_iscntrl(*c))
+                                *c = '?';
+                if (**p && !g_strv_contains((const char *const *)known, *p))
+                        g_string_append_printf(text, EXCLUDES "%s\n", *p);
+        }
+        if (text->len > 0) {
+                g_string_prepend(text, g_str_has_suffix(d->text, "\n") ? "" : "\n");
+                d->is_written = false;
+        }
+        g_string_prepend(text, d->text);
+        g_free(d->text);
+        d->text = g_string_free(text, false);
+        d->excluded = patterns_in(name, d->text);
+}
+
+/* --- the text */
+
+/* Adds `after` behind each line with that key; with NULL, leaves those lines out. */
+static char *rewrite(char *old, const char *wanted, const char *after) {
+        GString *text = g_string_new(NULL);
+        FILE *f = fmemopen(old, strlen(old), "r");
+        struct keyfile k;
+
+        POST(f != NULL);
+        for (keyfile_begin(&k, f); !k.ended;) {
+                const char *key = NULL, *value = NULL;
+                char reason[KEYFILE_REASON];
+                const long start = ftell(f);
+                (void)keyfile_line(&k, &key, &value, reason); /* it has been parsed before */
+                const bool matches = g_strcmp0(key, wanted) == 0;
+                if (!matches || after)
+                        g_string_append_len(text, old + start, ftell(f) - start);
+                if (matches && after)
+                        g_string_append_printf(
+                                text, "%s%s", strchr("\r\n", old[ftell(f) - 1]) ? "" : "\n", after);
+        }
+        (void)fclose(f); /* only read */
+        return g_string_free(text, false);
 }
 
 static char *parse(struct draft *d, const char *name) {
@@ -140,7 +232,8 @@ static char *add_target(struct draft *d, const char *name, const char *chosen, c
                 const long start = ftell(f);
                 (void)keyfile_line(&k, &key, &value, reason); /* it has been parsed before */
                 if (g_strcmp0(key, "path") == 0 && g_strcmp0(value, chosen) == 0) {
-                        g_string_append_printf(text, "path = %s\ntarget = %s\n", path, d->local);
+                        g_string_append_printf(text, "path = %s\ntarget = %s\n" MERGE, path,
+                                               d->local);
                         chosen = NULL;
                 } else if (g_strcmp0(key, "reload") == 0 && has_old_reload(d->definition)) {
                         d->updates_reload = true;
@@ -192,12 +285,23 @@ static char *place(struct draft *d, const char *name, const char *mountpoint) {
                                        resolve_below(d->local, path) ? d->path : path);
 }
 
-char *draft_make(const char *name, const char *directory, const char *offer, const char *mountpoint,
-                 struct draft *ret) {
-        g_autofree char *excluded = example_value(name, "# adopt excludes: ");
+/* Whoever has written an `install` line has made the choice. */
+static char *choose_merge(struct draft *d, const char *name, bool accepted) {
+        g_autofree char *without = rewrite(d->text, "install", NULL);
 
-        ret->excluded = g_strsplit(excluded, " ", -1);
-        ret->file = g_strdup_printf("%s/%s.conf", definitions_directory(), name);
+        d->offers_merge = strcmp(without, d->text) == 0;
+        if (!d->offers_merge || !accepted)
+                return NULL;
+        g_free(d->text);
+        d->text = rewrite(without, "target", MERGE);
+        d->is_written = false;
+        return parse(d, name);
+}
+
+char *draft_make(const struct draft_request *r, const char *mountpoint, struct draft *ret) {
+        const char *name = r->name, *directory = r->directory, *offer = r->offer;
+
+        ret->file = file_of(name);
         char *problem = read_own(ret, name);
         if (problem)
                 return problem;
@@ -218,7 +322,11 @@ char *draft_make(const char *name, const char *directory, const char *offer, con
                 return problem;
         g_autofree char *usual = usual_target(ret->definition, mountpoint);
         ret->local = g_canonicalize_filename(directory[0] ? directory : usual, NULL);
-        problem = place(ret, name, mountpoint);
+        if ((problem = place(ret, name, mountpoint) ?: choose_merge(ret, name, r->merges)))
+                return problem;
+        ret->is_adopted = ret->is_written;
+        record_patterns(ret, name, r->excluded);
         ret->offer = with_mountpoint(ret->text, mountpoint, USUAL_MOUNT);
-        return problem;
+        ret->old_offer = rewrite(ret->offer, "install", NULL);
+        return parse(ret, name);
 }

@@ -8,16 +8,30 @@
 struct draft {
         char *file, *text;   /* where it belongs, and its content */
         char *offer;         /* the text for another node, whose mount point may differ */
+        char *old_offer;     /* the same for version 0.4.0, which refuses the key `install` */
+        bool is_adopted;     /* the file has the target already */
+        bool offers_merge;   /* the text came with a target, but without `install` */
         bool is_written;     /* the file has that text already */
         bool updates_reload; /* it had an old example's command */
         bool is_link;        /* the target is still a symlink into the tree */
         char *path, *local;  /* the path, resolved, and its target */
-        char **excluded;     /* patterns of the files that the example keeps out of the tree */
+        char **excluded;     /* patterns of the files that stay out of the tree */
         struct definition *definition;
 };
 
-/* `mountpoint` is resolved; `directory` and `offer` may be empty. Returns NULL, or a problem to
- * g_free. *ret begins as zeros; call draft_done in any case. */
-char *draft_make(const char *name, const char *directory, const char *offer, const char *mountpoint,
-                 struct draft *ret);
+struct draft_request {
+        const char *name;
+        const char *directory, *offer; /* may be empty */
+        const char *excluded;          /* one pattern per line */
+        bool merges;                   /* the user has accepted `offers_merge` */
+};
+
+/* `mountpoint` is resolved. Returns NULL, or a problem to g_free. *ret begins as zeros; call
+ * draft_done in any case. */
+char *draft_make(const struct draft_request *r, const char *mountpoint, struct draft *ret);
 void draft_done(struct draft *d);
+
+/* The patterns in the lines "# adopt excludes:" of a service's definition and of its example. */
+char **draft_patterns(const char *name);
+/* Whether one matches a path relative to the target, its name, or a directory above it. */
+bool draft_excludes(char *const *patterns, const char *relative);
