@@ -166,20 +166,3 @@ void target_changes_done(struct target_changes *changes) {
         g_clear_pointer(&changes->installed, g_tree_unref);
         g_clear_pointer(&changes->local, g_tree_unref);
 }
-
-char *target_changed_files(const struct definition *d, GTree **ret) {
-        TARGET_CHANGES(changes);
-        char *problem = target_changes_read(d, false, &changes);
-
-        *ret = target_files_new();
-        for (guint i = 0; i < changes.list->len; i++) {
-                struct target_file f =
-                        *g_array_index(changes.list, struct target_change, i).installed;
-                g_autofree char *damage = target_content(d->name, &f, &f.node.content);
-                if (!damage)
-                        (void)target_files_put(*ret, &f);
-                blob_unref(f.node.content);
-                problem = problem ?: g_steal_pointer(&damage);
-        }
-        return problem;
-}

@@ -1,8 +1,12 @@
 """`coterie service diff`, `publish` and `doctor` on local changes, and other users' links."""
 import os
+import shutil
+import subprocess
 
+from daemon import BIN
 from harness import eq, group_options, test
-from test_target import USER, Site, contents, write
+from test_group import open_way
+from test_target import USER, Site, attributes, contents, write
 
 group_options(__name__, tier='standard', labels=['asan-nightly'])
 
@@ -33,3 +37,171 @@ def a_revert_writes_only_through_the_links_of_root(t):
     os.lchown(s.app / 'dir', 0, 0)
     s.run('revert', s.app / 'dir/a', '--to', before)
     eq((shared / 'dir/a').read_text(), '1')
+
+
+def merging_site(t, files, extra=''):
+    s = Site(t)
+    s.configure('install = merge\n' + extra)
+    s.change(files)
+    return s
+
+
+def publish(s, *arguments, status=0):
+    words = [a if a.startswith('--') else s.target / a for a in arguments]
+    before = contents(s.app)
+    said = s.run('service', 'publish', 'app', *words, status=status)
+    if status != 0:
+        eq(contents(s.app), before)
+    return said
+
+
+def relink(path, text, owner=0):
+    path.unlink()
+    write(path.parent, {path.name: '-> ' + text}, owner=owner)
+
+
+@test
+def new_files_are_published_by_name_or_with_new(t):
+    s = merging_site(t, {'conf': '1'}, '# adopt excludes: *.key cache')
+    local = {'node.key': 'k', 'cache/x': 'x', 'd/.a.swp': 'x'}
+    new = {'one': '1', 'd/e/two': '2', 'd/three': '3', 'f/four': '4', 'five': '5'}
+    with s.runner():
+        s.wait()
+        write(s.target, {**local, **new})
+        write(s.target, {'one': '1'}, 0o4750, USER)
+        os.mkfifo(s.target / 'fifo')
+        eq(s.local_changes(), dict.fromkeys('node.key cache x d e f one two three four five'.split(),
+                                            'new'))
+        says(s.run('service', 'diff', 'app'), f'new {s.target}/one\n', 'publish app --new')
+        says(publish(s), '5 new files stay local')
+        for name in ('missing', 'fifo', '../../log'):
+            says(publish(s, 'one', name, status=1), 'no file of')
+        says(s.run('service', 'discard', 'app', s.target / 'one', status=1), 'installed nothing')
+        publish(s, 'one', 'd/e/two', 'f')
+        eq(set(contents(s.app)), {'conf', 'one', 'd/e/two', 'f/four'})
+        eq(attributes(s.app / 'one'), (USER, USER, 0o750))
+        (s.target / 'one').chmod(0o750)
+        s.wait()
+        (s.target / 'conf').rename(s.target / 'renamed')
+        says(publish(s, status=1), '--new')
+        publish(s, '--new')
+        s.wait()
+        eq(contents(s.app), {**new, 'renamed': '1'})
+        eq(set(s.local_changes()), {'node.key', 'cache', 'x'})
+        publish(s, 'node.key')
+        eq((s.app / 'node.key').read_text(), 'k')
+    eq(s.saved(), [])
+
+
+@test
+def a_link_is_not_published_without_its_file(t):
+    s = merging_site(t, {'archive/1': '1', 'live/cert': '-> ../archive/1', 'hop': '-> archive/1'})
+    with s.runner():
+        s.wait()
+    cert = s.target / 'live/cert'
+    write(t.dir, {'outside': 'x'})
+    write(s.target, {'archive/2': '2', 'archive/2~': 'x', 'v2/a': 'a', 'v2/b': 'b'})
+    relink(s.target / 'hop', 'archive/2')
+    for text, names, lacking in (
+            ('../archive/2', [], 'archive/2'), ('../archive/2', ['live/cert'], 'archive/2'),
+            (f'{s.target}/archive/2', ['live'], 'archive/2'),
+            ('../hop', ['live', 'archive/2'], 'hop'), ('../v2', ['live', 'v2/a'], 'v2/b'),
+            ('../archive/2~', ['--new'], 'archive/2~'), (f'{t.dir}/outside', ['--new'], 'outside')):
+        relink(cert, text)
+        says(publish(s, *names, '--no-check', status=1), f'{lacking}, which the other nodes')
+    relink(cert, '../archive/1')
+    (s.target / 'hop').unlink()
+    write(s.target, {'enabled': '-> archive/1', 'masked': '-> /dev/null'})
+    (s.app / 'archive/1').rename(s.d.mnt / 'away')
+    says(publish(s, 'enabled', status=1), 'archive/1, which the other nodes')
+    (s.d.mnt / 'away').rename(s.app / 'archive/1')
+    relink(cert, '../archive/2')
+    publish(s, 'live/cert', 'archive/2', 'enabled', 'masked', '--no-check')
+    eq([(s.app / name).read_text() for name in ('live/cert', 'enabled')], ['2', '1'])
+
+
+@test
+def publish_writes_only_through_the_links_of_root(t):
+    s = merging_site(t, {'conf': '1', 'link': '-> conf', 'node': '-> ../.coterie/local/node'})
+    shared, own = s.d.mnt / 'shared', (s.d.mnt / '.coterie/local').resolve()
+    files = {'list': '1', 'dir/a': '1'}
+    own.mkdir(parents=True)
+    write(shared, files)
+    write(s.d.mnt, {'app/notes': '-> ../shared/list', 'app/dir': '-> ../shared/dir',
+                    'hop': '-> shared/list'}, owner=USER)
+    write(s.app, {'roots': '-> ../shared/list', 'chain': '-> ../hop'})
+    with s.runner():
+        s.wait()
+    changed = ('notes', 'chain', 'dir/a', 'dir/new')
+    write(s.target, dict.fromkeys((*changed, 'roots', 'node'), '2'))
+    for name in changed:
+        says(publish(s, name, status=1), "another user's symlink")
+    (s.target / 'notes').unlink()
+    says(publish(s, 'notes', status=1), "another user's symlink")
+    eq(contents(shared), files)
+    relink(s.target / 'link', 'roots', USER)
+    publish(s, 'roots', 'node', 'link')
+    eq((contents(shared), contents(own)), ({**files, 'list': '2'}, {'node': '2'}))
+    eq([(s.app / name).lstat().st_uid for name in ('link', 'node')], [USER, 0])
+
+
+@test
+def publish_overwrites_no_change_of_the_tree(t):
+    s = merging_site(t, dict.fromkeys(('edited', 'gone', 'removed', 'equal', 'mine', 'd/a'), '1'))
+    with s.runner():
+        s.wait()
+    write(s.target, dict.fromkeys(('edited', 'gone', 'added', 'equal', 'mine', 'd/b'), 'here'))
+    (s.target / 'removed').unlink()
+    s.change({**dict.fromkeys(('edited', 'removed', 'added'), 'there'), 'equal': 'here', 'mine': '1'})
+    for name in ('edited', 'gone', 'removed', 'added'):
+        says(publish(s, name, status=1), 'changed in the tree too')
+    says(publish(s, 'd/b', status=1), 'no directory for it')
+    publish(s, 'equal', 'mine')
+    with s.runner():
+        s.wait()
+    eq(contents(s.target), {**contents(s.app), 'd/b': 'here'})
+    eq((s.saved(), set(s.local_changes())), (['here'] * 3, {'d', 'b'}))
+
+
+@test
+def a_new_file_stays_as_private_as_it_is(t):
+    s = merging_site(t, {'keys/old': '1'})
+    with s.runner():
+        s.wait()
+    write(s.target, {'keys/new': 'SECRET', 'closed/key': 'SECRET'})
+    for name in ('keys', 'closed'):
+        (s.target / name).chmod(0o700)
+    says(publish(s, '--new', status=1), 'keys/new: only a local directory')
+    (s.target / 'keys/new').chmod(0o600)
+    publish(s, '--new')
+    eq([attributes(s.app / name)[2] for name in ('keys/new', 'closed')], [0o600, 0o700])
+
+
+@test
+def only_root_sees_private_names_and_output(t):
+    s = Site(t)
+    s.configure(check=f'! grep -r WRONG {s.target}')
+    write(s.app, {'hidden-name': 'x'}, 0o600)
+    s.app.chmod(0o700)
+    program = shutil.copy(BIN / 'coterie', t.dir)
+    open_way(t)
+    s.d.stop()
+    s.d.options = [f'--control-group={USER}']
+    s.d.start()
+
+    def run(user, *argv):
+        done = subprocess.run([program, *argv], env=s.env, user=user, group=user, extra_groups=[],
+                              input='x', text=True, capture_output=True)
+        return done.stdout + done.stderr
+    with s.runner():
+        s.wait()
+        write(s.target, {'hidden-name': 'SECRET', 'hidden-new': 'x'}, 0o600)
+        write(s.app, {'hidden-rules': 'WRONG SECRET'}, 0o600)
+        s.wait(1)
+        for argv, shown in ((['doctor'], 'hidden-name'), (['doctor', '--json'], 'hidden-name'),
+                            (['service', 'diff', 'app'], '+SECRET'),
+                            (['put', s.app / 'conf'], 'hidden-rules:WRONG SECRET')):
+            says(run(0, *argv), shown)
+            said = run(USER, *argv)
+            eq([text for text in ('hidden-', 'SECRET') if text in said], [], said)
+        says(run(USER, 'doctor'), 'app: check on')

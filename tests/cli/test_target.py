@@ -136,13 +136,13 @@ def local_changes_are_shown_published_discarded_and_saved(t):
         eq(s.local_changes(), {})
         write(s.target, {'conf': 'hotfix\n', 'local': 'mine'})
         (s.target / 'b').unlink()
-        eq(s.local_changes(), {'conf': 'changed', 'b': 'removed'})
+        eq(s.local_changes(), {'conf': 'changed', 'b': 'removed', 'local': 'new'})
         eq('-1\n+hotfix\n' in s.run('service', 'diff', 'app'), True)
         doctor = subprocess.run([BIN / 'coterie', 'doctor', '--json'], env=s.env, text=True,
                                 capture_output=True).stdout
         for said in (s.run('service', 'diff', 'app'), s.run('service', 'status'), doctor, s.wait()):
             eq(('service publish app' in said, 'service discard app' in said), (True, True), said)
-        eq('coterie put' in s.run('service', 'publish', 'app', s.target / 'local', status=1), True)
+        (s.target / 'local').unlink()
         s.run('service', 'discard', 'app', s.target / 'b')
         eq(s.local_changes(), {'conf': 'changed'})
         (s.target / 'b').rename(s.target / 'sub/renamed')

@@ -5,6 +5,7 @@ import shutil
 import socket
 import subprocess
 
+import releases
 from harness import eq, group_options, test
 from rollout import ALL, Rollout
 
@@ -14,7 +15,7 @@ group_options(__name__, seconds=40, labels=['asan-nightly'])
 SSH = '''#!/bin/sh
 while [ "$1" = -o ]; do shift 2; done
 node=${{1##*.}}
-export NODE=$node COTERIE_SERVICES_DIR={dir}/$node PATH={dir}:{bin}:$PATH
+export NODE=$node COTERIE_SERVICES_DIR={dir}/$node PATH={dir}/bin$node:{dir}:{bin}:$PATH
 exec nsenter -t "$(cat {dir}/init$node)" -m -n -u -- unshare --mount-proc sh -c "$2"
 '''
 SYSTEMCTL = '''#!/bin/sh
@@ -31,6 +32,8 @@ coterie service run >>{dir}/runner$NODE.log 2>&1 &
 echo $! >{dir}/pid$NODE
 '''
 LOCAL = '/run/app'  # each node has its own /run
+MIRRORED = f'path = /mnt/app\ntarget = {LOCAL}\n'
+MERGED = MIRRORED + 'install = merge\n'
 
 
 class Machines(Rollout):
@@ -106,12 +109,58 @@ def it_asks_first_and_can_be_repeated(c):
            ['same', 'secret1', '2', 'mine', '/run/elsewhere'])
         m.on(2, 'grep -rqx other $COTERIE_SERVICES_DIR/.state')
         m.on(3, 'coterie service adopt app --all')
-        eq(m.definitions(), [f'path = /mnt/app\ntarget = {LOCAL}\n' + m.text] * 3)
+        eq(m.definitions(), [MERGED + m.text + '# adopt excludes: id\n'] * 3)
+
+        says(m.on(2, 'coterie service diff app'), f'new {LOCAL}/id (excluded)')
+        m.on(2, 'coterie service publish app --new && coterie service wait app')
+        eq(sorted(os.listdir(m.shared)), ['conf', 'extra', 'key', 'link'])
 
         m.on(2, f'echo edited >{LOCAL}/conf')
         says(m.adopt('--all --dry-run'), 'service discard app')
         m.on(3, 'systemctl stop')
         says(m.on(2, 'coterie doctor', None), f'{LOCAL}/conf', 'service publish app', 'runner')
+
+
+@test
+def it_offers_merge_where_nobody_has_chosen(c):
+    with Machines(c) as m:
+        chosen = MIRRORED + 'install = mirror\n' + m.text
+        m.define(1, 'app', m.text + MIRRORED.rstrip())
+        m.define(3, 'app', chosen)
+        says(m.adopt('--all', answer='y\n'), 'to add `install = merge`, run this with --yes')
+        m.on(2, f'echo edited >{LOCAL}/conf')
+        says(m.on(2, 'coterie doctor', None), 'is a mirror', 'coterie service adopt app')
+        says(m.adopt('--all --yes --dry-run'), 'would add')
+        eq(m.definitions(), [m.text + MIRRORED.rstrip()] * 2 + [chosen])
+        m.adopt('--all --yes')
+        eq(m.definitions(), [m.text + MERGED] * 2 + [chosen])
+        m.on(1, 'echo new >/mnt/app/other && coterie service wait app')
+        eq(m.on(2, f'cd {LOCAL}; cat conf other'), 'edited\nnew\n')
+        eq('is a mirror' in m.on(2, 'coterie doctor', None), False)
+
+
+@test(timeout=400)
+def a_node_of_0_4_0_gets_a_definition_that_it_understands(c):
+    with Machines(c) as m:
+        old = m.dir / 'bin2'
+        old.symlink_to(releases.programs(c.bin.parent, '0.4.0'))
+        try:
+            says(m.adopt('--all --yes'), 'has an older Coterie')
+            eq(m.definitions(), [text + m.text for text in (MERGED, MIRRORED, MERGED)])
+            m.on(2, 'coterie service adopt app --all')
+            eq(m.definitions(), [text + m.text for text in (MERGED, MIRRORED, MERGED)])
+        finally:
+            old.unlink()
+        m.adopt('--all --yes')
+        eq(m.definitions(), [MERGED + m.text] * 3)
+
+
+@test
+def it_refuses_a_directory_in_the_place_of_a_file(c):
+    with Machines(c) as m:
+        m.on(2, f'cd {LOCAL}; rm conf; mkdir conf; touch conf/mine')
+        says(m.adopt('--all --yes', 1), f'{LOCAL}/conf is a directory')
+        eq(m.shared.exists(), False)
 
 
 @test
@@ -124,8 +173,7 @@ def it_converts_a_symlink(c):
         with m.failing('restart', 1):
             m.adopt(status=1)
         says(m.adopt(), 'replace the symlink')
-        eq(m.definitions(),
-           [f'# mine\npath = /mnt/app/conf\npath = /mnt/app\ntarget = {LOCAL}\n' + m.text])
+        eq(m.definitions(), ['# mine\npath = /mnt/app/conf\n' + MERGED + m.text])
         m.on(1, f'test ! -L {LOCAL} && rm {LOCAL}/conf')  # as a purge would
         eq((m.shared / 'conf').read_text(), 'same\n')
 

@@ -3,6 +3,7 @@
 
 #include "rollout/target.h"
 #include "service/roster.h"
+#include "service/selection.h"
 
 #include <unistd.h>
 
@@ -61,6 +62,30 @@ static void check_service(struct doctor *d, const char *name) {
         }
 }
 
+static void advise_merge(struct doctor *d, const struct definition *x, const json_t *changes) {
+        bool is_chosen = false;
+
+        for (size_t i = 0; i < x->n_targets; i++)
+                is_chosen = is_chosen || x->targets[i].names_install;
+        for (size_t i = 0; i < json_array_size(changes); i++) {
+                const char *path = cli_text(json_array_get(changes, i), "path"), *below = "";
+                const struct definition_target *t = selection_target(x, path, &below);
+                if (!t || t->merges)
+                        continue;
+                g_autofree char *remedy =
+                        is_chosen
+                                ? g_strdup(
+                                          "to keep them, write `install = merge` after the target in its definition, then " RESTART)
+                                : g_strdup_printf(
+                                          "to keep them, run `coterie service adopt %s --all`, which offers `install = merge`",
+                                          x->name);
+                found(d, LEVEL_ADVICE, "service", remedy,
+                      "%s: %s is a mirror, so the next rollout or boot replaces its local changes",
+                      x->name, t->local);
+                return;
+        }
+}
+
 static void check_targets(struct doctor *d, const struct definition *x) {
         json_auto_t *changes = NULL;
         g_autofree char *problem = target_local_changes(x, &changes);
@@ -74,6 +99,7 @@ static void check_targets(struct doctor *d, const struct definition *x) {
         g_autofree char *text = target_changes_text(x->name, json_array_size(changes),
                                                     cli_text(json_array_get(changes, 0), "path"));
         advise(d, text);
+        advise_merge(d, x, changes);
 }
 
 /* All nodes' reports count too: this node may have lost a service that the others remember. */

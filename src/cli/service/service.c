@@ -7,7 +7,7 @@
 const struct cli_command command_service = COMMAND(
         "service", NULL, NULL, "check changes, and reload services one node at a time",
         .help = "A file /etc/coterie/services.d/NAME.conf (or in $COTERIE_SERVICES_DIR) defines a "
-                "service. Its keys are path (may be repeated), target, owner, check, "
+                "service. Its keys are path (may be repeated), target, install (merge or mirror), owner, check, "
                 "standby, reload, health, timeout "
                 "(30s), settle (2s) and on_failure (hold or revert). When changes to the paths "
                 "have settled, the nodes take turns: check, reload, health. A failure ends the "
@@ -22,7 +22,8 @@ const struct cli_command command_service = COMMAND(
                         .options = OPTIONS(
                                 OPTION("--all", "on every member, over ssh"),
                                 OPTION("--dry-run", "only show the differences and the steps"),
-                                OPTION("--yes", "do not ask if files differ"),
+                                OPTION("--yes",
+                                       "accept differences between files, and `install = merge`"),
                                 OPTION("--exclude PATTERN",
                                        "keep these paths below DIRECTORY out of the tree; may be repeated"),
                                 OPTION("--ssh COMMAND",
@@ -33,11 +34,15 @@ const struct cli_command command_service = COMMAND(
                         "follow the changes, as coterie-service.service does"),
                 COMMAND("status", "[NAME]", service_status,
                         "show what each node has loaded, and failures"),
-                COMMAND("diff", "NAME [FILE]", service_diff,
-                        "show local changes to the installed files"),
-                COMMAND("publish", "NAME [FILE]", service_publish,
-                        "put local changes into the tree", .options = OPTIONS(OPTION_NO_CHECK)),
-                COMMAND("discard", "NAME [FILE]", service_discard,
+                COMMAND("diff", "NAME [FILE…]", service_diff,
+                        "show the files that were changed, removed or added on this node"),
+                COMMAND("publish", "NAME [FILE…]", service_publish,
+                        "put local changes into the tree",
+                        .options = OPTIONS(
+                                OPTION("--new",
+                                       "also the new files that are not named, except excluded ones"),
+                                OPTION_NO_CHECK)),
+                COMMAND("discard", "NAME [FILE…]", service_discard,
                         "save local changes, and put the installed files back"),
                 COMMAND("recover", NULL, service_recover,
                         "undo interrupted installations, as is done at boot"),

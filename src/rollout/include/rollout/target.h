@@ -78,9 +78,7 @@ void target_changes_done(struct target_changes *changes);
  * after a problem too. */
 char *target_changes_read(const struct definition *d, bool with_new, struct target_changes *ret);
 
-/* The installed files that differ on this node, with contents. *ret is set after a problem too. */
-char *target_changed_files(const struct definition *d, GTree **ret);
-/* The same as [{"path": LOCAL, "change": "changed"|"removed"}]. */
+/* Those without the new ones, as [{"path": LOCAL, "change": "changed"|"removed"}]. */
 char *target_local_changes(const struct definition *d, json_t **ret);
 /* One line on `n` such files, with the commands that show, publish and discard them; g_free it. */
 char *target_changes_text(const char *service, size_t n, const char *first_path);

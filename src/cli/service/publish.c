@@ -1,0 +1,258 @@
+/* publish.c: `coterie service publish`: puts local changes into the tree, in one transaction.
+ *
+ * The plan of the next installation says where each file belongs, and whether the tree has changed
+ * it too. The records are not touched: the rollout that follows finds both sides equal, and until
+ * it has succeeded, the files are still this node's own. */
+#include "base/io.h"
+#include "base/resolve.h"
+#include "check.h"
+#include "mounted/links.h"
+#include "publish_guards.h"
+#include "rollout/paths.h"
+#include "rollout/target_disk.h"
+#include "service.h"
+#include "txn/plan.h"
+#include "txn/submit.h"
+
+#include <unistd.h>
+
+#define IN_TREE_TOO                                                                                \
+        "it has changed in the tree too, and the next rollout will save and replace it; merge "    \
+        "the two with `coterie edit`"
+
+struct publication {
+        const struct selection *selection;
+        char *mountpoint;
+        int root;
+        GTree *wanted;       /* what the tree would install */
+        GHashTable *sources; /* the paths of the tree that are published -> their target_change */
+        struct plan *plan;
+};
+
+static void publication_done(struct publication *p) {
+        plan_free(p->plan);
+        g_clear_pointer(&p->wanted, g_tree_unref);
+        g_clear_pointer(&p->sources, g_hash_table_unref);
+        g_free(p->mountpoint);
+        cleanup_fdp_(&p->root);
+}
+
+static int refuse(const struct publication *p, char *owned_problem) {
+        g_autofree char *problem = owned_problem;
+
+        return problem ? cli_fail(p->selection->cli, CTL_FAILED, "%s; nothing was changed", problem)
+                       : 0;
+}
+
+static char *refuse_conflicts(const struct publication *p) {
+        TARGET_PLAN(next);
+        char *problem = target_foresee(p->selection->definition->name, p->wanted, &next);
+
+        if (problem)
+                return problem;
+        FOR_STEPS (step, &next)
+                if (step->conflict && g_tree_lookup(p->selection->chosen, step->path))
+                        return disk_refusal(step->path, IN_TREE_TOO);
+        return NULL;
+}
+
+/* --- where a file belongs */
+
+/* A file that the tree lacks belongs at the end of its way, so a dangling link to a per-node file
+ * stays a link. */
+static char *find_source(const struct publication *p, const struct target_change *c, char **ret) {
+        const struct target_file *wanted = g_tree_lookup(p->wanted, c->path);
+        const char *below = "";
+        const struct definition_target *t =
+                selection_target(p->selection->definition, c->path, &below);
+        bool foreign = false;
+
+        if (!t)
+                return disk_refusal(c->path, "it is in no target of the service any more");
+        g_autofree char *shared = g_strconcat(t->path, below, NULL);
+        g_autoptr(GPtrArray) way = links_way(p->mountpoint, shared, &foreign);
+        if (wanted && g_ptr_array_find_with_equal_func(way, wanted->source, g_str_equal, NULL))
+                *ret = g_strdup(wanted->source);
+        else if (!wanted && !foreign && way->len > 0)
+                *ret = g_strdup(way->pdata[way->len - 1]);
+        else if (foreign)
+                return disk_refusal(c->path,
+                                    "in the tree, it lies behind another user's symlink; change "
+                                    "it there, or make root the owner of that link");
+        return *ret ? NULL : disk_refusal(c->path, IN_TREE_TOO);
+}
+
+/* --- who may read a new file */
+
+/* Of the group's and the others' read permission, what a directory lets through. */
+static uint32_t passable(uint32_t mode, gid_t gid, const struct txn_node *file) {
+        if (mode & S_IXOTH)
+                return S_IRGRP | S_IROTH;
+        return mode & S_IXGRP && gid == file->gid ? S_IRGRP : 0;
+}
+
+/* The directories that also hold the mount point do not count. In the tree, one that is yet to be
+ * published is like the local one. */
+static uint32_t readers(const struct publication *p, const char *path,
+                        const struct txn_node *file) {
+        g_autofree char *at = g_path_get_dirname(path);
+        uint32_t bits = file->mode & (file->gid == getegid() ? S_IROTH : S_IRGRP | S_IROTH);
+
+        for (; at[0] && !path_is_below(p->mountpoint, at); *strrchr(at, '/') = '\0') {
+                const char *source = resolve_below(p->mountpoint, at);
+                const struct target_change *c =
+                        source ? g_hash_table_lookup(p->sources, source) : NULL;
+                const struct statx st = disk_stat(c ? c->path : at);
+                bits &= passable(st.stx_mode, st.stx_gid, file);
+        }
+        return bits;
+}
+
+static char *refuse_exposure(const struct publication *p, const char *path, const char *source,
+                             const struct txn_node *node) {
+        g_autofree char *shared = g_strconcat(p->mountpoint, source, NULL);
+
+        if (!S_ISREG(node->mode) || !(readers(p, shared, node) & ~readers(p, path, node)))
+                return NULL;
+        return disk_refusal(path, "only a local directory keeps users from reading it, and the "
+                                  "tree would not; run `chmod go=` on it, or on its directory in "
+                                  "the tree");
+}
+
+/* --- what the tree gets */
+
+static uint32_t published_mode(const struct target_change *c, const struct txn_node *local) {
+        const uint32_t mode =
+                local->mode & ~(uint32_t)(S_ISUID | (S_ISDIR(local->mode) ? 0 : S_ISGID));
+
+        /* The ACL stays local, and its mask is not what the group may do. */
+        return c->local->has_acl ? mode & (c->local->node.mode | ~(uint32_t)S_IRWXG) : mode;
+}
+
+/* Borrows from both nodes. */
+static struct txn_node published_node(const struct target_change *c, const struct txn_node *local,
+                                      const struct txn_node *shared) {
+        const struct txn_node *installed = c->installed ? &c->installed->node : NULL;
+        struct txn_node node = *shared;
+
+        if (!local->mode || (!installed && shared->mode))
+                return local->mode ? node : *local;
+        node.content = local->content;
+        node.mtime = local->mtime;
+        if (!installed || c->local->node.mode != installed->mode)
+                node.mode = published_mode(c, local);
+        /* A link is trusted as far as its owner is. A private file may be another's, renamed into
+         * this place. */
+        if (!installed || S_ISLNK(local->mode) ||
+            (!(local->mode & S_IROTH) &&
+             (local->uid != installed->uid || local->gid != installed->gid))) {
+                node.uid = local->uid;
+                node.gid = local->gid;
+        }
+        return node;
+}
+
+static char *refuse_file(const struct publication *p, const struct target_change *c,
+                         const struct txn_node *local, const struct txn_node *shared) {
+        const struct target_file *wanted = g_tree_lookup(p->wanted, c->path);
+        const struct target_digest digest = target_digest_of(shared->content);
+        const uint32_t type = local->mode & S_IFMT;
+        g_autofree char *parent = g_path_get_dirname(c->path);
+
+        if (type != (c->local ? c->local->node.mode & S_IFMT : 0))
+                return disk_refusal(c->path, "it has changed just now; run this again");
+        if (type && c->installed && type != (c->installed->node.mode & S_IFMT))
+                return disk_refusal(c->path, "its type has changed; make that change in the tree");
+        if (!wanted != !shared->mode || (type && shared->mode && type != (shared->mode & S_IFMT)) ||
+            (wanted && !target_digest_equal(&wanted->digest, &digest)))
+                return disk_refusal(c->path, IN_TREE_TOO);
+        if (type && !wanted && !g_tree_lookup(p->wanted, parent) &&
+            !g_tree_lookup(p->selection->chosen, parent))
+                return disk_refusal(c->path, "the tree has no directory for it any more; wait for "
+                                             "the rollout");
+        return NULL;
+}
+
+static int publish_file(struct publication *p, const struct target_change *c) {
+        g_autofree char *source = NULL;
+        DISK_STATE(local);
+        DISK_STATE(shared);
+        char *problem = find_source(p, c, &source);
+
+        if (problem || !source)
+                return refuse(p, problem);
+        if (!g_hash_table_insert(p->sources, g_strdup(source), (void *)(uintptr_t)c))
+                return refuse(p, disk_refusal(c->path, "another changed file is a copy of the same "
+                                                       "file; name the one to publish"));
+        problem = disk_problem(c->path, disk_read(c->path, &local)
+                                                ?: mounted_read(p->root, source, &shared));
+        if (problem || (problem = refuse_file(p, c, &local.node, &shared.node)))
+                return refuse(p, problem);
+        const struct txn_node node = published_node(c, &local.node, &shared.node);
+        if (!shared.node.mode && (problem = refuse_exposure(p, c->path, source, &node)))
+                return refuse(p, problem);
+        return plan_want_instead(p->plan, source, &shared.node, &node);
+}
+
+/* --- the transaction */
+
+static bool is_unselected(void *sources, const char *path, bool is_directory) {
+        (void)is_directory;
+        return !g_hash_table_contains(sources, path);
+}
+
+static bool is_ignored(void *unused, const char *path, bool is_directory) {
+        (void)unused, (void)is_directory;
+        return paths_ignore(strrchr(path, '/') + 1);
+}
+
+/* The service's check judges the published files together with its others, so those must stay. */
+static int keep_other_files(const struct publication *p) {
+        json_auto_t *paths = NULL;
+        int exit = 0;
+
+        g_free(paths_resolve(p->selection->definition, p->mountpoint, &paths)); /* gives the rest */
+        for (size_t i = 0; i < json_array_size(paths); i++)
+                plan_cover(p->plan, json_string_value(json_array_get(paths, i)), is_ignored);
+        FOR_FILES (f, p->wanted)
+                exit = exit ?: plan_keep(p->plan, f->source);
+        return exit;
+}
+
+static int publish(const struct selection *s) {
+        CLEANUP(publication_done)
+        struct publication p = {
+                .selection = s,
+                .root = -1,
+                .sources = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL)};
+        cleanup_free char *top = NULL;
+        char link[32];
+        int exit = submit_catch_up(s->cli) ?: plan_locate(s->cli, NULL, false, &p.root, &top);
+
+        if (exit != 0)
+                return exit;
+        p.mountpoint = g_file_read_link(fd_path(p.root, link), NULL) ?: g_strdup("");
+        p.plan = plan_new(s->cli, p.root,
+                          (struct plan_options){.keeps = is_unselected, .ctx = p.sources});
+        exit = refuse(&p, target_take(s->definition, p.mountpoint, true, &p.wanted));
+        exit = exit ?: refuse(&p, refuse_conflicts(&p));
+        exit = exit ?: refuse(&p, publish_guards_check(s, p.mountpoint, p.wanted));
+        FOR_CHOSEN(c, s)
+        exit = exit ?: publish_file(&p, c);
+        if (exit != 0 || (exit = keep_other_files(&p)) != 0)
+                return exit;
+        g_autoptr(GArray) entries = plan_entries(p.plan);
+        exit = check_services(s->cli, (const void *)entries->data, entries->len);
+        if (exit != 0 || (exit = plan_submit(p.plan)) != 0)
+                return exit;
+        plan_print(
+                p.plan); /* a name that has appeared in the tree just now takes nothing from this */
+        selection_note_new(s);
+        return 0;
+}
+
+int service_publish(struct cli *cli) {
+        return selection_run(cli,
+                             arg_given(&cli->args, "--new") ? SELECT_SHARED_NEW : SELECT_NAMED_NEW,
+                             publish);
+}

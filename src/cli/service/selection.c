@@ -1,0 +1,167 @@
+/* selection.c: see selection.h. */
+#include "selection.h"
+
+#include "base/resolve.h"
+#include "draft.h"
+#include "rollout/target_disk.h"
+
+int service_fail(const struct cli *cli, char *owned_problem) {
+        g_autofree char *problem = owned_problem;
+
+        return problem ? cli_fail(cli, CTL_FAILED, "%s", problem) : 0;
+}
+
+void selection_done(struct selection *s) {
+        g_clear_pointer(&s->named, g_ptr_array_unref);
+        g_clear_pointer(&s->chosen, g_tree_unref);
+        g_clear_pointer(&s->definitions, g_ptr_array_unref);
+        target_changes_done(&s->all);
+        g_strfreev(s->excluded);
+        g_free(s->problem);
+}
+
+const struct definition_target *selection_target(const struct definition *d, const char *path,
+                                                 const char **ret_below) {
+        for (const struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++) {
+                cleanup_free char *root = realpath(t->local, NULL);
+                const char *below = resolve_below(t->local, path);
+                below = below || !root ? below : resolve_below(root, path);
+                if (below) {
+                        *ret_below = below;
+                        return t;
+                }
+        }
+        return NULL;
+}
+
+bool selection_is_excluded(const struct selection *s, const char *path) {
+        const char *below = "";
+
+        return selection_target(s->definition, path, &below) && below[0] &&
+               draft_excludes(s->excluded, below + 1);
+}
+
+static bool is_selected(const struct selection *s, const struct target_change *c,
+                        enum selection_new with_new) {
+        bool covered = s->named->len == 0, in_new = false, named = false;
+
+        for (guint i = 0; i < s->named->len; i++) {
+                const char *file = s->named->pdata[i];
+                if (!resolve_below(file, c->path))
+                        continue;
+                covered = true;
+                named = named || strcmp(file, c->path) == 0;
+                in_new = in_new || (g_tree_lookup(s->all.local, file) &&
+                                    !g_tree_lookup(s->all.installed, file));
+        }
+        if (!covered || c->kind != TARGET_NEW || with_new == SELECT_ALL_NEW || named)
+                return covered;
+        return (in_new || with_new == SELECT_SHARED_NEW) && !selection_is_excluded(s, c->path);
+}
+
+/* Backward, so that a directory comes after its entries. */
+static void choose(struct selection *s, enum selection_new with_new) {
+        g_autoptr(GHashTable) needed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+
+        for (guint i = s->all.list->len; i-- > 0;) {
+                struct target_change *c = &g_array_index(s->all.list, struct target_change, i);
+                const mode_t mode = c->kind == TARGET_NEW ? c->local->node.mode : S_IFREG;
+                if (!S_ISREG(mode) && !S_ISDIR(mode) && !S_ISLNK(mode))
+                        continue; /* sockets and the like belong to this machine */
+                if (!is_selected(s, c, with_new) &&
+                    !(c->kind == TARGET_NEW && g_hash_table_contains(needed, c->path)))
+                        continue;
+                g_tree_insert(s->chosen, (void *)(uintptr_t)c->path, c);
+                (void)g_hash_table_add(needed, g_path_get_dirname(c->path));
+        }
+}
+
+static char *find_definition(struct selection *s, const char *name) {
+        if (!(s->definitions = definitions_load()))
+                return disk_problem(definitions_directory(), -errno);
+        for (guint i = 0; i < s->definitions->len; i++) {
+                const struct definition *d = s->definitions->pdata[i];
+                s->definition = d;
+                if (strcmp(d->name, name) == 0 && (d->problem || d->n_targets > 0))
+                        return g_strdup(d->problem);
+        }
+        return disk_refusal(name, "this node has no such service with a target; see `coterie "
+                                  "service status`");
+}
+
+static bool is_known(const struct selection *s, const char *path) {
+        FOR_FILES (f, s->all.installed)
+                if (resolve_below(path, f->path))
+                        return true;
+        return g_tree_lookup(s->chosen, path);
+}
+
+static char *add_named(struct selection *s, const char *file) {
+        const struct resolve_options options = {.missing = true, .keep_last = true};
+        char *resolved = NULL;
+        char why[RESOLVE_WHY];
+
+        if (resolve_path(file, options, &resolved, why) < 0)
+                return disk_refusal(file, why);
+        g_ptr_array_add(s->named, resolved);
+        return NULL;
+}
+
+static char *read_selection(struct selection *s, enum selection_new with_new) {
+        char *problem = find_definition(s, s->cli->args.words[0]);
+
+        for (char **file = s->cli->args.words + 1; !problem && *file; file++)
+                problem = add_named(s, *file);
+        if (problem)
+                return problem;
+        s->excluded = draft_patterns(s->definition->name);
+        s->problem = target_changes_read(s->definition, with_new != SELECT_NO_NEW, &s->all);
+        choose(s, with_new);
+        for (guint i = 0; !s->problem && i < s->named->len; i++)
+                if (!is_known(s, s->named->pdata[i]))
+                        return disk_refusal(
+                                s->named->pdata[i],
+                                with_new == SELECT_NO_NEW
+                                        ? "Coterie has installed nothing there; remove a new file "
+                                          "yourself"
+                                        : "it is no file of this service's target; name it as "
+                                          "`coterie service diff` does");
+        return NULL;
+}
+
+void selection_note_new(const struct selection *s) {
+        size_t n = 0;
+
+        FOR_CHANGES(c, &s->all)
+        n += c->kind == TARGET_NEW &&
+             (S_ISREG(c->local->node.mode) || S_ISLNK(c->local->node.mode)) &&
+             !g_tree_lookup(s->chosen, c->path) && !selection_is_excluded(s, c->path);
+        if (n > 0 && s->named->len == 0)
+                (void)cli_done(s->cli,
+                               "%s local; see `coterie service diff %s`, and publish them by name "
+                               "or with --new",
+                               counted(n, "new file stays", "new files stay").text,
+                               s->definition->name);
+}
+
+int selection_run(const struct cli *cli, enum selection_new with_new,
+                  int (*run)(const struct selection *s)) {
+        SELECTION(s);
+
+        s.cli = cli;
+        s.named = g_ptr_array_new_with_free_func(free);
+        s.chosen = g_tree_new_with_data(path_compare, NULL);
+        if (service_fail(cli, read_selection(&s, with_new)) != 0)
+                return CTL_FAILED;
+        const int exit = service_fail(cli, g_strdup(s.problem));
+        if (g_tree_nnodes(s.chosen) > 0)
+                return run(&s) ?: exit;
+        if (exit != 0)
+                return exit;
+        if (cli->json)
+                (void)puts("{\"changes\": []}");
+        (void)cli_done(cli, "%s: no local changes%s", s.definition->name,
+                       s.named->len > 0 ? " at that path" : "");
+        selection_note_new(&s);
+        return 0;
+}
