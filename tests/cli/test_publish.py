@@ -70,8 +70,8 @@ def new_files_are_published_by_name_or_with_new(t):
         write(s.target, {**local, **new})
         write(s.target, {'one': '1'}, 0o4750, USER)
         os.mkfifo(s.target / 'fifo')
-        eq(s.local_changes(), dict.fromkeys('node.key cache x d e f one two three four five'.split(),
-                                            'new'))
+        eq(s.local_changes(),
+           dict.fromkeys('node.key cache x d e f one two three four five'.split(), 'new'))
         says(s.run('service', 'diff', 'app'), f'new {s.target}/one\n', 'publish app --new')
         says(publish(s), '5 new files stay local')
         for name in ('missing', 'fifo', '../../log'):
@@ -118,6 +118,8 @@ def a_link_is_not_published_without_its_file(t):
     relink(cert, '../archive/2')
     publish(s, 'live/cert', 'archive/2', 'enabled', 'masked', '--no-check')
     eq([(s.app / name).read_text() for name in ('live/cert', 'enabled')], ['2', '1'])
+    (s.target / 'archive/1').unlink()
+    says(publish(s, 'archive/1', status=1), 'hop: in the tree, this link leads to')
 
 
 @test
@@ -152,7 +154,8 @@ def publish_overwrites_no_change_of_the_tree(t):
         s.wait()
     write(s.target, dict.fromkeys(('edited', 'gone', 'added', 'equal', 'mine', 'd/b'), 'here'))
     (s.target / 'removed').unlink()
-    s.change({**dict.fromkeys(('edited', 'removed', 'added'), 'there'), 'equal': 'here', 'mine': '1'})
+    s.change({**dict.fromkeys(('edited', 'removed', 'added'), 'there'),
+              'equal': 'here', 'mine': '1'})
     for name in ('edited', 'gone', 'removed', 'added'):
         says(publish(s, name, status=1), 'changed in the tree too')
     says(publish(s, 'd/b', status=1), 'no directory for it')

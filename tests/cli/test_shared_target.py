@@ -53,8 +53,8 @@ class Server(Site):
 
     def renew(self, n):
         """As certbot does: a new file in archive, and the link in live moves to it."""
-        pem = run('openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes', '-subj', f'/CN=cert{n}',
-                  '-keyout', '-')
+        pem = run('openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes', '-subj',
+                  f'/CN=cert{n}', '-keyout', '-')
         write(self.target, {f'archive/cert{n}.pem': pem}, 0o600)
         if n == 1:
             write(self.target, {'live/cert.pem': '-> nowhere'})
@@ -88,7 +88,8 @@ def share(s):
     with s.runner():
         s.roll_out(3)
         s.serves(3, 2, 2)
-        eq(s.local_changes(), {'package.conf': 'changed', 'cert.pem': 'changed', 'cert2.pem': 'new'})
+        eq(s.local_changes(),
+           {'package.conf': 'changed', 'cert.pem': 'changed', 'cert2.pem': 'new'})
         says(publish(s, status=1), 'cert2.pem', '--new')
         publish(s, '--new')
         s.wait()

@@ -63,7 +63,8 @@ static char **patterns_in(const char *name, const char *text) {
                 if (!g_str_has_prefix(*line, EXCLUDES))
                         continue;
                 g_auto(GStrv) words = g_strsplit(*line + strlen(EXCLUDES), " ", -1);
-                g_strv_builder_addv(patterns, (const char **)(void *)words);
+                for (char **word = words; *word; word++)
+                        g_strv_builder_add(patterns, *word);
         }
         return g_strv_builder_end(patterns);
 }

@@ -237,8 +237,8 @@ static int publish(const struct selection *s) {
         exit = refuse(&p, target_take(s->definition, p.mountpoint, true, &p.wanted));
         exit = exit ?: refuse(&p, refuse_conflicts(&p));
         exit = exit ?: refuse(&p, publish_guards_check(s, p.mountpoint, p.wanted));
-        FOR_CHOSEN(c, s)
-        exit = exit ?: publish_file(&p, c);
+        FOR_CHOSEN (c, s)
+                exit = exit ?: publish_file(&p, c);
         if (exit != 0 || (exit = keep_other_files(&p)) != 0)
                 return exit;
         g_autoptr(GArray) entries = plan_entries(p.plan);

@@ -9,16 +9,16 @@ static bool keeps_a_file(const struct selection *s, const char *root) {
                 if (resolve_below(root, f->path) && !S_ISDIR(f->node.mode) &&
                     !g_tree_lookup(s->chosen, f->path))
                         return true;
-        FOR_CHOSEN(c, s)
-        if (resolve_below(root, c->path) && c->local && !S_ISDIR(c->local->node.mode))
-                return true;
+        FOR_CHOSEN (c, s)
+                if (resolve_below(root, c->path) && c->local && !S_ISDIR(c->local->node.mode))
+                        return true;
         return false;
 }
 
 static bool loses_a_file(const struct selection *s, const char *root) {
-        FOR_CHOSEN(c, s)
-        if (resolve_below(root, c->path) && c->kind == TARGET_REMOVED)
-                return true;
+        FOR_CHOSEN (c, s)
+                if (resolve_below(root, c->path) && c->kind == TARGET_REMOVED)
+                        return true;
         return false;
 }
 
@@ -39,7 +39,7 @@ static bool has_removed_content(const struct selection *s, const char *path) {
         struct target_digest digest = {0};
         bool is_read = false;
 
-        FOR_CHOSEN(c, s) {
+        FOR_CHOSEN (c, s) {
                 if (c->kind != TARGET_REMOVED || !target_file_has_bytes(c->installed))
                         continue;
                 if (!is_read && disk_digest(path, &digest) < 0)
@@ -53,11 +53,12 @@ static bool has_removed_content(const struct selection *s, const char *path) {
 
 /* Only the removal of the old name would reach the other nodes. */
 static char *refuse_rename(const struct selection *s) {
-        FOR_CHANGES(c, &s->all)
-        if (s->named->len == 0 && c->kind == TARGET_NEW && !g_tree_lookup(s->chosen, c->path) &&
-            has_removed_content(s, c->path))
-                return disk_refusal(c->path, "it has the content of a removed file, but would stay "
-                                             "local; add --new, or name the files to publish");
+        FOR_CHANGES (c, &s->all)
+                if (s->named->len == 0 && c->kind == TARGET_NEW &&
+                    !g_tree_lookup(s->chosen, c->path) && has_removed_content(s, c->path))
+                        return disk_refusal(c->path,
+                                            "it has the content of a removed file, but would stay "
+                                            "local; add --new, or name the files to publish");
         return NULL;
 }
 
@@ -109,10 +110,10 @@ static char *refuse_lone_link(const struct selection *s, const char *mountpoint,
                 resolve_path(link, options, &end, why) == 0 ? disk_stat(end).stx_mode : 0;
         if (S_ISREG(mode) || S_ISDIR(mode))
                 require(&t, end);
-        FOR_CHANGES(c, &s->all)
-        if (S_ISDIR(mode) && c->local && path_is_below(c->path, end) &&
-            !selection_is_excluded(s, c->path))
-                require(&t, c->path);
+        FOR_CHANGES (c, &s->all)
+                if (S_ISDIR(mode) && c->local && path_is_below(c->path, end) &&
+                    !selection_is_excluded(s, c->path))
+                        require(&t, c->path);
         g_autofree char *lacking = t.lacking;
         if (!lacking)
                 return NULL;
@@ -128,11 +129,34 @@ static char *refuse_lone_link(const struct selection *s, const char *mountpoint,
         return disk_refusal(link, text);
 }
 
+/* The reverse case: the tree would keep a link that this node has moved or removed, and lose the
+ * file that it leads to. */
+static char *refuse_stranded_link(const struct selection *s, const struct target_change *link) {
+        CLEANUP(blob_unrefp) struct blob *content = NULL;
+        char *problem = target_content(s->definition->name, link->installed, &content);
+        g_autofree char *text = g_strnfill(blob_size(content), '\0');
+        g_autofree char *parent = g_path_get_dirname(link->path);
+
+        if (problem || !content)
+                return problem;
+        (void)blob_read(content, 0, text, blob_size(content));
+        g_autofree char *end = g_canonicalize_filename(text, parent);
+        const struct target_change *c = g_tree_lookup(s->chosen, end);
+        if (!c || c->kind != TARGET_REMOVED)
+                return NULL;
+        return disk_refusal(link->path, "in the tree, this link leads to a file that would be "
+                                        "removed; name the link too");
+}
+
 char *publish_guards_check(const struct selection *s, const char *mountpoint, GTree *wanted) {
         char *problem = refuse_emptying(s);
 
-        FOR_CHOSEN(c, s)
-        if (!problem && c->local && S_ISLNK(c->local->node.mode))
-                problem = refuse_lone_link(s, mountpoint, wanted, c->path);
+        FOR_CHOSEN (c, s)
+                if (!problem && c->local && S_ISLNK(c->local->node.mode))
+                        problem = refuse_lone_link(s, mountpoint, wanted, c->path);
+        FOR_CHANGES (c, &s->all)
+                if (!problem && c->installed && S_ISLNK(c->installed->node.mode) &&
+                    !g_tree_lookup(s->chosen, c->path))
+                        problem = refuse_stranded_link(s, c);
         return problem ?: refuse_rename(s);
 }

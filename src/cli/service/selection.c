@@ -132,16 +132,15 @@ static char *read_selection(struct selection *s, enum selection_new with_new) {
 void selection_note_new(const struct selection *s) {
         size_t n = 0;
 
-        FOR_CHANGES(c, &s->all)
-        n += c->kind == TARGET_NEW &&
-             (S_ISREG(c->local->node.mode) || S_ISLNK(c->local->node.mode)) &&
-             !g_tree_lookup(s->chosen, c->path) && !selection_is_excluded(s, c->path);
+        FOR_CHANGES (c, &s->all)
+                n += c->kind == TARGET_NEW &&
+                     (S_ISREG(c->local->node.mode) || S_ISLNK(c->local->node.mode)) &&
+                     !g_tree_lookup(s->chosen, c->path) && !selection_is_excluded(s, c->path);
         if (n > 0 && s->named->len == 0)
-                (void)cli_done(s->cli,
-                               "%s local; see `coterie service diff %s`, and publish them by name "
-                               "or with --new",
-                               counted(n, "new file stays", "new files stay").text,
-                               s->definition->name);
+                (void)cli_done(
+                        s->cli,
+                        "%s local; `coterie service diff %s` lists new files, and --new publishes them",
+                        counted(n, "new file stays", "new files stay").text, s->definition->name);
 }
 
 int selection_run(const struct cli *cli, enum selection_new with_new,

@@ -20,8 +20,8 @@ char *target_local_changes(const struct definition *d, json_t **ret) {
         char *problem = target_changes_read(d, false, &changes);
 
         *ret = json_array();
-        FOR_CHANGES(c, &changes)
-        add_json(*ret, c);
+        FOR_CHANGES (c, &changes)
+                add_json(*ret, c);
         return problem;
 }
 
@@ -39,8 +39,8 @@ static int print_json(const struct selection *s) {
         json_t *list = json_array();
         json_auto_t *result = json_pack("{so}", "changes", list);
 
-        FOR_CHOSEN(c, s)
-        add_json(list, c);
+        FOR_CHOSEN (c, s)
+                add_json(list, c);
         cli_print_json(result);
         return 0;
 }
@@ -73,7 +73,7 @@ static int diff(const struct selection *s) {
 
         if (s->cli->json)
                 return print_json(s);
-        FOR_CHOSEN(c, s) {
+        FOR_CHOSEN (c, s) {
                 exit = diff_file(s, c) ?: exit;
                 has_changed = has_changed || c->kind != TARGET_NEW;
                 has_new = has_new || (c->kind == TARGET_NEW && !selection_is_excluded(s, c->path));
