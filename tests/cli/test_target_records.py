@@ -1,0 +1,175 @@
+"""The records of a target: what a turn costs, and the way from 0.4.0 and back."""
+import contextlib
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import releases
+from daemon import BIN, wait_until
+from harness import at_most, eq, test
+from machine import need_plain_build
+from test_target import Site, contents, write
+from test_target_faults import children
+
+KIB, MIB = 1 << 10, 1 << 20
+
+
+def zones(count):
+    return {f'zone{i}': f'host{i} IN A 10.0.0.1\n' * 50 for i in range(count)}
+
+
+def cost_of_one_line(s, disk, number):
+    """Until all that the change has caused is on the device."""
+    disk.settle()
+    before = disk.counters()
+    s.run('put', s.app / 'zone9', input=f'new{number} IN A 10.0.0.2\n')
+    s.wait()
+    disk.settle()
+    eq(f'new{number} ' in (s.target / 'zone9').read_text(), True)
+    return disk.counters() - before
+
+
+@test
+def one_line_costs_little_at_the_device(t):
+    """The database, the records and the target share the device."""
+    disk = t.image('disk', 64 * MIB)
+    t.dir = Path(disk.directory)
+    s = Site(t)
+    s.configure('install = merge')
+    s.change(zones(100))
+    with s.runner():
+        s.wait()
+        for number in range(3):
+            cost = cost_of_one_line(s, disk, number)
+            t.note(f'{cost.written // KIB} KiB, {cost.flushes} flushes')
+            at_most(cost.written, 256 * KIB, 'bytes')
+            at_most(cost.flushes, 16, 'flushes')
+
+
+@test
+def a_record_lists_what_changed_and_each_content_is_stored_once(t):
+    s = Site(t)
+    s.configure('install = merge')
+    tree = {f'{i}': str(i % 3) for i in range(300)}
+    s.change(tree)
+    with s.runner():
+        s.wait()
+        del tree['0']
+        for text, status in (('SICK', 1), ('new', 0)):
+            s.change({**tree, '1': text})
+            s.wait(status)
+        at_most((s.records / 'installed.2').stat().st_size, KIB, 'the record')
+        eq((contents(s.target), s.local_changes()), ({**tree, '1': 'new'}, {}))
+        stored = sorted(p.read_bytes()[:8] for p in (s.records / 'contents').iterdir())
+        eq(stored, [b'0', b'1', b'2', b'COTTARGT', b'new'])
+        s.change({'1': 'new'})
+        s.wait()
+        eq(contents(s.target), {'1': 'new'})
+
+
+def peak_of(pid):
+    return int(re.search(r'VmHWM:\s*(\d+)', Path(f'/proc/{pid}/status').read_text())[1]) * KIB
+
+
+def peaks(s, text):
+    """Of a new runner that installs one line, and of doctor."""
+    with s.runner() as runner:
+        s.run('put', s.app / 'conf', input=text)
+        s.wait()
+        of_runner = peak_of(*children(runner.pid))
+        said = subprocess.run(['/usr/bin/time', '-f', '%M', BIN / 'coterie', 'doctor', '--json'],
+                              env=s.env, text=True, capture_output=True).stderr
+        return of_runner, int(said.split()[-1]) * KIB
+
+
+@test(programs=['/usr/bin/time'])
+def memory_does_not_grow_with_unchanged_content(t):
+    s = Site(t)
+    need_plain_build(s.d, 'the memory of the runner')
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\nsettle = 100ms\ncheck = true\n'
+             'reload = true\n')
+    small = peaks(s, '1')
+    for i in range(48):
+        (s.app / f'large{i}').write_bytes(os.urandom(MIB // 2))
+    peaks(s, '2')
+    for name, before, after in zip(('runner', 'doctor'), small, peaks(s, '3')):
+        t.note(f'{name}: {before // KIB} KiB, and {after // KIB} KiB with 24 MiB')
+        at_most(after - before, 4 * MIB, name)
+
+
+@test
+def too_much_is_refused_before_it_is_read(t):
+    s = Site(t)
+    need_plain_build(s.d, 'the memory of the runner')
+    write(s.d.mnt, {'large': 'x' * MIB})
+    write(s.app, {str(i): '-> ../large' for i in range(513)})
+    with s.runner() as runner:
+        eq('at most 200000 files and 512 MiB' in s.wait(1), True)
+        at_most(peak_of(*children(runner.pid)), 64 * MIB, 'memory')
+    eq(s.target.exists(), False)
+
+
+@contextlib.contextmanager
+def released_runner(s):
+    program = releases.programs(BIN.parent, '0.4.0') / 'coterie'
+    with open(s.t.dir / 'released.log', 'a') as log:
+        runner = subprocess.Popen([program, 'service', 'run'], env=s.env, stderr=log)
+    try:
+        wait_until(lambda: children(runner.pid) and s.status(), 100, 'the report')
+        yield runner
+    finally:
+        runner.terminate()
+        runner.wait(100)
+
+
+@test(timeout=900)
+def records_go_from_0_4_0_and_back(t):
+    s = Site(t)
+    s.change({'conf': '1', 'cert': '1', 'a': '1', 'b': '1'})
+    with released_runner(s):
+        s.wait()
+    write(s.target, {'cert': 'renewed'})
+    eq('-1\n' in s.run('service', 'diff', 'app'), True)
+    s.configure('install = merge')
+    with s.runner():
+        s.change({'conf': '2', 'cert': '1', 'b': '1'})
+        s.wait()
+    eq((contents(s.target), s.saved()), ({'conf': '2', 'cert': 'renewed', 'b': '1'}, []))
+    s.configure()
+    with released_runner(s):
+        tree = {'conf': '3', 'cert': 'renewed', 'b': '1', 'c': '1'}
+        s.change(tree)
+        s.wait()
+        s.change({**tree, 'conf': 'SICK'})
+        s.wait(1)
+        eq(contents(s.target), tree)
+    with s.runner():
+        s.change({'conf': '4'})
+        s.wait()
+    eq((contents(s.target), s.saved()), ({'conf': '4'}, ['2']))  # 0.4.0 took it for local
+
+
+@test(timeout=900)
+def an_installation_that_0_4_0_began_is_taken_back(t):
+    s = Site(t)
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\nsettle = 100ms\n'
+             f'reload = ! grep SICK {s.target}/conf || '
+             f'{{ cp {s.records}/good {s.records}/installed {t.dir}; false; }}\n')
+    write(s.target, {'local': 'mine'})
+    s.change({'conf': '1', 'sub/gone': '1'})
+    with released_runner(s):
+        s.wait()
+        found = contents(s.target)
+        s.change({'conf': 'SICK', 'local': 'theirs', 'new/a': '2'})
+        s.wait(1)
+    # The records of that turn, and the target halfway through it.
+    for name, copy in (('good', 'good'), ('installed', 'good'), ('pending', 'installed')):
+        (s.records / name).unlink(missing_ok=True)
+        (s.records / name).write_bytes((t.dir / copy).read_bytes())
+    write(s.target, {'local': 'theirs', 'new/a': '2'})
+    (s.target / 'sub/gone').unlink()
+    eq('was interrupted' in s.run('service', 'diff', 'app', status=1), True)
+    s.run('service', 'recover')
+    eq((contents(s.target), s.saved()), (found, ['mine']))
+    s.run('service', 'diff', 'app')
