@@ -12,7 +12,7 @@ standard="ca-certificates corosync curl nginx systemd xfsprogs"
 # Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
 full="bindfs bpftrace corosync-qdevice corosync-qnetd git gnuplot-nox jq libacl1-dev man-db prometheus psmisc rsync util-linux-extra
       ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof lsyncd mercurial
-      moreutils nano openssh-client openssh-server openssl patch perl quilt rcs stow subversion sudo tree ucf unison unzip vim-tiny zip
+      moreutils nano openssh-client openssh-server openssl patch perl quilt rcs stow subversion sudo time tree ucf unison unzip vim-tiny zip
       age btrfs-progs bzip2 restic rrdcached rrdtool strace xz-utils
       clang clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
 nightly="cppcheck dbus haproxy lintian qemu-system-x86 spin"

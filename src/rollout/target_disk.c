@@ -75,10 +75,8 @@ errint_t disk_read(const char *path, struct mounted_state *ret) {
                          : mounted_read_at(dir, name_of(path), ret);
 }
 
-/* Reading must not cost a write, which a new access time would. */
-static int reopen(int path_fd) {
-        char path[32];
-        int fd = open(fd_path(path_fd, path), O_RDONLY | O_NOATIME | O_CLOEXEC);
+int disk_open_quietly(const char *path) {
+        int fd = open(path, O_RDONLY | O_NOATIME | O_CLOEXEC);
 
         if (fd < 0 && errno == EPERM)
                 fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -86,7 +84,7 @@ static int reopen(int path_fd) {
 }
 
 static errint_t digest_content(int path_fd, mode_t mode, struct target_digest *ret) {
-        cleanup_fd int fd = S_ISREG(mode) ? reopen(path_fd) : -1;
+        cleanup_fd int fd = S_ISREG(mode) ? disk_open_quietly(fd_path(path_fd, (char[32]){0})) : -1;
         g_autofree char *buffer = g_malloc(CHUNK);
         bool is_empty = true;
         struct sha256 h;
@@ -181,13 +179,15 @@ errint_t disk_flush_file(const char *path) {
                 dir < 0 ? dir : inode_open(dir, name_of(path), O_RDONLY | O_NONBLOCK, INODE_ANY));
 }
 
-/* Once its blocks are written, the next journal commit covers the file. */
+/* Once its blocks are written, the next journal commit covers the file. If the call is not
+ * supported, the flush does the writing. */
 static errint_t fill_and_write_out(void *content, int fd) {
         const errint_t r = inode_fill_from_blob(content, fd);
         const unsigned flags =
                 SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
 
-        if (r == 0 && sync_file_range(fd, 0, 0, flags) < 0 && errno != ENOSYS && errno != EPERM)
+        if (r == 0 && sync_file_range(fd, 0, 0, flags) < 0 &&
+            (errno == EIO || errno == ENOSPC || errno == EDQUOT))
                 return -errno;
         return r;
 }

@@ -5,6 +5,10 @@
  * tested, and `installed.2` after that. The first rename is not flushed, so an intact `prepared.2`
  * counts as pending, and only a damaged one shows that nothing has happened yet.
  *
+ * Freeing an inode adds a dozen blocks to a journal commit. So a small turn leaves the former
+ * contents, and the former record under a second name, to the next turn, which changes those blocks
+ * anyway.
+ *
  * A long listing is stored among the contents, and the record holds what differs from it.
  *
  * Version 1 has other names, so that 0.4.0 never meets a record that it cannot read. Its records
@@ -22,9 +26,10 @@
 #define INSTALLED "installed.2"
 #define PENDING   "pending.2"
 #define PREPARED  "prepared.2"
+#define PREVIOUS  "previous.2"
 #define TURN_LOCK "turn.lock"
 
-#define ENTRIES_MAX 256 /* of a record, before it gets a new base */
+#define SMALL_TURN 8 /* entries of `found` */
 
 enum { OLD_PENDING, OLD_INSTALLED, OLD_GOOD, OLD_RECORDS }; /* in the order of their removal */
 static const char *const old_names[OLD_RECORDS] = {"pending", "installed", "good"};
@@ -138,7 +143,8 @@ static errint_t read_record(const struct target_state *s, const char *name,
         cleanup_free char *bytes = NULL;
         GTree *files = NULL;
         size_t n = 0;
-        errint_t r = io_read_file(AT_FDCWD, path, TARGET_BYTES_MAX, &bytes, &n);
+        cleanup_fd int fd = disk_open_quietly(path);
+        errint_t r = fd < 0 ? fd : io_read_fd(fd, TARGET_BYTES_MAX, &bytes, &n);
 
         r = r ?: target_record_decode(bytes, n, ret);
         r = r ?: read_base(s, &ret->base, &files);
@@ -329,6 +335,14 @@ static char *write_base(struct target_state *s, GTree *files, struct target_dige
         return disk_problem(s->directory, r) ?: contents_add(s->contents, ret, bytes, s->unflushed);
 }
 
+/* Each turn writes the difference again, so the sum is least if that grows to about the square root
+ * of twice the whole. A short record fits into one block anyway. */
+static bool needs_new_base(GTree *difference, GTree *files) {
+        const int64_t n = g_tree_nnodes(difference);
+
+        return n > 32 && n * n > 2 * (int64_t)g_tree_nnodes(files);
+}
+
 static char *write_prepared(struct target_state *s, GTree *files, GTree *found) {
         struct txn_node node = {.mode = S_IFREG | 0600, .uid = geteuid(), .gid = getegid()};
         g_autoptr(GTree) base = NULL;
@@ -344,7 +358,7 @@ static char *write_prepared(struct target_state *s, GTree *files, GTree *found) 
         record = (struct target_record){.base = s->base,
                                         .files = target_record_difference(base, files),
                                         .found = found ? g_tree_ref(found) : NULL};
-        if (g_tree_nnodes(record.files) > ENTRIES_MAX) {
+        if (needs_new_base(record.files, files)) {
                 g_tree_remove_all(record.files);
                 problem = write_base(s, files, &record.base);
         }
@@ -393,13 +407,21 @@ static char *store_found(struct target_state *s, struct target_file *f) {
         return contents_add(s->contents, &f->digest, local.node.content, s->unflushed);
 }
 
+/* Both steps only save writes, so a failure does not matter. */
+static void keep_previous(const struct target_state *s) {
+        g_autofree char *installed = path_of(s, INSTALLED), *previous = path_of(s, PREVIOUS);
+
+        (void)(disk_remove(previous) ?: disk_link(installed, previous));
+}
+
 char *target_state_prepare(struct target_state *s, GTree *files, GTree *found) {
-        /* A process that was killed may have left contents that are not flushed. */
+        /* This includes what a killed process has left, which may not be flushed. */
         contents_keep(s->contents, s->installed, &s->base);
         char *problem = s->is_version_1 ? migrate(s) : NULL;
 
         FOR_FILES (f, found)
                 problem = problem ?: store_found(s, g_tree_lookup(found, f->path));
+        keep_previous(s);
         s->turn_name = PREPARED;
         problem = problem ?: write_prepared(s, files, found);
         if (!problem) {
@@ -423,7 +445,7 @@ char *target_state_confirm(struct target_state *s) {
         if (!s->pending)
                 return g_strdup(s->damage ?: "the record of the turn is damaged");
         errint_t r = rename_record(s, s->turn_name, INSTALLED);
-        if (r == 0 && (r = disk_flush(s->directory)) == 0)
+        if (r == 0 && (r = disk_flush(s->directory)) == 0 && g_tree_nnodes(s->found) > SMALL_TURN)
                 contents_keep(s->contents, s->pending, &s->pending_base);
         return disk_problem(s->directory, r);
 }

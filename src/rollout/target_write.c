@@ -33,6 +33,7 @@ struct site {
         char *root, *work, *copy, *spare; /* the last two are in `work` */
         const struct target_step *steps;
         size_t n_steps;
+        bool uses_work; /* else the one new file is written among the stored contents */
 };
 
 /* --- local files */
@@ -238,18 +239,24 @@ static bool puts_file(const struct target_step *step) {
         return step->after && !S_ISDIR(step->after->node.mode);
 }
 
+static char *new_file_of(const struct site *s, const struct target_step *step) {
+        return hashed_name(s->uses_work ? s->work : s->write->contents, "new", step->path);
+}
+
 static char *write_new_files(const struct site *s) {
         char *problem = NULL;
 
-        if (s->n_steps > 0)
+        if (s->uses_work)
                 problem = disk_problem(s->root, disk_create_parents(s->work, 0755)
                                                         ?: create_private(s->work));
         FOR_STEPS (step, s) {
-                g_autofree char *new = hashed_name(s->work, "new", step->path);
+                g_autofree char *new = new_file_of(s, step);
                 DISK_STATE(after);
                 if (!problem && puts_file(step))
                         problem = target_write_node(s->write->contents, step, &after)
-                                          ?: disk_problem(step->path, disk_write(new, &after.node));
+                                          ?: disk_problem(step->path,
+                                                          disk_remove(new)
+                                                                  ?: disk_write(new, &after.node));
         }
         return problem;
 }
@@ -258,7 +265,7 @@ static char *flush_new_files(const struct site *s) {
         char *problem = NULL;
 
         FOR_STEPS (step, s) {
-                g_autofree char *new = hashed_name(s->work, "new", step->path);
+                g_autofree char *new = new_file_of(s, step);
                 if (!problem && step->after && S_ISREG(step->after->node.mode))
                         problem = disk_problem(step->path, disk_flush_file(new));
         }
@@ -298,7 +305,7 @@ static char *make_room(const struct site *s, const struct target_step *step, con
 }
 
 static char *put(const struct site *s, const struct target_step *step, const char *at) {
-        g_autofree char *new = hashed_name(s->work, "new", step->path);
+        g_autofree char *new = new_file_of(s, step);
 
         if (puts_file(step))
                 return save_again(s, step, at) ?: disk_problem(step->path, disk_rename(new, at, 0));
@@ -377,12 +384,39 @@ static char *change_at_once(const struct site *s, GTree *touched) {
         return problem ?: flush_new_files(s) ?: apply(s, s->root, touched);
 }
 
-static char *change(const struct site *s, GTree *touched) {
+/* One file that replaces another inherits nothing from where it is written, since it gets the
+ * other's label. Doing without the work directory saves a fifth of the bytes of such a turn. */
+static bool needs_work(const struct site *s) {
+        const struct target_step *step = s->steps;
+
+        if (s->n_steps != 1 || !step->before || !S_ISREG(step->before->node.mode) || !step->after ||
+            !S_ISREG(step->after->node.mode))
+                return s->n_steps > 0;
+        const struct statx file = disk_stat(step->path), contents = disk_stat(s->write->contents);
+        return !contents.stx_mode || file.stx_dev_major != contents.stx_dev_major ||
+               file.stx_dev_minor != contents.stx_dev_minor;
+}
+
+/* The rename can fail within one filesystem too: between mounts, or between quota projects. */
+static char *change_one(struct site *s, GTree *touched) {
+        g_autofree char *new = new_file_of(s, s->steps);
+        g_autofree char *problem = apply(s, s->root, touched);
+
+        if (!problem)
+                return NULL;
+        (void)disk_remove(new); /* else the next turn does it */
+        s->uses_work = true;
+        return write_new_files(s) ?: flush_new_files(s) ?: apply(s, s->root, touched);
+}
+
+static char *change(struct site *s, GTree *touched) {
         const struct target_file *top = g_tree_lookup(s->wanted, s->root);
         const mode_t now = disk_stat(s->root).stx_mode;
 
         if (s->n_steps == 0)
                 return NULL;
+        if (!s->uses_work)
+                return change_one(s, touched);
         if (!top || !S_ISDIR(top->node.mode))
                 return apply(s, s->root, touched);
         if (!S_ISDIR(now))
@@ -461,6 +495,7 @@ char *target_write(const struct target_write *w, const struct target_plan *plan)
                 for (; next < plan->n_steps && resolve_below(s->root, plan->steps[next].path);
                      next++)
                         s->n_steps++;
+                s->uses_work = needs_work(s);
         }
         char *problem = for_each(sites, write_new_files) ?: for_each(sites, flush_new_files);
         if (!problem && w->begin)
@@ -472,7 +507,7 @@ char *target_write(const struct target_write *w, const struct target_plan *plan)
                 const struct site *s = sites->pdata[i];
                 g_autofree char *fault = clean_up(s);
                 problem = problem ?: g_steal_pointer(&fault);
-                if (s->n_steps > 0)
+                if (s->uses_work)
                         g_tree_insert(touched, g_path_get_dirname(s->work), NULL);
         }
         g_autofree char *unflushed = flush_all(touched);

@@ -78,8 +78,9 @@ def kill_at_every_step(s, states, at_once, disks=()):
             eq('was interrupted' in s.run('service', 'diff', 'app', status=1), True)
         s.run('service', 'recover', COTERIE_RUN_DIR=str(s.t.dir / 'no-daemon'))
         eq(contents(s.etc) in states, True, f'{step}: {contents(s.etc)}')
-        eq((s.target.stat().st_ino, s.saved(), list(s.etc.rglob('.coterie*')), s.local_changes()),
-           (inode, [], [], {}), step)
+        changed = {name for name, change in s.local_changes().items() if change != 'new'}
+        eq((s.target.stat().st_ino, s.saved(), list(s.etc.rglob('.coterie*')), changed),
+           (inode, [], [], set()), step)
 
     write(s.target, LOCAL)
     for disk in disks:
@@ -118,6 +119,51 @@ def a_kill_or_a_power_cut_at_any_step_leaves_a_whole_state(t):
     s = Site(t)
     disks = [t.image(name, 16 << 20) for name in ('etc', 'services.d/.state')]
     kill_at_every_step(s, [in_etc(OLD), in_etc(NEW)], True, disks)
+
+
+@test
+def merging_ends_in_a_whole_state_too(t):
+    s = Site(t)
+    s.configure('install = merge')
+    disks = [t.image(name, 16 << 20) for name in ('etc', 'services.d/.state')]
+    kill_at_every_step(s, [in_etc(OLD), in_etc(NEW)], False, disks)
+
+
+@test
+def recovery_puts_local_changes_back_but_spares_a_running_turn(t):
+    s = Site(t)
+    began, go = t.dir / 'began', t.dir / 'go'
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\nsettle = 100ms\n'
+             f'reload = ! grep new {s.target}/conf || '
+             f'{{ touch {began}; until test -e {go}; do sleep 0.1; done; }}\n')
+    with traced(s, '-e', 'trace=none') as (worker, strace):
+        write(s.target, {'conf': 'fix', 'sub/gone': 'fix'})
+        s.change(NEW)
+        wait_until(began.exists, 100, 'the reload')
+        s.run('service', 'recover')
+        eq((contents(s.target), s.local_changes()), (NEW, {}))
+        write(s.target, {'conf': 'later'})
+        eq('in progress' in s.run('service', 'discard', 'app', status=1), True)
+        os.kill(worker, signal.SIGKILL)
+        go.touch()
+        strace.wait(100)
+        s.run('service', 'recover')
+    eq((contents(s.target), s.saved()),
+       ({'conf': 'fix', 'sub/gone': 'fix'}, ['fix', 'fix', 'later']))
+
+
+@test
+def one_file_is_installed_across_mounts_of_one_filesystem(t):
+    s = Site(t)
+    run('mount', '--bind', s.etc, s.etc)
+    try:
+        with s.runner():
+            for text, status, result in (('1', 0, '1'), ('2', 0, '2'), ('SICK', 1, '2')):
+                s.change({'conf': text})
+                s.wait(status)
+                eq((contents(s.etc), os.listdir(s.etc)), ({'app/conf': result}, ['app']))
+    finally:
+        run('umount', '-l', s.etc)
 
 
 @test
