@@ -34,7 +34,7 @@ static enum action follow_failure(const struct facts *f) {
         FOR_PEERS (p, f)
                 if (f->has_turn && p->awaited && !p->informed)
                         return ACTION_INFORM;
-        return ACTION_REST_BLOCKED;
+        return f->may_recheck && !f->has_turn ? ACTION_RECHECK : ACTION_REST_BLOCKED;
 }
 
 enum action decision_next(struct standing s, const struct facts *f) {
@@ -61,6 +61,9 @@ struct standing decision_after(struct standing s, const struct facts *f, enum ev
         case EVENT_CHANGED:
                 return (struct standing){s.health == HEALTH_SUSPECT ? HEALTH_SOUND : s.health,
                                          .first = s.first};
+        case EVENT_RETRY_DUE:
+                s.tried = f->loaded;
+                break;
         case EVENT_PROBE_PASSED:
                 s.verified = true;
                 s.tried = f->loaded || s.retried;

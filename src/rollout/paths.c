@@ -8,11 +8,8 @@
 #include "mounted/mounted.h"
 #include "rollout/target.h"
 
-#include <fcntl.h>
 #include <fnmatch.h>
 #include <string.h>
-
-#define PATHS_TEXT_MAX 700U /* a report holds two lists and a command's output */
 
 struct resolution {
         const char *mountpoint;
@@ -34,16 +31,41 @@ bool paths_overlap(const json_t *paths, const char *path) {
         return false;
 }
 
-bool paths_ignore(const char *relative) {
+struct path_set path_set_of(const json_t *list, uint32_t direct) {
+        struct path_set set = {.direct = direct};
+
+        if (!json_is_array(list) ||
+            json_dumpb(list, set.list, PATHS_TEXT_MAX, JSON_COMPACT) > PATHS_TEXT_MAX)
+                return (struct path_set){0};
+        return set;
+}
+
+json_t *path_set_list(const struct path_set *paths) {
+        return json_loads(paths->list, 0, NULL);
+}
+
+bool path_set_overlaps(const struct path_set *paths, const char *path) {
+        json_auto_t *list = path_set_list(paths);
+
+        return paths_overlap(list, path);
+}
+
+bool paths_ignore_below(const char *relative, bool direct) {
         static const char *const patterns[] = {".git", ".*.sw[a-px]", ".*.kate-swp",
                                                ".#*",  "#*#",         "*~"};
-        g_auto(GStrv) names = g_strsplit(relative, "/", -1);
 
+        if (!strpbrk(relative, "#~") && relative[0] != '.' && !strstr(relative, "/."))
+                return false;
+        g_auto(GStrv) names = g_strsplit(relative, "/", -1);
         for (char **name = names; *name; name++)
                 for (size_t i = 0; i < ARRAY_LEN(patterns); i++)
-                        if (fnmatch(patterns[i], *name, 0) == 0)
+                        if ((!direct || **name == '.') && fnmatch(patterns[i], *name, 0) == 0)
                                 return true;
         return false;
+}
+
+bool paths_ignore(const char *relative) {
+        return paths_ignore_below(relative, false);
 }
 
 static bool add_path(const struct resolution *r, const char *path) {
@@ -85,7 +107,7 @@ static bool fit(const json_t *paths) {
                json_dumpb(paths, NULL, 0, JSON_COMPACT) <= PATHS_TEXT_MAX;
 }
 
-static char *resolve_named(const struct definition *d, const char *mountpoint, json_t **ret) {
+char *paths_resolve_named(const struct definition *d, const char *mountpoint, json_t **ret) {
         struct resolution r = {.mountpoint = mountpoint, .paths = json_array()};
         char *problem = NULL;
 
@@ -103,7 +125,7 @@ static char *resolve_named(const struct definition *d, const char *mountpoint, j
 
 /* If the linked paths do not fit into a report, their directories stand for them. */
 char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret) {
-        char *problem = resolve_named(d, mountpoint, ret);
+        char *problem = paths_resolve_named(d, mountpoint, ret);
         g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint);
 
         for (bool done = problem; !done; done = done && fit(*ret)) {
@@ -119,6 +141,26 @@ char *paths_resolve(const struct definition *d, const char *mountpoint, json_t *
                 }
         }
         return problem;
+}
+
+static bool has_target(const struct definition *d, const char *path) {
+        for (size_t i = 0; i < d->n_targets; i++)
+                if (d->targets[i].path == path)
+                        return true;
+        return false;
+}
+
+uint32_t paths_direct(const struct definition *d, const char *mountpoint, const json_t *paths) {
+        json_auto_t *direct = json_array();
+        uint32_t bits = 0;
+
+        for (guint i = 0; i < d->paths->len; i++)
+                if (!has_target(d, d->paths->pdata[i]))
+                        g_free(resolve_one(&(struct resolution){mountpoint, direct},
+                                           d->paths->pdata[i]));
+        for (size_t i = 0; i < json_array_size(paths) && i < FEED_FILTERS_MAX; i++)
+                bits |= (uint32_t)paths_overlap(direct, path_at(paths, i)) << i;
+        return bits;
 }
 
 json_t *paths_linked(const struct definition *d, const char *mountpoint) {
@@ -138,7 +180,7 @@ json_int_t paths_spared(const struct definition *d, const char *mountpoint, cons
 
         for (guint i = 0; i < d->paths->len; i++)
                 links_reach(mountpoint, d->paths->pdata[i], d->n_targets > 0, own);
-        g_free(resolve_named(d, mountpoint, &named));
+        g_free(paths_resolve_named(d, mountpoint, &named));
         for (size_t i = 0; i < json_array_size(paths); i++) {
                 bool known = json_is_true(json_object_get(good_links, path_at(paths, i)));
                 for (size_t k = 0; k < json_array_size(named); k++)
@@ -146,72 +188,4 @@ json_int_t paths_spared(const struct definition *d, const char *mountpoint, cons
                 spared |= (json_int_t)(!known || !links_reached(own, path_at(paths, i))) << i;
         }
         return spared;
-}
-
-/* A directory's times are left out: a temporary file changes them on its own node only. */
-static errint_t add_inode(struct sha256 *h, int root, const char *path, bool contents,
-                          bool *ret_directory) {
-        CLEANUP(mounted_state_done) struct mounted_state item = {0};
-        cleanup_fd int parent = -1;
-        const char *name = "";
-        struct stat st = {0};
-        errint_t r = mounted_parent(root, path, &parent, &name);
-
-        if (r == 0 && fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-                r = -errno;
-        if (r == 0 && (contents || S_ISDIR(st.st_mode)))
-                r = mounted_read_at(parent, name, &item);
-        *ret_directory = r == 0 && S_ISDIR(item.node.mode);
-        if (r == -ENOENT || r == -ENOTDIR)
-                return 0;
-        if (r < 0 && r != -EXDEV) /* else a local mount, which is not the cluster's business */
-                return r;
-        const struct hash128 state = txn_node_state(&item.node);
-        const uint64_t words[] = {GUINT64_TO_LE(st.st_ino),
-                                  GUINT64_TO_LE((uint64_t)st.st_ctim.tv_sec),
-                                  GUINT64_TO_LE((uint64_t)st.st_ctim.tv_nsec)};
-        sha256_add(h, path, strlen(path) + 1);
-        sha256_add(h, &state, sizeof(state));
-        if (r == 0 && !contents && !S_ISDIR(st.st_mode))
-                sha256_add(h, words, sizeof(words));
-        return 0;
-}
-
-static errint_t digest_paths(int root, const json_t *paths, bool contents, bool filtered,
-                             char ret[STATE_TEXT]) {
-        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = root, .sorted = true};
-        uint8_t digest[SHA256_SIZE];
-        struct sha256 h;
-        size_t visited = 0; /* the paths themselves come first */
-
-        ret[0] = '\0';
-        sha256_begin(&h);
-        for (size_t i = 0; i < json_array_size(paths); i++)
-                mounted_walk_add(&walk, path_at(paths, i));
-        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
-                if (visited++ >= json_array_size(paths) && filtered && paths_ignore(e->name))
-                        continue;
-                bool is_directory = false;
-                errint_t r = add_inode(&h, root, e->path, contents, &is_directory);
-                if (is_directory)
-                        r = mounted_walk_enter(&walk, e->path);
-                if (r < 0 && r != -ENOENT)
-                        return r;
-        }
-        sha256_end(&h, digest);
-        for (size_t i = 0; i < STATE_TEXT / 2; i++)
-                (void)snprintf(ret + 2 * i, 3, "%02x", digest[i]);
-        return 0;
-}
-
-errint_t paths_change(int root, const json_t *paths, char ret[STATE_TEXT]) {
-        return digest_paths(root, paths, false, true, ret);
-}
-
-errint_t paths_unfiltered_change(int root, const json_t *paths, char ret[STATE_TEXT]) {
-        return digest_paths(root, paths, false, false, ret);
-}
-
-errint_t paths_state(int root, const json_t *paths, char ret[STATE_TEXT]) {
-        return digest_paths(root, paths, true, true, ret);
 }

@@ -201,8 +201,11 @@ def a_missing_path_is_pointed_out(t):
     s = Stage(t)
     s.define('app', f'path = {s.app}  # a comment\npath = {s.app}s\nsettle = 0\nreload = true\n')
     with s.runner():
-        for argv, status in ((['service', 'wait', 'app'], 1), (['doctor', '--json'], 0)):
-            eq(f'{s.app}s does not exist' in s.run(*argv, status=status), True, argv)
+        for argv in (['service', 'wait', 'app'], ['doctor', '--json']):
+            eq(f'{s.app}s does not exist' in s.run(*argv), True, argv)
+        s.app.rename(s.d.mnt / 'away')
+        eq(f'{s.app}s does not exist; create' in s.run('service', 'wait', 'app', status=1), True)
+        (s.d.mnt / 'away').rename(s.app)
         (s.d.mnt / 'apps').mkdir()
         eq('not exist' in s.run('service', 'wait', 'app'), False)
         (s.d.mnt / 'apps').rmdir()

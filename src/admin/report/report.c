@@ -13,6 +13,13 @@
 #include <string.h>
 #include <unistd.h>
 
+/* A standalone daemon changes the rest of the cluster id at each start (daemon_found_cluster). */
+static json_t *tree_id(const struct repl_status *r) {
+        const uint8_t *id = r->cluster_id;
+
+        return cluster_id_is_none(id) ? json_string("") : json_sprintf("%02x%02x%02x%02x%02x", id[0], id[1], id[2], id[3], id[4]);
+}
+
 static json_t *members(const struct report_sources *src, const struct repl_status *r) {
         json_t *list = json_array();
 
@@ -256,6 +263,7 @@ char *report_status(const struct report_sources *src, bool public) {
         set(root, "primary", json_boolean(s.repl.primary));
         set(root, "writable", json_boolean(report_writable(src)));
         set(root, "stalled", json_boolean(s.repl.stalled));
+        set(root, "tree_id", tree_id(&s.repl));
         set(root, "has_tree", json_boolean(engine_has_tree(src->cluster->engine)));
         add_reason(src, &s, root);
         add_cluster(src, &s.repl, root);

@@ -9,31 +9,35 @@
 
 #define RESTART "run `systemctl restart coterie-service`"
 
-static void check_report(struct doctor *d, struct view *v, const struct view_node *self) {
-        const json_t *failure = json_object_get(self->report, "failure");
-        g_autofree char *text = failure ? failure_text(failure) : NULL;
-        cleanup_free char *missing = view_missing_path(v, self->report);
+static void check_report(struct doctor *d, struct view *v, const struct node_report *self) {
+        const struct report *report = &self->report;
+        g_autofree char *failure = failure_text(&report->failure);
+        g_autofree char *problem = report_problem_text(report);
+        g_autoptr(GPtrArray) missing = view_missing_paths(v, report);
 
-        if (report_is(self->report, PHASE_INVALID))
+        if (report->phase == PHASE_INVALID)
                 found(d, LEVEL_FAULT, "service", "correct it, then " RESTART, "%s: %s", v->service,
-                      cli_text(self->report, "problem"));
-        else if (failure)
-                found(d, view_blocks(v, failure) ? LEVEL_FAULT : LEVEL_ADVICE, "service",
+                      problem ?: "");
+        else if (report->failure.present)
+                found(d,
+                      failure_stands(&report->failure, view_tree(v)) ? LEVEL_FAULT : LEVEL_ADVICE,
+                      "service",
                       "see `coterie service status`; the next change starts a new rollout",
-                      "%s: %s", v->service, text);
-        else if (report_is(self->report, PHASE_FAILED))
-                found(d, LEVEL_FAULT, "service", "repair that on this node, then " RESTART,
-                      "%s: %s", v->service, cli_text(self->report, "problem"));
+                      "%s: %s", v->service, failure);
+        else if (report->phase == PHASE_FAILED)
+                found(d, LEVEL_FAULT, "service",
+                      "repair that on this node; the runner tries again by itself, or " RESTART,
+                      "%s: %s", v->service, problem ?: "");
         else if (self->behind)
                 found(d, LEVEL_ADVICE, "service", "run `coterie service wait` for it",
                       "%s does not run the current state yet", v->service);
-        else if (missing)
+        else if (missing->len > 0)
                 found(d, LEVEL_ADVICE, "service", "create it, or correct `path` and " RESTART,
-                      "%s: %s does not exist", v->service, missing);
+                      "%s: %s does not exist", v->service, (const char *)missing->pdata[0]);
         else
                 found(d, LEVEL_OK, "service", "", "%s %s", v->service,
-                      cli_flag(self->report, "standby") ? "is on standby, with the current state"
-                                                        : "runs the current state");
+                      report->standby ? "is on standby, with the current state"
+                                      : "runs the current state");
 }
 
 /* `text` is "FINDING; REMEDY". */

@@ -12,6 +12,7 @@
 static void unsubscribe(struct changes *c) {
         cleanup_fdp_(&c->fd);
         c->fd = -1;
+        c->stirred = true;
 }
 
 void changes_done(struct changes *c) {
@@ -29,6 +30,7 @@ static void take_reply(struct changes *c) {
         }
         if (r.len == 0)
                 return;
+        c->stirred = true;
         const char *newline = strrchr(g_strchomp(r.body), '\n');
         json_decref(c->last);
         c->last = json_loads(newline ?: r.body, 0, NULL);

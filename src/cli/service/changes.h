@@ -8,6 +8,7 @@
 struct changes {
         int fd;        /* -1: not subscribed */
         json_t *paths; /* that it follows */
+        bool stirred;  /* the paths may have changed since the caller last cleared this */
         json_t *last;  /* the last event; NULL: none, or a gap */
 };
 

@@ -31,19 +31,9 @@ json_t *record_load(const json_t *status, const char *service) {
         return json_incref(report);
 }
 
-errint_t record_save(const json_t *status, const char *service, json_t *report, bool renew) {
-        static const char *const keys[] = {"paths",   "good",       "still_good", "good_state",
-                                           "earlier", "good_links", "revert",     "nodes",
-                                           "seen",    "trial"};
+errint_t record_save(const json_t *status, const char *service, json_t *record) {
         g_autofree char *path = path_of(status, service), *directory = g_path_get_dirname(path);
-        json_auto_t *old = record_load(status, service), *kept = json_object();
-
-        for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-                (void)json_object_set(kept, keys[i], json_object_get(report, keys[i])); /* if any */
-        if (!renew)
-                (void)json_object_set(old, "still_good", json_object_get(kept, "still_good"));
-        if (report && json_equal(old, kept))
-                return 0;
+        json_auto_t *kept = record ? json_incref(record) : json_object();
         g_autofree char *checksum = checksum_of(kept);
         json_auto_t *file =
                 json_pack("{sisOss}", "format", FORMAT, "report", kept, "sha256", checksum);

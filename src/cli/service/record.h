@@ -9,7 +9,6 @@
 
 /* An empty object if the record is missing or cannot be used. */
 json_t *record_load(const json_t *status, const char *service);
-/* Writes only if something has changed; `still_good` alone counts only with `renew`. A report of
- * NULL leaves an empty record, which shows that this node once had the service. */
-errint_t record_save(const json_t *status, const char *service, json_t *report, bool renew);
+/* A record of NULL is an empty one, which shows that this node once had the service. */
+errint_t record_save(const json_t *status, const char *service, json_t *record);
 void record_add_names(const json_t *status, GPtrArray *names); /* those that it lacks */

@@ -3,6 +3,7 @@
 #include "rollback.h"
 
 #include "base/resolve.h"
+#include "core/feed.h"
 #include "history/restoration.h"
 #include "mounted/mounted.h"
 #include "txn/plan.h"
@@ -14,13 +15,15 @@
 
 struct rollback {
         const struct view *view;
-        struct report *report;
+        struct reporter *reporter;
         bool would_undo, applied;
         const char *good;
         struct rule_shaper *rules;
         struct plan *plan;
         char exclude[SETTING_TEXT_MAX]; /* history_exclude */
         GPtrArray *planned;             /* the paths that are taken back */
+        const json_t *paths;            /* of the failure */
+        uint32_t direct;                /* as in struct path_set */
 };
 
 static bool keeps(void *rollback, const char *path, bool is_directory) {
@@ -29,8 +32,18 @@ static bool keeps(void *rollback, const char *path, bool is_directory) {
         return restoration_leaves_alone(r->exclude, r->rules, path, is_directory);
 }
 
+static bool is_ignored(const struct rollback *r, const char *path) {
+        for (size_t i = 0; i < json_array_size(r->paths); i++) {
+                const char *top = json_string_value(json_array_get(r->paths, i)) ?: "";
+                if (resolve_below(top, path))
+                        return paths_ignore_below(resolve_below(top, path),
+                                                  r->direct >> (i % 32) & 1);
+        }
+        return false;
+}
+
 static bool ignores(void *rollback, const char *path, bool is_directory) {
-        return paths_ignore(strrchr(path, '/') + 1) || keeps(rollback, path, is_directory);
+        return is_ignored(rollback, path) || keeps(rollback, path, is_directory);
 }
 
 static int confirm_restoration(struct rollback *r, const struct restoration *x) {
@@ -55,12 +68,12 @@ static int plan_restoration(struct rollback *r, const struct restoration *x) {
         return exit;
 }
 
-static bool holds_ignored(int root, const char *directory) {
-        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = root};
+static bool holds_ignored(const struct rollback *r, const char *directory) {
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = r->view->root};
 
         (void)mounted_walk_enter(&walk, directory); /* it may be a file */
         for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
-                if (paths_ignore(e->name))
+                if (is_ignored(r, e->path))
                         return true;
                 if (e->is_directory)
                         (void)mounted_walk_enter(&walk, e->path);
@@ -69,14 +82,14 @@ static bool holds_ignored(int root, const char *directory) {
 }
 
 /* A new directory stays for the sake of the ignored names in it. */
-static void skip_ignored(int root, const char *top, GTree *changes) {
+static void skip_ignored(const struct rollback *r, GTree *changes) {
         g_autoptr(GPtrArray) skipped = g_ptr_array_new();
 
         for (GTreeNode *n = g_tree_node_first(changes); n; n = g_tree_node_next(n)) {
                 const struct path_change *c = g_tree_node_value(n);
-                if (paths_ignore(resolve_below(top, c->path) ?: "") ||
+                if (is_ignored(r, c->path) ||
                     (c->from.known && !S_ISDIR(restoration_node(&c->from.state).mode) &&
-                     holds_ignored(root, c->path)))
+                     holds_ignored(r, c->path)))
                         g_ptr_array_add(skipped, c->path);
         }
         for (guint i = 0; i < skipped->len; i++)
@@ -96,7 +109,7 @@ static int compare_path(struct rollback *r, const char *path,
 
         if (exit != 0 || (exit = session_compare(&s, r->good, "", &changes)) != 0)
                 return exit;
-        skip_ignored(r->view->root, path, changes);
+        skip_ignored(r, changes);
         x.changes = changes;
         restoration_skip_locks(&x);
         return restoration_make(&x) ?: use(r, &x);
@@ -138,19 +151,20 @@ static int plan_paths(struct rollback *r, const json_t *paths, uint64_t left_alo
 }
 
 static int refuse_to_undo(struct rollback *r) {
-        json_auto_t *reverts = view_reverts(r->report->view);
+        g_autoptr(GArray) reverts = view_reverts(r->reporter->view);
         g_autoptr(GArray) entries = plan_entries(r->plan);
-        const json_t *revert;
-        size_t i;
 
-        json_array_foreach(reverts, i, revert) {
+        for (guint i = 0; reverts && i < reverts->len; i++) {
+                const struct service_revert *revert =
+                        &g_array_index(reverts, struct service_revert, i);
+                json_auto_t *paths = path_set_list(&revert->paths);
                 for (guint k = 0; k < entries->len; k++) {
                         const struct txn_entry *e = &g_array_index(entries, struct txn_entry, k);
-                        r->would_undo = paths_overlap(json_object_get(revert, "paths"), e->path);
+                        r->would_undo = paths_overlap(paths, e->path);
                         if (r->would_undo)
                                 return cli_fail(r->view->cli, CTL_FAILED,
                                                 "that would undo a revert of the service %s",
-                                                cli_text(revert, "service"));
+                                                revert->service);
                 }
         }
         return reverts ? 0 : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
@@ -166,18 +180,19 @@ static int submit_plan(struct rollback *r) {
 }
 
 /* The revert is published first, so that nobody can take its result for an ordinary change. */
-static int submit(struct rollback *r, json_t *paths, const char *change) {
-        json_t *revert = json_pack("{sOss}", "paths", paths, "change", change);
-        char after[STATE_TEXT];
+static int submit(struct rollback *r, const struct failure *failure) {
+        struct revert *revert = &r->reporter->report->revert;
 
-        report_put(r->report, "revert", revert);
-        const int exit = report_publish(r->report)
+        *revert = (struct revert){.present = true, .paths = failure->paths};
+        REPORT_SET(revert->change, failure->change);
+        const int exit = reporter_publish(r->reporter)
                                  ? submit_plan(r)
                                  : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
+        const struct paths_digests after = paths_read(r->view->root, &failure->paths, NULL);
         if (exit != 0)
-                report_put(r->report, "revert", NULL);
-        else if (paths_change(r->view->root, paths, after) == 0)
-                (void)json_object_set_new(revert, "after", json_string(after));
+                *revert = (struct revert){0};
+        else
+                REPORT_SET(revert->after, after.change);
         return exit;
 }
 
@@ -185,39 +200,42 @@ static int submit(struct rollback *r, json_t *paths, const char *change) {
  * state that failed. */
 static int revert(struct rollback *r) {
         const struct view *v = r->view;
-        const json_t *failure = json_object_get(r->report->json, "failure");
+        const struct failure *failure = &r->reporter->report->failure;
         CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
         CLEANUP(plan_freep)
         struct plan *plan =
                 plan_new(v->cli, v->root, (struct plan_options){.keeps = keeps, .ctx = r});
         g_autoptr(GPtrArray) planned = g_ptr_array_new_with_free_func(g_free);
-        json_t *paths = json_object_get(failure, "paths");
-        char change[STATE_TEXT];
+        json_auto_t *paths = path_set_list(&failure->paths);
         int exit = submit_load_rules(v->cli, rules);
 
         r->rules = rules;
         r->plan = plan;
         r->planned = planned;
-        exit = exit ?: plan_paths(r, paths, cli_number(failure, "spared"));
+        r->paths = paths;
+        r->direct = failure->paths.direct;
+        exit = exit ?: plan_paths(r, paths, failure->spared);
         if (exit != 0)
                 return exit;
-        (void)paths_change(v->root, paths, change); /* "" after an error */
-        if (strcmp(change, cli_text(failure, "change")) != 0)
+        const struct paths_digests now = paths_read(v->root, &failure->paths, NULL);
+        if (strcmp(now.change, failure->change) != 0)
                 return cli_fail(v->cli, CTL_CONDITION, "the paths have changed again");
         if (plan_count(plan) == 0)
                 return cli_fail(v->cli, CTL_FAILED, "the paths are as in the last good state");
-        return refuse_to_undo(r) ?: submit(r, paths, change);
+        return refuse_to_undo(r) ?: submit(r, failure);
 }
 
-enum attempt rollback(struct report *report, const char *good, char **ret_problem) {
+enum attempt rollback(struct reporter *reporter, struct position good, char **ret_problem) {
         g_autofree char *error = NULL;
-        struct view quiet = *report->view;
+        struct view quiet = *reporter->view;
         struct cli cli = *quiet.cli;
-        struct rollback r = {.view = &quiet, .report = report, .good = good};
+        char position[POSITION_TEXT];
+        struct rollback r = {.view = &quiet, .reporter = reporter, .good = position};
 
+        position_text(good, position);
         cli.error = &error;
         quiet.cli = &cli;
-        if (!good[0])
+        if (!position_is_known(good))
                 error = g_strdup("no earlier state is known to be good");
         else if (submit_catch_up(&cli) == 0 && revert(&r) == 0)
                 return ATTEMPT_DONE;

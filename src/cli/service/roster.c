@@ -31,7 +31,7 @@ static int withdraw_undefined(const struct cli *cli, const GPtrArray *definition
                         continue;
                 if (list->len + strlen(name) < NODESTATUS_VALUE_MAX)
                         g_string_append_printf(list, " %s", name);
-                (void)record_save(status, name, NULL, true); /* else at the next start */
+                (void)record_save(status, name, NULL); /* else at the next start */
                 if (i < reported)
                         exit = cli_ask(cli, 3, (const char *const[]){"node", "unset", key}, NULL);
         }
@@ -79,46 +79,42 @@ static bool has_withdrawn(const struct view *v, uint64_t id) {
                !omits(v, name, SERVICE_REMOVED_KEY);
 }
 
-static uint64_t id_at(const json_t *ids, size_t i) {
-        return (uint64_t)json_integer_value(json_array_get(ids, i));
-}
+struct roster {
+        uint32_t ids[REPORT_NODES_MAX];
+        unsigned n;
+};
 
-static bool contains(const json_t *ids, uint64_t id) {
-        for (size_t i = 0; i < json_array_size(ids); i++)
-                if (id_at(ids, i) == id)
+static bool contains(const struct roster *r, uint64_t id) {
+        for (size_t i = 0; i < r->n; i++)
+                if (r->ids[i] == id)
                         return true;
         return false;
 }
 
-static void add(json_t *ids, uint64_t id) {
-        if (!contains(ids, id))
-                (void)json_array_append_new(ids, json_integer((json_int_t)id));
+static void add(const struct view *v, struct roster *r, uint64_t id) {
+        if (r->n < REPORT_NODES_MAX && !contains(r, id) && !has_withdrawn(v, id))
+                r->ids[r->n++] = (uint32_t)id;
 }
 
-static void add_listed(json_t *ids, const json_t *report) {
-        const json_t *listed = json_object_get(report, "nodes");
-
-        for (size_t i = 0; i < json_array_size(listed); i++)
-                add(ids, id_at(listed, i));
+static void add_listed(const struct view *v, struct roster *r, const struct report *report) {
+        for (size_t i = 0; i < report->n_nodes; i++)
+                add(v, r, report->nodes[i]);
 }
 
-/* `own` may be NULL. */
-static json_t *collect(const struct view *v, const json_t *own) {
-        json_t *ids = json_array();
-
-        add_listed(ids, own);
+static void collect(const struct view *v, struct roster *r) {
         FOR_NODES (n, v) {
-                add(ids, n->id);
-                add_listed(ids, n->report);
+                add(v, r, n->id);
+                add_listed(v, r, &n->report);
         }
-        for (size_t i = json_array_size(ids); i-- > 0;)
-                if (has_withdrawn(v, id_at(ids, i)))
-                        (void)json_array_remove(ids, i);
-        return ids;
 }
 
-void roster_update(const struct view *v, json_t *report) {
-        (void)json_object_set_new(report, "nodes", collect(v, report));
+void roster_update(const struct view *v, struct report *report) {
+        struct roster r = {0};
+
+        add_listed(v, &r, report);
+        collect(v, &r);
+        memcpy(report->nodes, r.ids, sizeof(r.ids));
+        report->n_nodes = r.n;
 }
 
 static bool is_defined_here(const char *service) {
@@ -134,8 +130,8 @@ static bool is_stopped_here(const struct cli *cli) {
         return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) == 0;
 }
 
-char *roster_complaint(const struct view *v, const struct view_node *n) {
-        const bool unreported = json_object_size(n->report) == 0;
+char *roster_complaint(const struct view *v, const struct node_report *n) {
+        const bool unreported = !n->reported;
 
         if (unreported &&
             (n->self ? !is_defined_here(v->service) : omits(v, n->name, SERVICE_NAMES_KEY)))
@@ -146,7 +142,7 @@ char *roster_complaint(const struct view *v, const struct view_node *n) {
                 return g_strdup_printf(
                         "%s had the service %s, but its runner is stopped; start coterie-service.service there, or if the machine was replaced, run `coterie service adopt %s`",
                         n->name, v->service, v->service);
-        if (unreported || cli_flag(n->report, "stopped") || (n->self && is_stopped_here(v->cli)))
+        if (unreported || n->report.stopped || (n->self && is_stopped_here(v->cli)))
                 return g_strdup_printf(
                         "the runner of %s on %s is stopped; restart coterie-service.service there",
                         v->service, n->name);
@@ -154,14 +150,16 @@ char *roster_complaint(const struct view *v, const struct view_node *n) {
 }
 
 void roster_add_unreported(struct view *v) {
-        json_auto_t *ids = collect(v, NULL);
+        struct roster listed = {0};
 
+        collect(v, &listed);
         for (size_t i = 0; i < json_array_size(v->members); i++) {
                 const json_t *member = json_array_get(v->members, i);
                 const uint64_t id = cli_number(member, "node");
                 if (reports(v, id))
                         continue;
-                if (contains(ids, id) || (cli_flag(member, "self") && is_defined_here(v->service)))
-                        view_add(v, member, json_object());
+                if (contains(&listed, id) ||
+                    (cli_flag(member, "self") && is_defined_here(v->service)))
+                        view_add_unreported(v, member);
         }
 }

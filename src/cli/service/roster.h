@@ -13,9 +13,9 @@
 /* Publishes the names of this node's services, and withdraws the others. Returns an exit status. */
 int roster_publish(const struct cli *cli, const GPtrArray *definitions);
 /* Updates the list in this node's report. */
-void roster_update(const struct view *v, json_t *report);
+void roster_update(const struct view *v, struct report *report);
 /* Adds the present nodes that owe a report to the view; they are behind. */
 void roster_add_unreported(struct view *v);
 /* A sentence with a remedy if the node lacks the service or its runner is stopped; else NULL.
  * g_free it. */
-char *roster_complaint(const struct view *v, const struct view_node *n);
+char *roster_complaint(const struct view *v, const struct node_report *n);

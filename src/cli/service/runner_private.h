@@ -1,33 +1,36 @@
-/* runner_private.h: what runner.c, which looks and decides, shares with runner_steps.c, which runs
- * the service's commands. */
+/* runner_private.h: the process in which rollout/runner.h runs. runner.c looks and sleeps, and
+ * runner_steps.c does what the runner asks for. */
 #pragma once
 
 #include "changes.h"
-#include "report.h"
-#include "turn.h"
+#include "reporter.h"
+#include "rollout/runner.h"
 
-#define BUSY_MS 100
+/* Work whose cost grows with the number of files, and that nothing has asked for. */
+struct chore {
+        uint64_t done_ms, took_ms;
+        bool wanted; /* whatever the pace */
+};
+bool chore_is_due(const struct chore *c);
+void chore_done(struct chore *c, uint64_t began_ms);
 
-struct runner {
+struct worker {
         const struct cli *cli;
         const struct definition *definition;
+        struct runner runner;
         struct view view;
-        struct report report;
+        struct reporter reporter;
         struct changes changes;
-        struct turn turn;
-        struct facts facts; /* of this look */
+        int turn;
 
-        uint64_t changed_ms, good_ms, probed_ms;
-        bool confirmed;              /* the change was the same at two looks */
-        char state[STATE_TEXT];      /* of the change; "" until it has settled */
-        char good[STATE_TEXT];       /* the change that was last seen to be good */
-        char taken_back[STATE_TEXT]; /* the change that this runner last tried to revert */
+        struct path_set paths;
+        json_t *named; /* what those were resolved from */
+        struct chore reading, survey;
+
+        GTree *files;                /* that are staged */
+        struct file_count conflicts; /* of the installation, as in struct findings */
+        char saved[REPORT_TEXT];
+        uint64_t pulsed_ms;
 };
 
-void runner_learn(struct runner *r, enum event e);
-bool runner_is_unchanged(const struct runner *r); /* the paths, since this look */
-
-/* The actions of decision.h. */
-void runner_load(struct runner *r);
-void runner_probe(struct runner *r);
-void runner_restore(struct runner *r);
+extern const struct runner_host worker_host;

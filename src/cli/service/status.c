@@ -1,7 +1,8 @@
 /* status.c: `coterie service status` and `coterie service wait`. */
 #include "base/env.h"
 #include "common/progress.h"
-#include "rollout/target.h"
+#include "core/feed.h"
+#include "findings.h"
 #include "roster.h"
 #include "service.h"
 #include "view.h"
@@ -13,33 +14,32 @@
 #define START_MS 3000U /* for the first report of a runner that is just starting */
 
 /* A report describes the change that its runner last saw. */
-static const char *phase_of(const struct view_node *n) {
-        const bool busy =
-                report_is(n->report, PHASE_WAITING) || report_is(n->report, PHASE_RUNNING);
-
-        if (!n->behind && report_is(n->report, PHASE_CURRENT) && cli_flag(n->report, "standby"))
-                return "standby";
-        return n->behind && !busy ? "behind" : cli_text(n->report, "phase");
+static const char *phase_of(const struct node_report *n) {
+        if (n->behind && !report_is_busy(&n->report))
+                return "behind";
+        return n->report.phase == PHASE_CURRENT && n->report.standby ? "standby"
+                                                                     : phase_name(n->report.phase);
 }
 
-/* The failure that blocks the rollout, else one that has been reverted, else NULL. */
-static json_t *failure_in(struct view *v) {
-        json_t *best = NULL;
+/* The failure that blocks the rollout, else one that has been reverted, else an absent one. */
+static const struct failure *failure_in(struct view *v) {
+        static const struct failure none;
+        const struct failure *best = &none;
 
         FOR_NODES (n, v) {
-                json_t *failure = json_object_get(n->report, "failure");
-                const bool blocks = view_blocks(v, failure);
-                if (blocks && cli_number(failure, "node") == n->id)
+                const struct failure *failure = &n->report.failure;
+                const bool blocks = failure_stands(failure, view_tree(v));
+                if (blocks && failure->node == n->id)
                         return failure;
-                if (blocks || (!best && json_object_get(failure, "after")))
+                if (blocks || (!best->present && failure->after[0]))
                         best = failure;
         }
         return best;
 }
 
-static void print_failure(FILE *f, const char *prefix, const json_t *failure) {
+static void print_failure(FILE *f, const char *prefix, const struct failure *failure) {
         g_autofree char *text = failure_text(failure);
-        g_auto(GStrv) lines = g_strsplit(cli_text(failure, "output"), "\n", -1);
+        g_auto(GStrv) lines = g_strsplit(failure->output, "\n", -1);
         cleanup_free char *shown = cli_shown(text);
 
         (void)fprintf(f, "%s: %s\n", prefix, shown);
@@ -49,86 +49,117 @@ static void print_failure(FILE *f, const char *prefix, const json_t *failure) {
         }
 }
 
-static json_t *text_or_null(const json_t *o, const char *key) {
-        return cli_text(o, key)[0] ? json_string(cli_text(o, key)) : json_null();
-}
-
 /* Another node's are as its runner last saw them. */
-static json_t *local_changes(const struct view *v, const struct view_node *n) {
+static struct findings findings_of(const struct view *v, const struct node_report *n) {
         g_autoptr(GPtrArray) definitions = n->self ? definitions_load() : NULL;
+        struct findings now = n->report.findings;
 
         for (guint i = 0; definitions && i < definitions->len; i++) {
                 const struct definition *d = definitions->pdata[i];
-                if (!d->problem && strcmp(d->name, v->service) == 0)
-                        return report_local_changes(d);
+                if (!d->problem && strcmp(d->name, v->service) == 0 && findings_read_local(d, &now))
+                        return now;
         }
-        return json_incref(json_object_get(n->report, "local"));
+        return n->report.findings;
+}
+
+static const char *or_null(const char *text) {
+        return text[0] ? text : NULL;
+}
+
+static json_t *describe_files(const struct file_count *files) {
+        if (files->count == 0)
+                return json_null();
+        return json_pack("{sIss}", "count", (json_int_t)files->count, "path", files->path);
+}
+
+static json_t *describe_node(const struct view *v, const struct node_report *n) {
+        const struct findings findings = findings_of(v, n);
+        const struct loaded *loaded = &n->report.loaded;
+        g_autofree char *complaint = roster_complaint(v, n);
+        g_autofree char *problem = report_problem_text(&n->report);
+        json_t *conflicts = describe_files(&findings.conflicts);
+        char position[POSITION_TEXT] = "";
+
+        if (loaded->state[0] && position_is_known(loaded->position))
+                position_text(loaded->position, position);
+        (void)json_object_set_new(conflicts, "saved", json_pack("s?", or_null(findings.saved)));
+        return json_pack("{sIssssss?ss?ss?sosososs?}", "node", (json_int_t)n->id, "name", n->name,
+                         "phase", phase_of(n), "loaded", or_null(loaded->state), "position",
+                         or_null(position), "problem", problem, "local_changes",
+                         describe_files(&findings.changed), "new_files",
+                         describe_files(&findings.added), "conflicts", conflicts, "runner_problem",
+                         complaint);
 }
 
 static json_t *describe(struct view *v) {
-        static const char *const internal[] = {"after", "change", "commands", "finished", "spared"};
-        json_t *nodes = json_array(), *failure = json_deep_copy(failure_in(v));
+        const struct failure *failure = failure_in(v);
+        json_t *nodes = json_array();
 
-        FOR_NODES (n, v) {
-                g_autofree char *complaint = roster_complaint(v, n);
-                (void)json_array_append_new(
-                        nodes, json_pack("{sIsssssosososo?ss?}", "node", (json_int_t)n->id, "name",
-                                         n->name, "phase", phase_of(n), "loaded",
-                                         text_or_null(n->report, "loaded"), "position",
-                                         text_or_null(n->report, "position"), "problem",
-                                         text_or_null(n->report, "problem"), "local_changes",
-                                         local_changes(v, n), "runner_problem", complaint));
-        }
-        if (failure) {
-                (void)json_object_set_new(failure, "reverted",
-                                          json_boolean(json_object_get(failure, "after")));
-                for (size_t i = 0; i < ARRAY_LEN(internal); i++)
-                        (void)json_object_del(failure, internal[i]);
-        }
-        return json_pack("{sssoso?}", "service", v->service, "nodes", nodes, "failure", failure);
+        FOR_NODES (n, v)
+                (void)json_array_append_new(nodes, describe_node(v, n));
+        return json_pack("{sssoso?}", "service", v->service, "nodes", nodes, "failure",
+                         failure->present ? failure_describe(failure) : NULL);
 }
 
-static void print_remarks(const char *service, const json_t *node) {
-        const json_t *local = json_object_get(node, "local_changes");
-        const size_t n = cli_number(local, "count");
-        g_autofree char *changes =
-                n ? target_changes_text(service, n, cli_text(local, "path")) : NULL;
-        const char *remarks[] = {cli_text(node, "problem"), cli_text(node, "runner_problem"),
-                                 changes ?: ""};
+static void print_remark(FILE *f, const struct view *v, const struct node_report *n,
+                         const char *text) {
+        cleanup_free char *shown = cli_shown(text ?: "");
 
-        for (size_t i = 0; i < ARRAY_LEN(remarks); i++) {
-                cleanup_free char *shown = cli_shown(remarks[i]);
-                if (remarks[i][0])
-                        (void)printf("%s on %s: %s\n", service, cli_text(node, "name"), shown);
-        }
+        if (text)
+                (void)fprintf(f, "%s on %s: %s\n", v->service, n->name, shown);
 }
 
-static void print_services(const json_t *services) {
+static void add_node(const struct view *v, const struct node_report *n, struct table *t,
+                     FILE *remarks) {
+        const struct findings findings = findings_of(v, n);
+        const struct loaded *loaded = &n->report.loaded;
+        g_autoptr(GPtrArray) lines = findings_lines(v->service, &findings);
+        g_autofree char *problem = report_problem_text(&n->report);
+        g_autofree char *complaint = roster_complaint(v, n);
+        char position[POSITION_TEXT] = "-";
+
+        if (loaded->state[0])
+                position_text(loaded->position, position);
+        table_row(t, (const char *const[]){v->service, n->name, phase_of(n),
+                                           or_null(loaded->state) ?: "unknown", position});
+        print_remark(remarks, v, n, problem);
+        print_remark(remarks, v, n, complaint);
+        for (guint i = 0; i < lines->len; i++)
+                print_remark(remarks, v, n, lines->pdata[i]);
+}
+
+static void print_services(const GArray *views) {
         struct table *t = table_new(5);
-        const json_t *s, *n;
-        size_t i, k;
+        cleanup_free char *text = NULL;
+        size_t n_text = 0;
+        FILE *remarks = open_memstream(&text, &n_text);
 
+        POST(remarks);
         table_row(t, (const char *const[]){"SERVICE", "NODE", "PHASE", "LOADED", "POSITION"});
-        json_array_foreach(services, i, s) {
-                json_array_foreach(json_object_get(s, "nodes"), k, n) {
-                        const bool known = cli_text(n, "loaded")[0];
-                        table_row(t,
-                                  (const char *const[]){cli_text(s, "service"), cli_text(n, "name"),
-                                                        cli_text(n, "phase"),
-                                                        known ? cli_text(n, "loaded") : "unknown",
-                                                        known ? cli_text(n, "position") : "-"});
-                }
+        for (guint i = 0; i < views->len; i++) {
+                struct view *v = &g_array_index(views, struct view, i);
+                FOR_NODES (n, v)
+                        add_node(v, n, t, remarks);
+                if (failure_in(v)->present)
+                        print_failure(remarks, v->service, failure_in(v));
         }
         table_print(t, stdout);
         table_free(t);
-        json_array_foreach(services, i, s) {
-                json_array_foreach(json_object_get(s, "nodes"), k, n) {
-                        print_remarks(cli_text(s, "service"), n);
-                }
-                if (json_is_object(json_object_get(s, "failure")))
-                        print_failure(stdout, cli_text(s, "service"),
-                                      json_object_get(s, "failure"));
-        }
+        if (fclose(remarks) == 0)
+                (void)fputs(text, stdout);
+}
+
+static void print_json(const GArray *views) {
+        json_auto_t *services = json_array();
+
+        for (guint i = 0; i < views->len; i++)
+                (void)json_array_append_new(services,
+                                            describe(&g_array_index(views, struct view, i)));
+        cli_print_json(services);
+}
+
+static void clear_view(void *view) {
+        view_done(view);
 }
 
 static int fail_unknown(const struct cli *cli, const char *name) {
@@ -142,28 +173,30 @@ static int fail_unknown(const struct cli *cli, const char *name) {
 
 int service_status(struct cli *cli) {
         const char *only = cli->args.words[0];
-        json_auto_t *members = NULL, *services = json_array();
+        json_auto_t *members = NULL;
         int exit = cli_ask_json(cli, 3, (const char *const[]){"node", "get", ""}, &members);
         g_autoptr(GPtrArray) names = report_names(members);
+        g_autoptr(GArray) views = g_array_new(false, false, sizeof(struct view));
         bool writable = true;
 
+        g_array_set_clear_func(views, clear_view);
         for (guint i = 0; exit == 0 && i < names->len; i++) {
-                CLEANUP(view_done) struct view v = {.cli = cli, .service = names->pdata[i]};
+                struct view v = {.cli = cli, .service = names->pdata[i]};
                 if (only && strcmp(only, v.service) != 0)
                         continue;
                 const char *obstacle = view_refresh(&v);
+                g_array_append_val(views, v);
                 if (obstacle)
                         return cli_fail(cli, CTL_FAILED, "%s", obstacle);
                 writable = v.writable;
-                roster_add_unreported(&v);
-                (void)json_array_append_new(services, describe(&v));
+                roster_add_unreported(&g_array_index(views, struct view, views->len - 1));
         }
-        if (exit != 0 || (only && json_array_size(services) == 0))
+        if (exit != 0 || (only && views->len == 0))
                 return exit ?: fail_unknown(cli, only);
         if (cli->json)
-                cli_print_json(services);
-        else if (json_array_size(services) > 0)
-                print_services(services);
+                print_json(views);
+        else if (views->len > 0)
+                print_services(views);
         else
                 (void)puts("No node runs a service.");
         return writable ? 0
@@ -175,12 +208,12 @@ int service_status(struct cli *cli) {
 struct wait {
         const struct cli *cli;
         struct view view;
-        json_t *earlier;         /* a failure that was over when this began */
-        json_t *failure;         /* of the rollout that this waits for */
-        json_t *paths;           /* of the first report that was seen */
+        struct failure earlier;  /* one that was over when this began */
+        struct failure failure;  /* of the rollout that this waits for */
+        struct path_set paths;   /* of the first report that was seen */
         char change[STATE_TEXT]; /* of those paths, at that time */
         bool moved;              /* they have changed since */
-        json_t *reverts;         /* that stood when this began */
+        GArray *reverts;         /* that stood when this began */
         bool began;
 };
 
@@ -202,36 +235,41 @@ static void wait_done(struct wait *w) {
         if (w->view.request > 0)
                 set_request(w, NULL);
         view_done(&w->view);
-        json_decref(w->earlier);
-        json_decref(w->failure);
-        json_decref(w->paths);
-        json_decref(w->reverts);
+        g_clear_pointer(&w->reverts, g_array_unref);
 }
 
 static void begin(struct wait *w) {
         struct view *v = &w->view;
-        json_t *failure = failure_in(v);
+        const struct failure *failure = failure_in(v);
         uint64_t highest = view_asked(v);
         bool busy = false;
 
         FOR_NODES (n, v) {
-                highest = MAX_OF(highest, cli_number(n->report, "answered"));
-                busy = busy || (n->behind && !cli_flag(n->report, "stopped"));
-                w->paths = w->paths ?: json_incref(json_object_get(n->report, "paths"));
+                highest = MAX_OF(highest, n->report.answered);
+                busy = busy || (n->behind && !n->report.stopped);
+                if (!w->paths.list[0])
+                        w->paths = n->report.paths;
         }
-        if (json_object_get(failure, "after") && (!busy || cli_flag(failure, "finished")))
-                w->earlier = json_incref(failure);
-        (void)g_strlcpy(w->change, view_change(v, w->paths), sizeof(w->change));
+        if (failure->after[0] && (!busy || failure->finished))
+                w->earlier = *failure;
+        REPORT_SET(w->change, tree_change(view_tree(v), &w->paths));
         w->reverts = view_reverts(v);
         v->request = highest + 1;
         w->began = true;
 }
 
+/* `after` follows rewrites of the same content, so it tells nothing. */
+static bool is_same_failure(const struct failure *a, const struct failure *b) {
+        return a->present && b->present && a->node == b->node && strcmp(a->change, b->change) == 0;
+}
+
 /* Returns whether there is anything left to wait for. */
 static bool observe(struct wait *w) {
         struct view *v = &w->view;
-        json_t *failure = failure_in(v);
-        const bool reverted = json_object_get(failure, "after") && view_revert_stands(v, failure);
+        const struct tree_reader tree = view_tree(v);
+        const struct failure failure = *failure_in(v);
+        const bool reverted =
+                failure.after[0] && strcmp(tree_change(tree, &failure.paths), failure.after) == 0;
         bool pending = !w->began;
 
         if (pending)
@@ -243,92 +281,100 @@ static bool observe(struct wait *w) {
         roster_add_unreported(v);
         FOR_NODES (n, v)
                 pending = pending || (n->behind && n->quiet_ms < view_patience_ms(v));
-        const char *change = view_change(v, w->paths);
+        const char *change = tree_change(tree, &w->paths);
         w->moved |= change[0] && strcmp(change, w->change) != 0;
-        if (w->moved || !reverted)
-                g_clear_pointer(&w->earlier, json_decref);
-        if (view_blocks(v, failure) ||
-            (reverted && !w->earlier && (w->moved || !cli_flag(failure, "finished")))) {
-                json_decref(w->failure);
-                w->failure = json_incref(failure);
-        } else if (view_blocks(v, w->failure)) { /* its node has other commands now */
-                g_clear_pointer(&w->failure, json_decref);
-        }
+        if (failure_stands(&failure, tree) ||
+            (reverted && !is_same_failure(&failure, &w->earlier) &&
+             (w->moved || !failure.finished)))
+                w->failure = failure;
+        else if (failure_stands(&w->failure, tree)) /* its node has succeeded after all */
+                w->failure.present = false;
         return pending;
+}
+
+static bool stood_before(const struct wait *w, const struct service_revert *revert) {
+        for (guint i = 0; w->reverts && i < w->reverts->len; i++) {
+                const struct service_revert *old =
+                        &g_array_index(w->reverts, struct service_revert, i);
+                if (strcmp(old->service, revert->service) == 0 &&
+                    strcmp(old->paths.list, revert->paths.list) == 0)
+                        return true;
+        }
+        return false;
 }
 
 /* A revert without a failure here: of a service that shares a path, or of a node that has died. */
 static int judge_reverts(struct wait *w) {
-        json_auto_t *reverts = w->moved ? view_reverts(&w->view) : NULL;
-        const json_t *revert, *item;
-        size_t i, k;
+        g_autoptr(GArray) reverts = w->moved ? view_reverts(&w->view) : NULL;
+        json_auto_t *paths = path_set_list(&w->paths);
 
-        json_array_foreach(reverts, i, revert) {
-                bool counts = false;
-                json_array_foreach(w->paths, k, item) {
-                        counts |= paths_overlap(json_object_get(revert, "paths"),
-                                                json_string_value(item) ?: "");
-                }
-                json_array_foreach(w->reverts, k, item) {
-                        counts &= !json_equal(item, revert);
-                }
-                if (counts)
+        for (guint i = 0; reverts && i < reverts->len; i++) {
+                const struct service_revert *revert =
+                        &g_array_index(reverts, struct service_revert, i);
+                bool overlaps = false;
+                for (size_t k = 0; k < json_array_size(paths); k++)
+                        overlaps |= path_set_overlaps(
+                                &revert->paths, json_string_value(json_array_get(paths, k)) ?: "");
+                if (overlaps && !stood_before(w, revert))
                         return cli_fail(
                                 w->cli, CTL_FAILED,
                                 "the change was reverted, because the service %s failed with it",
-                                cli_text(revert, "service"));
+                                revert->service);
         }
         return 0;
 }
 
-static int judge_node(const struct wait *w, const struct view_node *n, bool timed_out) {
-        cleanup_free char *problem = cli_shown(cli_text(n->report, "problem"));
-        cleanup_free char *missing = cli_shown(cli_text(n->report, "missing"));
+static int judge_node(const struct wait *w, const struct node_report *n, bool timed_out) {
+        g_autofree char *text = report_problem_text(&n->report);
+        cleanup_free char *problem = cli_shown(text ?: "");
+        cleanup_free char *missing = cli_shown(n->report.findings.missing);
         g_autofree char *complaint = roster_complaint(&w->view, n);
 
         if (n->behind && n->quiet_ms >= view_patience_ms(&w->view))
                 return cli_fail(w->cli, CTL_FAILED,
                                 "%s %s the current state, and its runner is silent; %s", n->name,
-                                strcmp(cli_text(n->report, "change"), w->change) == 0
-                                        ? "may not run"
-                                        : "does not run",
+                                strcmp(n->report.change, w->change) == 0 ? "may not run"
+                                                                         : "does not run",
                                 complaint ?: "restart coterie-service.service there");
         if (n->behind && timed_out)
                 return cli_fail(w->cli, CTL_FAILED, "timed out: %s is still %s%s%s", n->name,
                                 phase_of(n), complaint ? "; " : "", complaint ?: "");
         if (complaint)
                 return cli_fail(w->cli, CTL_FAILED, "%s", complaint);
-        if (cli_text(n->report, "problem")[0])
+        if (text)
                 return cli_fail(w->cli, CTL_FAILED, "%s: %s", n->name, problem);
-        if (cli_text(n->report, "missing")[0])
+        if (missing[0])
                 return cli_fail(w->cli, CTL_FAILED,
                                 "%s does not exist; create it, or correct %s.conf on %s", missing,
                                 w->view.service, n->name);
-        if (!w->failure && !report_is(n->report, PHASE_CURRENT))
+        if (!w->failure.present && n->report.phase != PHASE_CURRENT)
                 return cli_fail(w->cli, CTL_FAILED, "%s is %s", n->name, phase_of(n));
         return 0;
 }
 
-static void note_missing_path(const struct view *v) {
+static void note_missing_paths(const struct view *v) {
         FOR_NODES (n, v) {
-                cleanup_free char *path = view_missing_path(v, n->report);
-                if (path) {
+                g_autoptr(GPtrArray) missing = view_missing_paths(v, &n->report);
+                for (guint i = 0; i < missing->len; i++)
                         (void)cli_fail(v->cli, 0,
-                                       "note that %s does not exist; check %s.conf on %s", path,
-                                       v->service, n->name);
+                                       "note that %s does not exist; check %s.conf on %s",
+                                       (const char *)missing->pdata[i], v->service, n->name);
+                if (missing->len > 0)
                         return;
-                }
         }
 }
 
-static void note_local_changes(const struct view *v) {
+/* A conflict is worth knowing of even if another node has failed. */
+static void note_local_changes(const struct view *v, bool only_conflicts) {
         FOR_NODES (n, v) {
-                const json_t *local = json_object_get(n->report, "local");
-                if (!local)
-                        continue;
-                g_autofree char *text = target_changes_text(v->service, cli_number(local, "count"),
-                                                            cli_text(local, "path"));
-                (void)cli_fail(v->cli, 0, "note that on %s, %s", n->name, text);
+                struct findings findings = n->report.findings;
+                findings.added.count = 0;
+                if (only_conflicts)
+                        findings.changed.count = 0;
+                g_autoptr(GPtrArray) lines = findings_lines(v->service, &findings);
+                for (guint i = 0; i < lines->len; i++)
+                        (void)cli_fail(v->cli, 0, "note that on %s, %s", n->name,
+                                       (const char *)lines->pdata[i]);
         }
 }
 
@@ -357,22 +403,23 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
                 json_auto_t *service = describe(&w->view);
                 cli_print_json(service);
         }
-        if (w->failure)
-                print_failure(stderr, "coterie service: the rollout failed", w->failure);
-        int exit = w->failure ? CTL_FAILED : judge_reverts(w) ?: judge_conflicts(w->cli, records);
+        if (w->failure.present)
+                print_failure(stderr, "coterie service: the rollout failed", &w->failure);
+        int exit = w->failure.present ? CTL_FAILED : judge_reverts(w);
+        exit = exit ?: judge_conflicts(w->cli, records);
         FOR_NODES (n, v) {
                 const int verdict = judge_node(w, n, timed_out);
                 if (verdict != 0)
                         exit = verdict;
-                standby += cli_flag(n->report, "standby");
+                standby += n->report.standby;
         }
+        note_local_changes(v, exit != 0);
         if (exit != 0)
                 return exit;
-        if (w->earlier)
+        if (is_same_failure(&w->earlier, failure_in(&w->view)))
                 print_failure(stderr, "coterie service: note that the last change failed",
-                              w->earlier);
-        note_missing_path(v);
-        note_local_changes(v);
+                              &w->earlier);
+        note_missing_paths(v);
         g_autofree char *note = standby ? g_strdup_printf(" (%zu on standby)", standby) : NULL;
         return cli_done(w->cli, "%s is current on %s%s", v->service,
                         counted(v->nodes->len, "node", "nodes").text, note ?: "");

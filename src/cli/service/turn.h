@@ -1,19 +1,13 @@
-/* turn.h: the lease that lets one node at a time work on a service. The calls block. Nothing is
- * printed. Main thread only. */
+/* turn.h: the lease that lets one node at a time work on a service. `fd` is its connection, or -1.
+ * The calls block. Nothing is printed. Main thread only. */
 #pragma once
 
-#include "cli.h"
+#include "rollout/runner.h"
+#include "view.h"
 
-struct turn {
-        int fd; /* -1: not held */
-        uint64_t renewed_ms, ttl_ms;
-};
-
-/* Waits for a second at most. The others wait for ttl_ms if this node dies. */
-bool turn_take(struct turn *t, const struct cli *cli, const char *service, uint64_t ttl_ms);
-/* Renews the lease when that is due. False: it is lost, or may be. */
-bool turn_keep(struct turn *t);
-/* Renews it now, which also proves that this node has a quorum. */
-bool turn_confirm(struct turn *t);
-void turn_release(struct turn *t);
-bool turn_is_lost(struct turn *t); /* asks the daemon now */
+bool turn_take(int *fd, const struct view *v, uint64_t ttl_ms); /* waits for a second at most */
+enum renewal turn_renew(int fd);
+void turn_release(int *fd);
+/* Whether the cluster orders an operation of this node, and still has most of the view's members.
+ * A quorum alone does not show that: with two nodes, each side of a partition may have one. */
+bool turn_reaches_cluster(const struct view *v);

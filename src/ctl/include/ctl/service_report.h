@@ -8,10 +8,3 @@
 #define SERVICE_REMOVED_KEY "coterie.services-removed" /* those that it has given up, likewise */
 #define SERVICE_WAIT_KEY                                                                           \
         "coterie.wait." /* and the name: the number of a request for health tests */
-
-#define PHASE_CURRENT "current"
-#define PHASE_WAITING "waiting" /* for the changes to settle, a quorum or its turn */
-#define PHASE_RUNNING "running" /* it has the turn */
-#define PHASE_FAILED  "failed"
-#define PHASE_HELD    "held" /* another node has failed */
-#define PHASE_INVALID "invalid"

@@ -34,12 +34,13 @@ struct peer {
 
 struct facts {
         bool settled, has_turn, standby;
-        bool loaded;     /* the service has loaded the state that the tree holds */
-        bool fallback;   /* that state is the last good one, or the result of its revert */
-        bool isolated;   /* the service reads only targets, and they have a good copy */
-        bool on_trial;   /* the targets hold a copy that has not proved good */
-        bool blocked;    /* a node has condemned the change */
-        bool may_revert; /* on_failure says so, and this runner has not tried yet */
+        bool loaded;      /* the service has loaded the state that the tree holds */
+        bool fallback;    /* that state is the last good one, or the result of its revert */
+        bool isolated;    /* the service reads only targets, and they have a good copy */
+        bool on_trial;    /* the targets hold a copy that has not proved good */
+        bool blocked;     /* a node has condemned the change */
+        bool may_revert;  /* on_failure says so, and this runner has not tried yet */
+        bool may_recheck; /* the check has refused the change here, and is due to run again */
         const struct peer *peers;
         unsigned n_peers;
 };
@@ -49,6 +50,7 @@ enum action {
         ACTION_TAKE_TURN,
         ACTION_LOAD,
         ACTION_PROBE,   /* test the health without a reload */
+        ACTION_RECHECK, /* run the check that has refused the change */
         ACTION_RESTORE, /* the last good copy */
         ACTION_REVERT,
         ACTION_INFORM, /* keep the turn until the others know of the failure */
@@ -59,6 +61,7 @@ enum action {
 
 enum event {
         EVENT_CHANGED,
+        EVENT_RETRY_DUE,
         EVENT_PROBE_PASSED,
         EVENT_PROBE_FAILED,
         EVENT_ON_STANDBY,     /* in its turn */

@@ -10,13 +10,26 @@
 
 #include <jansson.h>
 
-#define STATE_TEXT 17 /* hexadecimal, with the NUL */
+#define STATE_TEXT     17   /* hexadecimal, with the NUL */
+#define PATHS_TEXT_MAX 700U /* a report holds three lists and a command's output */
+
+/* Resolved paths, as a plain value. */
+struct path_set {
+        char list[PATHS_TEXT_MAX + 1]; /* a JSON array without white space; "": there is none */
+        uint32_t direct;               /* a bit for each path that the service reads in the tree */
+};
+struct path_set path_set_of(const json_t *list, uint32_t direct);
+json_t *path_set_list(const struct path_set *paths);                    /* NULL if there is none */
+bool path_set_overlaps(const struct path_set *paths, const char *path); /* as paths_overlap */
 
 /* Resolves the definition's paths to a JSON array of paths of the tree, none below another. A
  * symlink of the tree that lies on the way is one of them, and so is what links below a path with a
  * target lead to. Returns NULL, or a problem to g_free;
  * *ret then has the other paths. `mountpoint` is resolved. */
 char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret);
+/* The same without what links below a path lead to, so it need not walk. */
+char *paths_resolve_named(const struct definition *d, const char *mountpoint, json_t **ret);
+uint32_t paths_direct(const struct definition *d, const char *mountpoint, const json_t *paths);
 json_t *paths_linked(const struct definition *d, const char *mountpoint); /* as an object's keys */
 /* A bit for each of `paths` that a revert must leave alone: the definition does not name it, and no
  * link of the last good state led to it; or only another user's link leads there (mounted/links.h).
@@ -27,9 +40,19 @@ bool paths_overlap(const json_t *paths, const char *path); /* it is at, above or
 /* Whether a component of `relative`, a name or a path below one of a service's paths, is .git or an
  * editor's swap, lock or backup file. These start no rollout, and are not installed or reverted. */
 bool paths_ignore(const char *relative);
+/* The same, but below a path without a target only hidden names are ignored: the service sees the
+ * others, and a pattern such as `*` matches them. */
+bool paths_ignore_below(const char *relative, bool direct);
 
-/* `root` is the mount. A missing path is no error. After an error, ret is "". */
-errint_t paths_change(int root, const json_t *paths, char ret[STATE_TEXT]);
-/* With the ignored names, as version 0.3.0 computes it. */
-errint_t paths_unfiltered_change(int root, const json_t *paths, char ret[STATE_TEXT]);
-errint_t paths_state(int root, const json_t *paths, char ret[STATE_TEXT]);
+struct paths_digests {
+        char change[STATE_TEXT];
+        char state[STATE_TEXT];
+        /* The change as earlier versions compute it: 0.3.0 ignores no names, and 0.4.0 ignores the
+         * same below all paths. */
+        char change_0_3[STATE_TEXT], change_0_4[STATE_TEXT];
+};
+/* Remembers the digests of files, so that only those are read again that were written. */
+GHashTable *paths_memory_new(void);
+/* `root` is the mount. A missing path is no error; after an error, a digest is "". So is the state
+ * if `memory` is NULL. */
+struct paths_digests paths_read(int root, const struct path_set *paths, GHashTable *memory);

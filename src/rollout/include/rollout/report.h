@@ -1,0 +1,156 @@
+/* report.h: what a runner knows of one service on its node, and tells the other nodes.
+ *
+ * These are plain values, in which zeros mean "none". report_json.h turns them into the published
+ * form. Fields marked as private can quote private files or name them, so only root may see them.
+ * Pure, any thread. */
+#pragma once
+
+#include "core/state.h"
+#include "rollout/command.h"
+#include "rollout/decision.h"
+#include "rollout/paths.h"
+
+#define REPORT_EARLIER_MAX 4U
+#define REPORT_NODES_MAX   128U
+#define REPORT_NAME        256U
+#define REPORT_LINE        200U
+#define REPORT_TEXT        700U
+
+/* Copies a text into one of the arrays, which cuts it. */
+#define REPORT_SET(field, text) report_copy_text(field, sizeof(field), text)
+void report_copy_text(char *field, size_t size, const char *text);
+
+enum phase {
+        PHASE_UNKNOWN,
+        PHASE_CURRENT,
+        PHASE_WAITING, /* for the changes to settle, a quorum or its turn */
+        PHASE_RUNNING, /* it has the turn */
+        PHASE_FAILED,
+        PHASE_HELD, /* another node has failed */
+        PHASE_INVALID,
+};
+const char *phase_name(enum phase phase);
+
+struct author {
+        bool known;
+        uint64_t node, uid;
+        char name[REPORT_NAME], user[64], program[80], position[48];
+};
+
+/* A failure that counts against a change. */
+struct failure {
+        bool present;
+        uint64_t node;
+        char name[REPORT_NAME], step[16], reason[96];
+        char output[COMMAND_OUTPUT_MAX + 1]; /* private */
+        struct author author;
+        struct path_set paths;
+        uint64_t spared; /* a bit for each path that is not to be reverted */
+        char change[STATE_TEXT], commands[STATE_TEXT];
+        char outcome[REPORT_LINE];
+        char obstacle[400];     /* private: why it was not reverted */
+        char after[STATE_TEXT]; /* the change that its revert has made */
+        bool finished;          /* all nodes are done with that */
+};
+
+struct revert {
+        bool present;
+        struct path_set paths;
+        char change[STATE_TEXT];
+        char after[STATE_TEXT]; /* "" while it is being made */
+};
+
+/* The last state that all nodes ran. */
+struct good {
+        char state[STATE_TEXT];
+        struct position since, until;
+        struct position earlier[REPORT_EARLIER_MAX]; /* of the good states before, newest first */
+};
+
+/* What the service has loaded. */
+struct loaded {
+        char state[STATE_TEXT];
+        struct position position;
+};
+
+/* The targets may hold a copy that has not proved good. */
+struct trial {
+        bool open;
+        struct loaded former; /* what going back leads to, if that is known */
+};
+
+struct file_count {
+        uint64_t count;
+        char path[REPORT_TEXT]; /* private: the first one */
+};
+
+/* What people are told of the files. No decision depends on it. */
+struct findings {
+        char missing[REPORT_TEXT];   /* a path that has never existed, if none exists now */
+        struct file_count changed;   /* on this node, since they were installed */
+        struct file_count added;     /* in the targets of this node */
+        struct file_count conflicts; /* changed both here and in the tree, at the last turn */
+        char saved[REPORT_TEXT];     /* the directory with the local versions of those */
+};
+
+struct report {
+        enum phase phase;
+        bool standby, stopped;
+        struct standing standing; /* only `health`, `first` and `defers` are published */
+        char problem[REPORT_TEXT];
+        char detail[REPORT_TEXT]; /* private: of the problem */
+
+        char tree[STATE_TEXT]; /* the id of the tree that the positions refer to */
+        struct path_set paths;
+        char change[STATE_TEXT];
+        char commands[STATE_TEXT], targets[STATE_TEXT]; /* digests of the definition */
+        struct loaded loaded;
+        struct trial trial;
+        struct good good;
+        struct failure failure;
+        struct revert revert;
+
+        struct findings findings;
+        uint32_t nodes[REPORT_NODES_MAX]; /* that have the service */
+        unsigned n_nodes;
+        uint64_t beat;
+        bool answers; /* to requests of `wait`, unlike a runner of 0.3.0 */
+        uint64_t answered;
+};
+
+/* A present node that has the service. */
+struct node_report {
+        uint64_t id;
+        const char *name;
+        bool self;
+        bool reported;     /* else the report is empty */
+        bool behind;       /* it has yet to finish with the present change */
+        uint64_t quiet_ms; /* for how long it has been seen behind with the same report */
+        struct report report;
+};
+
+/* Tells what some paths hold. The result is valid until the next call. */
+struct tree_reader {
+        const struct paths_digests *(*read)(void *ctx, const struct path_set *paths);
+        void *ctx;
+};
+const char *tree_change(struct tree_reader tree, const struct path_set *paths); /* "": unreadable */
+
+static inline bool position_is_known(struct position p) {
+        return p.epoch != 0 || p.seq != 0;
+}
+
+/* Whether the paths that failed are as they were then, and have not been reverted in between. */
+bool failure_stands(const struct failure *f, struct tree_reader tree);
+/* Whether the node was cut off from the cluster. The change is then never reverted. */
+bool failure_is_outage(const struct failure *f);
+/* "reload on one exited with status 1 (changed by root on two); reverted to 1.2". It is private if
+ * there is an `obstacle`. g_free it. */
+char *failure_text(const struct failure *f);
+/* Whether the paths are as the revert has left them. */
+bool revert_stands(const struct revert *revert, struct tree_reader tree);
+
+bool report_is_busy(const struct report *r);
+/* `request` is one of `wait` that the runner must have answered, or 0. */
+bool report_is_behind(const struct report *r, uint64_t request, struct tree_reader tree);
+char *report_problem_text(const struct report *r); /* with the detail, or NULL; g_free it */

@@ -1,0 +1,24 @@
+/* report_json.h: a report as JSON. docs/reference/rollouts.md lists the keys, which runners of all
+ * versions exchange. Anything that cannot be understood reads as absent. Pure, any thread. */
+#pragma once
+
+#include "rollout/report.h"
+
+struct report_codec {
+        /* Versions ignore different names, so digests are translated while they are current. */
+        struct tree_reader tree;
+        /* Every user can read a published report, so its private fields go through these. They
+         * get tree.ctx, and return a text to g_free, or NULL if they lack the key. */
+        char *(*seal)(void *ctx, const char *text);
+        char *(*unseal)(void *ctx, const char *sealed);
+};
+
+/* Leaves out the least important parts until it fits a node status value. Free it. */
+char *report_encode(const struct report *r, const struct report_codec *codec);
+bool report_decode(const char *text, const struct report_codec *codec, struct report *ret);
+
+/* The part that outlasts a boot. */
+json_t *report_to_record(const struct report *r);
+struct report report_from_record(const json_t *record);
+
+json_t *failure_describe(const struct failure *f); /* for `status --json`, with private fields */

@@ -1,0 +1,156 @@
+/* paths_read.c: the digests of paths.h, all from one walk. */
+#include "rollout/paths.h"
+
+#include "base/resolve.h"
+#include "base/sha256.h"
+#include "mounted/mounted.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+enum digest { CHANGE, STATE, CHANGE_0_3, CHANGE_0_4, DIGESTS };
+
+struct known_file {
+        uint64_t ino; /* the key */
+        struct timespec ctime, mtime;
+        off_t size;
+        struct hash128 state;
+        bool seen; /* in this walk */
+};
+
+struct reading {
+        int root;
+        const json_t *list;
+        uint32_t direct;
+        GHashTable *memory;
+        struct sha256 hashes[DIGESTS];
+        unsigned failed; /* a bit for each digest, as in all masks here */
+};
+
+GHashTable *paths_memory_new(void) {
+        return g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
+}
+
+static bool same_time(struct timespec a, struct timespec b) {
+        return a.tv_sec == b.tv_sec && a.tv_nsec == b.tv_nsec;
+}
+
+static errint_t read_state(int parent, const char *name, struct hash128 *ret) {
+        CLEANUP(mounted_state_done) struct mounted_state item = {0};
+        const errint_t r = mounted_read_at(parent, name, &item);
+
+        *ret = txn_node_state(&item.node);
+        return r;
+}
+
+static errint_t recall_state(GHashTable *memory, int parent, const char *name,
+                             const struct stat *st, struct hash128 *ret) {
+        struct known_file now = {st->st_ino, st->st_ctim, st->st_mtim, st->st_size, .seen = true};
+        struct known_file *known = g_hash_table_lookup(memory, &now.ino);
+
+        if (!known || !same_time(known->ctime, now.ctime) || !same_time(known->mtime, now.mtime) ||
+            known->size != now.size) {
+                const errint_t r = read_state(parent, name, ret);
+                if (r < 0)
+                        return r;
+                now.state = *ret;
+                known = g_memdup2(&now, sizeof(now));
+                (void)g_hash_table_replace(memory, &known->ino, known);
+        }
+        known->seen = true;
+        *ret = known->state;
+        return 0;
+}
+
+static gboolean is_gone(void *key, void *file, void *unused) {
+        struct known_file *known = file;
+        const bool seen = known->seen;
+
+        (void)key;
+        (void)unused;
+        known->seen = false;
+        return !seen;
+}
+
+/* A directory's times are left out: a temporary file changes them on its own node only. */
+static errint_t add_inode(struct reading *x, const char *path, unsigned mask, bool *ret_directory) {
+        const struct hash128 nothing = txn_node_state(&(struct txn_node){0});
+        struct hash128 state = nothing;
+        cleanup_fd int parent = -1;
+        const char *name = "";
+        struct stat st = {0};
+        errint_t r = mounted_parent(x->root, path, &parent, &name);
+
+        if (r == 0 && fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+                r = -errno;
+        const bool is_file = r == 0 && !S_ISDIR(st.st_mode);
+        if (r == 0 && !is_file)
+                r = read_state(parent, name, &state);
+        else if (r == 0 && mask & 1U << STATE)
+                r = recall_state(x->memory, parent, name, &st, &state);
+        *ret_directory = r == 0 && !is_file;
+        if (r < 0 && r != -EXDEV) /* else a local mount, which is not the cluster's business */
+                return r;
+        const uint64_t words[] = {GUINT64_TO_LE(st.st_ino),
+                                  GUINT64_TO_LE((uint64_t)st.st_ctim.tv_sec),
+                                  GUINT64_TO_LE((uint64_t)st.st_ctim.tv_nsec)};
+        for (enum digest i = 0; i < DIGESTS; i++) {
+                const bool by_time = is_file && i != STATE;
+                if (!(mask & 1U << i))
+                        continue;
+                sha256_add(&x->hashes[i], path, strlen(path) + 1);
+                sha256_add(&x->hashes[i], by_time ? &nothing : &state, sizeof(state));
+                if (by_time)
+                        sha256_add(&x->hashes[i], words, sizeof(words));
+        }
+        return 0;
+}
+
+static unsigned digests_of(const struct reading *x, const char *path) {
+        const unsigned ours = 1U << CHANGE | (x->memory ? 1U << STATE : 0);
+
+        for (size_t i = 0; i < json_array_size(x->list); i++) {
+                const char *below =
+                        resolve_below(json_string_value(json_array_get(x->list, i)) ?: "", path);
+                if (below && paths_ignore(below))
+                        return 1U << CHANGE_0_3 |
+                               (paths_ignore_below(below, x->direct >> (i % 32) & 1) ? 0 : ours);
+        }
+        return ours | 1U << CHANGE_0_3 | 1U << CHANGE_0_4;
+}
+
+static void finish(struct reading *x, enum digest which, char ret[STATE_TEXT]) {
+        uint8_t digest[SHA256_SIZE];
+
+        sha256_end(&x->hashes[which], digest);
+        for (size_t i = 0; !(x->failed & 1U << which) && i < STATE_TEXT / 2; i++)
+                (void)snprintf(ret + (2 * i), 3, "%02x", digest[i]);
+}
+
+struct paths_digests paths_read(int root, const struct path_set *paths, GHashTable *memory) {
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = root, .sorted = true};
+        json_auto_t *list = path_set_list(paths);
+        struct reading x = {root, list, paths->direct, memory, .failed = memory ? 0 : 1U << STATE};
+        struct paths_digests digests = {0};
+
+        for (enum digest i = 0; i < DIGESTS; i++)
+                sha256_begin(&x.hashes[i]);
+        for (size_t i = 0; i < json_array_size(list); i++)
+                mounted_walk_add(&walk, json_string_value(json_array_get(list, i)) ?: "");
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
+                const unsigned mask = digests_of(&x, e->path);
+                bool is_directory = false;
+                errint_t r = add_inode(&x, e->path, mask, &is_directory);
+                if (is_directory)
+                        r = mounted_walk_enter(&walk, e->path);
+                if (r < 0 && r != -ENOENT && r != -ENOTDIR)
+                        x.failed |= mask;
+        }
+        if (memory)
+                (void)g_hash_table_foreach_remove(memory, is_gone, NULL);
+        finish(&x, CHANGE, digests.change);
+        finish(&x, STATE, digests.state);
+        finish(&x, CHANGE_0_3, digests.change_0_3);
+        finish(&x, CHANGE_0_4, digests.change_0_4);
+        return digests;
+}

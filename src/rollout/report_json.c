@@ -1,0 +1,415 @@
+/* report_json.c: see report_json.h. */
+#include "rollout/report_json.h"
+
+#include "core/feed.h"
+#include "core/nodestatus.h"
+
+#include <string.h>
+
+#define WITHHELD "(the output is in the journal of that node)"
+
+/* --- values */
+
+static const char *text_of(const json_t *o, const char *key) {
+        return json_string_value(json_object_get(o, key)) ?: "";
+}
+
+static uint64_t number_of(const json_t *o, const char *key) {
+        return (uint64_t)json_integer_value(json_object_get(o, key));
+}
+
+static bool flag_of(const json_t *o, const char *key) {
+        return json_is_true(json_object_get(o, key));
+}
+
+static struct position position_from(const json_t *text) {
+        struct position p = {0};
+
+        return position_parse(json_string_value(text) ?: "", &p) == 0 ? p : (struct position){0};
+}
+
+static void put(json_t *o, const char *key, json_t *value) {
+        (void)json_object_set_new(o, key, value); /* NULL sets nothing */
+}
+
+static void put_text(json_t *o, const char *key, const char *text) {
+        put(o, key, text && text[0] ? json_string(text) : NULL);
+}
+
+static void put_number(json_t *o, const char *key, uint64_t n) {
+        put(o, key, json_integer((json_int_t)n));
+}
+
+static void put_flag(json_t *o, const char *key, bool flag) {
+        put(o, key, flag ? json_true() : NULL);
+}
+
+static json_t *position_to(struct position p) {
+        char text[POSITION_TEXT];
+
+        position_text(p, text);
+        return position_is_known(p) ? json_string(text) : NULL;
+}
+
+static void put_paths(json_t *o, const struct path_set *paths) {
+        put(o, "paths", path_set_list(paths));
+        if (paths->direct)
+                put_number(o, "direct", paths->direct);
+}
+
+static struct path_set paths_of(const json_t *o) {
+        return path_set_of(json_object_get(o, "paths"), (uint32_t)number_of(o, "direct"));
+}
+
+static void put_loaded(json_t *o, const struct loaded *l) {
+        put_text(o, "loaded", l->state);
+        put(o, "position", position_to(l->position));
+}
+
+static struct loaded loaded_of(const json_t *o) {
+        struct loaded l = {.position = position_from(json_object_get(o, "position"))};
+
+        REPORT_SET(l.state, text_of(o, "loaded"));
+        return l;
+}
+
+/* --- digests of changes
+ *
+ * KEY is the digest as 0.3.0 computes it, and filtered_KEY that of 0.4.0. direct_KEY is ours, if it
+ * differs from that. One that is no longer current cannot be translated, and need not be. */
+
+static const struct paths_digests *if_current(const struct report_codec *c,
+                                              const struct path_set *paths, const char *change) {
+        return change[0] && strcmp(change, tree_change(c->tree, paths)) == 0
+                       ? c->tree.read(c->tree.ctx, paths)
+                       : NULL;
+}
+
+static void put_change(json_t *o, const char *key, const char *change, const struct path_set *paths,
+                       const struct report_codec *c) {
+        g_autofree char *filtered = g_strconcat("filtered_", key, NULL);
+        g_autofree char *direct = g_strconcat("direct_", key, NULL);
+        const struct paths_digests *now = if_current(c, paths, change);
+
+        put_text(o, key, now && now->change_0_3[0] ? now->change_0_3 : change);
+        put_text(o, filtered, now ? now->change_0_4 : change);
+        if (now && strcmp(now->change_0_4, change) != 0)
+                put_text(o, direct, change);
+}
+
+static const char *change_of(const json_t *o, const char *key, const struct path_set *paths,
+                             const struct report_codec *c) {
+        g_autofree char *filtered = g_strconcat("filtered_", key, NULL);
+        g_autofree char *direct = g_strconcat("direct_", key, NULL);
+
+        if (text_of(o, key)[0] && paths->list[0]) {
+                const struct paths_digests *now = c->tree.read(c->tree.ctx, paths);
+                if (strcmp(now->change_0_3, text_of(o, key)) == 0)
+                        return now->change;
+        }
+        if (json_object_get(o, direct))
+                return text_of(o, direct);
+        return text_of(o, json_object_get(o, filtered) ? filtered : key);
+}
+
+/* --- private fields */
+
+/* Takes `fields`. */
+static void put_private(json_t *o, json_t *fields, const struct report_codec *c) {
+        cleanup_free char *text = json_dumps(fields, JSON_COMPACT);
+        g_autofree char *sealed = json_object_size(fields) > 0 ? c->seal(c->tree.ctx, text) : NULL;
+
+        put_text(o, "private", sealed);
+        json_decref(fields);
+}
+
+static json_t *private_of(const json_t *o, const struct report_codec *c) {
+        const char *sealed = text_of(o, "private");
+        g_autofree char *text = sealed[0] ? c->unseal(c->tree.ctx, sealed) : NULL;
+
+        return text ? json_loads(text, 0, NULL) : NULL;
+}
+
+/* Earlier versions publish the field as it is. */
+static const char *private_text(const json_t *fields, const char *key, const char *otherwise) {
+        return json_string_value(json_object_get(fields, key)) ?: otherwise;
+}
+
+/* --- failures and reverts */
+
+static json_t *failure_basics(const struct failure *f) {
+        const struct author *a = &f->author;
+        json_t *o = json_pack("{sIssssss}", "node", (json_int_t)f->node, "name", f->name, "step",
+                              f->step, "reason", f->reason);
+
+        if (a->known)
+                put(o, "author",
+                    json_pack("{sIsssIssssss}", "node", (json_int_t)a->node, "name", a->name, "uid",
+                              (json_int_t)a->uid, "user", a->user, "program", a->program,
+                              "position", a->position));
+        return o;
+}
+
+json_t *failure_describe(const struct failure *f) {
+        g_autofree char *outcome =
+                g_strconcat(f->outcome, f->obstacle[0] ? ": " : "", f->obstacle, NULL);
+        json_t *o = failure_basics(f);
+
+        put(o, "output", json_string(f->output));
+        put(o, "paths", path_set_list(&f->paths));
+        put_text(o, "outcome", outcome);
+        put(o, "reverted", json_boolean(f->after[0]));
+        return o;
+}
+
+static json_t *failure_to(const struct failure *f, const struct report_codec *c) {
+        json_t *o = failure_basics(f), *fields = json_object();
+
+        put(o, "output", json_string(f->output[0] ? WITHHELD : ""));
+        put_paths(o, &f->paths);
+        put_number(o, "spared", f->spared);
+        put_change(o, "change", f->change, &f->paths, c);
+        put_change(o, "after", f->after, &f->paths, c);
+        put_text(o, "commands", f->commands);
+        put_text(o, "outcome", f->outcome);
+        put_flag(o, "finished", f->finished);
+        if (strcmp(f->output, WITHHELD) != 0)
+                put_text(fields, "output", f->output);
+        put_text(fields, "obstacle", f->obstacle);
+        put_private(o, fields, c);
+        return o;
+}
+
+static struct author author_of(const json_t *o) {
+        struct author a = {.known = json_is_object(o),
+                           .node = number_of(o, "node"),
+                           .uid = number_of(o, "uid")};
+
+        REPORT_SET(a.name, text_of(o, "name"));
+        REPORT_SET(a.user, text_of(o, "user"));
+        REPORT_SET(a.program, text_of(o, "program"));
+        REPORT_SET(a.position, text_of(o, "position"));
+        return a;
+}
+
+static struct failure failure_of(const json_t *o, const struct report_codec *c) {
+        json_auto_t *fields = private_of(o, c);
+        g_auto(GStrv) outcome = g_strsplit(text_of(o, "outcome"), ": ", 2);
+        struct failure f = {.present = json_is_object(o),
+                            .node = number_of(o, "node"),
+                            .author = author_of(json_object_get(o, "author")),
+                            .paths = paths_of(o),
+                            .spared = number_of(o, "spared"),
+                            .finished = flag_of(o, "finished")};
+
+        REPORT_SET(f.name, text_of(o, "name"));
+        REPORT_SET(f.step, text_of(o, "step"));
+        REPORT_SET(f.reason, text_of(o, "reason"));
+        REPORT_SET(f.output, private_text(fields, "output", text_of(o, "output")));
+        REPORT_SET(f.change, change_of(o, "change", &f.paths, c));
+        REPORT_SET(f.after, change_of(o, "after", &f.paths, c));
+        REPORT_SET(f.commands, text_of(o, "commands"));
+        REPORT_SET(f.outcome, outcome[0]);
+        if (outcome[0] && !f.after[0])
+                REPORT_SET(f.obstacle, outcome[1] ?: text_of(fields, "obstacle"));
+        return f;
+}
+
+/* 0.3.0 does not know this object, so `after` is the digest of 0.4.0. `c` may be NULL. */
+static json_t *revert_to(const struct revert *revert, const struct report_codec *c) {
+        const struct paths_digests *now = c ? if_current(c, &revert->paths, revert->after) : NULL;
+        json_t *o = json_object();
+
+        put_text(o, "after", now ? now->change_0_4 : revert->after);
+        if (now && strcmp(now->change_0_4, revert->after) != 0)
+                put_text(o, "direct_after", revert->after);
+        put_paths(o, &revert->paths);
+        put_text(o, "change", revert->change);
+        return o;
+}
+
+static struct revert revert_of(const json_t *o) {
+        struct revert revert = {.present = json_is_object(o), .paths = paths_of(o)};
+
+        REPORT_SET(revert.change, text_of(o, "change"));
+        REPORT_SET(revert.after,
+                   text_of(o, json_object_get(o, "direct_after") ? "direct_after" : "after"));
+        return revert;
+}
+
+/* --- the record */
+
+static json_t *lasting_part(const struct report *r, const struct report_codec *c) {
+        json_t *o = json_object(), *earlier = json_array(), *nodes = json_array();
+
+        put_text(o, "tree", r->tree);
+        put_paths(o, &r->paths);
+        put(o, "good", position_to(r->good.since));
+        put(o, "still_good", position_to(r->good.until));
+        put_text(o, "good_state", r->good.state);
+        for (size_t i = 0; i < REPORT_EARLIER_MAX; i++)
+                (void)json_array_append_new(earlier, position_to(r->good.earlier[i])); /* if any */
+        put(o, "earlier", earlier);
+        for (size_t i = 0; i < r->n_nodes; i++)
+                (void)json_array_append_new(nodes, json_integer(r->nodes[i]));
+        put(o, "nodes", nodes);
+        put(o, "revert", r->revert.present ? revert_to(&r->revert, c) : NULL);
+        put(o, "trial", r->trial.open ? json_object() : NULL);
+        return o;
+}
+
+/* After a boot, nobody knows what the service has loaded, so the trial does not say. */
+json_t *report_to_record(const struct report *r) {
+        return lasting_part(r, NULL);
+}
+
+struct report report_from_record(const json_t *record) {
+        const json_t *nodes = json_object_get(record, "nodes");
+        struct report r = {.paths = paths_of(record),
+                           .good = {.since = position_from(json_object_get(record, "good")),
+                                    .until = position_from(json_object_get(record, "still_good"))},
+                           .revert = revert_of(json_object_get(record, "revert")),
+                           .trial.open = json_object_get(record, "trial")};
+
+        REPORT_SET(r.tree, text_of(record, "tree"));
+        REPORT_SET(r.good.state, text_of(record, "good_state"));
+        for (size_t i = 0; i < REPORT_EARLIER_MAX; i++)
+                r.good.earlier[i] =
+                        position_from(json_array_get(json_object_get(record, "earlier"), i));
+        for (size_t i = 0; i < json_array_size(nodes) && r.n_nodes < REPORT_NODES_MAX; i++)
+                if (json_is_integer(json_array_get(nodes, i)))
+                        r.nodes[r.n_nodes++] =
+                                (uint32_t)json_integer_value(json_array_get(nodes, i));
+        return r;
+}
+
+/* --- the report */
+
+static void put_count(json_t *o, json_t *fields, const char *key, const struct file_count *files) {
+        if (files->count == 0)
+                return;
+        put(o, key, json_pack("{sIss}", "count", (json_int_t)files->count, "path", ""));
+        put_text(fields, key, files->path);
+}
+
+static struct file_count count_of(const json_t *o, const json_t *fields, const char *key) {
+        const json_t *item = json_object_get(o, key);
+        struct file_count files = {.count = number_of(item, "count")};
+
+        REPORT_SET(files.path, private_text(fields, key, text_of(item, "path")));
+        return files;
+}
+
+static json_t *report_to(const struct report *r, const struct report_codec *c) {
+        json_t *o = lasting_part(r, c), *fields = json_object();
+
+        put_text(o, "phase", phase_name(r->phase));
+        put(o, "standby", json_boolean(r->standby));
+        put_flag(o, "stopped", r->stopped);
+        put_number(o, "health", r->standing.health);
+        put(o, "first", json_boolean(r->standing.first));
+        put(o, "defers", json_boolean(r->standing.defers));
+        put_text(o, "problem", r->problem);
+        put_text(fields, "detail", r->detail);
+        put_change(o, "change", r->change, &r->paths, c);
+        put_text(o, "commands", r->commands);
+        put_text(o, "targets", r->targets);
+        put_loaded(o, &r->loaded);
+        put_loaded(json_object_get(o, "trial"), &r->trial.former);
+        put(o, "failure", r->failure.present ? failure_to(&r->failure, c) : NULL);
+        put_text(o, "missing", r->findings.missing);
+        put_count(o, fields, "local", &r->findings.changed);
+        put_count(o, fields, "new", &r->findings.added);
+        put_count(o, fields, "conflicts", &r->findings.conflicts);
+        put_text(o, "saved", r->findings.saved);
+        put_number(o, "beat", r->beat);
+        put_number(o, "echo", r->beat);
+        put_number(o, "answered", r->answered);
+        put_private(o, fields, c);
+        return o;
+}
+
+static bool fits(const json_t *o) {
+        return json_dumpb(o, NULL, 0, JSON_COMPACT) <= NODESTATUS_VALUE_MAX;
+}
+
+/* The end of a command's output is its most useful part. */
+static bool shorten_output(struct failure *f) {
+        const size_t n = strlen(f->output);
+
+        if (n < 100)
+                return false;
+        REPORT_SET(f->output, g_utf8_find_next_char(f->output + (n / 4), NULL));
+        return true;
+}
+
+char *report_encode(const struct report *r, const struct report_codec *codec) {
+        static const char *const dispensable[] = {"private", "missing", "saved", "revert"};
+        json_auto_t *o = report_to(r, codec);
+
+        for (struct failure f = r->failure; !fits(o) && shorten_output(&f);)
+                put(o, "failure", failure_to(&f, codec));
+        for (size_t i = 0; i < ARRAY_LEN(dispensable) && !fits(o); i++)
+                (void)json_object_del(o, dispensable[i]);
+        if (!fits(o))
+                (void)json_object_del(json_object_get(o, "failure"), "private");
+        return json_dumps(o, JSON_COMPACT);
+}
+
+/* A runner that takes over from a newer one repeats the keys that it does not know. */
+static void drop_stale_keys(json_t *o) {
+        static const char *const after_0_3[] = {
+                "filtered_change", "direct_change", "direct",    "answered",   "stopped", "health",
+                "standby",         "revert",        "missing",   "good_state", "local",   "targets",
+                "defers",          "new",           "conflicts", "saved",      "private", "tree"};
+
+        if (number_of(o, "echo") != number_of(o, "beat"))
+                for (size_t i = 0; i < ARRAY_LEN(after_0_3); i++)
+                        (void)json_object_del(o, after_0_3[i]);
+}
+
+static enum phase phase_of(const json_t *o) {
+        for (enum phase p = PHASE_CURRENT; p <= PHASE_INVALID; p++)
+                if (strcmp(text_of(o, "phase"), phase_name(p)) == 0)
+                        return p;
+        return PHASE_UNKNOWN;
+}
+
+bool report_decode(const char *text, const struct report_codec *codec, struct report *ret) {
+        json_auto_t *o = text ? json_loads(text, 0, NULL) : NULL;
+
+        if (!json_is_object(o))
+                return false;
+        drop_stale_keys(o);
+        json_auto_t *fields = private_of(o, codec);
+        struct report r = report_from_record(o);
+        r.phase = phase_of(o);
+        r.standby = flag_of(o, "standby");
+        r.stopped = flag_of(o, "stopped");
+        r.standing = (struct standing){
+                .health = (enum health)MIN_OF(number_of(o, "health"), (uint64_t)HEALTH_FAILS_CHECK),
+                .first = flag_of(o, "first"),
+                .defers = flag_of(o, "defers")};
+        REPORT_SET(r.problem, text_of(o, "problem"));
+        REPORT_SET(r.detail, r.problem[0] ? text_of(fields, "detail") : "");
+        REPORT_SET(r.change, change_of(o, "change", &r.paths, codec));
+        REPORT_SET(r.commands, text_of(o, "commands"));
+        REPORT_SET(r.targets, text_of(o, "targets"));
+        r.loaded = loaded_of(o);
+        r.trial.former = loaded_of(json_object_get(o, "trial"));
+        r.failure = failure_of(json_object_get(o, "failure"), codec);
+        if (!r.revert.present && r.failure.after[0]) { /* all that 0.3.0 has */
+                r.revert = (struct revert){.present = true, .paths = r.failure.paths};
+                REPORT_SET(r.revert.after, r.failure.after);
+        }
+        REPORT_SET(r.findings.missing, text_of(o, "missing"));
+        r.findings.changed = count_of(o, fields, "local");
+        r.findings.added = count_of(o, fields, "new");
+        r.findings.conflicts = count_of(o, fields, "conflicts");
+        REPORT_SET(r.findings.saved, text_of(o, "saved"));
+        r.beat = number_of(o, "beat");
+        r.answers = json_object_get(o, "answered");
+        r.answered = number_of(o, "answered");
+        *ret = r;
+        return true;
+}

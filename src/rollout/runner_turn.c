@@ -1,0 +1,551 @@
+/* runner_turn.c: see runner_private.h.
+ *
+ * A turn is: stage, check, standby, health, install, check, reload, health, confirm. The first
+ * health test tells a node that is unhealthy anyway from one that the change breaks. From the
+ * installation to the end, the report says that nothing known is loaded, so a death in between is
+ * no success, and `trial` makes the next runner go back.
+ *
+ * A change can cut its node off from the cluster, so the turn counts only once the cluster has
+ * answered again. A node that gets no answer goes back, and keeps the lease until it can report. */
+#include "runner_private.h"
+
+#define HEALTH_MS 1000U /* before each try; a reload may return before it takes effect */
+#define PROBE_MS  2000U /* for how long the health test is repeated without a reload */
+
+/* The pauses before a failure is tried again, which double from the first to the last. */
+#define RETRY_FIRST_MS        UINT64_C(5000)
+#define RETRY_LAST_MS         UINT64_C(30000)
+#define RETRY_RELOAD_FIRST_MS UINT64_C(30000)
+#define RETRY_RELOAD_LAST_MS  UINT64_C(3600000)
+
+#define CUT_OFF "failed because the node was cut off from the cluster"
+#define HELD                                                                                       \
+        "the change is held; if the outage had another cause, try again by running `touch` on "    \
+        "one of the service's files in the tree"
+
+struct steps {
+        struct runner *runner;
+        enum step step; /* the last one */
+        struct command_result result;
+        bool overdue;  /* the paths may go on changing */
+        bool reloaded; /* `reload` was started */
+};
+
+/* --- the lease */
+
+/* Only a node with targets can go back. It waits for an answer, reloads, and rejoins. */
+static uint64_t lease_ms(const struct runner *r) {
+        const uint64_t patience_ms = r->sight->patience_ms;
+
+        return r->sight->clustered && r->definition->n_targets > 0
+                       ? patience_ms + r->definition->timeout_ms + patience_ms
+                       : patience_ms;
+}
+
+bool runner_take_turn(struct runner *r) {
+        r->ttl_ms = lease_ms(r);
+        r->renewed_ms = runner_now(r);
+        r->has_turn = r->host->take_turn(r->ctx, r->ttl_ms);
+        return r->has_turn;
+}
+
+void runner_release_turn(struct runner *r) {
+        if (r->has_turn)
+                r->host->release_turn(r->ctx);
+        r->has_turn = false;
+}
+
+bool runner_confirm_turn(struct runner *r) {
+        const uint64_t sent = runner_now(r);
+        const enum renewal answer = r->has_turn ? r->host->renew_turn(r->ctx) : RENEWAL_LOST;
+
+        if (answer == RENEWAL_DONE)
+                r->renewed_ms = sent;
+        if (answer == RENEWAL_LOST || runner_now(r) - r->renewed_ms >= r->ttl_ms)
+                runner_release_turn(r);
+        return answer == RENEWAL_DONE && r->has_turn;
+}
+
+/* A missing quorum alone does not end the turn, until it has lasted. */
+static bool holds_turn(const struct runner *r) {
+        return r->has_turn && runner_now(r) - r->renewed_ms < r->sight->patience_ms;
+}
+
+bool runner_keep_turn(struct runner *r) {
+        if (r->has_turn && runner_now(r) - r->renewed_ms >= r->sight->patience_ms / 3)
+                (void)runner_confirm_turn(r);
+        return holds_turn(r);
+}
+
+static bool is_stopping(const struct runner *r) {
+        return r->host->is_stopping(r->ctx);
+}
+
+static bool may_continue(struct runner *r) {
+        return !is_stopping(r) && (runner_keep_turn(r) || !r->in_turn);
+}
+
+bool runner_tick(struct runner *r) {
+        (void)runner_publish(r); /* the next look tries again */
+        return may_continue(r);
+}
+
+/* --- Each of these returns whether to go on. If not, s->result says why. */
+
+static bool go_on_if(struct steps *s, bool condition) {
+        s->result.end = COMMAND_CANCELED;
+        return condition;
+}
+
+static bool do_step(struct steps *s, enum step step) {
+        s->step = step;
+        s->runner->host->run(s->runner->ctx, step, &s->result);
+        if (s->result.unprepared) { /* the preview has met what would stop the installation */
+                s->step = STEP_INSTALL;
+                REPORT_SET(s->result.reason, "failed");
+        }
+        return s->result.end == COMMAND_SUCCEEDED;
+}
+
+static bool run(struct steps *s, enum step step, const char *command) {
+        if (!command)
+                return true;
+        if (!go_on_if(s, may_continue(s->runner)))
+                return false;
+        s->reloaded |= step == STEP_RELOAD;
+        return do_step(s, step);
+}
+
+static bool pause_for(struct steps *s, uint64_t ms) {
+        struct runner *r = s->runner;
+
+        for (const uint64_t end = runner_now(r) + ms; runner_now(r) < end;
+             r->host->sleep(r->ctx, RUNNER_BUSY_MS))
+                if (!go_on_if(s, runner_tick(r)))
+                        return false;
+        return true;
+}
+
+static bool is_still_wanted(const struct steps *s) {
+        return s->overdue || runner_is_unchanged(s->runner);
+}
+
+static bool is_healthy(struct steps *s, uint64_t within_ms) {
+        struct runner *r = s->runner;
+        const uint64_t deadline = runner_now(r) + MIN_OF(within_ms, r->definition->timeout_ms);
+
+        while (!run(s, STEP_HEALTH, r->definition->health))
+                if (s->result.end != COMMAND_FAILED || runner_now(r) >= deadline ||
+                    (r->in_turn && !is_still_wanted(s)) || !pause_for(s, HEALTH_MS))
+                        return false;
+        return true;
+}
+
+/* A command that cannot answer must not get a stopped service started. */
+static bool ask_standby(struct steps *s) {
+        struct runner *r = s->runner;
+        const char *command = r->definition->standby;
+        const bool standby = command && run(s, STEP_STANDBY, command);
+
+        if (command && s->result.end == COMMAND_CANCELED)
+                return false;
+        r->facts.standby = r->report.standby = standby;
+        return !command || s->result.answered;
+}
+
+static bool reload(struct steps *s) {
+        const struct definition *d = s->runner->definition;
+
+        return s->runner->facts.standby ||
+               (run(s, STEP_RELOAD, d->reload) &&
+                (!d->health || (pause_for(s, HEALTH_MS) && is_healthy(s, d->timeout_ms))));
+}
+
+static bool test_before_reload(struct steps *s) {
+        struct runner *r = s->runner;
+
+        if (r->facts.standby) {
+                runner_learn(r, EVENT_ON_STANDBY);
+                return go_on_if(s, !decision_yields(r->report.standing, &r->facts));
+        }
+        if (!r->definition->health || r->report.standing.first || !runner_latest_good(r, false))
+                return true;
+        const bool healthy = is_healthy(s, PROBE_MS);
+        if (s->result.end == COMMAND_CANCELED)
+                return false;
+        runner_learn(r, healthy ? EVENT_HEALTHY_BEFORE : EVENT_UNHEALTHY_BEFORE);
+        return go_on_if(s, !decision_yields(r->report.standing, &r->facts)) &&
+               (healthy || ask_standby(s)); /* it may just have been stopped */
+}
+
+/* Tries at least once. It needs no lease, which a restart of the daemon may have ended. */
+static bool reaches_cluster(struct steps *s, uint64_t deadline_ms) {
+        struct runner *r = s->runner;
+
+        while (r->sight->clustered && !do_step(s, STEP_CONFIRM)) {
+                if (!go_on_if(s, !is_stopping(r)))
+                        return false;
+                if (runner_now(r) >= deadline_ms) {
+                        s->result = (struct command_result){COMMAND_FAILED, .reason = CUT_OFF};
+                        return false;
+                }
+                (void)runner_tick(r);
+                r->host->sleep(r->ctx, RUNNER_RETRY_MS);
+        }
+        return true;
+}
+
+static bool confirm(struct steps *s) {
+        return reaches_cluster(s, s->runner->renewed_ms + s->runner->sight->patience_ms);
+}
+
+static bool stage_and_check(struct steps *s) {
+        return do_step(s, STEP_PREPARE) && do_step(s, STEP_STAGE) &&
+               run(s, STEP_PREVIEW, s->runner->definition->check);
+}
+
+/* The check runs again, because it may not see the preview, as in a container. */
+static bool install(struct steps *s) {
+        struct runner *r = s->runner;
+        const struct definition *d = r->definition;
+
+        if (d->n_targets == 0)
+                return do_step(s, STEP_INSTALL);
+        r->report.trial = (struct trial){.open = true, .former = r->report.loaded};
+        r->report.loaded = (struct loaded){0};
+        return go_on_if(s, runner_publish(r)) && do_step(s, STEP_INSTALL) &&
+               run(s, STEP_CHECK, d->check);
+}
+
+static bool run_turn(struct steps *s) {
+        struct runner *r = s->runner;
+
+        /* The service may have been stopped during the installation, or started. */
+        if (!stage_and_check(s) || !ask_standby(s) || !test_before_reload(s) ||
+            !go_on_if(s, runner_confirm_turn(r) && is_still_wanted(s) && !is_stopping(r)) ||
+            !install(s) || !ask_standby(s))
+                return false;
+        r->report.loaded = (struct loaded){0};
+        runner_learn(r, EVENT_RELOADING);
+        if (!go_on_if(s, runner_publish(r)) || !reload(s) || !confirm(s))
+                return false;
+        /* If the runner dies now, nobody knows which of the two copies is the good one. */
+        r->report.trial.former = (struct loaded){0};
+        (void)runner_publish(r);
+        return do_step(s, STEP_KEEP);
+}
+
+/* --- failures */
+
+static const char *step_name(enum step step) {
+        static const char *const names[] = {
+                [STEP_PREPARE] = "install", [STEP_STAGE] = "stage",     [STEP_PREVIEW] = "check",
+                [STEP_CHECK] = "check",     [STEP_STANDBY] = "standby", [STEP_HEALTH] = "health",
+                [STEP_INSTALL] = "install", [STEP_RELOAD] = "reload",   [STEP_CONFIRM] = "confirm",
+                [STEP_KEEP] = "install",    [STEP_RESTORE] = "restore"};
+
+        return names[step];
+}
+
+static enum health symptom_of(const struct steps *s) {
+        if (s->step == STEP_HEALTH)
+                return HEALTH_DOWN;
+        return s->step == STEP_RELOAD || s->step == STEP_CONFIRM ? HEALTH_FAILS_RELOAD
+                                                                 : HEALTH_FAILS_CHECK;
+}
+
+static char *output_line(const char *output) {
+        return output[0] ? g_strdelimit(g_strdup(output), "\n", ' ') : NULL;
+}
+
+static void plan_retry(const struct steps *s) {
+        struct retry *retry = &s->runner->retry;
+        const unsigned count = retry->reloads == s->reloaded ? retry->count : 0;
+        const uint64_t first = s->reloaded ? RETRY_RELOAD_FIRST_MS : RETRY_FIRST_MS;
+        const uint64_t last = s->reloaded ? RETRY_RELOAD_LAST_MS : RETRY_LAST_MS;
+
+        *retry = (struct retry){.due_ms = runner_now(s->runner) +
+                                          MIN_OF(first << MIN_OF(count, 16U), last),
+                                .count = count + 1,
+                                .step = s->step,
+                                .reloads = s->reloaded};
+        s->runner->probe_passed = false;
+}
+
+/* A check that also refuses the former files says nothing of the change: the package may have been
+ * removed here, or DNS may be down. */
+static void check_former_files(struct steps *failed) {
+        struct runner *r = failed->runner;
+        struct steps s = {.runner = r};
+        enum health *health = &r->report.standing.health;
+
+        if (!r->facts.isolated || !position_is_known(r->report.good.since))
+                return;
+        if (run(&s, STEP_CHECK, r->definition->check)) {
+                *health = *health == HEALTH_FAILS_CHECK ? HEALTH_SOUND : *health;
+                /* The outage may have ended between the two. */
+                if (failed->step == STEP_PREVIEW && run(&s, STEP_PREVIEW, r->definition->check))
+                        s.result.end = COMMAND_CANCELED;
+        } else if (s.result.end == COMMAND_FAILED) {
+                *health = HEALTH_FAILS_CHECK;
+        }
+        if (s.result.end == COMMAND_CANCELED) /* that blames neither node nor change */
+                failed->result.end = COMMAND_CANCELED;
+}
+
+static bool counts_against_change(const struct steps *s) {
+        const struct runner *r = s->runner;
+
+        switch (s->step) {
+        case STEP_STAGE:
+        case STEP_PREVIEW:
+        case STEP_CHECK:
+        case STEP_RELOAD:
+        case STEP_HEALTH:
+                return decision_condemns(r->report.standing, &r->facts, symptom_of(s));
+        case STEP_CONFIRM:
+                return !r->facts.fallback;
+        default:
+                return false;
+        }
+}
+
+static void announce_failure(const struct runner *r) {
+        g_autofree char *text = failure_text(&r->report.failure);
+        g_autofree char *output = output_line(r->report.failure.output);
+
+        r->host->say(r->ctx, "err", text, output);
+}
+
+/* Returns whether the failure counts against the change. */
+static bool condemn(const struct steps *s) {
+        struct runner *r = s->runner;
+        struct failure *f = &r->report.failure;
+
+        if (!counts_against_change(s))
+                return false;
+        *f = (struct failure){.present = true, .node = r->sight->self, .paths = r->report.paths};
+        REPORT_SET(f->step, step_name(s->step));
+        REPORT_SET(f->reason, s->result.reason);
+        REPORT_SET(f->output, s->result.output);
+        REPORT_SET(f->change, r->report.change);
+        REPORT_SET(f->commands, r->report.commands);
+        r->host->describe(r->ctx, f);
+        if (failure_is_outage(f)) {
+                f->spared = UINT32_MAX; /* for runners of 0.4.0 */
+                REPORT_SET(f->outcome, HELD);
+        }
+        r->pardoned[0] = '\0';
+        r->retry = (struct retry){0};
+        if (s->step == STEP_PREVIEW)
+                plan_retry(s);
+        runner_learn(r, EVENT_CONDEMNED);
+        (void)runner_publish(r);
+        return true;
+}
+
+static void set_problem(const struct steps *s) {
+        struct runner *r = s->runner;
+        g_autofree char *what = g_strdup_printf("the service fails on this node: %s %s",
+                                                step_name(s->step), s->result.reason);
+        g_autofree char *output = output_line(s->result.output);
+
+        if (strcmp(r->report.problem, what) != 0)
+                r->host->say(r->ctx, "err", what, output);
+        REPORT_SET(r->report.problem, what);
+        REPORT_SET(r->report.detail, output);
+}
+
+static void blame_node(const struct steps *s) {
+        struct standing *standing = &s->runner->report.standing;
+
+        *standing = decision_after_own_fault(*standing, symptom_of(s));
+        plan_retry(s);
+        set_problem(s);
+}
+
+static void note(const struct runner *r, const char *format, ...) G_GNUC_PRINTF(2, 3);
+static void note(const struct runner *r, const char *format, ...) {
+        va_list arguments;
+
+        va_start(arguments, format);
+        g_autofree char *text = g_strdup_vprintf(format, arguments);
+        va_end(arguments);
+        r->host->say(r->ctx, NULL, text, NULL);
+}
+
+/* --- going back */
+
+static void go_back(struct runner *r, bool reloads) {
+        struct steps s = {.runner = r};
+
+        if (!r->report.trial.open)
+                return;
+        r->report.phase = PHASE_RUNNING;
+        const bool restored = do_step(&s, STEP_RESTORE);
+        if (restored && !reloads) {
+                r->report.loaded = r->report.trial.former;
+        } else if (restored && !is_stopping(r) && ask_standby(&s) && reload(&s)) {
+                runner_learn(r, EVENT_RESTORED);
+                if (r->facts.isolated)
+                        r->report.loaded = r->report.trial.former;
+                r->host->say(r->ctx, "warning", "put the last good copy back", NULL);
+        } else if (is_stopping(r)) {
+                note(r, "stopped during a turn; %s",
+                     restored ? "the service may not run the installed files until the runner "
+                                "starts again"
+                              : s.result.output);
+                return;
+        } else if (r->facts.isolated || !restored) {
+                const struct retry planned = r->retry;
+                blame_node(&s);
+                r->retry = planned;
+                r->report.standing.tried = false;
+        }
+        r->report.trial = (struct trial){0};
+        (void)runner_publish(r);
+}
+
+void runner_restore(struct runner *r) {
+        go_back(r, true);
+}
+
+/* --- the actions */
+
+static void accept_turn(const struct steps *s, bool is_exact) {
+        struct runner *r = s->runner;
+
+        r->report.loaded.position = r->sight->position;
+        REPORT_SET(r->report.loaded.state, is_exact ? r->settling.state : "");
+        r->retry = (struct retry){0};
+        r->settling.pending_ms = 0;
+        r->settling.failed_turns = 0;
+        runner_learn(r, EVENT_LOADED);
+        if (is_exact)
+                note(r, "%s state %s", r->facts.standby ? "on standby with" : "loaded",
+                     r->settling.state);
+        else
+                note(r, "loaded the paths although they keep changing");
+}
+
+/* No state lasts long enough to be blamed, so the next attempt just comes later. */
+static void give_up_overdue_turn(const struct steps *s) {
+        struct runner *r = s->runner;
+        g_autofree char *output = output_line(s->result.output);
+        g_autofree char *text = g_strdup_printf("%s %s, while the paths keep changing",
+                                                step_name(s->step), s->result.reason);
+
+        r->settling.pending_ms = 0;
+        r->settling.failed_turns += s->reloaded;
+        r->host->say(r->ctx, "err", text, output);
+}
+
+/* The commands may read the tree itself, so their results count only if it has not changed. A crash
+ * of the daemon makes their calls fail; it also ends the turn, and that failure does not count.
+ * Returns whether the change is condemned. */
+static bool judge_failure(struct steps *s) {
+        struct runner *r = s->runner;
+
+        if (s->step != STEP_CONFIRM && !is_stopping(r)) {
+                (void)runner_confirm_turn(r);
+                struct steps attempt = *s;
+                if (!holds_turn(r) && s->reloaded && !confirm(&attempt))
+                        *s = attempt;
+        }
+        const bool is_cut_off = s->step == STEP_CONFIRM && s->reloaded;
+        if (!runner_is_unchanged(r)) {
+                if (s->overdue && s->result.end == COMMAND_FAILED)
+                        give_up_overdue_turn(s);
+                else
+                        note(r, "the paths changed or became unreadable during the turn; starting "
+                                "over");
+        } else if (!is_stopping(r) && !is_cut_off && (!holds_turn(r) || s->step == STEP_CONFIRM)) {
+                note(r, "the turn was lost during the %s step; starting over", step_name(s->step));
+        } else if (s->result.end == COMMAND_FAILED) {
+                if (condemn(s))
+                        return true;
+                runner_restore(r); /* which may show that the node is sound after all */
+                if (condemn(s))
+                        return true;
+                blame_node(s);
+        }
+        return false;
+}
+
+static void end_failed_turn(struct steps *s) {
+        struct runner *r = s->runner;
+
+        if (s->result.end == COMMAND_FAILED && !s->reloaded && s->step != STEP_KEEP)
+                go_back(r, false);
+        if (s->result.end == COMMAND_FAILED && (s->step == STEP_PREVIEW || s->step == STEP_CHECK))
+                check_former_files(s);
+        const bool condemned = judge_failure(s);
+        runner_restore(r);
+        /* The lease keeps the others waiting until they can get this node's report. */
+        if (s->reloaded && r->has_turn && !is_stopping(r))
+                (void)reaches_cluster(&(struct steps){.runner = r}, r->renewed_ms + r->ttl_ms);
+        if (condemned) {
+                (void)runner_is_unchanged(r); /* a rewrite meanwhile is no request to try again */
+                announce_failure(r);
+        }
+}
+
+void runner_load(struct runner *r) {
+        struct steps s = {.runner = r, .step = STEP_STAGE, .overdue = runner_is_overdue(r)};
+
+        r->report.phase = PHASE_RUNNING;
+        if (!runner_publish(r))
+                return;
+        r->in_turn = true;
+        const bool passed = run_turn(&s);
+        r->in_turn = false;
+        if (passed) {
+                r->report.trial = (struct trial){0};
+                const bool is_exact = (r->facts.isolated && !s.overdue) || runner_is_unchanged(r);
+                if (is_exact || s.overdue)
+                        accept_turn(&s, is_exact);
+                else
+                        note(r, "the paths changed or became unreadable during the turn; starting "
+                                "over");
+        } else {
+                end_failed_turn(&s);
+        }
+        r->host->unstage(r->ctx);
+        if (!is_stopping(r))
+                (void)runner_publish(r);
+        r->probed_ms = runner_now(r);
+}
+
+/* The check may have failed for a reason outside the files, and it changes nothing. */
+void runner_recheck(struct runner *r) {
+        struct steps s = {.runner = r};
+        const bool passed = stage_and_check(&s);
+
+        r->host->unstage(r->ctx);
+        if (passed && runner_is_unchanged(r)) {
+                REPORT_SET(r->pardoned, r->report.change);
+                r->retry = (struct retry){0};
+                r->host->say(r->ctx, "notice", "the check passes now, so the rollout goes on",
+                             NULL);
+                return;
+        }
+        s.step = STEP_PREVIEW;
+        plan_retry(&s);
+}
+
+void runner_probe(struct runner *r) {
+        struct steps s = {.runner = r};
+        const bool was_sound = r->report.standing.health == HEALTH_SOUND;
+
+        if (r->report.phase == PHASE_HELD || r->report.phase == PHASE_INVALID)
+                r->report.phase = PHASE_WAITING;
+        const bool passed = ask_standby(&s) && (r->facts.standby || is_healthy(&s, PROBE_MS));
+        /* Only news is worth another walk through the paths. */
+        if (is_stopping(r) || (passed != was_sound && !runner_is_unchanged(r)))
+                return;
+        runner_learn(r, passed ? EVENT_PROBE_PASSED : EVENT_PROBE_FAILED);
+        if (!passed)
+                set_problem(&s);
+        r->probe_passed = passed;
+        r->probed_ms = runner_now(r);
+}
