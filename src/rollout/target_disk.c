@@ -85,7 +85,7 @@ int disk_open_quietly(const char *path) {
 
 static errint_t digest_content(int path_fd, mode_t mode, struct target_digest *ret) {
         cleanup_fd int fd = S_ISREG(mode) ? disk_open_quietly(fd_path(path_fd, (char[32]){0})) : -1;
-        g_autofree char *buffer = g_malloc(CHUNK);
+        char buffer[CHUNK];
         bool is_empty = true;
         struct sha256 h;
 

@@ -87,8 +87,3 @@ bool target_file_same(const struct target_file *a, const struct target_file *b) 
                 return S_ISDIR(b->node.mode);
         return a->node.mode == b->node.mode && target_digest_equal(&a->digest, &b->digest);
 }
-
-bool target_file_matches(const struct target_file *f, const struct txn_node *node) {
-        return target_file_same(
-                f, &(struct target_file){.node = *node, .digest = target_digest_of(node->content)});
-}

@@ -26,10 +26,10 @@ errint_t local_add(GTree *files, const char *path, bool with_digest) {
 /* NOLINTNEXTLINE(misc-no-recursion): bounded by the length of a path */
 static char *add_entries(GTree *local, const char *directory, bool with_all_below) {
         g_autoptr(GPtrArray) names = NULL;
-        const bool is_mounted = disk_stat(directory).stx_attributes & STATX_ATTR_MOUNT_ROOT;
-        char *problem = disk_problem(
-                directory, with_all_below && is_mounted ? -EXDEV : disk_list(directory, &names));
 
+        if (with_all_below && disk_stat(directory).stx_attributes & STATX_ATTR_MOUNT_ROOT)
+                return disk_problem(directory, -EXDEV);
+        char *problem = disk_problem(directory, disk_list(directory, &names));
         for (guint i = 0; !problem && i < names->len; i++) {
                 g_autofree char *path = g_build_filename(directory, names->pdata[i], NULL);
                 const struct target_file other = {.path = path,

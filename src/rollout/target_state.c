@@ -67,7 +67,7 @@ static void forget(struct target_state *s) {
         forget_turn(s);
         g_clear_pointer(&s->installed, g_tree_unref);
         g_clear_pointer(&s->damage, g_free);
-        s->has_record = s->is_version_1 = false;
+        s->is_version_1 = false;
 }
 
 void target_state_done(struct target_state *s) {
@@ -232,7 +232,6 @@ static char *load_old(struct target_state *s) {
         convert_old(s, old, exists[OLD_PENDING]);
         for (int i = 0; i < OLD_RECORDS; i++)
                 target_record_done(&old[i]);
-        s->has_record = s->is_version_1;
         return problem;
 }
 
@@ -256,7 +255,7 @@ static char *load(struct target_state *s) {
         s->pending = g_steal_pointer(&turn.files);
         s->found = g_steal_pointer(&turn.found);
         s->pending_base = turn.base;
-        s->has_record = load_record(s, INSTALLED, &installed, &problem);
+        (void)load_record(s, INSTALLED, &installed, &problem);
         if (installed.files) {
                 g_tree_unref(s->installed);
                 s->installed = g_steal_pointer(&installed.files);

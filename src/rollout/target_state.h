@@ -8,7 +8,6 @@ struct target_state {
         char *directory, *contents;
         GTree *installed;       /* by the last turn that succeeded; empty if that is unknown */
         GTree *pending, *found; /* what an open turn installs and replaces; else NULL */
-        bool has_record;        /* of an installation, though perhaps a damaged one */
         bool lost_turn;         /* a turn is open, but its record is damaged */
         bool is_running;        /* a turn is open, and its process may still end it */
         char *damage;           /* the problem with a damaged record */

@@ -14,7 +14,7 @@
 
 #define LINKS_MAX 8U      /* followed within each other */
 #define FILES_MAX 200000U /* links to directories can multiply them */
-#define SEVERAL   ((uid_t)-1)
+#define SEVERAL   ((uid_t) - 1)
 
 struct take {
         const char *mountpoint;

@@ -1,6 +1,7 @@
 """An installation at a target that is killed, runs out of space, or meets another writer."""
 import collections
 import contextlib
+import itertools
 import os
 import re
 import shutil
@@ -8,7 +9,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from daemon import wait_until
+from daemon import BIN, wait_until
 from harness import at_least, eq, test
 from machine import need_program, run
 from test_target import Site, contents, write
@@ -150,6 +151,35 @@ def recovery_puts_local_changes_back_but_spares_a_running_turn(t):
         s.run('service', 'recover')
     eq((contents(s.target), s.saved()),
        ({'conf': 'fix', 'sub/gone': 'fix'}, ['fix', 'fix', 'later']))
+
+
+@test
+def a_recovery_that_is_killed_can_be_repeated(t):
+    s = Site(t)
+    found = {'conf': 'fix', 'sub/gone': 'old', **LOCAL}
+    for mode in ('merge', 'mirror'):
+        s.define('app', f'path = {s.app}\ntarget = {s.target}\ninstall = {mode}\nsettle = 100ms\n'
+                 f'reload = ! grep new {s.target}/conf || {{ kill -KILL $(cat {t.dir}/pid); }}\n')
+        with traced(s, '-e', 'trace=none') as (worker, strace):
+            (t.dir / 'pid').write_text(str(worker))
+            write(s.target, found)
+            s.change(NEW)
+            strace.wait(100)
+        (t.dir / mode).mkdir()
+        run('cp', '-a', s.etc, s.records, t.dir / mode)
+        for steps in itertools.count():
+            for directory in (s.etc, s.records):
+                shutil.rmtree(directory)
+                run('cp', '-a', t.dir / mode / directory.name, directory)
+            killed = subprocess.run([BIN / 'coterie', 'service', 'recover'], env={
+                **s.env, 'LD_PRELOAD': str(BIN / 'libdieatstep.so'), 'DIE_AFTER_STEPS': str(steps),
+                'ASAN_OPTIONS': 'verify_asan_link_order=0'}).returncode
+            s.run('service', 'recover')
+            eq((contents(s.target), os.listdir(s.etc), set(s.saved())), (found, ['app'], {'fix'}),
+               f'{mode}, step {steps}')
+            if not killed:
+                break
+        at_least(steps, 2, mode)
 
 
 @test

@@ -288,7 +288,7 @@ static Suite *target_plan_suite(void) {
         Suite *suite = suite_of("target_plan", tests, ARRAY_LEN(tests));
         TCase *seeds = tcase_create("seeds");
 
-        tcase_set_timeout(seeds, HANGS_MS / 1000);
+        tcase_set_timeout(seeds, HANGS_MS / 1000.0);
         tcase_add_loop_test(seeds, random_turns_lose_nothing_and_can_be_taken_back, 1, 9);
         suite_add_tcase(suite, seeds);
         return suite;

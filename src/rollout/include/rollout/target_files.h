@@ -61,5 +61,3 @@ bool target_file_has_bytes(const struct target_file *f);
 /* Whether type, mode and content agree. Owners are local, and so are directories' modes. NULL is a
  * missing file. */
 bool target_file_same(const struct target_file *a, const struct target_file *b);
-/* The same for a node with its content. It is false for NULL. */
-bool target_file_matches(const struct target_file *f, const struct txn_node *node);
