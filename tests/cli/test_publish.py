@@ -208,3 +208,24 @@ def only_root_sees_private_names_and_output(t):
             said = run(USER, *argv)
             eq([text for text in ('hidden-', 'SECRET') if text in said], [], said)
         says(run(USER, 'doctor'), 'app: check on')
+
+
+@test
+def a_published_file_stays_local_if_its_rollout_fails(t):
+    s = merging_site(t, {'conf': '1'})
+    write(s.d.mnt, {'single': '1'})
+    (t.dir / 'real').mkdir()
+    s.target.symlink_to(t.dir / 'real')
+    s.configure(f'install = merge\non_failure = revert\npath = {s.d.mnt}/single\n'
+                f'target = {s.etc}/single\ninstall = merge')
+    with s.runner():
+        s.wait()
+        write(s.etc, {'app/conf': '2', 'app/new': 'SICK', 'single': '2'})
+        publish(s, '--new')
+        s.wait(1)
+        eq((contents(s.app), contents(s.target)), ({'conf': '1'}, {'conf': '2', 'new': 'SICK'}))
+        eq(s.local_changes(), {'conf': 'changed', 'new': 'new', 'single': 'changed'})
+        write(s.target, {'new': '2'})
+        publish(s, 'conf', 'new', '../single')
+        s.wait()
+        eq((s.local_changes(), (s.d.mnt / 'single').read_text()), ({}, '2'))
