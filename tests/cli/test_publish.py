@@ -226,6 +226,6 @@ def a_published_file_stays_local_if_its_rollout_fails(t):
         eq((contents(s.app), contents(s.target)), ({'conf': '1'}, {'conf': '2', 'new': 'SICK'}))
         eq(s.local_changes(), {'conf': 'changed', 'new': 'new', 'single': 'changed'})
         write(s.target, {'new': '2'})
-        publish(s, 'conf', 'new', '../single')
+        publish(s, 'conf', 'new', f'{s.etc}/single')
         s.wait()
         eq((s.local_changes(), (s.d.mnt / 'single').read_text()), ({}, '2'))

@@ -96,7 +96,7 @@ def share(s):
         eq((contents(s.app), s.local_changes(), s.saved()), (contents(s.target), {}, []))
         s.install_package(3)
         s.run('put', s.app / 'conf.d/package.conf', input='add_header X-Package ours;\n')
-        s.wait()
+        says(s.wait(), 'saved')
         s.serves(3, 'ours', 2)
         eq(s.saved(), ['add_header X-Package 3;\n'])
 

@@ -27,7 +27,7 @@ const struct definition_target *selection_target(const struct definition *d, con
                 const char *below = resolve_below(t->local, path);
                 below = below || !root ? below : resolve_below(root, path);
                 if (below) {
-                        *ret_below = below;
+                        *ret_below = below[1] ? below : "";
                         return t;
                 }
         }
