@@ -4,6 +4,7 @@
 #include "rollout/target.h"
 #include "service/roster.h"
 #include "service/selection.h"
+#include "service/target_commands.h"
 
 #include <unistd.h>
 

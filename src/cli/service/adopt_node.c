@@ -8,8 +8,8 @@
 #include "mounted/mounted.h"
 #include "rollout/command.h"
 #include "rollout/paths.h"
-#include "rollout/target.h"
 #include "rollout/target_files.h"
+#include "target_commands.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
 #include "findings.h"
 
 #include "cli.h"
-#include "rollout/target.h"
+#include "target_commands.h"
 
 #include <sys/stat.h>
 

@@ -1,5 +1,7 @@
 /* target_commands.c: local changes in targets as people see them, and `coterie service diff`,
  * `discard` and `recover`. */
+#include "target_commands.h"
+
 #include "common/unified.h"
 #include "rollout/target_disk.h"
 #include "selection.h"

@@ -77,8 +77,3 @@ void target_changes_done(struct target_changes *changes);
  * them, except for ignored names, mount points and what another service has installed. *ret is set
  * after a problem too. */
 char *target_changes_read(const struct definition *d, bool with_new, struct target_changes *ret);
-
-/* Those without the new ones, as [{"path": LOCAL, "change": "changed"|"removed"}]. */
-char *target_local_changes(const struct definition *d, json_t **ret);
-/* One line on `n` such files, with the commands that show, publish and discard them; g_free it. */
-char *target_changes_text(const char *service, size_t n, const char *first_path);
