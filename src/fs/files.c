@@ -1,5 +1,6 @@
 /* files.c: open files. */
 #include "internal.h"
+#include "lock/reclaim.h"
 #include "lock/survivors.h"
 #include "write/page_merge.h"
 
@@ -163,6 +164,13 @@ static errint_t write_check(struct fs *fs, const struct handle *h, bool writebac
         return fs_writable(fs);
 }
 
+static bool keeps_stores(struct node *n) {
+        (void)pthread_mutex_lock(&n->lock);
+        bool keeps = mapping_keeps_stores(&n->mapping);
+        (void)pthread_mutex_unlock(&n->lock);
+        return keeps;
+}
+
 void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, uint64_t offset, const void *p, size_t n, int flags,
               bool kill_suid, bool writeback, struct fs_reply *r) {
         struct handle *h = handle_of(fh);
@@ -177,7 +185,8 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         if (!writeback)
                 opening_end(h);
         errint_t error = !writeback && sequence_take_loss(h->sequence) ? -EIO : write_check(fs, h, writeback);
-        if (error == 0 && writeback)
+        const bool away = error == -EROFS && writeback && keeps_stores(h->node);
+        if (away || (error == 0 && writeback))
                 error = mapping_write_back(h);
         bool by_program = !writeback && h->sequence && n > 0;
         if (error == 0 && by_program)
@@ -194,6 +203,7 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                                         .kill_suid = kill_suid && !writeback,
                                         .kill_sgid = c->kill_sgid,
                                         .mapped = writeback,
+                                        .unreserved = away,
                                         .now = fs_now(fs),
                                         .caller = handle_caller(h, writeback ? &h->opener : c)};
                 error = writeback ? page_merge_write(h->node, &w) : node_change(h->node, &w);
@@ -202,6 +212,8 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                 sequence_written(h, offset, p, n, error);
         if (writeback && error < 0) { /* the kernel would go on showing the page, and take it for clean */
                 sequence_fail(h->node, h->sequence, "a page of its mapping could not be written back");
+                mapping_lost_write(h->node);
+                reclaims_review(fs);
                 backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, h->node->ino);
         }
         if (error < 0)

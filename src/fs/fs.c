@@ -1,6 +1,7 @@
 /* fs.c: the request layer as a whole: start, timer, end, and what it is told of changes. */
 #include "internal.h"
 #include "lock/idle_claims.h"
+#include "lock/reclaim.h"
 #include "lock/rule_locks.h"
 #include "lock/strays.h"
 #include "lock/survivors.h"
@@ -28,6 +29,7 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->budget = budget_new();
         fs->lock_budget = lock_budget_new(fs->budget);
         fs->grants = grants_new();
+        fs->reclaims = reclaims_new();
         fs->unlinked = unlinked_new();
         fs->temps = temps_new();
         struct crash_table *losses = config->incomplete_table ? config->incomplete_table : config->crash_table;
@@ -74,6 +76,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         budget_log_limits(fs->budget, now_ms);
         if (atomic_load(&fs->paused))
                 return;
+        reclaims_ask(fs);
         strays_release(fs);
         path_uses_tick(fs, now_ms);
         survivors_tick(fs, now_ms);
@@ -145,6 +148,7 @@ void fs_free(struct fs *fs) {
         path_uses_free(fs->path_uses);
         unreported_free(fs->unreported);
         incomplete_free(fs->incomplete);
+        reclaims_free(fs->reclaims);
         grants_free(fs->grants);
         unlinked_free(fs->unlinked);
         rule_locks_free(fs->rule_locks);
@@ -246,6 +250,7 @@ static void forget_past(struct fs *fs, const struct change_set *changes, uint64_
 void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, bool local) {
         if (changes->n_locks > 0)
                 locks_changed(fs, changes, seq);
+        reclaims_changed(fs, changes);
         incomplete_changed(fs, changes);
         mapping_changed(fs, changes);
         rule_locks_changed(fs, changes, seq);

@@ -4,6 +4,7 @@
 #include "core/orphans.h"
 #include "internal.h"
 #include "lock/lock_request.h"
+#include "lock/reclaim.h"
 #include "lock/survivors.h"
 
 enum {
@@ -416,6 +417,11 @@ errint_t fs_load(struct fs *fs, struct dec *d) {
 void fs_load_writers(struct fs *fs, struct dec *d, bool lacks_ranges) {
         sequences_load(fs, d);
         grants_load(fs, d, lacks_ranges);
+}
+
+void fs_resume_absent(struct fs *fs) {
+        reclaims_lose_track(fs, shared_state_read(fs->config.state)->tree);
+        shared_state_done_read(fs->config.state);
 }
 
 static void truncate_again(const struct saved_truncation *t) {

@@ -155,6 +155,7 @@ struct gather_args {
         bool mapped;             /* a store through mmap: it takes no capabilities away */
         struct timestamp now;
         struct op_caller caller;
+        bool unreserved;         /* a store while the node is away, when no room can be reserved */
         uint64_t want;           /* out, with -EAGAIN: so many bytes more must be reserved (node_reserve) */
         bool misplaced;          /* out: the kernel put these bytes elsewhere in its cache than they belong */
         bool began;              /* out: it was the first of a gather */
@@ -234,6 +235,7 @@ struct flight {
         bool kill_sgid;      /* CONTENT: the operation before it takes setgid away */
         struct gate *gate;   /* FENCE, or an UNLOCK that somebody waits for */
         struct lock_request *lock;
+        struct reclaim_attempt *reclaim;
         struct temp *temp;   /* ADOPT of a file with a temporary name */
         struct flight *then; /* RESERVE_INO: the create that needs the numbers */
         struct lock_reservation reservation; /* UNLOCK */
@@ -261,7 +263,9 @@ struct flight {
 struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller *c, enum op_kind kind, struct fs_reply *reply);
 const void *flight_own(struct flight *f, const void *p, size_t n); /* a zero-terminated copy that lives as long as the flight */
 struct op_name flight_own_name(struct flight *f, const char *name);
+struct flight *flight_ref(struct flight *f);
 void flight_unref(struct flight *f);
+void flight_resume(struct flight *f); /* see reclaims_hold_back; eats the caller's reference */
 void flight_go(struct flight *f);                 /* launches, after those queued before on its node; eats the caller's reference */
 void flight_queue(struct node *n, struct flight *f); /* node->lock held; node_pump comes later; eats the caller's reference */
 void node_pump(struct node *n);
@@ -373,6 +377,7 @@ struct fs {
         _Atomic unsigned n_lost_handles; /* see fs/crash.h */
         struct grants *grants;       /* protected by handles_lock, as is: */
         GQueue guards;
+        struct reclaims *reclaims;
         _Atomic bool review_due;     /* locks or acknowledged writes may have been lost: see locks_review */
         pthread_mutex_t locks_lock;  /* before handles_lock */
         struct lock_request *lock_requests; /* that are not answered; protected by locks_lock */

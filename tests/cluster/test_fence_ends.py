@@ -1,4 +1,5 @@
 """A fence stops the holder of a lost lock, and only while it is one."""
+import fcntl
 import json
 import re
 import sys
@@ -16,7 +17,7 @@ UNIT = Path(__file__).resolve().parents[2] / 'systemd/coterie.service'
 TAKE_LEASE = b'\x16\0\0\0\1\1\4\5lease\4turn\x0560000\x010'  # see ctl/protocol.h
 # Runs each line of its input, and prints "ok" or the error.
 ACTOR = '''
-import errno, fcntl, os, struct, subprocess, sys, threading
+import errno, fcntl, os, sqlite3, struct, subprocess, sys, threading
 from fcntl import LOCK_EX, LOCK_SH, flock, lockf
 def lock(name, how=fcntl.flock):
     f = open('/mnt/' + name, 'w')
@@ -43,6 +44,8 @@ for line in sys.stdin:
         print('ok', flush=True)
     except OSError as e:
         print(errno.errorcode[e.errno], flush=True)
+    except sqlite3.Error as e:
+        print(e.sqlite_errorname, flush=True)
 '''
 
 
@@ -87,8 +90,14 @@ def stop_and_start(c, without=None):
 
 
 def restart_corosync(c):
+    """Node 1 has each of node 3's locks for a moment meanwhile."""
+    locks = json.loads(c.coterie(3, 'locks', '--json').stdout)
     c.script('kill', 3, 'corosync')
     c.wait_primary((1, 2), 30, synced=2)
+    for path in {lock['path'] for lock in locks if 'path' in lock}:
+        with (c.mnt(1) / path[1:]).open('a') as f:
+            fcntl.flock(f, fcntl.LOCK_EX)
+            fcntl.lockf(f, fcntl.LOCK_EX)
     c.script('start', 3, 'corosync')
     c.wait_primary(ALL, 60, synced=3)
 

@@ -62,6 +62,7 @@ def write_as_next_holder(c, name):
     with (c.mnt(1) / (name + '.lock')).open() as lock, (c.mnt(1) / name).open('r+') as f:
         for locked in (lock, f):
             fcntl.flock(locked, fcntl.LOCK_EX)
+        fcntl.lockf(f, fcntl.LOCK_EX)
         f.write('newer\n')
     if name.startswith('sqlite'):
         query(c, 1, name, "UPDATE t SET value = 'newer'")

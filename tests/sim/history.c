@@ -297,7 +297,7 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
                 g_hash_table_add(s->history->refused, history_request_key(&q->origin));
                 return;
         }
-        if (!r && error == -ENOLCK && fence_is_closed(q->fence)) {
+        if (!r && error == -ENOLCK && fence_refuses(q->fence)) {
                 g_hash_table_add(s->history->refused, history_request_key(&q->origin));
                 return;
         }

@@ -204,6 +204,7 @@ static errint_t lock_or_wait(struct lock_apply *a, struct place *p, struct claim
         if (!room_for(a, growth))
                 return -ENOLCK;
         take(a, p, c);
+        a->changes->locked = p->ino;
         return 0;
 }
 

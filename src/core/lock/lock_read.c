@@ -86,6 +86,15 @@ bool locks_conflict(const struct locks *l, uint64_t ino, const struct lock_owner
         return false;
 }
 
+bool locks_oppose(const struct locks *l, uint64_t ino, const struct lock_owner *owner, uint32_t flags, uint64_t start, uint64_t end) {
+        const struct place *p = place_find(l, ino);
+        const struct claim c = {.owner = *owner, .write = flags & LOCK_EXCLUSIVE, .flock = flags & LOCK_WHOLE, .start = start, .end = end};
+        for (size_t i = 0; p && i < p->held.n; i++)
+                if (claims_conflict(&p->held.items[i], &c))
+                        return true;
+        return false;
+}
+
 bool locks_held(const struct locks *l, uint64_t ino, const struct lock_owner *owner, bool flock) {
         const struct place *p = place_find(l, ino);
         for (size_t i = 0; p && i < p->held.n; i++)

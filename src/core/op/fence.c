@@ -7,7 +7,7 @@
 
 struct fence {
         _Atomic unsigned refs;
-        _Atomic bool closed;
+        _Atomic bool closed, suspended;
         _Atomic uint64_t epoch;
 };
 
@@ -37,6 +37,15 @@ void fence_close(struct fence *f) {
 
 bool fence_is_closed(const struct fence *f) {
         return f && atomic_load(&f->closed);
+}
+
+void fence_suspend(struct fence *f, bool suspended) {
+        if (f)
+                atomic_store(&f->suspended, suspended);
+}
+
+bool fence_refuses(const struct fence *f) {
+        return f && (atomic_load(&f->suspended) || atomic_load(&f->closed));
 }
 
 void fence_limit(struct fence *f, uint64_t epoch) {

@@ -54,7 +54,7 @@ void change_set_reset(struct change_set *s) {
         }
         s->n = s->n_locks = 0;
         s->limit = NULL;
-        s->refused_claim = 0;
+        s->locked = s->refused_claim = 0;
         version_list_done(&s->versions);
 }
 

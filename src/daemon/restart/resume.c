@@ -132,6 +132,8 @@ static errint_t load_mount(struct daemon *d, struct resume *r, struct fault *f) 
                                 holder_file_lacked_ranges(d->holders));
                 error = handover_check(&r->state, SECTION_WRITERS, f);
         }
+        if (!r->machine.continuation.in_place)
+                fs_resume_absent(d->fs);
         if (error == 0 && handover_has(&r->state, SECTION_CRASH)) {
                 fs_load_lost(d->fs, &sections[SECTION_CRASH]);
                 error = handover_check(&r->state, SECTION_CRASH, f);

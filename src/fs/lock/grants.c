@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "guard.h"
 #include "lock_request.h"
+#include "reclaim.h"
 
 #define RECORDED_RANGES_MAX 64u /* of a grant; more are recorded as the whole file */
 
@@ -25,6 +26,8 @@ struct grant {
         GArray *handles; /* uint64_t: the open files that it was taken through, while not lost */
         GArray *ranges;  /* struct range: what the owner believes to hold */
         GArray *lost_ranges; /* those among them that it has lost */
+        uint64_t doubt;      /* the number of the last one; 0: none. See grants_reclaimable */
+        bool disowned;
 };
 
 struct grants {
@@ -33,6 +36,7 @@ struct grants {
         _Atomic unsigned inherited; /* of them */
         _Atomic unsigned announced; /* and not yet added */
         _Atomic bool may_have_lost; /* false: none is lost */
+        uint64_t doubts;
 };
 
 /* --- processes */
@@ -128,12 +132,12 @@ static void insert(GArray *ranges, struct range added) {
 
 /* --- the set */
 
-static guint hash_id(gconstpointer p) {
+guint lock_id_hash(gconstpointer p) {
         const struct lock_id *id = p;
         return g_int64_hash(&id->ino) * 31 + g_int64_hash(&id->owner);
 }
 
-static gboolean equal_ids(gconstpointer a, gconstpointer b) {
+gboolean lock_ids_equal(gconstpointer a, gconstpointer b) {
         return lock_id_equal(*(const struct lock_id *)a, *(const struct lock_id *)b);
 }
 
@@ -150,7 +154,7 @@ static void grant_free(gpointer p) {
 struct grants *grants_new(void) {
         struct grants *g = NEW(struct grants);
 
-        g->all = g_hash_table_new_full(hash_id, equal_ids, grant_free, NULL);
+        g->all = g_hash_table_new_full(lock_id_hash, lock_ids_equal, grant_free, NULL);
         return g;
 }
 
@@ -161,6 +165,10 @@ void grants_free(struct grants *g) {
 
 bool grants_any(struct fs *fs) {
         return atomic_load(&fs->grants->count) > 0;
+}
+
+bool grants_any_announced(struct fs *fs) {
+        return atomic_load(&fs->grants->announced) > 0;
 }
 
 bool grants_any_inherited(struct fs *fs) {
@@ -367,7 +375,10 @@ static void add(struct fs *fs, struct lock_id id, uint64_t fh, struct range r,
         const struct state *s = shared_state_read(fs->config.state);
 
         (void)pthread_mutex_lock(&fs->handles_lock);
+        if (!r.exclusive && find(fs, id)) /* it may have been exclusive */
+                guards_unlocked(fs, id);
         struct grant *g = find_or_add(fs, id, who);
+        g->disowned = false;
         if (supersedes || has_handle(g, fh))
                 lock_again(g, r);
         if (!is_lost(g) && !has_handle(g, fh))
@@ -399,6 +410,7 @@ void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t 
                 subtract(g->ranges, (struct range){.start = start, .end = end});
                 subtract(g->lost_ranges, (struct range){.start = start, .end = end});
                 record(fs, g);
+                guards_unlocked(fs, id);
         }
         if (g && g->ranges->len == 0)
                 forget(fs, g);
@@ -408,16 +420,23 @@ void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t 
 enum grant_state grants_state(struct fs *fs, struct lock_id id) {
         (void)pthread_mutex_lock(&fs->handles_lock);
         const struct grant *g = find(fs, id);
-        enum grant_state state = !g ? GRANT_NONE : is_lost(g) ? GRANT_LOST : GRANT_HELD;
+        const bool held = g && !is_lost(g) && !reclaims_have(fs, id);
+        enum grant_state state = !g ? GRANT_NONE : held ? GRANT_HELD : GRANT_LOST;
         (void)pthread_mutex_unlock(&fs->handles_lock);
         return state;
+}
+
+static const struct grant *find_owned(struct fs *fs, struct lock_id id) {
+        const struct grant *g = find(fs, id);
+
+        return g && !g->disowned ? g : NULL;
 }
 
 GArray *grants_missing(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
         GArray *missing = g_array_new(FALSE, FALSE, sizeof(struct range));
 
         HOLD(&fs->handles_lock);
-        const struct grant *g = find(fs, id);
+        const struct grant *g = find_owned(fs, id);
         if (!id.flock)
                 append(missing, (struct range){.start = start, .end = end});
         else if (!g)
@@ -429,11 +448,11 @@ GArray *grants_missing(struct fs *fs, struct lock_id id, uint64_t start, uint64_
 
 bool grants_may_overlap(struct fs *fs, struct lock_id id, uint64_t start, uint64_t end) {
         HOLD(&fs->handles_lock);
-        const struct grant *g = find(fs, id);
+        const struct grant *g = find_owned(fs, id);
         for (guint i = 0; g && i < g->ranges->len; i++)
                 if (overlap(range_at(g->ranges, i), (struct range){.start = start, .end = end}))
                         return true;
-        return atomic_load(&fs->grants->announced) > 0;
+        return grants_any_announced(fs);
 }
 
 void fs_lease_taken(struct fs *fs, uint64_t owner, int32_t pid, uint32_t connection) {
@@ -544,6 +563,67 @@ GArray *grants_list_lost(struct fs *fs) {
         return all;
 }
 
+/* --- whether a lock may come back */
+
+GArray *grants_reclaimable(struct fs *fs, struct lock_id id) {
+        HOLD(&fs->handles_lock);
+        const struct grant *g = find(fs, id);
+        return g && !is_lost(g) && g->doubt == 0 ? g_array_copy(g->ranges) : NULL;
+}
+
+uint64_t grants_mark(struct fs *fs) {
+        return fs->grants->doubts;
+}
+
+void grants_doubt(struct fs *fs, struct lock_id id) {
+        struct grant *g = find(fs, id);
+
+        if (g)
+                g->doubt = ++fs->grants->doubts;
+}
+
+void grants_confirm(struct fs *fs, struct lock_id id, uint64_t mark) {
+        struct grant *g = find(fs, id);
+
+        if (g && g->doubt <= mark)
+                g->doubt = 0;
+}
+
+static void follow_name(struct fs *fs, const struct tree *t, const struct change *c) {
+        GHashTableIter iter;
+        gpointer key = NULL;
+
+        HOLD(&fs->handles_lock);
+        g_hash_table_iter_init(&iter, fs->grants->all);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                const struct grant *g = key;
+                if (g->id.ino != 0 && change_affects_path(t, c, g->id.ino))
+                        grants_doubt(fs, g->id);
+        }
+}
+
+void grants_follow_names(struct fs *fs, const struct change_set *changes) {
+        for (const struct change *c = changes->items; c < changes->items + changes->n; c++) {
+                if (!change_takes_name(c))
+                        continue;
+                follow_name(fs, shared_state_read(fs->config.state)->tree, c);
+                shared_state_done_read(fs->config.state);
+        }
+}
+
+void grants_disown(struct fs *fs, struct lock_id id) {
+        HOLD(&fs->handles_lock);
+        struct grant *g = find(fs, id);
+        if (g && is_lost(g))
+                g->disowned = true;
+}
+
+int32_t grants_process(struct fs *fs, struct lock_id id) {
+        const struct grant *g = find(fs, id);
+
+        return !g ? 0 : g->who.locker != 0 ? g->who.locker : g->who.opener;
+}
+
 /* --- calls */
 
 /* A descendant of the holder that has taken the same lock itself works under its own lock. */
@@ -636,7 +716,7 @@ void grants_save(struct fs *fs, struct enc *e) {
                 enc_u32(e, (uint32_t)g->who.locker);
                 enc_u32(e, (uint32_t)g->who.opener);
                 save_ranges(g->ranges, e);
-                save_ranges(g->lost_ranges, e);
+                save_ranges(reclaims_have(fs, g->id) ? g->ranges : g->lost_ranges, e);
         }
         enc_varint(e, 0);
 }

@@ -1,8 +1,8 @@
 /* grants.h: the locks that processes on this node were granted, and have not given up.
  *
  * The lock table says who has a lock; this module says who believes so. The two differ after the
- * node was excluded: a grant is *lost* then, and stays until its owner has released or taken
- * again all that it covered.
+ * node was excluded. Unless the lock comes back (reclaim.h), the grant is *lost* then, and stays
+ * until its owner has released or taken again all that it covered.
  *
  * A call is made *under* a grant if it goes through an open file that the lock was taken through,
  * or if it comes from the process that took the lock or opened that file, or from a descendant of
@@ -31,6 +31,10 @@ struct lock_id {
 static inline bool lock_id_equal(struct lock_id a, struct lock_id b) {
         return a.ino == b.ino && a.owner == b.owner && a.flock == b.flock;
 }
+
+/* For hash tables whose keys begin with a struct lock_id. */
+guint lock_id_hash(gconstpointer id);
+gboolean lock_ids_equal(gconstpointer a, gconstpointer b);
 
 static inline bool lock_ids_have(const GArray *ids, struct lock_id id) {
         for (guint i = 0; i < ids->len; i++)
@@ -61,8 +65,9 @@ enum grant_state { GRANT_NONE, GRANT_HELD, GRANT_LOST };
 
 struct grants *grants_new(void);
 void grants_free(struct grants *g);
-/* These three take no lock. */
+/* These four take no lock. */
 bool grants_any(struct fs *fs);
+bool grants_any_announced(struct fs *fs);
 bool grants_any_inherited(struct fs *fs);
 bool grantees_cover(struct grantees who, const struct ancestry *caller);
 
@@ -101,6 +106,19 @@ void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id);
  * shared locks, which that history may have applied. With the state's lock. */
 void grants_replaced(struct fs *fs, const struct state *s, const struct state *old,
                      const GArray *downgrading);
+/* The ranges of a grant that may come back: struct range; the caller's. NULL if it is lost, or in
+ * doubt: since the last change that succeeded under it, a write under it was lost, or another node
+ * has removed or moved its file. No lock may be held for these three. */
+GArray *grants_reclaimable(struct fs *fs, struct lock_id id);
+void grants_follow_names(struct fs *fs, const struct change_set *changes); /* of another node */
+/* If the grant is lost, what the table has of it counts as a stray, until its owner locks again. */
+void grants_disown(struct fs *fs, struct lock_id id);
+/* The caller holds handles_lock for these four. */
+uint64_t grants_mark(struct fs *fs); /* how many doubts there have been */
+void grants_doubt(struct fs *fs, struct lock_id id);
+void grants_confirm(struct fs *fs, struct lock_id id, uint64_t mark); /* ends those up to it */
+int32_t grants_process(struct fs *fs, struct lock_id id);             /* 0: unknown */
+
 /* Whether the table has the lock. With the state's lock; takes none. */
 bool lock_is_held(struct fs *fs, const struct state *s, struct lock_id id);
 

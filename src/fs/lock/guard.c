@@ -3,6 +3,7 @@
 
 #include "core/mapping_claim.h"
 #include "internal.h"
+#include "reclaim.h"
 #include "survivors.h"
 
 struct fs_guard {
@@ -10,16 +11,35 @@ struct fs_guard {
         uint64_t ino;  /* whose content is changed; 0: it is another kind of change */
         GArray *locks; /* struct lock_id */
         struct fence *fence;
+        uint64_t mark; /* see grants_mark */
+        bool unlocked; /* see guards_unlocked */
+        bool answered;
         GList link; /* in fs->guards */
 };
+
+/* handles_lock is held. */
+static void update_suspension(const struct fs_guard *g) {
+        bool pending = false;
+
+        for (guint i = 0; i < g->locks->len && !pending; i++)
+                pending = reclaims_have(g->fs, g_array_index(g->locks, struct lock_id, i));
+        if (pending && g->unlocked)
+                fence_close(g->fence);
+        fence_suspend(g->fence, pending);
+}
 
 /* Takes the array. handles_lock is held. */
 static struct fs_guard *guard_add(struct fs *fs, uint64_t ino, GArray *locks) {
         struct fs_guard *g = NEW(struct fs_guard);
 
-        *g = (struct fs_guard){
-                .fs = fs, .ino = ino, .locks = locks, .fence = fence_new(), .link.data = g};
+        *g = (struct fs_guard){.fs = fs,
+                               .ino = ino,
+                               .locks = locks,
+                               .fence = fence_new(),
+                               .mark = grants_mark(fs),
+                               .link.data = g};
         g_queue_push_tail_link(&fs->guards, &g->link);
+        update_suspension(g);
         return g;
 }
 
@@ -39,7 +59,7 @@ static struct fs_guard *guard_new(struct fs *fs, uint64_t ino, const struct hand
         const struct state *s = shared_state_read(fs->config.state);
         (void)pthread_mutex_lock(&fs->handles_lock);
         bool lost = grants_covering(fs, &caller, h, mapped, locks);
-        if (may_claim && lock_is_held(fs, s, claim))
+        if (may_claim && (lock_is_held(fs, s, claim) || reclaims_have(fs, claim)))
                 (void)g_array_append_vals(locks, &claim, 1);
         if (lost || locks->len > 0)
                 g = guard_add(fs, ino, locks);
@@ -83,6 +103,25 @@ bool guard_is_fenced(const struct fs_guard *g) {
         return fence_is_closed(fs_guard_fence(g));
 }
 
+bool guard_is_suspended(const struct fs_guard *g) {
+        return fence_refuses(fs_guard_fence(g)) && !guard_is_fenced(g);
+}
+
+void guard_answered(struct fs_guard *g, bool lost) {
+        if (!g)
+                return;
+        (void)pthread_mutex_lock(&g->fs->handles_lock);
+        g->answered = true;
+        for (guint i = 0; i < g->locks->len; i++) {
+                const struct lock_id id = g_array_index(g->locks, struct lock_id, i);
+                if (lost)
+                        grants_doubt(g->fs, id);
+                else
+                        grants_confirm(g->fs, id, g->mark);
+        }
+        (void)pthread_mutex_unlock(&g->fs->handles_lock);
+}
+
 bool guard_locks_file(const struct fs_guard *g) {
         for (guint i = 0; g && i < g->locks->len; i++)
                 if (g_array_index(g->locks, struct lock_id, i).ino == g->ino)
@@ -107,6 +146,8 @@ void guard_merge(struct fs_guard **into, const struct fs_guard *from) {
         }
         if (guard_is_fenced(from))
                 fence_close((*into)->fence);
+        (*into)->unlocked |= from->unlocked;
+        update_suspension(*into);
         (void)pthread_mutex_unlock(&from->fs->handles_lock);
 }
 
@@ -124,6 +165,31 @@ GArray *guards_files(struct fs *fs, struct lock_id id) {
         }
         (void)pthread_mutex_unlock(&fs->handles_lock);
         return inos;
+}
+
+void guards_suspend(struct fs *fs, struct lock_id id) {
+        for (const GList *l = fs->guards.head; l; l = l->next)
+                if (guard_has(l->data, id))
+                        update_suspension(l->data);
+}
+
+void guards_unlocked(struct fs *fs, struct lock_id id) {
+        for (const GList *l = fs->guards.head; l; l = l->next) {
+                struct fs_guard *g = l->data;
+                if (!guard_has(g, id))
+                        continue;
+                g->unlocked = true;
+                update_suspension(g);
+        }
+}
+
+bool guards_lose_write(struct fs *fs, struct lock_id id) {
+        for (const GList *l = fs->guards.head; l; l = l->next) {
+                const struct fs_guard *g = l->data;
+                if (g->ino != 0 && !g->answered && guard_is_fenced(g) && guard_has(g, id))
+                        return true;
+        }
+        return false;
 }
 
 void guards_lost(struct fs *fs, struct lock_id id) {

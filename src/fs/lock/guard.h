@@ -1,6 +1,6 @@
 /* guard.h: ties a change that has not been answered yet to the locks that it was made under
  * (grants.h). If one of them is lost, the guard's fence closes, and the change is not sent, or
- * not sent again.
+ * not sent again. While one of them is pending (reclaim.h), the fence is suspended.
  *
  * Private to fs, but for fs_guard_*. Any thread. A change that is made under no lock has the guard
  * NULL, which all functions accept. Protected by fs->handles_lock, which the functions take unless
@@ -19,6 +19,9 @@ struct fs_guard *guard_for_write(struct node *n, const struct handle *h, int32_t
 void guard_merge(struct fs_guard **into, const struct fs_guard *from);
 struct fence *guard_fence_ref(const struct fs_guard *g); /* a new fence if there is no guard */
 bool guard_is_fenced(const struct fs_guard *g);          /* takes no lock */
+bool guard_is_suspended(const struct fs_guard *g);       /* and not fenced; takes no lock */
+/* The cluster has applied the change, or it was a write and is lost. No lock may be held. */
+void guard_answered(struct fs_guard *g, bool lost);
 /* Whether one of its locks is on the file that is changed. Only for its creator; takes no lock. */
 bool guard_locks_file(const struct fs_guard *g);
 
@@ -26,6 +29,9 @@ bool guard_locks_file(const struct fs_guard *g);
  * caller's. NULL if there are none. */
 GArray *guards_files(struct fs *fs, struct lock_id id);
 
-/* The caller holds handles_lock for these two. */
+/* The caller holds handles_lock for the rest. */
+void guards_suspend(struct fs *fs, struct lock_id id);    /* it is now pending, or no longer */
+void guards_unlocked(struct fs *fs, struct lock_id id);   /* what comes back may not cover them */
+bool guards_lose_write(struct fs *fs, struct lock_id id); /* a fenced one is still unanswered */
 void guards_lost(struct fs *fs, struct lock_id id);
 void guards_replaced(struct fs *fs, const struct state *s);

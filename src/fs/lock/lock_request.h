@@ -54,6 +54,11 @@ void locks_withdraw(struct fs *fs, uint64_t number,
                     void (*finish)(struct flight *f, const struct op_result *r),
                     struct lock_request *q);
 
+/* For a lock operation without a request: its flight's `prepare`, and a part of its `finish`. */
+errint_t lock_flight_charge(struct flight *f);
+void lock_flight_recount(struct flight *f);
+void locks_lost(struct fs *fs); /* some guards were fenced; no lock may be held */
+
 /* lock_owners.c: which owners have locked through each handle. All but the last take
  * fs->handles_lock. */
 void owner_add(struct handle *h, uint64_t owner, bool flock);

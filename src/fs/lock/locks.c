@@ -10,6 +10,7 @@
 #include "internal.h"
 
 #include "lock_request.h"
+#include "reclaim.h"
 #include "strays.h"
 #include <fcntl.h>
 
@@ -27,6 +28,17 @@ static errint_t admit(struct fs *fs, const struct op *op, struct lock_reservatio
 static void release_reservation(struct fs *fs, const struct op *op, const struct lock_reservation *reservation) {
         lock_budget_finish(fs->lock_budget, shared_state_read(fs->config.state), op, reservation);
         shared_state_done_read(fs->config.state);
+}
+
+errint_t lock_flight_charge(struct flight *f) {
+        struct lock_owner o = self(f->fs, f->op.lock.owner);
+        errint_t r = lock_budget_admit(f->fs->lock_budget, shared_state_read(f->fs->config.state), &o, &f->op, &f->reservation);
+        shared_state_done_read(f->fs->config.state);
+        return r;
+}
+
+void lock_flight_recount(struct flight *f) {
+        release_reservation(f->fs, &f->op, &f->reservation);
 }
 
 /* --- operations that release --- */
@@ -229,7 +241,8 @@ static void request_done(struct flight *f, const struct op_result *r) {
         struct lock_owner o = self(fs, q->op.lock.owner);
         bool queued = r->error == 0 && r->offset != 0, granted_unseen = false;
         const struct state *s = shared_state_read(fs->config.state);
-        bool held = locks_held(s->locks, q->op.lock.ino, &o, q->op.lock.flags & LOCK_WHOLE);
+        bool held = reclaim_is_pending(fs, request_id(q)) ? request_is_covered(q, s, &o) /* other ranges may be back */
+                                                          : locks_held(s->locks, q->op.lock.ino, &o, q->op.lock.flags & LOCK_WHOLE);
         (void)pthread_mutex_lock(&fs->locks_lock);
         q->in_flight = false;
         if (queued && q->granted_seq == 0) {
@@ -355,6 +368,7 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
         if (error == 0) {
                 grants_unlocked(fs, (struct lock_id){h->node->ino, owner, flock}, start, end);
                 handle_record_unlocked(h, (struct lock_id){h->node->ino, owner, flock});
+                reclaims_review(fs);
         }
         if (error < 0 || !held) {
                 r->ops->err(r, error);
@@ -435,6 +449,7 @@ bool locks_closing(struct handle *h, uint64_t owner) {
                 grants_unlocked(fs, (struct lock_id){h->node->ino, owner, false}, 0, UINT64_MAX);
         if (locked_through)
                 handle_record_unlocked(h, (struct lock_id){h->node->ino, owner, false});
+        reclaims_review(fs);
         return held;
 }
 
@@ -452,6 +467,7 @@ void locks_released(struct handle *h) {
         (void)pthread_mutex_unlock(&fs->handles_lock);
         for (size_t i = 0; i < n; i++)
                 grants_unlocked(fs, (struct lock_id){h->node->ino, owners[i].owner, owners[i].flock}, 0, UINT64_MAX);
+        reclaims_review(fs);
         if (n > 0)
                 (void)node_flush(h->node);
         for (size_t i = 0; i < n; i++)
@@ -473,6 +489,11 @@ static void locks_review(struct fs *fs, bool primary) {
         g_ptr_array_unref(all);
 }
 
+void locks_lost(struct fs *fs) {
+        atomic_store(&fs->review_due, true);
+        locks_review(fs, false);
+}
+
 void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq) {
         uint64_t incarnation = changes->n_locks > 0 && backend_of(fs)->self ? self(fs, 0).incarnation : 0;
         bool lost = false;
@@ -481,8 +502,11 @@ void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq
                 if (ev->incarnation != incarnation)
                         continue;
                 if (ev->number == 0) {
+                        const struct lock_id id = {ev->ino, ev->owner, ev->flock};
+                        const bool pending = reclaim_begin(fs, id);
                         const struct state *s = shared_state_read(fs->config.state);
-                        grants_lost(fs, s->tree, (struct lock_id){ev->ino, ev->owner, ev->flock});
+                        if (!pending)
+                                grants_lost(fs, s->tree, id);
                         if (ev->ino != 0)
                                 lock_budget_recount(fs->lock_budget, s, ev->ino, ev->owner, ev->flock);
                         shared_state_done_read(fs->config.state);
@@ -501,10 +525,8 @@ void locks_changed(struct fs *fs, const struct change_set *changes, uint64_t seq
                 }
                 (void)pthread_mutex_unlock(&fs->locks_lock);
         }
-        if (lost) {
-                atomic_store(&fs->review_due, true);
-                locks_review(fs, false);
-        }
+        if (lost)
+                locks_lost(fs);
 }
 
 /* One that can be answered, or has to be sent again, by seq; a reference. */
@@ -521,6 +543,7 @@ static struct lock_request *next_settled(struct fs *fs, uint64_t seq) {
 
 void fs_locks_stable(struct fs *fs, uint64_t seq) {
         struct lock_request *q;
+        reclaims_primary(fs); /* before those who wait for the same locks */
         if (atomic_exchange(&fs->review_due, false))
                 locks_review(fs, true);
         while ((q = next_settled(fs, seq))) {
@@ -541,6 +564,7 @@ void locks_replaced(struct fs *fs, const struct state *old) {
         if (!backend_of(fs)->self)
                 return;
         lock_budget_recount_all(fs->lock_budget, s);
+        reclaims_lose_track(fs, s->tree);
         struct lock_owner o = self(fs, 0);
         g_autoptr(GArray) downgrading = g_array_new(FALSE, FALSE, sizeof(struct lock_id));
         (void)pthread_mutex_lock(&fs->locks_lock);

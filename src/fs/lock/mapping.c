@@ -1,9 +1,11 @@
 /* mapping.c: see mapping.h. */
 #include "mapping.h"
 
+#include "base/hold.h"
 #include "core/mapping_claim.h"
 #include "idle_claims.h"
-#include "internal.h"
+#include "lock_request.h"
+#include "reclaim.h"
 #include "strays.h"
 
 #include <fcntl.h>
@@ -77,7 +79,12 @@ static uint32_t foreign_locker(struct fs *fs, uint64_t ino) {
         return search.found;
 }
 
-/* The operation has no process: a process that holds a lock loses its place in the queues. */
+bool mapping_has_foreign_locker(struct fs *fs, uint64_t ino) {
+        return foreign_locker(fs, ino) != 0;
+}
+
+/* The operation has no process: a process that holds a lock loses its place in the queues. A claim
+ * counts as one lock of the user who opened the file. */
 static struct flight *claim_flight(struct node *n, enum op_kind kind, uint64_t end, uint32_t uid,
                                    struct fs_reply *r) {
         struct flight *f = flight_new(n->fs, n, NULL, kind, r);
@@ -91,23 +98,6 @@ static struct flight *claim_flight(struct node *n, enum op_kind kind, uint64_t e
         return f;
 }
 
-/* A claim counts as one lock of the user who opened the file. */
-static errint_t charge(struct flight *f) {
-        struct fs *fs = f->fs;
-        struct lock_owner self = {.owner = MAPPING_OWNER};
-        backend_of(fs)->self(backend_of(fs)->ctx, &self.node, &self.incarnation);
-        const struct state *s = shared_state_read(fs->config.state);
-        errint_t r = lock_budget_admit(fs->lock_budget, s, &self, &f->op, &f->reservation);
-        shared_state_done_read(fs->config.state);
-        return r;
-}
-
-static void recount(struct flight *f) {
-        const struct state *s = shared_state_read(f->fs->config.state);
-        lock_budget_finish(f->fs->lock_budget, s, &f->op, &f->reservation);
-        shared_state_done_read(f->fs->config.state);
-}
-
 /* --- taking and releasing the claim --- */
 
 static struct mapping mapping_of(struct node *n) {
@@ -118,7 +108,7 @@ static struct mapping mapping_of(struct node *n) {
 }
 
 static void released(struct flight *f, const struct op_result *r) {
-        recount(f);
+        lock_flight_recount(f);
         if (r->error < 0) /* see mapping_needs */
                 strays_suspect(f->fs);
 }
@@ -223,7 +213,7 @@ bool mapping_needs(struct fs *fs, uint64_t ino, uint64_t owner) {
                 return true;
         CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
         struct mapping m = n ? mapping_of(n) : (struct mapping){0};
-        return m.claimed > 0 || m.blocked;
+        return (m.claimed > 0 && !m.forfeited) || m.blocked;
 }
 
 enum { SAVED_CLAIMED = 1, SAVED_DIRECT = 2, SAVED_STORED = 4, SAVED_SAW = 8, SAVED_BLOCKED = 16 };
@@ -304,7 +294,7 @@ static void open_decided(struct flight *f, const struct op_result *r) {
         errint_t error = r->error;
 
         if (claims)
-                recount(f);
+                lock_flight_recount(f);
         if (f->opening.notices != mapping_of(n).notices)
                 f->opening.tries = 0;
         bool in_use = claims ? error == -EAGAIN : error == 0 && is_foreign(c) && c.stored;
@@ -343,14 +333,14 @@ static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs
         f->opening.kind = kind;
         f->opening.tries = tries;
         f->opening.notices = mapping_of(h->node).notices;
-        f->prepare = claims ? charge : NULL;
+        f->prepare = claims ? lock_flight_charge : NULL;
         f->finish = open_decided;
         flight_go(f);
 }
 
 static void background_claim_done(struct flight *f, const struct op_result *r) {
         struct mapping *m = &f->node->mapping;
-        recount(f);
+        lock_flight_recount(f);
         (void)pthread_mutex_lock(&f->node->lock);
         m->trusted = m->trusted || (r->error == 0 && m->claimed > 0);
         if (f->op.lock.end == MAPPING_STORED) {
@@ -366,7 +356,7 @@ static void background_claim_done(struct flight *f, const struct op_result *r) {
 /* Nobody waits for the result: it shows in the lock table. */
 static struct flight *background_claim(struct node *n, uint64_t end, uint32_t uid) {
         struct flight *f = claim_flight(n, OP_LOCK, end, uid, NULL);
-        f->prepare = charge;
+        f->prepare = lock_flight_charge;
         f->finish = background_claim_done;
         return f;
 }
@@ -430,10 +420,17 @@ void mapping_open(struct handle *h, enum open_kind kind, struct fs_reply *r) {
 
 /* --- while the file is open --- */
 
+static bool is_pending(struct node *n) {
+        return reclaim_is_pending(n->fs, (struct lock_id){.ino = n->ino, .owner = MAPPING_OWNER});
+}
+
 /* Read the flags before the table: an announcement shows in the table before its flag is reset. */
 static bool is_lost(struct node *n) {
+        const bool pending = is_pending(n);
         struct mapping m = mapping_of(n);
-        if (!m.stored || m.announcing)
+        if (m.forfeited)
+                return true;
+        if (!m.stored || m.announcing || pending)
                 return false;
         struct claim c = claim_of(n->fs, n->ino);
         return !(c.ours && c.stored); /* also if the next holder has removed the file */
@@ -442,6 +439,7 @@ static bool is_lost(struct node *n) {
 errint_t mapping_write_back(struct handle *h) {
         struct node *n = h->node;
         bool trusted = mapping_of(n).trusted; /* before the table, as in is_lost */
+        const bool pending = is_pending(n);
         struct claim c = claim_of(n->fs, n->ino);
         if (!c.enabled)
                 return 0;
@@ -449,7 +447,7 @@ errint_t mapping_write_back(struct handle *h) {
                 set_mode(h, MAPPING_MODE_CLAIMED);
         struct flight *f = background_claim(n, MAPPING_STORED, h->opener.uid);
         (void)pthread_mutex_lock(&n->lock);
-        if (!n->mapping.stored && !is_foreign(c) && (c.ours || !trusted)) {
+        if (!n->mapping.stored && !is_foreign(c) && (c.ours || pending || !trusted)) {
                 n->mapping.announcing = true;
                 queue_claim(n, steal_pointer(&f));
         }
@@ -464,11 +462,35 @@ errint_t mapping_write_back(struct handle *h) {
 }
 
 void mapping_rejoined(struct node *n) {
-        if (!mapping_of(n).trusted || claim_of(n->fs, n->ino).ours)
+        if (!mapping_of(n).trusted || is_pending(n) || claim_of(n->fs, n->ino).ours)
                 return;
         (void)pthread_mutex_lock(&n->lock);
         n->mapping.trusted = n->mapping.granted = false;
         (void)pthread_mutex_unlock(&n->lock);
+}
+
+GArray *mapping_reclaimable(struct fs *fs, uint64_t ino) {
+        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
+        const struct mapping m = n ? mapping_of(n) : (struct mapping){0};
+        const struct range r = {MAPPING_CLAIMED, m.stored ? MAPPING_STORED : MAPPING_CLAIMED, true};
+
+        if (m.claimed == 0 || m.blocked || m.lost_write || m.forfeited ||
+            !claim_of(fs, ino).enabled)
+                return NULL;
+        return g_array_append_vals(g_array_new(FALSE, FALSE, sizeof(r)), &r, 1);
+}
+
+void mapping_forfeit(struct fs *fs, uint64_t ino) {
+        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
+        if (!n)
+                return;
+        HOLD(&n->lock);
+        n->mapping.forfeited = n->mapping.stored;
+}
+
+void mapping_lost_write(struct node *n) {
+        HOLD(&n->lock);
+        n->mapping.lost_write = n->mapping.lost_write || n->mapping.stored;
 }
 
 static bool is_mapped_elsewhere(struct fs *fs, uint64_t ino) {

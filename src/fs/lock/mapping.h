@@ -18,6 +18,8 @@
 #include "fs/fs.h"
 #include "mapping_log.h"
 
+#include <glib.h>
+
 struct flight;
 struct fs;
 struct handle;
@@ -43,6 +45,8 @@ struct mapping {
         bool announcing;          /* MAPPING_STORED is being taken */
         bool saw_stores;          /* another node stored while direct handles were open */
         bool blocked;             /* see block_if_abandoned */
+        bool lost_write;          /* of the file, since it has stored */
+        bool forfeited;           /* it had stored and lost the claim, whatever the table says */
 };
 
 enum open_kind {
@@ -61,6 +65,16 @@ errint_t mapping_write_back(struct handle *h);
 /* This node is a member again, and has no dirty page from before that another node has changed.
  * If it has lost its claim without having stored, the next store takes a new one. */
 void mapping_rejoined(struct node *n);
+/* The claim as an array of one struct range, if it may come back (reclaim.h); else NULL. */
+GArray *mapping_reclaimable(struct fs *fs, uint64_t ino);
+bool mapping_has_foreign_locker(struct fs *fs, uint64_t ino); /* a record lock of another node */
+void mapping_forfeit(struct fs *fs, uint64_t ino); /* it will not; the state's lock may be held */
+void mapping_lost_write(struct node *n);
+/* Whether stores are accepted, and kept, while the node is away. The kernel cannot keep a page
+ * whose write-back fails, and the claim is likely to come back. The node's lock is held. */
+static inline bool mapping_keeps_stores(const struct mapping *m) {
+        return m->stored && !m->announcing && !m->forfeited && !m->lost_write;
+}
 /* Other nodes may not know yet that this one has stored. */
 bool mapping_is_announcing(struct node *n);
 /* -EBUSY: another node has stored through a mapping. */

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "core/op_traits.h"
+#include "lock/reclaim.h"
 
 struct timestamp fs_now(struct fs *fs) {
         struct timestamp t;
@@ -37,8 +38,9 @@ struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller 
         return f;
 }
 
-static void flight_ref(struct flight *f) {
+struct flight *flight_ref(struct flight *f) {
         (void)atomic_fetch_add(&f->refs, 1);
+        return f;
 }
 
 void flight_unref(struct flight *f) {
@@ -236,6 +238,8 @@ static void launch_to_backend(struct flight *f) {
         struct payload payload = {0};
         errint_t r = f->node && atomic_load(&f->node->gone) ? -ESTALE : is_refused(f) ? -EIO : f->prepare ? f->prepare(f) : 0;
         struct op op = f->op; /* the flight's own stays as it is: it may have to be applied to an orphan, by another thread */
+        if (r == 0 && guard_is_suspended(f->guard))
+                r = fs_writable(fs);
         for (size_t i = 0; i < ARRAY_LEN(f->named) && r == 0; i++)
                 r = f->named[i] != 0 ? incomplete_check(fs, f->named[i]) : 0;
         if (unchanged_omits(&f->unchanged))
@@ -270,6 +274,8 @@ static void launch_to_backend(struct flight *f) {
  * orphan then): else the older would overwrite the newer. While its path is in doubt, only the cluster can say whether it may. */
 static bool flight_launch(struct flight *f, bool alone) {
         uint64_t ino;
+        if (reclaims_hold_back(f))
+                return false;
         bool in_doubt = sequences_bind(f->sequences, f->fence) || path_use_bind(f->use, f->fence);
         if (f->node && atomic_load(&f->node->temp.in_doubt)) { /* see struct temp_mark */
                 if (alone)
@@ -335,6 +341,24 @@ void node_pump(struct node *n) {
         (void)pthread_mutex_unlock(&n->lock);
 }
 
+/* It has no node, and so no queue. Eats the caller's reference. */
+static void launch_alone(struct flight *f) {
+        if (!reclaims_hold_back(f)) {
+                (void)path_use_bind(f->use, f->fence);
+                launch_to_backend(flight_ref(f));
+        }
+        flight_unref(f);
+}
+
+void flight_resume(struct flight *f) {
+        if (!f->node) {
+                launch_alone(f);
+                return;
+        }
+        node_pump(f->node);
+        flight_unref(f);
+}
+
 void flight_go(struct flight *f) {
         struct node *n = f->node ? node_ref(f->node) : NULL;
         if (f->w.reply && op_kind_has(f->op.kind, OP_KEPT_IF_LOST))
@@ -342,10 +366,7 @@ void flight_go(struct flight *f) {
         if (f->use)
                 f->fence = guard_fence_ref(f->guard);
         if (!n) {
-                (void)path_use_bind(f->use, f->fence);
-                flight_ref(f);
-                launch_to_backend(f);
-                flight_unref(f);
+                launch_alone(f);
                 return;
         }
         (void)pthread_mutex_lock(&n->lock);
@@ -426,8 +447,12 @@ static void content_answered(struct flight *f, const struct op_result *r) {
                 n->error_seen = false;
                 (void)pthread_mutex_unlock(&n->lock);
         }
-        if (r->error < 0)
+        if (r->error < 0) {
                 fail_sequences(f, r->error);
+                guard_answered(f->guard, true);
+                mapping_lost_write(n);
+                reclaims_review(fs);
+        }
         bool moved = (f->op.write.flags & WRITE_APPEND) && r->offset != f->kernel_offset;
         if (r->error < 0 || moved || f->unchanged.state == UNCHANGED_WRONG) /* the kernel's pages show what is not in the file, or not there */
                 backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, n->ino);
@@ -481,6 +506,8 @@ void flight_done(void *ctx, const struct op_result *result) {
                 path_uses_confirm(f->fs, f->use_mark, f->epoch);
         if (f->failed < 0 && r.error == 0)
                 r.error = f->failed;
+        if (r.error == 0 && !f->orphaned)
+                guard_answered(f->guard, false);
         if (f->kind == FLIGHT_CONTENT)
                 content_answered(f, &r);
         if (f->finish)

@@ -310,7 +310,7 @@ static errint_t gather_room(struct node *n, const struct tree *t, const struct e
 /* Room in the store was reserved for all that is gathered, by the caller, who holds no locks then. */
 static errint_t gather_reserved(const struct node *n, const struct tree *t, uint64_t more, struct gather_args *w) {
         uint64_t need = n->g.edit.data_bytes + more + 1024 /* the head */;
-        if (need <= n->g.reserved || node_is_unlinked(n, t))
+        if (need <= n->g.reserved || w->unreserved || node_is_unlinked(n, t))
                 return 0;
         w->want = need - n->g.reserved;
         return -EAGAIN;

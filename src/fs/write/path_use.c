@@ -195,15 +195,19 @@ static bool is_below(const struct tree *t, uint64_t ino, uint64_t dir) {
         return ino == dir;
 }
 
-static bool is_affected(const struct path_use *u, const struct tree *t, const struct change *c) {
-        for (size_t i = 0; i < ARRAY_LEN(u->inos); i++)
-                if (c->is_dir ? is_below(t, u->inos[i], c->ino) : u->inos[i] == c->ino)
-                        return true;
-        return false;
+bool change_takes_name(const struct change *c) {
+        return c->kind == CHANGE_ENTRY_DEL || c->kind == CHANGE_INODE_GONE;
 }
 
-static bool takes_name(const struct change *c) {
-        return c->kind == CHANGE_ENTRY_DEL || c->kind == CHANGE_INODE_GONE;
+bool change_affects_path(const struct tree *t, const struct change *c, uint64_t ino) {
+        return c->is_dir ? is_below(t, ino, c->ino) : ino == c->ino;
+}
+
+static bool is_affected(const struct path_use *u, const struct tree *t, const struct change *c) {
+        for (size_t i = 0; i < ARRAY_LEN(u->inos); i++)
+                if (change_affects_path(t, c, u->inos[i]))
+                        return true;
+        return false;
 }
 
 /* True if a use was affected. A transaction, which has steps, is never answered early. */
@@ -216,7 +220,7 @@ static bool follow(struct fs *fs, const struct tree *tree, const struct change_s
         for (const GList *l = fs->path_uses->waiting.head; l; l = l->next) {
                 for (const struct change *c = changes->items; c < changes->items + changes->n;
                      c++) {
-                        if (!takes_name(c) || !is_affected(l->data, tree, c))
+                        if (!change_takes_name(c) || !is_affected(l->data, tree, c))
                                 continue;
                         set_moved(l->data, early && c->kind == CHANGE_INODE_GONE ? 0 : now.epoch);
                         any = true;

@@ -52,3 +52,7 @@ void path_uses_confirm(struct fs *fs, uint64_t mark, uint64_t epoch);
 void path_uses_tick(struct fs *fs, uint64_t now_ms);
 void path_uses_changed(struct fs *fs, const struct change_set *changes);
 void path_uses_replaced(struct fs *fs, const struct tree *old); /* with the state's write lock */
+
+/* Whether a change removes or moves a name, and whether that name was on the inode's path. */
+bool change_takes_name(const struct change *c);
+bool change_affects_path(const struct tree *t, const struct change *c, uint64_t ino);

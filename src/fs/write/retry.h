@@ -6,7 +6,9 @@
  * it, so a lock that is lost meanwhile still refuses it.
  *
  * The next attempt is the last once a call waits for the file, as close(2) does, or after
- * RETRY_MS. So calls without a quorum still fail at once.
+ * RETRY_MS, which does not apply to a mapped file. So calls without a quorum still fail at once.
+ *
+ * A flight that is refused because its lock is pending (lock/reclaim.h) is queued again too.
  *
  * Private to fs. Any thread, with no lock held. */
 #pragma once

@@ -137,7 +137,7 @@ static bool refuse_unsupported(struct repl *r, struct request *q) {
 }
 
 bool request_is_fenced(const struct repl *r, const struct request *q) {
-        return q->sent == 0 && (fence_is_closed(q->fence) || !fence_allows_epoch(q->fence, r->choice.epoch)) &&
+        return q->sent == 0 && (fence_refuses(q->fence) || !fence_allows_epoch(q->fence, r->choice.epoch)) &&
                !repl_variant(VARIANT_UNFENCED);
 }
 
@@ -145,7 +145,7 @@ bool request_is_fenced(const struct repl *r, const struct request *q) {
 void request_refuse_fenced(struct repl *r, struct request *q) {
         if (q->unsure)
                 (void)conflict_one(r, r->state, q->op, r->state->pos);
-        int refusal = fence_is_closed(q->fence) ? -ENOLCK : -ESTALE;
+        int refusal = fence_refuses(q->fence) ? -ENOLCK : -ESTALE;
         reply_error(r, q->token, q->unsure ? -EIO : refusal);
         request_remove(r, q);
 }

@@ -108,7 +108,7 @@ static void place_barrier(struct fake *k, struct fake_item *i) {
 static void item_apply(struct fake *k, struct fake_item *i) {
         if (i->withdrawn)
                 i->result = (struct op_result){.error = -EINTR};
-        else if (fence_is_closed(i->fence))
+        else if (fence_refuses(i->fence))
                 i->result = (struct op_result){.error = -ENOLCK};
         else if (!i->sent && !fence_allows_epoch(i->fence, k->epoch))
                 i->result = (struct op_result){.error = -ESTALE};

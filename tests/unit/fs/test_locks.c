@@ -566,6 +566,14 @@ static void member_gone(struct fake *k) {
         ck_assert_int_eq(fake_remote(k, &op).error, 0);
 }
 
+static void lose_to_another_node(struct fake *k, uint64_t ino) {
+        member_gone(k);
+        remote_lock(k, ino);
+        remote_unlock(k, ino);
+        ck_assert_int_eq(remote(k, OP_LOCK, ino, 50, LOCK_EXCLUSIVE | LOCK_WHOLE, 0, UINT64_MAX).error, 0);
+        ck_assert_int_eq(remote(k, OP_UNLOCK, ino, 50, LOCK_WHOLE, 0, UINT64_MAX).error, 0);
+}
+
 /* Others thought that this node was gone. Nobody writes under a lock that he does not have any more, until he knows. */
 START_TEST(lost_locks) {
         struct fake *k = fake_new(FAKE_AT_ONCE);
@@ -573,7 +581,7 @@ START_TEST(lost_locks) {
         ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
         ck_assert_int_eq(lock(k, f, other, 2, F_WRLCK, 10, 19), 0);
         ck_assert_int_eq(lock(k, f, other, 2, F_UNLCK, 10, 19), 0); /* has none when it happens */
-        member_gone(k);
+        lose_to_another_node(k, f);
         ck_assert_uint_eq(usage(k).ranges, 0);
         ck_assert_int_eq(do_text(k, f, fh, 0, "x"), -EIO);
         ck_assert_int_eq(do_text(k, f, other, 0, "x"), -EIO); /* the same process */
@@ -582,7 +590,7 @@ START_TEST(lost_locks) {
         ck_assert_int_eq(do_text(k, f, fh, 0, "x"), 0);
         ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
         ck_assert_int_eq(flocked(k, f, other, 3, F_WRLCK), 0);
-        member_gone(k);
+        lose_to_another_node(k, f);
         ck_assert_int_eq(do_text(k, f, fh, 0, "x"), -EIO);
         ck_assert_int_eq(do_text(k, f, other, 0, "x"), -EIO);
         ck_assert_int_eq(lock(k, f, fh, 1, F_RDLCK, 0, 0), 0);
@@ -593,7 +601,7 @@ START_TEST(lost_locks) {
         ck_assert_int_eq(do_text(k, f, other, 0, "x"), 0);
         ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, 9), 0);
         ck_assert_int_eq(lock(k, f, fh, 1, F_UNLCK, 5, 9), 0); /* the rest can still be lost */
-        member_gone(k);
+        lose_to_another_node(k, f);
         ck_assert_int_eq(do_text(k, f, fh, 0, "x"), -EIO);
         do_release(k, f, fh);
         do_release(k, f, other);

@@ -75,6 +75,7 @@ struct change_set {
         size_t n_steps;
         uint32_t origin; /* the node whose operation it was */
         const char *limit; /* the setting that refused the operation, or NULL */
+        uint64_t locked; /* the inode on which its own request has got a lock, or 0 */
         uint64_t refused_claim; /* the inode whose mapping claim it did not get, or 0 */
         struct version_list versions; /* for the history; the store empties it */
         /* private */

@@ -17,6 +17,9 @@ struct fence *fence_ref(struct fence *f);
 void fence_unref(struct fence *f);
 void fence_close(struct fence *f); /* for good */
 bool fence_is_closed(const struct fence *f);
+/* Meanwhile the operation is refused in the same way, but its submitter may try again later. */
+void fence_suspend(struct fence *f, bool suspended);
+bool fence_refuses(const struct fence *f); /* it is closed or suspended */
 /* From now on, the operation may be sent only in this epoch; 0: in none. Limits add up. */
 void fence_limit(struct fence *f, uint64_t epoch);
 bool fence_allows_epoch(const struct fence *f, uint64_t epoch); /* closed or not */

@@ -58,6 +58,8 @@ bool locks_conflict(const struct locks *l, uint64_t ino, const struct lock_owner
 bool locks_held(const struct locks *l, uint64_t ino, const struct lock_owner *owner, bool flock);
 /* Whether the owner holds all that an OP_LOCK with these flags and this range asks for. An exclusive lock covers a shared one. */
 bool locks_cover(const struct locks *l, uint64_t ino, const struct lock_owner *owner, uint32_t flags, uint64_t start, uint64_t end);
+/* Whether somebody else holds a lock that conflicts with such a request. */
+bool locks_oppose(const struct locks *l, uint64_t ino, const struct lock_owner *owner, uint32_t flags, uint64_t start, uint64_t end);
 size_t locks_count(const struct locks *l, uint64_t ino, const struct lock_owner *owner, bool flock); /* of those held */
 /* How many more locks the owner would hold if this OP_LOCK or OP_UNLOCK were granted now; 0 also for fewer. */
 size_t locks_growth(const struct locks *l, const struct lock_owner *owner, const struct op *op);

@@ -28,5 +28,8 @@ errint_t fs_load(struct fs *fs, struct dec *d);
 /* Directly after fs_load, if the predecessor has saved it. Errors are left in d. lacks_ranges: like
  * version 0.3.0, it did not know which locks the holders that it inherited had lost. */
 void fs_load_writers(struct fs *fs, struct dec *d, bool lacks_ranges);
+/* The predecessor was not primary, and may have lost writes under its locks. If it turns out that
+ * the cluster has released them, they are not taken again. */
+void fs_resume_absent(struct fs *fs);
 /* After fs_load, once the backend runs, and before any request. */
 void fs_resume(struct fs *fs);
