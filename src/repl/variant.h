@@ -39,6 +39,7 @@
         X(STALE_WRITES, "stale-writes", "a node that may be stale forms an epoch alone")                                                   \
         X(NO_SHARE, "no-share", "writers do not yield to a node that catches up")                                                          \
         X(UNFENCED, "unfenced", "a write is sent although the lock that it was made under is lost")                                        \
+        X(RECLAIMS_BLINDLY, "reclaims-blindly", "a lock comes back although another node has had it meanwhile")                            \
         X(LOSS_UNNOTICED, "loss-unnoticed", "later writes through an open file go on after one was lost")                                  \
         X(ACK_HIDES_FLUSH, "ack-hides-flush", "any acknowledgement counts as progress of a member that owes a flush")                      \
         X(WAIT_BY_RANK, "wait-by-rank", "a member waits one more ack_timeout for each member before it")                                   \

@@ -79,11 +79,16 @@ static void keep_a_while(struct client *c) {
 
 /* --- inside a lock of a whole file: what the last holder wrote is there; who may writes something else */
 
+static void inside_begin_write(struct client *c);
+
 static void inside_written(struct client *c, int error) {
         holds_wrote(c->x->sim, c->hold, error);
         if (error == 0)
                 history_wrote(c->x->sim, c->ino, c->value);
-        give_up(c);
+        if (c->serves && !c->x->sim->quiet_phase && sim_chance(c->x->sim, error == 0 ? 97 : 85))
+                client_pause(c, inside_begin_write);
+        else
+                give_up(c);
 }
 static void inside_close(struct client *c) {
         fs_flush(c->x->fs, &client_caller, c->ino, c->fh, 0, client_call(c, inside_written));
@@ -98,7 +103,7 @@ static void inside_begin_write(struct client *c) {
         uint8_t text[64];
 
         client_value(c, text);
-        holds_writing(c->x->sim, c->hold, c->owner, c->value);
+        holds_writing(c->x->sim, c->hold, c->value);
         fs_write(c->x->fs, &client_caller, c->ino, c->fh, 0, text, sizeof text, 0, false, false, client_call(c, inside_write));
 }
 static void inside_has_read(struct client *c) {
@@ -129,6 +134,7 @@ static void granted(struct client *c) {
         if (c->x->sim->now - c->asked_at > 50 * SIM_MS)
                 sim_probe(c->x->sim, PROBE_LOCK_WAITED);
         c->want.asked_ms = c->kept_at;
+        c->want.owner = c->owner;
         c->hold = holds_granted(c->x->sim, &c->want);
         sim_trace(c->x->sim, "node %u client %u has its lock: %s %" G_GUINT64_FORMAT " %s", c->x->i + 1, c->id,
                   c->want.kind == HOLD_FLOCK   ? "flock"
@@ -245,6 +251,12 @@ void locker_begin(struct client *c) {
                 return;
         }
         c->name = (unsigned)sim_below(s, GUARDED);
+        c->serves = s->config.slow_writers && c->want.kind == HOLD_FLOCK && c->want.write && sim_chance(s, 30);
+        if (c->serves) /* a file that other nodes seldom want, so that the lock can come back */
+                c->name = GUARDED + c->x->i;
+        else if (s->config.slow_writers && sim_chance(s, 10))
+                c->name = GUARDED + (unsigned)sim_below(s, s->n);
+        c->wait = c->wait && c->name < GUARDED;
         (void)snprintf(name, sizeof name, "g%u", c->name);
         fs_lookup(c->x->fs, &client_caller, INO_ROOT, name, client_call(c, found));
 }

@@ -56,6 +56,7 @@ struct client {
         struct switching switching;
         void (*after_pause)(struct client *c);
         /* of a locker */
+        bool serves; /* it keeps its lock for many writes, also after errors */
         struct hold want;
         struct hold *hold; /* NULL: it holds nothing */
         bool wait, waiting; /* waiting: perhaps in the line, which may take long */

@@ -4,6 +4,7 @@
 #include "cluster_faults.h"
 #include "early_answers.h"
 #include "history.h"
+#include "holds.h"
 #include "node.h"
 #include "simnet.h"
 #include "takeovers.h"
@@ -147,10 +148,14 @@ static void effect_commit(struct node *x, const struct repl_effect *f) {
                                       .head_len = f->commit.head_len,
                                       .changes = f->commit.changes,
                                       .state = x->state};
+        struct change_set seen = *f->commit.changes;
         errint_t e;
 
+        if (repl_variant(VARIANT_RECLAIMS_BLINDLY))
+                seen.locked = 0;
         history_commit(x, f);
-        fs_changed(x->fs, f->commit.changes, f->commit.pos.seq, f->commit.from_kernel);
+        holds_review(x, false);
+        fs_changed(x->fs, &seen, f->commit.pos.seq, f->commit.from_kernel);
         lease_desk_events(x, f->commit.changes, f->commit.pos.seq);
         x->appended = f->commit.pos.seq;
         if (x->failed)
@@ -226,6 +231,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 break;
         case EFFECT_REPLACE:
                 history_replace(x);
+                holds_review(x, true);
                 lease_desk_replaced(x);
                 x->appended = x->written = x->flushed = x->state->pos.seq;
                 x->pending_written = x->pending_flushed = x->pending_invalidated = 0;

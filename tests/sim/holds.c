@@ -6,11 +6,12 @@
 #define MARGIN(ms) ((ms)*7 / 10) /* clocks differ by a tenth and a fiftieth; what is said takes time */
 
 struct locked_write {
-        uint64_t value, ino, owner;
-        bool flock;
+        uint64_t value;
+        const struct hold *hold;
 };
 struct holds {
         GPtrArray *all;       /* struct hold, for the rest of the run */
+        GPtrArray *writers;   /* those among them that are exclusive flocks, while their daemon lives */
         GHashTable *tokens;   /* lease -> the highest token that was granted */
         uint32_t away;        /* nodes that the newest epoch began without: what they are told comes from before */
         GHashTable *writes;   /* struct locked_write, by value */
@@ -21,6 +22,7 @@ struct holds *holds_new(void) {
         struct holds *h = NEW(struct holds);
 
         h->all = g_ptr_array_new_with_free_func(free);
+        h->writers = g_ptr_array_new();
         h->tokens = g_hash_table_new_full(g_direct_hash, g_direct_equal, NULL, g_free);
         h->writes = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
         h->disputed = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
@@ -29,6 +31,7 @@ struct holds *holds_new(void) {
 void holds_free(struct holds *h) {
         if (!h)
                 return;
+        g_ptr_array_free(h->writers, TRUE);
         g_ptr_array_free(h->all, TRUE);
         g_hash_table_destroy(h->tokens);
         g_hash_table_destroy(h->writes);
@@ -93,6 +96,8 @@ struct hold *holds_granted(struct sim *s, const struct hold *want) {
         if (h->kind == HOLD_LEASE && h->valid)
                 check_token(s, h);
         g_ptr_array_add(s->holds->all, h);
+        if (h->kind == HOLD_FLOCK && h->write)
+                g_ptr_array_add(s->holds->writers, h);
         return h;
 }
 
@@ -101,6 +106,9 @@ void holds_given_up(struct hold *h) {
 }
 
 void holds_node_died(struct node *x) {
+        for (guint k = x->sim->holds->writers->len; k-- > 0;)
+                if (((const struct hold *)x->sim->holds->writers->pdata[k])->x == x)
+                        g_ptr_array_remove_index_fast(x->sim->holds->writers, k);
         for (guint k = 0; k < x->sim->holds->all->len; k++) {
                 struct hold *h = x->sim->holds->all->pdata[k];
 
@@ -143,18 +151,42 @@ void holds_read(struct sim *s, struct hold *h, uint64_t value) {
         history_locked_read(h->x, h->ino, value, h->must_see, disputed(s, h->ino));
 }
 
-void holds_writing(struct sim *s, const struct hold *h, uint64_t owner, uint64_t value) {
-        struct locked_write w = {value, h->ino, owner, h->kind == HOLD_FLOCK};
+void holds_writing(struct sim *s, const struct hold *h, uint64_t value) {
+        struct locked_write w = {value, h};
 
         g_hash_table_add(s->holds->writes, g_memdup2(&w, sizeof w));
+}
+
+void holds_review(struct node *x, bool replaced) {
+        GPtrArray *writers = x->sim->holds->writers;
+
+        for (guint k = writers->len; k-- > 0;) {
+                struct hold *h = writers->pdata[k];
+                const struct lock_owner o = {x->i + 1, x->repl_config.incarnation, h->owner};
+
+                if (h->x != x || locks_held(x->state->locks, h->ino, &o, true))
+                        continue;
+                h->released = true;
+                h->overtaken = replaced || locks_oppose(x->state->locks, h->ino, &o, LOCK_WHOLE | LOCK_EXCLUSIVE, 0, UINT64_MAX);
+                if (h->overtaken)
+                        g_ptr_array_remove_index_fast(writers, k);
+        }
 }
 
 void holds_applied(struct node *x, uint64_t value, const struct op_origin *origin) {
         const struct locked_write *w = g_hash_table_lookup(x->sim->holds->writes, &value);
 
-        if (w && !locks_held(x->state->locks, w->ino, &(struct lock_owner){origin->node, origin->incarnation, w->owner}, w->flock))
+        if (!w)
+                return;
+        if (!locks_held(x->state->locks, w->hold->ino, &(struct lock_owner){origin->node, origin->incarnation, w->hold->owner}, true))
                 sim_violation(x->sim, VERDICT_SAFETY, "fenced", "a write of node %u is applied at %" G_GUINT64_FORMAT " without its lock",
                               origin->node, x->state->pos.seq);
+        else if (w->hold->overtaken)
+                sim_violation(x->sim, VERDICT_SAFETY, "fenced",
+                              "a write of node %u is applied at %" G_GUINT64_FORMAT " under a lock that came back after somebody else had it",
+                              origin->node, x->state->pos.seq);
+        else if (w->hold->released)
+                sim_probe(x->sim, PROBE_LOCK_CAME_BACK);
 }
 
 void holds_wrote(struct sim *s, const struct hold *h, int error) {

@@ -16,6 +16,8 @@ struct hold {
         unsigned name;       /* of a lease */
         uint64_t start, end; /* inclusive; of a range */
         uint64_t token, ttl_ms, asked_ms, until_ms; /* of a lease: asked at that time, held until then by its node's clock, with a margin for others' */
+        uint64_t owner;      /* of a flock, in the table */
+        bool released, overtaken; /* in its node's history: it has left the table; and somebody else may have had the lock since */
         uint64_t must_see;   /* of the file, when the lock was granted */
 };
 
@@ -29,8 +31,9 @@ void holds_epoch(struct node *x); /* x is primary in a new epoch */
 bool holds_valid(const struct sim *s, const struct hold *h);
 /* A file's content, read and written by who holds its flock: reads see the last write. */
 void holds_read(struct sim *s, struct hold *h, uint64_t value);
-/* The holder writes this value as that owner. Where it is applied, the table must have the lock. */
-void holds_writing(struct sim *s, const struct hold *h, uint64_t owner, uint64_t value);
+/* The holder writes this value. Where it is applied, the table must have the lock, and nobody else may have had it in between. */
+void holds_writing(struct sim *s, const struct hold *h, uint64_t value);
+void holds_review(struct node *x, bool replaced); /* x has applied an operation, or taken over a state */
 void holds_applied(struct node *x, uint64_t value, const struct op_origin *origin);
 void holds_wrote(struct sim *s, const struct hold *h, int error);
 void holds_final(struct sim *s); /* at rest: nothing is held or waited for, by the living or the dead */

@@ -229,6 +229,8 @@ static int report(const struct plan *p, const struct totals *t) {
                 }
                 for (unsigned k = 0; k < PROBE_COUNT; k++) {
                         printf("%10" G_GUINT64_FORMAT "  %s\n", t->probes[k], probe_names[k]);
+                        if (k == PROBE_LOCK_CAME_BACK && !p->config.slow_writers)
+                                continue;
                         /* Only one run in twelve can found a second cluster. */
                         if (t->probes[k] < p->min_probe / (k == PROBE_FOUNDED_AGAIN ? 10 : 1) && status == 0)
                                 status = VERDICT_SAFETY;

@@ -94,6 +94,7 @@ enum fault {
         X(LOCK_WAITED, "lock granted after a wait")                                                                                        \
         X(LOCK_WITHDRAWN, "wait for a lock withdrawn")                                                                                     \
         X(LOCK_TAKEN_AWAY, "lock held when an epoch began without its node")                                                               \
+        X(LOCK_CAME_BACK, "write under a lock that came back")                                                                             \
         X(LOCKED_READ, "read inside a lock")                                                                                               \
         X(SAVED_ENTRY, "discarded path saved")                                                                                             \
         X(SAVED_REMOVAL, "discarded removal saved")                                                                                        \
