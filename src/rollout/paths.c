@@ -10,6 +10,7 @@
 
 #include <fnmatch.h>
 #include <string.h>
+#include <sys/stat.h>
 
 struct resolution {
         const char *mountpoint;
@@ -161,6 +162,27 @@ uint32_t paths_direct(const struct definition *d, const char *mountpoint, const 
         for (size_t i = 0; i < json_array_size(paths) && i < FEED_FILTERS_MAX; i++)
                 bits |= (uint32_t)paths_overlap(direct, path_at(paths, i)) << i;
         return bits;
+}
+
+static bool has_private_name(const char *mountpoint, const char *path) {
+        const mode_t open_to_all = S_IROTH | S_IXOTH;
+        g_autofree char *at = g_strconcat(mountpoint, path, NULL);
+        struct stat st;
+
+        while (strlen(at) > strlen(mountpoint)) {
+                *strrchr(at, '/') = '\0';
+                if (stat(at, &st) == 0 && (st.st_mode & open_to_all) != open_to_all)
+                        return true;
+        }
+        return false;
+}
+
+bool paths_are_private(const char *mountpoint, const json_t *paths, const json_t *named) {
+        for (size_t i = 0; i < json_array_size(paths); i++)
+                if (!paths_overlap(named, path_at(paths, i)) &&
+                    has_private_name(mountpoint, path_at(paths, i)))
+                        return true;
+        return false;
 }
 
 json_t *paths_linked(const struct definition *d, const char *mountpoint) {

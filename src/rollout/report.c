@@ -71,7 +71,12 @@ bool report_is_behind(const struct report *r, uint64_t request, struct tree_read
                 return true;
         if (r->phase == PHASE_INVALID)
                 return false;
-        return !r->change[0] || strcmp(tree_change(tree, &r->paths), r->change) != 0;
+        if (!r->change[0] || !r->paths.list[0])
+                return true;
+        const struct paths_digests *now = tree.read(tree.ctx, &r->paths);
+        const bool runs_it = r->phase == PHASE_CURRENT && now->state[0] &&
+                             strcmp(now->state, r->loaded.state) == 0;
+        return !runs_it && strcmp(now->change, r->change) != 0;
 }
 
 char *report_problem_text(const struct report *r) {

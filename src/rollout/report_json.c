@@ -51,14 +51,31 @@ static json_t *position_to(struct position p) {
         return position_is_known(p) ? json_string(text) : NULL;
 }
 
-static void put_paths(json_t *o, const struct path_set *paths) {
-        put(o, "paths", path_set_list(paths));
+/* `c` is NULL for the record, which only root can read. */
+static void put_paths(json_t *o, const struct path_set *paths, const struct report_codec *c) {
+        const bool hides =
+                paths->is_private && c && c->may_seal_paths && c->may_seal_paths(c->tree.ctx);
+        g_autofree char *sealed = hides ? c->seal(c->tree.ctx, paths->list) : NULL;
+
+        put(o, "paths", sealed ? json_array() : path_set_list(paths));
+        put_text(o, "private_paths", sealed);
         if (paths->direct)
                 put_number(o, "direct", paths->direct);
+        if (!c)
+                put_flag(o, "has_private_paths", paths->is_private);
 }
 
-static struct path_set paths_of(const json_t *o) {
-        return path_set_of(json_object_get(o, "paths"), (uint32_t)number_of(o, "direct"));
+static struct path_set paths_of(const json_t *o, const struct report_codec *c) {
+        const json_t *list = json_object_get(o, "paths");
+        const bool is_sealed = c && json_array_size(list) == 0 && text_of(o, "private_paths")[0];
+        g_autofree char *text =
+                is_sealed ? c->unseal(c->tree.ctx, text_of(o, "private_paths")) : NULL;
+        json_auto_t *unsealed = text ? json_loads(text, 0, NULL) : NULL;
+        struct path_set paths =
+                path_set_of(is_sealed ? unsealed : list, (uint32_t)number_of(o, "direct"));
+
+        paths.is_private = is_sealed || flag_of(o, "has_private_paths");
+        return paths;
 }
 
 static void put_loaded(json_t *o, const struct loaded *l) {
@@ -166,7 +183,7 @@ static json_t *failure_to(const struct failure *f, const struct report_codec *c)
         json_t *o = failure_basics(f), *fields = json_object();
 
         put(o, "output", json_string(f->output[0] ? WITHHELD : ""));
-        put_paths(o, &f->paths);
+        put_paths(o, &f->paths, c);
         put_number(o, "spared", f->spared);
         put_change(o, "change", f->change, &f->paths, c);
         put_change(o, "after", f->after, &f->paths, c);
@@ -198,7 +215,7 @@ static struct failure failure_of(const json_t *o, const struct report_codec *c) 
         struct failure f = {.present = json_is_object(o),
                             .node = number_of(o, "node"),
                             .author = author_of(json_object_get(o, "author")),
-                            .paths = paths_of(o),
+                            .paths = paths_of(o, c),
                             .spared = number_of(o, "spared"),
                             .finished = flag_of(o, "finished")};
 
@@ -223,13 +240,13 @@ static json_t *revert_to(const struct revert *revert, const struct report_codec 
         put_text(o, "after", now ? now->change_0_4 : revert->after);
         if (now && strcmp(now->change_0_4, revert->after) != 0)
                 put_text(o, "direct_after", revert->after);
-        put_paths(o, &revert->paths);
+        put_paths(o, &revert->paths, c);
         put_text(o, "change", revert->change);
         return o;
 }
 
-static struct revert revert_of(const json_t *o) {
-        struct revert revert = {.present = json_is_object(o), .paths = paths_of(o)};
+static struct revert revert_of(const json_t *o, const struct report_codec *c) {
+        struct revert revert = {.present = json_is_object(o), .paths = paths_of(o, c)};
 
         REPORT_SET(revert.change, text_of(o, "change"));
         REPORT_SET(revert.after,
@@ -243,7 +260,7 @@ static json_t *lasting_part(const struct report *r, const struct report_codec *c
         json_t *o = json_object(), *earlier = json_array(), *nodes = json_array();
 
         put_text(o, "tree", r->tree);
-        put_paths(o, &r->paths);
+        put_paths(o, &r->paths, c);
         put(o, "good", position_to(r->good.since));
         put(o, "still_good", position_to(r->good.until));
         put_text(o, "good_state", r->good.state);
@@ -263,12 +280,12 @@ json_t *report_to_record(const struct report *r) {
         return lasting_part(r, NULL);
 }
 
-struct report report_from_record(const json_t *record) {
+static struct report lasting_part_of(const json_t *record, const struct report_codec *c) {
         const json_t *nodes = json_object_get(record, "nodes");
-        struct report r = {.paths = paths_of(record),
+        struct report r = {.paths = paths_of(record, c),
                            .good = {.since = position_from(json_object_get(record, "good")),
                                     .until = position_from(json_object_get(record, "still_good"))},
-                           .revert = revert_of(json_object_get(record, "revert")),
+                           .revert = revert_of(json_object_get(record, "revert"), c),
                            .trial.open = json_object_get(record, "trial")};
 
         REPORT_SET(r.tree, text_of(record, "tree"));
@@ -281,6 +298,10 @@ struct report report_from_record(const json_t *record) {
                         r.nodes[r.n_nodes++] =
                                 (uint32_t)json_integer_value(json_array_get(nodes, i));
         return r;
+}
+
+struct report report_from_record(const json_t *record) {
+        return lasting_part_of(record, NULL);
 }
 
 /* --- the report */
@@ -324,6 +345,7 @@ static json_t *report_to(const struct report *r, const struct report_codec *c) {
         put_text(o, "saved", r->findings.saved);
         put_number(o, "beat", r->beat);
         put_number(o, "echo", r->beat);
+        put_number(o, "echo_0_5", r->beat);
         put_number(o, "answered", r->answered);
         put_private(o, fields, c);
         return o;
@@ -358,14 +380,18 @@ char *report_encode(const struct report *r, const struct report_codec *codec) {
 
 /* A runner that takes over from a newer one repeats the keys that it does not know. */
 static void drop_stale_keys(json_t *o) {
-        static const char *const after_0_3[] = {
-                "filtered_change", "direct_change", "direct",    "answered",   "stopped", "health",
-                "standby",         "revert",        "missing",   "good_state", "local",   "targets",
-                "defers",          "new",           "conflicts", "saved",      "private", "tree"};
+        static const char *const since_0_4[] = {
+                "filtered_change", "answered", "stopped", "health",  "standby", "good_state",
+                "revert",          "missing",  "local",   "targets", "defers"};
+        static const char *const since_0_5[] = {"direct_change", "direct",    "tree", "private",
+                                                "new",           "conflicts", "saved"};
 
         if (number_of(o, "echo") != number_of(o, "beat"))
-                for (size_t i = 0; i < ARRAY_LEN(after_0_3); i++)
-                        (void)json_object_del(o, after_0_3[i]);
+                for (size_t i = 0; i < ARRAY_LEN(since_0_4); i++)
+                        (void)json_object_del(o, since_0_4[i]);
+        if (number_of(o, "echo_0_5") != number_of(o, "beat"))
+                for (size_t i = 0; i < ARRAY_LEN(since_0_5); i++)
+                        (void)json_object_del(o, since_0_5[i]);
 }
 
 static enum phase phase_of(const json_t *o) {
@@ -382,7 +408,7 @@ bool report_decode(const char *text, const struct report_codec *codec, struct re
                 return false;
         drop_stale_keys(o);
         json_auto_t *fields = private_of(o, codec);
-        struct report r = report_from_record(o);
+        struct report r = lasting_part_of(o, codec);
         r.phase = phase_of(o);
         r.standby = flag_of(o, "standby");
         r.stopped = flag_of(o, "stopped");

@@ -80,13 +80,20 @@ static bool is_retry_due(const struct runner *r) {
                (r->retry.step != STEP_HEALTH || r->probe_passed);
 }
 
+/* The interrupted turn may have cut this node off. With two nodes it has a quorum all the same, and
+ * could confirm the next turn by itself. */
+static bool awaits_rejoining(const struct runner *r) {
+        return r->restored_ms && runner_now(r) - r->restored_ms < r->sight->patience_ms &&
+               r->sight->clustered && r->sight->n_nodes < r->report.n_nodes;
+}
+
 static void gather(struct runner *r, struct peer *peers) {
         const struct definition *d = r->definition;
         struct report *report = &r->report;
 
         const bool differs = runner_observe(r);
         runner_update_revert(r);
-        const bool settled = runner_has_settled(r, differs);
+        const bool settled = runner_has_settled(r, differs) && !awaits_rejoining(r);
         runner_update_failure(r);
         const struct good *good = runner_latest_good(r, true);
         const char *state = r->settling.state;
@@ -166,6 +173,7 @@ static int act(struct runner *r) {
                 break;
         case ACTION_RESTORE:
                 runner_restore(r);
+                r->restored_ms = runner_now(r);
                 break;
         case ACTION_REVERT:
                 take_back(r);

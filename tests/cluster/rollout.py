@@ -8,16 +8,17 @@ ALL = (1, 2, 3)
 
 
 class Rollout:
-    def __init__(self, c):
+    def __init__(self, c, nodes=ALL):
         self.c, self.dir, self.runners = c, c.dir / 'rollout', {}
-        c.wait_primary(ALL, 30, synced=3)
+        self.nodes = nodes
+        c.wait_primary(nodes, 30, synced=len(nodes))
         shutil.rmtree(self.dir, ignore_errors=True)
-        for n in ALL:
+        for n in nodes:
             (self.dir / str(n)).mkdir(0o755, parents=True)
             self.coterie(n, 'service', 'run')  # without definitions, it withdraws old reports
 
     def __enter__(self):
-        for n in ALL:
+        for n in self.nodes:
             self.start(n)
         wanted = sum(1 for _ in self.dir.glob('[123]/*.conf'))
         self.c.wait(lambda: self.coterie(1, 'service', 'status', '--json').stdout.count('"phase"')

@@ -85,6 +85,10 @@ def nodes_take_turns_and_a_failure_ends_the_rollout(c):
         said = app.wait('app', 1)
         eq(('output of check' in said, 'changed by root on' in said), (True, True), said)
         eq(len(app.take_log()), 1)
+        for n in ALL:  # root sees the output everywhere, but it is in nothing that others can read
+            eq('output of check' in app.coterie(n, 'service', 'status').stdout, True, n)
+            public = app.coterie(n, 'node', 'get').stdout + app.coterie(n, 'log').stdout
+            eq(('check on' in public, 'output of' in public), (True, False), public)
         app.change('reload-fails')
         app.wait('app', 1)
         (broken, _), = app.take_log('reload')
@@ -302,13 +306,13 @@ def wait_names_a_replaced_node_and_no_old_failure(c):
         eq('the last change failed' in app.wait('app', node=3), True)
 
 
-@test(tier='full', timeout=600)
-def runners_of_0_3_0_take_part(c):
-    old = releases.programs(c.bin.parent, '0.3.0')
+def mix_with(c, version):
+    old = releases.programs(c.bin.parent, version)
     with App(c) as app:
         app.kill(3)
         app.start(3, old)
         c.write(1, 'app/.git', 'only 0.3.0 counts this')
+        c.write(1, 'app/conf~', 'only 0.4.0 does not count this')
         for text, status in (('good', 0), ('reload-fails', 1), ('reload-fails-on-3', 1),
                              ('reload-fails-on-1', 1), ('better', 0)):
             app.change(text)
@@ -317,3 +321,13 @@ def runners_of_0_3_0_take_part(c):
             eq((done.returncode, 'silent' in done.stderr), (status, False), done.stderr)
         loaded = [text for _, text in app.take_log('reload')]
         eq([loaded.count(text) for text in ('good', 'reload-fails', 'better')], [3, 1, 3])
+
+
+@test(tier='full', timeout=600)
+def runners_of_0_3_0_take_part(c):
+    mix_with(c, '0.3.0')
+
+
+@test(tier='full', timeout=600)
+def runners_of_0_4_0_take_part(c):
+    mix_with(c, '0.4.0')

@@ -43,6 +43,7 @@ static char *update_paths(struct worker *w) {
         json_decref(w->named);
         w->named = json_incref(named);
         w->paths = path_set_of(all, paths_direct(d, v->mountpoint, all));
+        w->paths.is_private = paths_are_private(v->mountpoint, all, named);
         /* After a new subscription, what was read is from before it. */
         w->changes.stirred = !changes_follow(&w->changes, w->cli, all);
         view_follow(v, &w->paths);

@@ -39,6 +39,12 @@ static char *use(const char *path, bool seals, const char *text) {
         return (seals ? seal_text : seal_open)(secret, n, PURPOSE, text);
 }
 
+bool secret_is_shared(void) {
+        g_autofree char *path = corosync_key_path(), *sealed = use(path, true, "");
+
+        return sealed;
+}
+
 static char *use_any(const struct cli *cli, bool clustered, bool seals, const char *text) {
         g_autofree char *shared = clustered ? corosync_key_path() : NULL;
         g_autofree char *local = g_build_filename(cli->run_dir, LOCAL_NAME, NULL);

@@ -7,6 +7,7 @@
 
 #include "cli.h"
 
+bool secret_is_shared(void); /* the caller can use corosync's key */
 /* Both return a text to g_free, or NULL if the caller cannot read the secret. */
 char *secret_seal(const struct cli *cli, bool clustered, const char *text);
 char *secret_open(const struct cli *cli, bool clustered, const char *sealed);

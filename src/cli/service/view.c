@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #define PATIENCE_MIN_MS UINT64_C(15000)
+#define FIRST_TO_SEAL   "0.5.0"
 
 struct quiet {
         uint64_t since_ms;
@@ -57,7 +58,7 @@ static const struct paths_digests *read_followed(struct view *v) {
 
 static const struct paths_digests *read_paths(void *view, const struct path_set *paths) {
         struct view *v = view;
-        const bool is_followed = v->memory && strcmp(paths->list, v->followed.list) == 0;
+        const bool is_followed = v->followed.list[0] && strcmp(paths->list, v->followed.list) == 0;
 
         if (is_followed && paths->direct == v->followed.direct)
                 return read_followed(v);
@@ -94,8 +95,21 @@ static char *unseal(void *view, const char *sealed) {
         return secret_open(v->cli, v->clustered, sealed);
 }
 
+static bool may_seal_paths(void *view) {
+        const struct view *v = view;
+        json_auto_t *members = cli_ask_quietly(v->cli, v->cli->timeout_ms, 4,
+                                               (const char *const[]){"node", "get", "", "version"});
+
+        for (size_t i = 0; i < json_array_size(members); i++) {
+                const char *version = member_value(json_array_get(members, i));
+                if (version && strverscmp(version, FIRST_TO_SEAL) < 0)
+                        return false;
+        }
+        return !v->clustered || secret_is_shared();
+}
+
 struct report_codec view_codec(struct view *v) {
-        return (struct report_codec){view_tree(v), seal, unseal};
+        return (struct report_codec){view_tree(v), seal, unseal, may_seal_paths};
 }
 
 static json_t *ask_members(const struct view *v, const char *prefix) {
@@ -185,6 +199,13 @@ static void add_node(struct view *v, const json_t *member, bool even_unreported)
         if (!n.reported && !even_unreported)
                 return;
         n.behind = report_is_behind(&n.report, v->request, codec.tree);
+        /* Only the state shows that the paths were merely rewritten, and reading it costs more. */
+        if (n.behind && v->request && n.report.answered >= v->request &&
+            n.report.phase == PHASE_CURRENT) {
+                if (strcmp(v->followed.list, n.report.paths.list) != 0)
+                        view_follow(v, &n.report.paths);
+                n.behind = report_is_behind(&n.report, v->request, codec.tree);
+        }
         n.quiet_ms = quiet_for(v, &n, member_value(member) ?: "");
         g_array_append_val(v->nodes, n);
         g_array_sort(v->nodes, by_id);
@@ -226,6 +247,7 @@ const char *view_open(struct view *v) {
 const char *view_refresh(struct view *v) {
         const char *obstacle = view_open(v);
 
+        v->followed = (struct path_set){0};
         if (!obstacle)
                 view_read_reports(v);
         return obstacle;

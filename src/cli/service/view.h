@@ -42,8 +42,8 @@ void view_done(struct view *v);
 
 /* Reads any paths once per look. */
 struct tree_reader view_tree(struct view *v);
-/* The digests of these paths include their state, and last from look to look, until this is called
- * again. */
+/* The digests of these paths include their state, and last from look to look, until this or
+ * view_refresh is called. */
 void view_follow(struct view *v, const struct path_set *paths);
 struct report_codec view_codec(struct view *v);
 

@@ -17,6 +17,7 @@
 struct path_set {
         char list[PATHS_TEXT_MAX + 1]; /* a JSON array without white space; "": there is none */
         uint32_t direct;               /* a bit for each path that the service reads in the tree */
+        bool is_private;               /* links lead into a directory that not everybody can list */
 };
 struct path_set path_set_of(const json_t *list, uint32_t direct);
 json_t *path_set_list(const struct path_set *paths);                    /* NULL if there is none */
@@ -30,6 +31,9 @@ char *paths_resolve(const struct definition *d, const char *mountpoint, json_t *
 /* The same without what links below a path lead to, so it need not walk. */
 char *paths_resolve_named(const struct definition *d, const char *mountpoint, json_t **ret);
 uint32_t paths_direct(const struct definition *d, const char *mountpoint, const json_t *paths);
+/* Whether one of `paths` that is not among the `named` ones has a name that not everybody can see.
+ */
+bool paths_are_private(const char *mountpoint, const json_t *paths, const json_t *named);
 json_t *paths_linked(const struct definition *d, const char *mountpoint); /* as an object's keys */
 /* A bit for each of `paths` that a revert must leave alone: the definition does not name it, and no
  * link of the last good state led to it; or only another user's link leads there (mounted/links.h).

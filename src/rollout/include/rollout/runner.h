@@ -101,7 +101,7 @@ struct runner {
         struct retry retry;
         bool has_turn, in_turn; /* it has the lease; the running step ends with it */
         bool probe_passed, good_is_known;
-        uint64_t renewed_ms, ttl_ms, beat_ms, good_ms, probed_ms;
+        uint64_t renewed_ms, ttl_ms, beat_ms, good_ms, probed_ms, restored_ms;
         char taken_back[STATE_TEXT]; /* the change that this runner last tried to revert */
         char pardoned[STATE_TEXT];   /* one that has passed the check here after all */
 };
