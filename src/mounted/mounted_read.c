@@ -108,6 +108,14 @@ static errint_t read_xattrs(int fd, struct txn_node *x) {
         return r < 0 ? r : e.err;
 }
 
+int mounted_open_quietly(const char *path) {
+        int fd = open(path, O_RDONLY | O_NOATIME | O_CLOEXEC);
+
+        if (fd < 0 && errno == EPERM)
+                fd = open(path, O_RDONLY | O_CLOEXEC);
+        return fd < 0 ? -errno : fd;
+}
+
 static errint_t read_content(int path_fd, const struct stat *st, struct blob **ret) {
         size_t size = (size_t)st->st_size, at = 0;
         char path[32];
@@ -121,8 +129,8 @@ static errint_t read_content(int path_fd, const struct stat *st, struct blob **r
                 ssize_t n = readlinkat(path_fd, "", p, size + 1);
                 return n < 0 ? -errno : blob_from_bytes(p, (size_t)n, ret);
         }
-        cleanup_fd int fd = open(fd_path(path_fd, path), O_RDONLY | O_CLOEXEC);
-        errint_t r = fd < 0 ? -errno : io_read_all(fd, p, size, &at);
+        cleanup_fd int fd = mounted_open_quietly(fd_path(path_fd, path));
+        errint_t r = fd < 0 ? fd : io_read_all(fd, p, size, &at);
         return r < 0 ? r : blob_from_bytes(p, at, ret);
 }
 

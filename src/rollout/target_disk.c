@@ -75,16 +75,9 @@ errint_t disk_read(const char *path, struct mounted_state *ret) {
                          : mounted_read_at(dir, name_of(path), ret);
 }
 
-int disk_open_quietly(const char *path) {
-        int fd = open(path, O_RDONLY | O_NOATIME | O_CLOEXEC);
-
-        if (fd < 0 && errno == EPERM)
-                fd = open(path, O_RDONLY | O_CLOEXEC);
-        return fd < 0 ? -errno : fd;
-}
-
 static errint_t digest_content(int path_fd, mode_t mode, struct target_digest *ret) {
-        cleanup_fd int fd = S_ISREG(mode) ? disk_open_quietly(fd_path(path_fd, (char[32]){0})) : -1;
+        cleanup_fd int fd =
+                S_ISREG(mode) ? mounted_open_quietly(fd_path(path_fd, (char[32]){0})) : -1;
         char buffer[CHUNK];
         bool is_empty = true;
         struct sha256 h;

@@ -143,7 +143,7 @@ static errint_t read_record(const struct target_state *s, const char *name,
         cleanup_free char *bytes = NULL;
         GTree *files = NULL;
         size_t n = 0;
-        cleanup_fd int fd = disk_open_quietly(path);
+        cleanup_fd int fd = mounted_open_quietly(path);
         errint_t r = fd < 0 ? fd : io_read_fd(fd, TARGET_BYTES_MAX, &bytes, &n);
 
         r = r ?: target_record_decode(bytes, n, ret);

@@ -15,6 +15,38 @@ from test_target_faults import children
 KIB, MIB = 1 << 10, 1 << 20
 
 
+def zones(count):
+    return {f'zone{i}': f'host{i} IN A 10.0.0.1\n' * 50 for i in range(count)}
+
+
+def cost_of_one_line(s, disk, number):
+    """Until all that the change has caused is on the device."""
+    disk.settle()
+    before = disk.counters()
+    s.run('put', s.app / 'zone9', input=f'new{number} IN A 10.0.0.2\n')
+    s.wait()
+    disk.settle()
+    eq(f'new{number} ' in (s.target / 'zone9').read_text(), True)
+    return disk.counters() - before
+
+
+@test
+def one_line_costs_little_at_the_device(t):
+    """The database, the records and the target share the device."""
+    disk = t.image('disk', 64 * MIB)
+    t.dir = Path(disk.directory)
+    s = Site(t)
+    s.configure('install = merge')
+    s.change(zones(100))
+    with s.runner():
+        s.wait()
+        for number in range(3):
+            cost = cost_of_one_line(s, disk, number)
+            t.note(f'{cost.written // KIB} KiB, {cost.flushes} flushes')
+            at_most(cost.written, 256 * KIB, 'bytes')
+            at_most(cost.flushes, 16, 'flushes')
+
+
 @test
 def a_record_lists_what_changed_and_each_content_is_stored_once(t):
     s = Site(t)

@@ -2,6 +2,7 @@
 #include "record.h"
 
 #include "base/io.h"
+#include "rollout/sector_file.h"
 
 #include <string.h>
 
@@ -39,7 +40,7 @@ errint_t record_save(const json_t *status, const char *service, json_t *record) 
                 json_pack("{sisOss}", "format", FORMAT, "report", kept, "sha256", checksum);
         cleanup_free char *text = json_dumps(file, JSON_COMPACT);
         const errint_t r = mkdir(directory, 0700) == 0 ? io_flush_parent(AT_FDCWD, directory) : 0;
-        return r ?: io_replace(AT_FDCWD, path, text, strlen(text), (struct io_options){0});
+        return r ?: sector_file_replace(path, text);
 }
 
 void record_add_names(const json_t *status, GPtrArray *names) {

@@ -19,6 +19,10 @@ errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **re
 /* The S_IFMT bits, or 0 if the path cannot be reached. */
 uint32_t mounted_type(int root, const char *path);
 
+/* Opens any file for reading without renewing its access time, which would cost a write. Unlike the
+ * others, it follows symlinks. Returns a descriptor or -errno. */
+int mounted_open_quietly(const char *path);
+
 struct mounted_state {
         struct txn_node node; /* all zeros if the path does not exist */
         uint64_t ino;

@@ -18,9 +18,6 @@ errint_t disk_read(const char *path, struct mounted_state *ret); /* a missing pa
 errint_t disk_describe(const char *path, struct mounted_state *ret,
                        struct target_digest *ret_digest);
 errint_t disk_digest(const char *path, struct target_digest *ret);
-/* Opens for reading without renewing the access time, which would cost a write. Unlike the others,
- * it follows symlinks. Returns a descriptor or -errno. */
-int disk_open_quietly(const char *path);
 errint_t disk_list(const char *path, GPtrArray **ret_names);
 /* An existing directory only gets the attributes. A file is flushed, but its name is not. */
 errint_t disk_create(const char *path, const struct txn_node *node);
