@@ -1,12 +1,14 @@
 /* log.c: formats a line, gives it to the sink. */
 #include "base/log.h"
 
+#include "base/log_queue.h"
 #include "base/text.h"
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define LINE_MAX_BYTES 2048
@@ -58,6 +60,28 @@ static void flatten(char *line) {
                         *line = ' ';
 }
 
+static void write_and_unlock(enum log_level level, const char *line) {
+        if (sink_fn)
+                sink_fn(level, line, sink_ctx);
+        else
+                log_to_stderr(level, line);
+        (void)pthread_mutex_unlock(&lock);
+}
+
+void log_write(enum log_level level, const char *line) {
+        (void)pthread_mutex_lock(&lock);
+        write_and_unlock(level, line);
+}
+
+/* The holder may be blocked in the sink, and the queue be switched on meanwhile. */
+static bool lock_within_a_second(void) {
+        struct timespec until;
+
+        (void)clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_sec++;
+        return pthread_mutex_timedlock(&lock, &until) == 0;
+}
+
 void log_at(enum log_level level, const char *fmt, ...) {
         char line[LINE_MAX_BYTES];
         int saved = errno;
@@ -71,12 +95,11 @@ void log_at(enum log_level level, const char *fmt, ...) {
         if (n >= (int)sizeof(line))
                 memcpy(line + sizeof(line) - sizeof(ELLIPSIS), ELLIPSIS, sizeof(ELLIPSIS));
         flatten(line);
-        (void)pthread_mutex_lock(&lock);
-        if (sink_fn)
-                sink_fn(level, line, sink_ctx);
-        else
-                log_to_stderr(level, line);
-        (void)pthread_mutex_unlock(&lock);
+        while (!log_queue_add(level, line))
+                if (lock_within_a_second()) {
+                        write_and_unlock(level, line);
+                        break;
+                }
         errno = saved;
 }
 

@@ -68,6 +68,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                 .watermark = d->watermark ? d->watermark : d->crash.watermark,
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
                 .only_looks = d->looks,
+                .steps_out = !o->standalone.number,
                 .waits_for_room = d->loaded.waits_for_room,
                 .clean = !d->loaded.unclean && !d->loaded.fresh,
                 .level = (enum sync_level)o->sync_level.number,

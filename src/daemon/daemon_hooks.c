@@ -105,7 +105,7 @@ static void all_invalidated(void *ctx, uint64_t seq) {
 static void hook_invalidate_all(void *ctx, void *done_ctx) {
         struct daemon *d = ctx;
         struct fuse_edge *edge = atomic_load(&d->edge);
-        CLEANUP(missed_freep) struct missed *missed = steal_pointer(&d->missed);
+        CLEANUP(missed_freep) struct missed *missed = done_ctx ? steal_pointer(&d->missed) : NULL; /* only a takeover waits */
 
         missed_begin(missed, atomic_load(&d->herald));
         if (edge)
@@ -136,6 +136,14 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
                 conflict_alarm_set_unsaved(d->admin.alarm, 0); /* saved, or its own history goes on */
         }
         waker_wake(d->wake); /* the main loop announces conflict records, and the state to systemd */
+}
+static void hook_stepped_out(void *ctx) {
+        struct daemon *d = ctx;
+
+        extension_role(&d->extension, false);
+        fs_locks_stalled(d->fs);
+        lease_server_moved(d->admin.leases);
+        waker_wake(d->wake);
 }
 static void hook_locks_stable(void *ctx, uint64_t seq) {
         fs_locks_stable(((struct daemon *)ctx)->fs, seq);
@@ -174,6 +182,7 @@ void daemon_set_hooks(struct daemon *d) {
                                                            .invalidate_all = hook_invalidate_all,
                                                            .tick = hook_tick,
                                                            .role = hook_role,
+                                                           .stepped_out = hook_stepped_out,
                                                            .locks_stable = hook_locks_stable,
                                                            .close_notice = hook_close_notice,
                                                            .node_status = hook_node_status,

@@ -54,6 +54,16 @@ void engine_post_async(struct engine *e, struct event *ev, bool urgent) {
         engine_unlock(e);
 }
 
+void engine_post_first(struct engine *e, struct event *ev) {
+        HOLD(&e->lock);
+        if (!(ev->next = e->queue.first))
+                e->queue.tail = &ev->next;
+        e->queue.first = ev;
+        e->queue.n++;
+        e->handover = true;
+        (void)pthread_cond_signal(&e->engine_cond);
+}
+
 void engine_post_call(struct engine *e, void (*call)(struct engine *e, void *ctx), void *ctx) {
         struct event *ev = event_new(EVENT_CALL, 0);
         ev->call = call;
@@ -98,14 +108,22 @@ static bool tell_conflicts(struct engine *e, const struct repl_effects *effects,
         return told;
 }
 
-static void applied(struct engine *e, const struct repl_effect *f) {
-        struct request *q = f->commit.local ? g_hash_table_lookup(e->requests, &f->commit.token) : NULL;
+struct application {
+        const struct engine_hooks *hooks;
+        const struct op_result *result;
+};
 
-        if (q) {
-                q->applied = true;
-                if (q->from_backend && e->hooks.applied)
-                        e->hooks.applied(e->hooks.ctx, q->ctx, &f->commit.result);
-        }
+static void mark_applied(struct request *q, void *ctx) {
+        const struct application *a = ctx;
+
+        q->applied = true;
+        if (q->from_backend && a->hooks->applied)
+                a->hooks->applied(a->hooks->ctx, q->ctx, a->result);
+}
+
+static void applied(struct engine *e, const struct repl_effect *f) {
+        if (f->commit.local)
+                (void)request_table_visit(e->requests, f->commit.token, mark_applied, &(struct application){&e->hooks, &f->commit.result});
         if (e->hooks.operation)
                 e->hooks.operation(e->hooks.ctx, &(struct engine_operation){.pos = f->commit.pos,
                                                                             .op = f->commit.op,
@@ -195,12 +213,20 @@ static void step_seq(struct engine *e, enum repl_event_kind kind, uint64_t seq) 
         engine_step(e, &ev);
 }
 
-/* The machine does not run yet: this node does not know who it is in the cluster. Or it stands still until a repair. */
+/* The machine does not run yet: this node does not know who it is in the cluster. Or it stands still until a repair, or
+ * has not learned yet that the disk hangs. */
 static bool refuse_early(struct engine *e, struct request *q) {
-        if (e->opened && !atomic_load(&e->unrepaired))
+        if (e->opened && !atomic_load(&e->unrepaired) && (q->is_unlock || !disk_watch_is_out(e->watch)))
                 return false;
         engine_finish(e, q, &(struct op_result){.error = -EROFS});
         return true;
+}
+
+static void release_operation(struct request *q) {
+        free(q->head);
+        free((void *)(uintptr_t)q->payload.data);
+        blob_unref(q->payload.source);
+        fence_unref(q->fence);
 }
 
 static void step_operation(struct engine *e, struct request *q, const struct op *op) {
@@ -220,8 +246,14 @@ static void step_operation(struct engine *e, struct request *q, const struct op 
         ev.request.payload = op->payload;
         ev.request.fence = q->fence;
         ev.request.flags = q->flags;
-        g_hash_table_insert(e->requests, &q->token, q);
+        /* The event borrows from the request, which the disk watch may take and free once it is in the table. */
+        struct request lent = *q;
+        q->head = NULL;
+        q->payload = (struct op_payload){0};
+        q->fence = NULL;
+        request_table_add(e->requests, q);
         engine_step(e, &ev);
+        release_operation(&lent);
 }
 
 static errint_t reserve_for(struct engine *e, struct request *q, const struct op *op, uint64_t bytes);
@@ -234,9 +266,9 @@ static void step_request(struct engine *e, struct request *q) {
                         .kind = REPL_REQUEST, .now_ms = step_now_ms(e), .request = {.kind = REQUEST_BARRIER, .token = q->token}};
                 ev.request.upto = q->upto;
                 ev.request.ordered = q->ordered;
-                g_hash_table_insert(e->requests, &q->token, q);
                 if (q->from_backend && e->hooks.barrier_placed)
                         e->hooks.barrier_placed(e->hooks.ctx, q->ctx, e->shared->pos);
+                request_table_add(e->requests, q);
                 engine_step(e, &ev);
                 return;
         }
@@ -245,7 +277,7 @@ static void step_request(struct engine *e, struct request *q) {
         errint_t error = op_decode(q->head, q->head_len, q->payload.data, q->payload.len, &op, &scratch);
         POST(error == 0); /* encoded by us */
         op.payload.source = q->payload.source;
-        if (!q->reserved && (error = reserve_for(e, q, &op, q->head_len + q->payload.len)) < 0)
+        if (!q->reserved && !q->detached && (error = reserve_for(e, q, &op, q->head_len + q->payload.len)) < 0)
                 engine_finish(e, q, &(struct op_result){.error = error});
         else
                 step_operation(e, q, &op);
@@ -358,22 +390,41 @@ static bool become_runner_if_idle(struct engine *e) {
         return mine;
 }
 
+/* In a cluster, a thread that brings a request steps that alone, which needs no disk. If it went on and blocked, so would all later
+ * calls for the same file, out of the disk watch's reach. */
+static void post_for_runner(struct engine *e, struct event *ev) {
+        if (e->watch)
+                engine_post_async(e, ev, ev->kind == EVENT_REQUEST && atomic_load(&e->unrepaired));
+        else
+                engine_post(e, ev, false);
+}
+
+static void run_after_request(struct engine *e) {
+        if (!e->watch || atomic_load(&e->troubled) || !(leave(e) || hand_over(e)))
+                engine_run(e, ENGINE_BUDGET);
+}
+
 void engine_deliver(struct engine *e, struct repl_event *ev) {
         uint64_t came_ns = e->latency ? env_monotonic_ns(e->config.env) : 0;
 
+        disk_watch_observe(e->watch, ev);
         if (!become_runner_if_idle(e)) {
                 struct event *copy = event_new(EVENT_REPL, ev->deliver.len);
                 copy->came_ns = came_ns;
                 copy->repl = *ev;
                 copy->repl.deliver.data = memcpy(copy->data, ev->deliver.data, ev->deliver.len);
-                engine_post(e, copy, false);
+                post_for_runner(e, copy);
                 return;
         }
         /* The previous runner has checked the store last. Most messages are acknowledgements, which give it nothing new. */
         uint64_t appended = atomic_load(&e->appended_seq);
+        if (e->watch)
+                e->net->ops->allow_stand_in(e->net, true);
         step_event(e, ev, came_ns);
         if (atomic_load(&e->appended_seq) != appended || atomic_load(&e->troubled) || !leave(e))
                 engine_run(e, ENGINE_BUDGET);
+        if (e->watch)
+                e->net->ops->allow_stand_in(e->net, false);
 }
 
 /* --- requests */
@@ -383,11 +434,9 @@ void engine_finish(struct engine *e, struct request *q, const struct op_result *
 
         if (q->reserved)
                 store->ops->release(store, q->reserved);
-        q->done(q->ctx, result);
-        free(q->head);
-        free((void *)(uintptr_t)q->payload.data);
-        blob_unref(q->payload.source);
-        fence_unref(q->fence);
+        if (!q->detached)
+                q->done(q->ctx, result);
+        release_operation(q);
         free(q);
         if (atomic_fetch_sub(&e->in_flight, 1) == 1) {
                 engine_lock(e);
@@ -448,7 +497,9 @@ static void settle_call(struct engine *e, void *ctx) {
 static errint_t reserve(struct engine *e, uint64_t bytes, bool frees) {
         static_assert(FS_RESERVE_UNIT == STORE_RESERVE_UNIT, "the request layer adds up reservations");
         struct store *store = e->config.store;
-        errint_t error = atomic_load(&e->unrepaired) ? -EROFS : store->ops->reserve(store, bytes, frees);
+        errint_t error = atomic_load(&e->unrepaired) ? -EROFS
+                         : e->watch                  ? disk_watch_reserve(e->watch, bytes, frees)
+                                                     : store->ops->reserve(store, bytes, frees);
 
         if (error == -ENOSPC && store->ops->wants_checkpoint(store))
                 engine_post_call(e, settle_call, NULL);
@@ -476,6 +527,11 @@ static void submit(struct engine *e, struct request *q, const struct op *op) {
         enc_init(&head, OP_HEAD_MAX);
         errint_t error = encode_widest(op, &head);
         uint64_t room = head.len + op->payload.len;
+        q->is_unlock = op->kind == OP_UNLOCK;
+        if (error == 0 && disk_watch_is_out(e->watch)) {
+                disk_watch_refuse(e->watch, request_event(q, &head, op));
+                return;
+        }
         if (error == 0 && !runner_reserves(e, room))
                 error = reserve_for(e, q, op, room);
         if (error < 0) {
@@ -483,7 +539,7 @@ static void submit(struct engine *e, struct request *q, const struct op *op) {
                 return;
         }
         if (!become_runner_if_idle(e)) {
-                engine_post(e, request_event(q, &head, op), false);
+                post_for_runner(e, request_event(q, &head, op));
                 return;
         }
         engine_check_stall(e);
@@ -494,7 +550,7 @@ static void submit(struct engine *e, struct request *q, const struct op *op) {
                 queue_push(&e->queue, request_event(q, &head, op));
                 engine_unlock(e);
         }
-        engine_run(e, ENGINE_BUDGET);
+        run_after_request(e);
 }
 
 void engine_submit(struct engine *e, const struct op *op, void (*done)(void *ctx, const struct op_result *result), void *ctx,
@@ -516,9 +572,18 @@ void engine_submit_fenced(struct engine *e, const struct op *op, struct fence *f
 
 static void post_barrier(struct engine *e, struct request *q) {
         struct event *ev = event_new(EVENT_REQUEST, 0);
-        engine_check_files(e);
         ev->request = q;
-        engine_post(e, ev, false);
+        if (disk_watch_is_out(e->watch)) {
+                disk_watch_refuse(e->watch, ev);
+                return;
+        }
+        engine_check_files(e);
+        if (e->watch && become_runner_if_idle(e)) {
+                run_event(e, ev);
+                run_after_request(e);
+        } else {
+                post_for_runner(e, ev);
+        }
 }
 
 void engine_barrier(struct engine *e, void (*done)(void *ctx, const struct op_result *result), void *ctx) {
@@ -528,31 +593,26 @@ void engine_barrier(struct engine *e, void (*done)(void *ctx, const struct op_re
 /* While everything waits for the disk, replication learns of no withdrawal. The callers are answered all the same, as it would have done:
  * an operation that has begun goes on its way without its caller. */
 void engine_answer_withdrawn(struct engine *e) {
-        GHashTableIter i;
-        void *value = NULL;
         bool any = false;
 
-        g_hash_table_iter_init(&i, e->requests);
-        while (e->stalled && g_hash_table_iter_next(&i, NULL, &value)) {
-                struct request *q = value;
-                if (!q->withdrawn)
-                        continue;
-                g_hash_table_iter_steal(&i);
-                e->answered_early++;
+        for (struct request *q; e->stalled && (q = request_table_take_early(e->requests, true));) {
                 any = true;
                 engine_finish(e, q, &(struct op_result){.error = q->kind == REQUEST_BARRIER ? -EINTR : -EIO});
-                g_hash_table_iter_init(&i, e->requests);
         }
         if (any && e->hooks.invalidate_all) /* as effects_run() does */
                 e->hooks.invalidate_all(e->hooks.ctx, NULL);
 }
 
+static void mark_withdrawn(struct request *q, void *ctx) {
+        (void)ctx;
+        q->withdrawn = true;
+}
+
 static void note_withdrawn(struct engine *e, void *ctx) {
         cleanup_free uint64_t *token = ctx;
-        struct request *q = g_hash_table_lookup(e->requests, token);
 
-        if (q) /* else it has been answered, or has not begun: that is refused when the disk is full */
-                q->withdrawn = true;
+        /* If it is not there, it has been answered, or has not begun: that is refused when the disk is full. */
+        (void)request_table_visit(e->requests, *token, mark_withdrawn, NULL);
         engine_answer_withdrawn(e);
 }
 
@@ -574,6 +634,8 @@ void engine_invalidated(struct engine *e, uint64_t seq) {
 }
 
 errint_t engine_writable(const struct engine *e) {
+        if (disk_watch_is_out(e->watch))
+                return -EROFS;
         return atomic_load_explicit(&e->accepts, memory_order_relaxed) && !atomic_load_explicit(&e->failed, memory_order_relaxed) ? 0
                                                                                                                                   : -EROFS;
 }
@@ -616,7 +678,7 @@ static errint_t backend_writable(void *ctx) {
 }
 static struct fs_standing backend_standing(void *ctx) {
         const struct engine *e = ctx;
-        return (struct fs_standing){atomic_load(&e->primary_epoch), atomic_load(&e->early_answers)};
+        return (struct fs_standing){engine_primary_epoch(e), atomic_load(&e->early_answers)};
 }
 static void backend_arm(void *ctx, uint64_t at_ms) {
         struct engine *e = ctx;

@@ -115,10 +115,15 @@ static errint_t append(struct engine *e, const struct repl_effect *f) {
         return store->ops->append(store, &record);
 }
 
+/* If its caller was told that it failed, the operation counts as another node's. */
+static bool is_from_kernel(struct engine *e, const struct repl_effect *f) {
+        return f->commit.from_kernel && (!e->watch || request_table_visit(e->requests, f->commit.token, NULL, NULL));
+}
+
 static void effect_commit(struct engine *e, const struct repl_effect *f) {
         count_operation(e, f);
         if (e->hooks.changed)
-                e->hooks.changed(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, f->commit.from_kernel);
+                e->hooks.changed(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, is_from_kernel(e, f));
         atomic_store(&e->appended_seq, f->commit.pos.seq);
         if (atomic_load(&e->failed))
                 return;
@@ -133,20 +138,16 @@ static void effect_commit(struct engine *e, const struct repl_effect *f) {
 
 static void effect_invalidate(struct engine *e, const struct repl_effect *f) {
         if (e->hooks.invalidate)
-                e->hooks.invalidate(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, f->commit.from_kernel);
+                e->hooks.invalidate(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, is_from_kernel(e, f));
         else
                 engine_invalidated(e, f->commit.pos.seq);
 }
 
 static void effect_reply(struct engine *e, const struct repl_effect *f) {
-        struct request *q = g_hash_table_lookup(e->requests, &f->reply.token);
+        struct request *q = request_table_take(e->requests, f->reply.token);
 
-        if (!q && e->answered_early > 0) {
-                e->answered_early--;
+        if (!q)
                 return;
-        }
-        POST(q != NULL); /* one reply per request */
-        g_hash_table_remove(e->requests, &f->reply.token);
         latency_stable(e, f);
         USDT2(operation_stable, f->reply.pos.seq, f->reply.result.error);
         engine_finish(e, q, &f->reply.result);
@@ -171,7 +172,7 @@ static void effect_role(struct engine *e, const struct repl_effect *f) {
                 log_debug("requests are waiting: %s", f->role.reason);
         else if (f->role.stalled)
                 log_error("read-only: %s", f->role.reason);
-        else
+        else if (strcmp(f->role.reason, REPL_DISK_HUNG_REASON) != 0) /* the disk watch has logged that */
                 log_notice("read-only: %s", e->config.read_only_reason ? e->config.read_only_reason : f->role.reason);
         if (e->hooks.role)
                 e->hooks.role(e->hooks.ctx, f->role.primary, f->role.reason);
@@ -236,6 +237,9 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
         case EFFECT_LEAVE:
                 effect_leave(e);
                 break;
+        case EFFECT_REJOIN:
+                disk_watch_rejoin(e->watch, f->rejoin.if_needed);
+                break;
         case EFFECT_STABLE:
                 if (e->hooks.locks_stable)
                         e->hooks.locks_stable(e->hooks.ctx, f->stable.seq);
@@ -262,13 +266,18 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
         }
 }
 
+static void read_applied(struct request *q, void *ret) {
+        *(bool *)ret = q->applied;
+}
+
 /* The kernel takes a failed operation for one that did not happen, and was not told when this one was applied. One that is applied only
  * after it has failed is invalidated like another node's. */
 static bool fails_after_applying(struct engine *e, const struct repl_effect *f) {
         if (f->kind != EFFECT_REPLY || f->reply.result.error != -EIO)
                 return false;
-        const struct request *q = g_hash_table_lookup(e->requests, &f->reply.token);
-        return !q || q->applied; /* none: engine_answer_withdrawn() has failed it, perhaps before it was applied */
+        bool applied = true; /* if it was answered early, perhaps before it was applied */
+        (void)request_table_visit(e->requests, f->reply.token, read_applied, &applied);
+        return applied;
 }
 
 void effects_run(struct engine *e, const struct repl_effects *effects) {
@@ -312,6 +321,7 @@ static void net_view(void *ctx, struct net_ring ring, const struct net_member *m
         ev->repl.view.ring = (struct repl_ring){.node = ring.node, .seq = ring.seq};
         ev->repl.view.members = to;
         ev->repl.view.n = kept;
+        disk_watch_observe(e->watch, &ev->repl);
         engine_post(e, ev, false);
 }
 
@@ -335,6 +345,7 @@ static void net_quorum(void *ctx, const struct net_quorum *q) {
         ev->repl.quorum.node_votes = q->node_votes;
         ev->repl.quorum.quorum_votes = q->quorum_votes;
         ev->repl.quorum.device_votes = q->device_votes;
+        disk_watch_observe(e->watch, &ev->repl);
         engine_post(e, ev, false);
 }
 
@@ -348,10 +359,13 @@ static void closed_call(struct engine *e, void *ctx) {
 }
 
 static void net_closed(void *ctx, const char *reason) {
-        log_warning("disconnected from corosync: %s", reason);
-        engine_trace((struct engine *)ctx, "disconnected from corosync: %s", reason);
-        engine_post_call(ctx, closed_call, NULL);
-        post_plain(ctx, REPL_CLOSED);
+        struct engine *e = ctx;
+
+        engine_trace(e, "disconnected from corosync: %s", reason);
+        engine_post_call(e, closed_call, NULL);
+        post_plain(e, REPL_CLOSED);
+        disk_watch_observe(e->watch, &(struct repl_event){.kind = REPL_CLOSED});
+        log_warning("disconnected from corosync: %s", reason); /* last: it may block */
 }
 
 struct net_handler engine_net_handler(struct engine *e) {

@@ -4,7 +4,9 @@
  * stepped. engine_repair.c: scrubs and repairs. engine_timer.c: the engine's own thread. engine_latency.c: where the time of an operation goes. */
 #pragma once
 
+#include "disk_watch.h"
 #include "engine/engine.h"
+#include "request_table.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -26,6 +28,8 @@ struct request {
         bool from_backend; /* the request layer's: it wants to know when it is applied */
         bool withdrawn;    /* its caller was interrupted */
         bool applied;      /* as this node's own, of which the kernel is not told */
+        bool is_unlock;
+        bool detached;     /* an unlock whose caller was answered while the disk hung */
         uint64_t reserved; /* bytes of the store */
         struct fence *fence;
         unsigned flags;
@@ -126,6 +130,7 @@ struct engine {
         uint64_t pending_written, pending_flushed, pending_invalidated; /* 0: none; coalesced events */
         uint64_t timer_at[ENGINE_TIMERS], tick_at;                      /* 0: not armed */
         uint64_t sleeps_until;                                          /* of the engine's thread; 0: it is awake */
+        bool ticking;                                                   /* a thread is in hooks.tick */
         bool want_write_out, want_barrier;
         uint64_t barrier_moves; /* barriers begun and ended: odd while one is under way */
         uint64_t retry_at; /* of a checkpoint that found the disk full; 0: none */
@@ -147,13 +152,14 @@ struct engine {
         struct repl *repl;          /* protected by repl_lock */
         pthread_mutex_t repl_lock; /* held for a step and for status alone; inside the state's lock */
 
+        struct request_table *requests;
+        struct disk_watch *watch; /* NULL: standalone */
+
         /* The runner's own: */
-        GHashTable *requests; /* token -> struct request */
         struct enc head;
         bool opened; /* REPL_START was stepped */
         _Atomic uint64_t appended_seq, written_seq; /* written by the runner, shown in status */
         bool checkpoint_running, full /* both halves of the log */;
-        unsigned answered_early; /* requests whose replies come to nobody */
         bool no_room; /* a rescue found the disk full: the next one comes with retry_at */
         bool no_room_told;
         bool pauses; /* a checkpoint found the disk full: the next one that nobody waits for comes with retry_at */
@@ -211,6 +217,7 @@ static inline void engine_suspend_net(struct engine *e, bool on) {
 struct event *event_new(enum event_kind kind, size_t extra);
 void engine_post(struct engine *e, struct event *ev, bool urgent);       /* may become the runner */
 void engine_post_async(struct engine *e, struct event *ev, bool urgent); /* never does */
+void engine_post_first(struct engine *e, struct event *ev);              /* likewise; ahead of all that is not urgent */
 void engine_post_call(struct engine *e, void (*call)(struct engine *e, void *ctx), void *ctx); /* urgent, asynchronous */
 void engine_kick(struct engine *e, unsigned budget); /* become the runner if there is work and nobody runs; with lock not held */
 void engine_run(struct engine *e, unsigned budget);  /* is the runner; returns when it no longer is */
@@ -245,6 +252,7 @@ void waiters_done(struct waiter *w, errint_t error);
 errint_t engine_bring_home(struct engine *e); /* after the threads have ended: the clean stop */
 void engine_checkpointed(struct engine *e, uint64_t seq);    /* runner: the home has everything up to seq */
 void engine_end_trouble(struct engine *e);                   /* runner */
+void engine_take_waiting(struct engine *e, struct event_queue *ret); /* the requests that have not begun, and have a caller */
 void engine_refuse_waiting(struct engine *e, errint_t error); /* runner */
 /* engine_repair.c */
 bool engine_is_damaged(const struct engine *e);
@@ -274,6 +282,7 @@ void latency_stable(struct engine *e, const struct repl_effect *f); /* a request
 void latency_role(struct engine *e, bool primary);
 /* engine_timer.c */
 void *engine_thread_main(void *arg);
+bool engine_tick_if_due(struct engine *e); /* lock held, and released meanwhile. Also for the disk watch */
 void timer_arm(struct engine *e, unsigned id, uint64_t at_ms);
 
 /* After each step, with the state and the machine locked: updates what engine_has_tree says. */

@@ -24,7 +24,8 @@ struct engine *engine_new(const struct engine_config *config) {
         env_cond_init(&e->engine_cond);
         env_cond_init(&e->store_cond);
         env_cond_init(&e->quiet_cond);
-        e->requests = g_hash_table_new(g_int64_hash, g_int64_equal);
+        e->requests = request_table_new();
+        e->watch = config->steps_out ? disk_watch_new(e) : NULL;
         enc_init(&e->head, OP_HEAD_MAX);
         if (config->read_only_reason) {
                 atomic_store(&e->failed, true);
@@ -53,7 +54,7 @@ void *engine_hooks_ctx(const struct engine *e) {
 }
 
 uint64_t engine_primary_epoch(const struct engine *e) {
-        return atomic_load(&e->primary_epoch);
+        return disk_watch_is_out(e->watch) ? 0 : atomic_load(&e->primary_epoch);
 }
 
 void engine_review_tree(struct engine *e) {
@@ -82,7 +83,7 @@ bool engine_has_tree(const struct engine *e) {
 }
 
 bool engine_ring_stalled(const struct engine *e) {
-        return atomic_load(&e->ring_stalled);
+        return atomic_load(&e->ring_stalled) || disk_watch_is_out(e->watch);
 }
 
 const struct state *engine_state(const struct engine *e) {
@@ -140,6 +141,7 @@ void engine_set_bounds(struct engine *e, const struct repl_bounds *bounds) {
         struct repl_bounds *copy = NEW(struct repl_bounds);
 
         *copy = *bounds;
+        disk_watch_set_timeout(e->watch, bounds->ack_timeout_ms);
         engine_post_call(e, bounds_call, copy);
 }
 
@@ -179,6 +181,8 @@ void engine_meet_node(struct engine *e) {
 errint_t engine_start(struct engine *e, struct net *net) {
         PRE(!e->started);
         e->net = net;
+        if (e->watch && disk_watch_start(e->watch) < 0)
+                return -EAGAIN;
         if (thread_start("store", engine_store_main, e, &e->store_thread) != 0)
                 return -EAGAIN;
         if (thread_start("engine", engine_thread_main, e, &e->engine_thread) != 0) {
@@ -234,8 +238,6 @@ static void stop_machine(struct engine *e) {
 /* What could not be stepped any more: a store that stayed stuck. */
 static void refuse_leftovers(struct engine *e) {
         const struct op_result result = {.error = -EIO};
-        GHashTableIter it;
-        void *value;
         struct event *ev;
 
         while ((ev = queue_pop(&e->urgent)) || (ev = queue_pop(&e->queue))) {
@@ -244,12 +246,8 @@ static void refuse_leftovers(struct engine *e) {
                 free(ev);
         }
         waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
-        g_hash_table_iter_init(&it, e->requests);
-        while (g_hash_table_iter_next(&it, NULL, &value)) {
-                g_hash_table_iter_steal(&it);
-                engine_finish(e, value, &result);
-                g_hash_table_iter_init(&it, e->requests);
-        }
+        for (struct request *q; (q = request_table_take_early(e->requests, false));)
+                engine_finish(e, q, &result);
 }
 
 errint_t engine_stop(struct engine *e) {
@@ -269,6 +267,7 @@ errint_t engine_stop(struct engine *e) {
         while (e->running) /* a borrowed thread may still be carrying out what the machine said last */
                 (void)pthread_cond_wait(&e->quiet_cond, &e->lock);
         engine_unlock(e);
+        disk_watch_stop(e->watch);
         e->started = false;
         error = engine_bring_home(e);
         refuse_leftovers(e);
@@ -277,10 +276,12 @@ errint_t engine_stop(struct engine *e) {
 
 void engine_free(struct engine *e) {
         PRE(!e->started);
+        disk_watch_stop(e->watch);
         refuse_leftovers(e); /* never started */
         effects_drop_unsent(e);
         repl_free(e->repl);
-        g_hash_table_destroy(e->requests);
+        request_table_free(e->requests);
+        disk_watch_free(e->watch);
         enc_done(&e->head);
         latency_free(e->latency);
         free(e->repair);
@@ -318,6 +319,18 @@ errint_t engine_node_status(struct engine *e, uint32_t node, struct enc *ret) {
         return is_member ? ret->err : -ENOENT;
 }
 
+/* What the machine would say if it ran. */
+static void report_stepped_out(struct engine_status *s) {
+        s->stepped_out = true;
+        s->repl.state = "offline";
+        s->repl.reason = REPL_DISK_HUNG_REASON;
+        s->repl.primary = s->repl.stalled = false;
+        s->repl.n_members = s->repl.n_slow = 0;
+        s->repl.progress = (struct repl_progress){0};
+        if (!s->store_reason[0])
+                (void)snprintf(s->store_reason, sizeof(s->store_reason), "%s", REPL_DISK_HUNG_REASON);
+}
+
 void engine_status(struct engine *e, struct engine_status *ret) {
         memset(ret, 0, sizeof(*ret));
         (void)pthread_mutex_lock(&e->repl_lock);
@@ -342,6 +355,8 @@ void engine_status(struct engine *e, struct engine_status *ret) {
         ret->written_seq = atomic_load(&e->written_seq);
         ret->in_flight = atomic_load(&e->in_flight);
         ret->unsent = atomic_load(&e->unsent_n);
+        if (disk_watch_is_out(e->watch))
+                report_stepped_out(ret);
 }
 
 struct repl_continuation engine_continuation(const struct engine *e) {

@@ -131,20 +131,27 @@ void engine_end_trouble(struct engine *e) {
         }
 }
 
-/* Requests that have not begun: they surely did not happen. */
-void engine_refuse_waiting(struct engine *e, errint_t error) {
-        struct event_queue all, refused;
+void engine_take_waiting(struct engine *e, struct event_queue *ret) {
+        struct event_queue all;
         struct event *ev;
 
-        queue_init(&refused);
+        queue_init(ret);
         engine_lock(e);
         all = e->queue;
         if (!all.first)
                 queue_init(&all);
         queue_init(&e->queue);
         while ((ev = queue_pop(&all)))
-                queue_push(ev->kind == EVENT_REQUEST ? &refused : &e->queue, ev);
+                queue_push(ev->kind == EVENT_REQUEST && !ev->request->detached ? ret : &e->queue, ev);
         engine_unlock(e);
+}
+
+/* Requests that have not begun: they surely did not happen. */
+void engine_refuse_waiting(struct engine *e, errint_t error) {
+        struct event_queue refused;
+        struct event *ev;
+
+        engine_take_waiting(e, &refused);
         while ((ev = queue_pop(&refused))) {
                 engine_finish(e, ev->request, &(struct op_result){.error = error});
                 free(ev);

@@ -22,13 +22,29 @@ static unsigned take_due(struct engine *e, uint64_t now_ms) {
 }
 
 static uint64_t next_deadline(const struct engine *e) {
-        uint64_t at = e->tick_at;
+        uint64_t at = e->ticking ? 0 : e->tick_at;
         if (e->retry_at != 0 && (at == 0 || e->retry_at < at))
                 at = e->retry_at;
         for (unsigned id = 0; id < ENGINE_TIMERS; id++)
                 if (e->timer_at[id] != 0 && (at == 0 || e->timer_at[id] < at))
                         at = e->timer_at[id];
         return at;
+}
+
+bool engine_tick_if_due(struct engine *e) {
+        uint64_t now = engine_now_ms(e);
+
+        if (e->ticking || e->tick_at == 0 || e->tick_at > now)
+                return false;
+        e->tick_at = 0;
+        e->ticking = true;
+        engine_unlock(e);
+        if (e->hooks.tick)
+                e->hooks.tick(e->hooks.ctx, now);
+        engine_lock(e);
+        e->ticking = false;
+        (void)pthread_cond_signal(&e->engine_cond);
+        return true;
 }
 
 /* One piece of work, without the lock; false: nothing to do. Lock held at entry and at return. */
@@ -42,11 +58,8 @@ static bool work_once(struct engine *e) {
                 ev->repl.kind = REPL_TIMER;
                 ev->repl.timer.id = id;
                 engine_post(e, ev, false);
-        } else if (e->tick_at != 0 && e->tick_at <= now) {
-                e->tick_at = 0;
-                engine_unlock(e);
-                if (e->hooks.tick)
-                        e->hooks.tick(e->hooks.ctx, now);
+        } else if (engine_tick_if_due(e)) {
+                return true;
         } else if (e->retry_at != 0 && e->retry_at <= now) {
                 e->retry_at = 0;
                 engine_unlock(e);

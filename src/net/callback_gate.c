@@ -1,6 +1,8 @@
 /* callback_gate.c: see callback_gate.h. */
 #include "callback_gate.h"
 
+#include "base/disk_wait.h"
+
 #include <stdatomic.h>
 
 enum { GATE_OPEN, GATE_IN_USE, GATE_CLOSED };
@@ -16,7 +18,10 @@ static void on_deliver(void *ctx, struct net_member sender, const void *data, si
 
         if (!change_if_open(gate, GATE_IN_USE))
                 return;
+        const bool avoided = disk_wait_is_avoided();
+        disk_wait_avoid(false);
         gate->target.deliver(gate->target.ctx, sender, data, len);
+        disk_wait_avoid(avoided);
         atomic_store(&gate->state, GATE_OPEN);
 }
 

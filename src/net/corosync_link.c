@@ -400,6 +400,33 @@ void link_leave(struct corosync_link *l, const char *group) {
         (void)cpg_leave(l->cpg, &name); /* the connection is closed next, which leaves as well */
 }
 
+static bool lacks_quorum(cpg_handle_t cpg, votequorum_handle_t votequorum, const char *group) {
+        struct cpg_name name = {.length = (uint32_t)strlen(group)};
+        struct cpg_address members[CPG_MEMBERS_MAX];
+        struct votequorum_info own, info;
+        int n = 0;
+
+        memcpy(name.value, group, name.length);
+        if (cpg_membership_get(cpg, &name, members, &n) != CS_OK || votequorum_getinfo(votequorum, 0 /* this node */, &own) != CS_OK)
+                return false;
+        uint64_t votes = own.flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE ? own.qdevice_votes : 0;
+        for (int i = 0; i < n; i++)
+                if (members[i].nodeid != own.node_id && votequorum_getinfo(votequorum, members[i].nodeid, &info) == CS_OK)
+                        votes += info.node_votes;
+        return votes < own.quorum;
+}
+
+bool link_group_lacks_quorum(const char *group) {
+        cleanup_free struct corosync_link *l = NEW(struct corosync_link);
+
+        (void)pthread_mutex_lock(&link_handles_lock);
+        l->has_votequorum = open_cpg(l) == 0 && votequorum_initialize(&l->votequorum, NULL) == CS_OK;
+        (void)pthread_mutex_unlock(&link_handles_lock);
+        bool lacks = l->has_votequorum && lacks_quorum(l->cpg, l->votequorum, group);
+        link_close(l);
+        return lacks;
+}
+
 void link_read_info(struct corosync_link *l, struct net_cluster_info *info) {
         info->links_down = l->knet.down;
         read_text(l->cmap, "totem.cluster_name", info->cluster_name, sizeof info->cluster_name);

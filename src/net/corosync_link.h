@@ -1,5 +1,5 @@
 /* corosync_link.h (private to net): one connection to corosync: CPG, quorum, votequorum and cmap, opened and closed together. Only the
- * thread of net_corosync calls these, except for link_send. Codes of the libraries become errint_t here. */
+ * thread of net_corosync, or its stand-in, calls these, except for link_send. Codes of the libraries become errint_t here. */
 #pragma once
 
 #include "corosync_votes.h"
@@ -56,5 +56,7 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts);
 /* Any thread, one at a time, also during link_dispatch. */
 errint_t link_send(struct corosync_link *l, const struct iovec *iov, unsigned n_iov); /* -EAGAIN: refused for now; -ENOTCONN */
 void link_leave(struct corosync_link *l, const char *group);
+/* Without a link: whether the members of the group lack a quorum. False if corosync does not say. */
+bool link_group_lacks_quorum(const char *group);
 void link_read_info(struct corosync_link *l, struct net_cluster_info *info);
 errint_t link_recount(struct corosync_link *l); /* delivers a verdict if the votes have changed; -ENOTCONN */

@@ -1,10 +1,13 @@
 /* net_corosync.c: the transport over corosync. One thread owns the connection: it connects, dispatches, sends what net_send queued, and
  * connects again when corosync went away. While the queue is empty, net_send hands its message to corosync itself, which saves waking
- * that thread. Everything else only touches the queue and the copy of what is known, under one lock. */
+ * that thread. Everything else only touches the queue and the copy of what is known, under one lock. While a callback keeps the
+ * thread waiting for the disk, another one may stand in for it. */
 #include "callback_gate.h"
 #include "corosync_link.h"
 
+#include "base/disk_wait.h"
 #include "base/env.h"
+#include "base/io.h"
 #include "base/log.h"
 #include "base/thread.h"
 #include "base/waker.h"
@@ -27,6 +30,8 @@
 #define END_WAIT_MS     3000 /* for the thread to end; closing takes libqb two seconds when corosync was killed */
 #define SEND_BATCH      32u  /* messages between two looks at what was delivered */
 #define DIRECT_MAX      32u  /* direct sends since the last delivery: libqb spins once a stopped corosync's socket is full */
+#define STAND_IN_BATCH  256u /* events per call */
+#define STEPPED_OUT     "this node left the group when its disk hung, and rejoins once the disk keeps up"
 
 struct message {
         struct message *next;
@@ -44,6 +49,8 @@ struct net_corosync {
         int wake_fd, network;
         _Atomic bool force_quorum;
         struct corosync_link link; /* the thread's own, but for link_send while `connected` */
+        pthread_mutex_t link_lock; /* makes it so: held by the thread unless it allows a stand-in; taken before send_lock */
+        bool link_ended;           /* under link_lock: a stand-in has left the group */
         pthread_mutex_t send_lock; /* serializes link_send, and keeps the link open for it; taken before `lock` */
         _Atomic unsigned direct_sends;
 
@@ -52,6 +59,7 @@ struct net_corosync {
         size_t queued_bytes;
         bool connected, want_writable, stop, leave;
         bool suspended, suspend_pending; /* pending: the thread has not acted on it yet */
+        enum net_presence presence;
         uint32_t node;
         struct net_cluster_info info;
         struct net_nodelist nodelist;
@@ -110,6 +118,12 @@ static void refresh_info(struct net_corosync *c) {
                 c->nodes_changed(c->nodes_ctx);
 }
 
+static void corosync_allow_stand_in(struct net *n, bool on) {
+        struct net_corosync *c = corosync_of(n);
+
+        (void)(on ? pthread_mutex_unlock(&c->link_lock) : pthread_mutex_lock(&c->link_lock));
+}
+
 static bool connect_once(struct net_corosync *c) {
         char reason[sizeof c->info.problem] = "";
         bool news;
@@ -130,7 +144,11 @@ static bool connect_once(struct net_corosync *c) {
         unlock(c);
         if (c->nodes_changed)
                 c->nodes_changed(c->nodes_ctx);
-        log_info("connected to corosync as node %u of cluster \"%s\"", c->link.node, c->info.cluster_name);
+        const struct net_cluster_info info = c->info;
+        c->link_ended = false;
+        corosync_allow_stand_in(&c->net, true); /* the log may be on a disk that hangs */
+        log_info("connected to corosync as node %u of cluster \"%s\"", c->node, info.cluster_name);
+        corosync_allow_stand_in(&c->net, false);
         return true;
 }
 
@@ -140,7 +158,7 @@ static void await_direct_send(struct net_corosync *c) {
         (void)pthread_mutex_unlock(&c->send_lock);
 }
 
-static void disconnected(struct net_corosync *c, const char *reason) {
+static void mark_disconnected(struct net_corosync *c, const char *reason) {
         lock(c);
         c->connected = false;
         c->info.connected = false;
@@ -149,6 +167,10 @@ static void disconnected(struct net_corosync *c, const char *reason) {
         drop_queue(c);
         c->want_writable = false;
         unlock(c);
+}
+
+static void disconnected(struct net_corosync *c, const char *reason) {
+        mark_disconnected(c, reason);
         c->handler.closed(c->handler.ctx, reason); /* first: to close takes libqb two seconds when corosync was killed */
         await_direct_send(c);
         link_close(&c->link);
@@ -216,8 +238,21 @@ static bool suspending(struct net_corosync *c) {
         c->suspend_pending = false;
         unlock(c);
         if (pending)
-                disconnected(c, "waiting for the disk");
-        return suspended;
+                disconnected(c, suspended ? "waiting for the disk" : STEPPED_OUT);
+        return pending || suspended;
+}
+
+static enum net_presence presence_of(struct net_corosync *c) {
+        lock(c);
+        enum net_presence presence = c->presence;
+        unlock(c);
+        return presence;
+}
+
+static bool may_connect(struct net_corosync *c) {
+        enum net_presence presence = presence_of(c);
+
+        return presence == NET_PRESENT || (presence == NET_IF_NEEDED && link_group_lacks_quorum(c->group));
 }
 
 static bool has_queued(struct net_corosync *c) {
@@ -331,10 +366,12 @@ static void *corosync_thread(void *arg) {
         struct net_corosync *c = arg;
 
         enter_network(c);
+        disk_wait_avoid(true);
+        corosync_allow_stand_in(&c->net, false);
         while (!stopping(c)) {
                 errint_t e;
 
-                if (suspending(c) || !connect_once(c)) {
+                if (suspending(c) || !may_connect(c) || !connect_once(c)) {
                         struct pollfd fd = {.fd = c->wake_fd, .events = POLLIN};
 
                         if (poll(&fd, 1, RECONNECT_MS) > 0) /* stop, or a message queued just before the connection was lost */
@@ -352,6 +389,7 @@ static void *corosync_thread(void *arg) {
                 if (e != -ECANCELED)
                         disconnected(c, e == -EEXIST ? LINK_TWICE : "the connection to corosync was lost");
         }
+        corosync_allow_stand_in(&c->net, true); /* `stop` keeps it from doing anything */
         return NULL;
 }
 
@@ -449,11 +487,61 @@ static void corosync_suspend(struct net *n, bool on) {
         struct net_corosync *c = corosync_of(n);
 
         lock(c);
-        c->suspend_pending = on && (c->suspend_pending || !c->suspended);
+        c->suspend_pending = c->suspend_pending || (on && !c->suspended);
         c->suspended = on;
         unlock(c);
         if (on)
                 waker_wake(c->wake_fd);
+}
+
+static void corosync_set_presence(struct net *n, enum net_presence presence) {
+        struct net_corosync *c = corosync_of(n);
+
+        lock(c);
+        c->suspend_pending = c->suspend_pending || presence == NET_ABSENT;
+        c->presence = presence;
+        unlock(c);
+        waker_wake(c->wake_fd);
+}
+
+/* The gate is in use by the callback that blocks. */
+static int dispatch_past_gate(struct net_corosync *c) {
+        errint_t e = 0;
+        unsigned i = 0;
+
+        c->link.handler = &c->gate.target;
+        do
+                e = link_dispatch(&c->link, i == 0 ? LINK_CPG | LINK_QUORUM : LINK_CPG);
+        while (e == 0 && ++i < STAND_IN_BATCH && io_is_readable(c->link.cpg_fd, 0));
+        c->link.handler = &c->handler;
+        atomic_store(&c->direct_sends, 0);
+        return e < 0 ? -ENOTCONN : i == STAND_IN_BATCH;
+}
+
+/* The handles stay open, since the thread is inside a call that uses them. */
+static int stand_in_locked(struct net_corosync *c) {
+        bool blocked = false;
+
+        if (!c->link.open || c->link_ended || stopping(c))
+                return 0;
+        (void)send_some(c, &blocked); /* a lost connection shows below */
+        if (presence_of(c) != NET_ABSENT)
+                return dispatch_past_gate(c);
+        mark_disconnected(c, STEPPED_OUT);
+        await_direct_send(c);
+        link_leave(&c->link, c->group);
+        c->link_ended = true;
+        return 0;
+}
+
+static int corosync_stand_in(struct net *n) {
+        struct net_corosync *c = corosync_of(n);
+
+        if (pthread_mutex_trylock(&c->link_lock) != 0)
+                return 0;
+        int result = stand_in_locked(c);
+        (void)pthread_mutex_unlock(&c->link_lock);
+        return result;
 }
 
 static void corosync_leave(struct net *n) {
@@ -471,6 +559,7 @@ static void corosync_close(struct net *n) {
         cleanup_fdp_(&c->network);
         (void)pthread_mutex_destroy(&c->lock); /* nobody holds them */
         (void)pthread_mutex_destroy(&c->send_lock);
+        (void)pthread_mutex_destroy(&c->link_lock);
         free(c);
 }
 
@@ -513,6 +602,9 @@ static const struct net_ops corosync_ops = {
         .start = corosync_start,
         .send = corosync_send,
         .suspend = corosync_suspend,
+        .set_presence = corosync_set_presence,
+        .allow_stand_in = corosync_allow_stand_in,
+        .stand_in = corosync_stand_in,
         .leave = corosync_leave,
         .close = corosync_close,
         .node_id = corosync_node_id,
@@ -535,6 +627,7 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
         c->last = &c->first;
         (void)pthread_mutex_init(&c->lock, NULL); /* default attributes: cannot fail */
         (void)pthread_mutex_init(&c->send_lock, NULL);
+        (void)pthread_mutex_init(&c->link_lock, NULL);
         return &c->net;
 }
 

@@ -293,9 +293,7 @@ struct repl {
         uint64_t lease_at; /* now, when the next one has to be looked at; 0: none */
 
         /* expulsion */
-        uint64_t readmit_at; /* now; 0: not wanted */
-        unsigned readmit_k;
-        uint64_t active_since;
+        struct readmit *readmit;
 
         /* the event under way */
         struct dec work; /* operations of a TRAFFIC message that are still to be applied */
@@ -457,8 +455,7 @@ bool conflict_one(struct repl *r, const struct state *now, struct opbuf *b, stru
 void expel_check(struct repl *r);
 void expel_delivered(struct repl *r, size_t from, const void *body, size_t len);
 void expel_readmit(struct repl *r, size_t from);
-void expel_out(struct repl *r); /* we are not in the round */
-void expel_probed(struct repl *r, uint64_t took_ms);
+bool expel_has_quorum_without(const struct repl *r, uint64_t members); /* bits of the view */
 
 /* catchup.c and donor.c */
 void catchup_begin(struct repl *r);

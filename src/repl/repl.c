@@ -2,6 +2,7 @@
 #include "core/cluster_id.h"
 #include "member/debt.h"
 #include "catchup/share.h"
+#include "member/readmit.h"
 #include "member/stall.h"
 #include "member/election.h"
 #include "member/healing.h"
@@ -84,6 +85,7 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
         r->healing = config->damage ? healing_new(r, config->damage) : NULL;
         r->stall = stall_new();
         r->debts = debts_new();
+        r->readmit = readmit_new();
         r->early = early_new();
         r->share = share_new();
         change_set_init(&r->changes);
@@ -130,6 +132,7 @@ void repl_free(struct repl *r) {
         free(r->healing);
         free(r->stall);
         free(r->debts);
+        free(r->readmit);
         early_free(r->early);
         free(r->share);
         free(r->recent);
@@ -209,6 +212,7 @@ void repl_move(struct repl *r, enum phase to, const char *reason) {
         bool was_active = repl_phase(r) == PHASE_ACTIVE;
         election_moved(r, repl_phase(r), to);
         continuation_moved(r, to);
+        readmit_moved(r, to);
         const char *from = state_move(&r->phase, to, phase_invariant, r);
         r->reason = reason;
         trace_move(r, "%s -> %s, ring %u.%llu round %u, epoch %llu, at %llu%s%s", from, state_text(&r->phase), r->ring.node,
@@ -216,10 +220,8 @@ void repl_move(struct repl *r, enum phase to, const char *reason) {
                    *reason ? ": " : "", reason);
         if (was_active && to != PHASE_ACTIVE)
                 r->lost_at = r->now;
-        if (to == PHASE_ACTIVE) {
+        if (to == PHASE_ACTIVE)
                 r->refusing = false;
-                r->active_since = r->now;
-        }
         if (to == PHASE_MINORITY || to == PHASE_LEFT)
                 request_refuse_all(r, reason);
 }
@@ -268,8 +270,8 @@ static const char *role_reason(const struct repl *r) {
 }
 
 static void tell_role(struct repl *r) {
-        bool primary = is_primary(r), stalled = stall_reason(r) != NULL;
-        bool settling = !primary && !r->refusing && !stalled;
+        bool primary = is_primary(r), stalled = stall_is_ring(r);
+        bool settling = !primary && !r->refusing && !stall_reason(r);
         const char *reason = role_reason(r);
         if (primary == r->primary_told && settling == r->settling_told && r->role_epoch_told == r->adopted && r->role_reason_told == reason)
                 return;
@@ -288,8 +290,9 @@ static uint64_t next_check(const struct repl *r) {
         bool settling = p != PHASE_ACTIVE && !r->refusing && p != PHASE_LEFT;
         if (settling)
                 at = r->lost_at + r->config.read_only_grace_ms;
-        if (p == PHASE_EXPELLED && (!at || r->readmit_at < at))
-                at = r->readmit_at;
+        uint64_t readmit_at = readmit_next_check(r);
+        if (readmit_at && (!at || readmit_at < at))
+                at = readmit_at;
         if (p == PHASE_HOLD && !r->choice.stale && r->config.forgetful_wait_ms != UINT64_MAX && !r->forgive_told) {
                 uint64_t end = r->hold_since + r->config.forgetful_wait_ms;
                 at = !at || end < at ? end : at;
@@ -323,6 +326,7 @@ static uint64_t next_check(const struct repl *r) {
 
 static void settle(struct repl *r) {
         join_step(r);
+        readmit_check(r);
         early_announce(r);
         send_pump(r);
         nodestatus_pump(r);
@@ -409,6 +413,7 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
                 view_begin(r, ev);
                 break;
         case REPL_QUORUM:
+                debts_ring(r, ev);
                 view_quorum(r, ev);
                 break;
         case REPL_REQUEST:
@@ -464,6 +469,14 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
                 break;
         case REPL_CLOSE_NOTICE:
                 closes_send(r, &ev->close_notice);
+                break;
+        case REPL_DISK_HUNG:
+                stall_set_disk(r, true);
+                break;
+        case REPL_DISK_BACK:
+                stall_set_disk(r, false);
+                if (ev->disk_back.left)
+                        readmit_stepped_out(r, ev->disk_back.left_ms);
                 break;
         case REPL_FOUND:
                 on_found(r, ev->found.cluster_id);
@@ -525,7 +538,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .state = state_text(&r->phase),
                 .primary = is_primary(r),
                 .reason = role_reason(r),
-                .stalled = stall_reason(r) != NULL,
+                .stalled = stall_is_ring(r),
                 .few_votes = r->choice.few_votes && role_reason(r) == r->choice.why,
                 .stall_timeout_ms = r->config.stall_timeout_ms,
                 .epoch = r->state->pos.epoch,

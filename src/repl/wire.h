@@ -20,6 +20,7 @@
 #define WIRE_VERSION_MIN 1u
 #define WIRE_VERSION_MAX FEATURE_LEVEL_NEWEST
 #define WIRE_HEADER      56u
+#define WIRE_TYPE_AT     7u
 #define WIRE_PIECE_MAX   (64u * 1024u)       /* of a large operation, of a transfer */
 #define WIRE_BODY_MAX    (WIRE_PIECE_MAX + 1024u)
 #define WIRE_OP_MAX      (OP_HEAD_MAX + OP_PAYLOAD_MAX + 20) /* an operation in the form of `wire_op` below */
@@ -31,7 +32,7 @@ enum wire_type {
         WIRE_TRAFFIC = 3, /* acknowledgement, barrier, operations: any of them */
         WIRE_PART = 4,    /* a piece of an operation that does not fit */
         WIRE_ROUND = 5,   /* a new round with the same members */
-        WIRE_EXPEL = 6,   /* a new round without some */
+        WIRE_EXPEL = 6,   /* a new round without some; with instance 0, a farewell (repl/standing.h) */
         WIRE_READMIT = 7, /* a new round with the sender */
         WIRE_FORGIVE = 8, /* choose although some may have forgotten */
         WIRE_ASK = 9,     /* catching up: the newcomer's question */

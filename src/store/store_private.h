@@ -327,6 +327,7 @@ void store_history_committed(struct sqlite_store *s, uint64_t tick); /* under ho
 bool store_shed_history_locked(struct sqlite_store *s);           /* under home_lock */
 
 /* store_space.c */
+bool store_try_reserve(struct store *base, uint64_t bytes, bool frees);
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees);
 void store_release(struct store *base, uint64_t bytes);
 bool store_hold_ballast(struct sqlite_store *s); /* true: it is there */

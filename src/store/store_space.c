@@ -64,13 +64,22 @@ static bool prune_history(struct sqlite_store *s) {
         return true;
 }
 
-errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
-        struct sqlite_store *s = STORE_OF(base);
-        (void)pthread_mutex_lock(&s->lock);
-        errint_t r = s->failed[0] || s->read_only || s->stopped ? -EROFS : s->waits_for_room ? -ENOSPC : 0;
+static errint_t begin_reserving(struct sqlite_store *s, bool frees) {
+        HOLD(&s->lock);
         if (!frees && !s->want_dead_freed)
                 s->tight = false;
-        (void)pthread_mutex_unlock(&s->lock);
+        return s->failed[0] || s->read_only || s->stopped ? -EROFS : s->waits_for_room ? -ENOSPC : 0;
+}
+
+bool store_try_reserve(struct store *base, uint64_t bytes, bool frees) {
+        struct sqlite_store *s = STORE_OF(base);
+        return begin_reserving(s, frees) == 0 && (frees || (!full_before(s) && ballast_is_held(s->ballast))) &&
+               (bytes < CONTENT_THRESHOLD || content_try_reserve(s->content, bytes));
+}
+
+errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
+        struct sqlite_store *s = STORE_OF(base);
+        errint_t r = begin_reserving(s, frees);
         if (r < 0)
                 return r;
         do

@@ -55,6 +55,7 @@ static const struct store_ops sqlite_ops = {
         .replace = store_replace,
         .read_log = store_read_log,
         .reserve = store_reserve,
+        .try_reserve = store_try_reserve,
         .release = store_release,
         .set_level = store_set_level,
         .set_barrier_bytes = store_set_barrier_bytes,

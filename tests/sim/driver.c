@@ -270,6 +270,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 fs_locks_stable(x->fs, f->stable.seq);
                 lease_desk_stable(x, f->stable.seq);
                 break;
+        case EFFECT_REJOIN: /* simulated nodes have no disk watch */
         case EFFECT_NODE_STATUS:
         case EFFECT_CLOSE_NOTICE: /* simulated nodes have no watchers */
                 break;

@@ -62,7 +62,7 @@ void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint
         struct engine_status s;
 
         engine_status(cluster->engine, &s);
-        if (error == -EIO && s.repl.stalled) {
+        if (error == -EIO && (s.repl.stalled || s.stepped_out)) {
                 ctl_call_fail(c, CTL_FAILED, "%s%sthe outcome is unknown: %s", what, what[0] ? ": " : "", s.repl.reason);
                 return;
         }

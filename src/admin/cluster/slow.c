@@ -87,7 +87,7 @@ static void merge_published(struct slow *s, uint32_t from, struct findings *list
                     node > 0 && symptom >= SLOW_DROPOUTS && symptom <= SLOW_HUNG && seconds >= 0)
                         (void)merge(list,
                                     (struct repl_slow){(uint32_t)node, (enum repl_symptom)symptom,
-                                                       disk, (uint64_t)seconds * 1000});
+                                                       disk, (uint64_t)seconds * 1000, false});
 }
 
 static void publish(struct slow *s, const struct findings *own) {
@@ -108,7 +108,7 @@ static void drop_absent(struct findings *list, const struct repl_status *r) {
         size_t n = 0;
 
         for (const struct repl_slow *f = list->items; f < list->items + list->n; f++) {
-                bool stays = f->symptom == SLOW_DROPOUTS;
+                bool stays = f->symptom == SLOW_DROPOUTS || f->stepped_out;
                 for (size_t i = 0; i < r->n_members; i++)
                         stays = stays || r->members[i].node == f->node;
                 if (stays)

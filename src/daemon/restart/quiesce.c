@@ -79,6 +79,15 @@ errint_t quiesce_stalled(struct fault *f) {
                          "the ring is stalled; run coterie doctor and fix that first");
 }
 
+static errint_t stalled_or_stepped_out(const struct quiesce *q, struct fault *f) {
+        struct engine_status status;
+
+        engine_status(q->engine, &status);
+        if (!status.stepped_out)
+                return quiesce_stalled(f);
+        return fault_set(f, 1, -EROFS, "the database cannot be written: %s", status.store_reason);
+}
+
 errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
         q->deadline_ms = env_now_ms() + q->timeout_ms;
         herald_pause(q->herald, true);
@@ -96,7 +105,7 @@ errint_t quiesce_mount(struct quiesce *q, struct fault *f) {
                 if (ended && freeze(q))
                         break;
                 if (engine_ring_stalled(q->engine))
-                        return quiesce_stalled(f);
+                        return stalled_or_stepped_out(q, f);
                 if (!ended && !fuse_edge_is_notifying(q->edge)) {
                         clear_at_ms = env_now_ms();
                 } else if (env_now_ms() > clear_at_ms + BLOCKED_MS) {

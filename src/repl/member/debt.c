@@ -26,6 +26,7 @@ struct record {
         uint64_t late_at_ms, out_at_ms;
         enum debt_kind expelled_for;
         bool stays_out; /* it has not joined since it was expelled; each new view expels it anew */
+        bool stepped_out; /* it has left the group because its disk hangs, and is not back yet */
 };
 
 struct debts {
@@ -76,6 +77,35 @@ void debt_expelled(struct repl *r, size_t member) {
         c->expelled_for = d[DEBT_FLUSH].seen_ms > d[DEBT_ANSWER].seen_ms ? DEBT_FLUSH : DEBT_ANSWER;
 }
 
+void debt_stepped_out(struct repl *r, size_t member) {
+        debt_expelled(r, member); /* a newcomer leaves without that */
+        struct record *c = record_of(r, member);
+        c->stepped_out = true;
+        c->expelled_for = DEBT_FLUSH;
+}
+
+/* A node that has left the ring is missing, whatever its disk does. */
+void debts_ring(struct repl *r, const struct repl_event *quorum) {
+        for (struct record *c = r->debts->records; c < r->debts->records + REPL_MEMBERS_MAX; c++) {
+                bool in_ring = false;
+                for (size_t i = 0; c->stepped_out && i < quorum->quorum.n_nodes; i++)
+                        in_ring = in_ring || quorum->quorum.nodes[i] == c->node;
+                c->stepped_out = in_ring;
+        }
+}
+
+static void note_returns(struct repl *r, const struct repl_event *view) {
+        for (struct record *c = r->debts->records; c < r->debts->records + REPL_MEMBERS_MAX; c++) {
+                bool was_in = false, is_in = false;
+                for (size_t i = 0; c->stepped_out && i < r->n_members; i++)
+                        was_in = was_in || r->members[i].id.node == c->node;
+                for (size_t i = 0; c->stepped_out && i < view->view.n; i++)
+                        is_in = is_in || view->view.members[i].node == c->node;
+                if (repl_phase(r) == PHASE_OFFLINE || (is_in && !was_in))
+                        c->stepped_out = false;
+        }
+}
+
 void debt_joined(struct repl *r, size_t member) {
         for (struct record *c = r->debts->records; c < r->debts->records + REPL_MEMBERS_MAX; c++)
                 c->stays_out = c->stays_out && c->node != r->members[member].id.node;
@@ -84,6 +114,7 @@ void debt_joined(struct repl *r, size_t member) {
 
 /* A daemon that is stopped leaves within its ring. And a minority cannot tell who was cut off. */
 void debts_view_ends(struct repl *r, const struct repl_event *view) {
+        note_returns(r, view);
         if (repl_phase(r) == PHASE_OFFLINE || view->view.ring.seq == r->ring.seq ||
             2 * view->view.n <= r->n_members)
                 return;
@@ -103,7 +134,7 @@ static bool is_out(const struct repl *r, const struct record *c) {
         for (size_t i = 0; i < r->n_members; i++)
                 if (r->members[i].id.node == c->node)
                         return !r->members[i].in_round;
-        return false;
+        return c->stepped_out;
 }
 
 size_t debts_report(const struct repl *r, struct repl_slow ret[REPL_MEMBERS_MAX]) {
@@ -113,7 +144,9 @@ size_t debts_report(const struct repl *r, struct repl_slow ret[REPL_MEMBERS_MAX]
                 struct record c = r->debts->records[i];
                 expire(&c, r->now);
                 uint64_t sum_ms = c.sum_ms[DEBT_ANSWER] + c.sum_ms[DEBT_FLUSH];
-                struct repl_slow s = {.node = c.node, .disk = c.expelled_for == DEBT_FLUSH};
+                struct repl_slow s = {.node = c.node,
+                                      .disk = c.expelled_for == DEBT_FLUSH,
+                                      .stepped_out = c.stepped_out};
                 if (c.expulsions >= 2) {
                         s.symptom = SLOW_FLAPPING;
                 } else if (is_out(r, &c)) {

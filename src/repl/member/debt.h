@@ -32,4 +32,6 @@ void debt_piece(struct repl *r, size_t member, bool first);
 /* For how long this node has waited for the member without progress. */
 uint64_t debt_age_ms(const struct repl *r, size_t member, enum debt_kind kind);
 void debt_expelled(struct repl *r, size_t member);
+void debt_stepped_out(struct repl *r, size_t member); /* its farewell has come */
+void debts_ring(struct repl *r, const struct repl_event *quorum);
 void debt_joined(struct repl *r, size_t member); /* also progress */

@@ -1,13 +1,11 @@
-/* expel.c: the way out of the round for a member that is overdue (debt.h), and back in. */
+/* expel.c: the way out of the round for a member that is overdue (debt.h). readmit.h has its way back in. */
 #include "debt.h"
 
 #include <inttypes.h>
 
-#define READMIT_MAX_MS    60000u
-#define READMIT_STEADY_MS 600000u /* in S for so long: the back-off falls */
-#define NEEDED_FACTOR     6u      /* of the time to join, for a member that the quorum needs */
+#define NEEDED_FACTOR 6u /* of the time to join, for a member that the quorum needs */
 
-static bool has_quorum_without(const struct repl *r, uint64_t members) {
+bool expel_has_quorum_without(const struct repl *r, uint64_t members) {
         const struct quorum_notice *q = view_notice(r);
         uint64_t votes = 0;
 
@@ -29,10 +27,8 @@ void expel_check(struct repl *r) {
         if (p == PHASE_HOLD && !r->choice.stale && r->config.forgetful_wait_ms != UINT64_MAX &&
             r->now - r->hold_since >= r->config.forgetful_wait_ms)
                 join_forgive(r);
-        if (p == PHASE_EXPELLED) {
-                expel_out(r);
+        if (p == PHASE_EXPELLED)
                 return;
-        }
         size_t rank = 0;
         for (size_t i = 0; i < r->n_members; i++) {
                 if (waited_ms(r, i) >= patience)
@@ -48,7 +44,7 @@ void expel_check(struct repl *r) {
                 return;
         }
         /* Joining takes several flushes. Requests do not wait for it without a limit, and without these members they would fail for good. */
-        if ((p == PHASE_PROMISE || p == PHASE_JOINING) && !has_quorum_without(r, late))
+        if ((p == PHASE_PROMISE || p == PHASE_JOINING) && !expel_has_quorum_without(r, late))
                 patience *= NEEDED_FACTOR;
         /* Those before us may not be waiting for anything, so all turns together take only a quarter more. */
         patience += patience * rank / (repl_variant(VARIANT_WAIT_BY_RANK) ? 1 : 4 * r->n_members);
@@ -93,28 +89,4 @@ void expel_delivered(struct repl *r, size_t from, const void *body, size_t len) 
 
 void expel_readmit(struct repl *r, size_t from) {
         view_round(r, view_round_bits(r) | UINT64_C(1) << from, "a new round with a member that came back");
-}
-
-/* --- the expelled member's side: back only when a test write shows that its disk keeps up or the quorum needs it, and not before the back-off is over */
-void expel_out(struct repl *r) {
-        if (r->readmit_at == 0 || r->readmit_at + READMIT_MAX_MS < r->now) {
-                if (r->active_since && r->now - r->active_since > READMIT_STEADY_MS)
-                        r->readmit_k = 0;
-                uint64_t wait = MIN_OF(UINT64_C(1000) << MIN_OF(r->readmit_k, 6u), (uint64_t)READMIT_MAX_MS);
-                r->readmit_k++;
-                r->readmit_at = r->now + wait;
-        }
-        if (r->now < r->readmit_at || r->busy || r->probing || !view_notice(r))
-                return;
-        r->probing = true;
-        join_persist(r);
-}
-
-void expel_probed(struct repl *r, uint64_t took_ms) {
-        if (repl_phase(r) != PHASE_EXPELLED)
-                return;
-        r->readmit_at = 0;
-        if (took_ms * 4 < repl_ack_timeout(r) || !has_quorum_without(r, 0))
-                send_message(r, WIRE_READMIT, NULL, 0, NULL, 0);
-        expel_out(r); /* should it be lost, or refused, the next one follows */
 }

@@ -4,6 +4,7 @@
 #include "debt.h"
 #include "election.h"
 #include "healing.h"
+#include "readmit.h"
 #include "repl/vouch.h"
 
 #include <inttypes.h>
@@ -52,7 +53,7 @@ void join_persisted(struct repl *r, const struct repl_event *ev) {
                 }
                 if (r->probing) {
                         r->probing = false;
-                        expel_probed(r, r->now - r->persist_began);
+                        readmit_probed(r, r->now - r->persist_began);
                 }
         }
         catchup_step(r);

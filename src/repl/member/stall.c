@@ -11,6 +11,7 @@ static const char view_unsettled[] =
 
 /* Times are on `clock_ms`. */
 struct stall {
+        unsigned hangs; /* of the disk; the driver may report the next before the last has ended */
         const char *reason;
         uint64_t clock_ms;
 
@@ -31,7 +32,22 @@ struct stall *stall_new(void) {
 }
 
 const char *stall_reason(const struct repl *r) {
-        return r->stall->reason;
+        return stall_is_disk(r) ? REPL_DISK_HUNG_REASON : r->stall->reason;
+}
+
+bool stall_is_disk(const struct repl *r) {
+        return r->stall->hangs > 0;
+}
+
+bool stall_is_ring(const struct repl *r) {
+        return !stall_is_disk(r) && r->stall->reason;
+}
+
+void stall_set_disk(struct repl *r, bool hangs) {
+        PRE(hangs || stall_is_disk(r));
+        r->stall->hangs = hangs ? r->stall->hangs + 1 : r->stall->hangs - 1;
+        if (hangs)
+                request_stalled(r, REPL_DISK_HUNG_REASON);
 }
 
 static uint64_t probe_interval_ms(const struct repl *r) {
@@ -45,7 +61,7 @@ static uint64_t view_timeout_ms(const struct repl *r) {
 
 static bool is_watching(const struct repl *r) {
         return r->config.stall_timeout_ms > 0 && repl_phase(r) != PHASE_OFFLINE &&
-               repl_phase(r) != PHASE_LEFT;
+               repl_phase(r) != PHASE_LEFT && !stall_is_disk(r);
 }
 
 /* The view change has ended, and has left this node read-only for a reason of its own. */
@@ -149,7 +165,7 @@ void stall_check(struct repl *r) {
         struct stall *s = r->stall;
 
         if (!is_watching(r)) {
-                *s = (struct stall){0};
+                *s = (struct stall){.hangs = s->hangs};
                 return;
         }
         track_requests(r);

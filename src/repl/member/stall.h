@@ -5,6 +5,8 @@
  * expires if view changes follow each other and no request gets through. A member that is slow in
  * a working ring is left to expel.c.
  *
+ * A disk that hangs is found by the driver (rule 24), and has the same effect on requests.
+ *
  * Only repl.c drives it. The machine owns the struct. */
 #pragma once
 
@@ -19,5 +21,8 @@ void stall_delivered(struct repl *r, uint32_t sender);
 void stall_check(struct repl *r);
 /* When stall_check() must run again, on the machine's clock. 0: not before the next event. */
 uint64_t stall_next_check(const struct repl *r);
+void stall_set_disk(struct repl *r, bool hangs); /* REPL_DISK_HUNG and REPL_DISK_BACK */
+bool stall_is_disk(const struct repl *r);
+bool stall_is_ring(const struct repl *r);
 /* Why the node is stalled, or NULL. The text is static. */
 const char *stall_reason(const struct repl *r);

@@ -124,7 +124,6 @@ static void round_start(struct repl *r, const char *why) {
         round_reset(r);
         if (!repl_me(r)->in_round) {
                 repl_move(r, PHASE_EXPELLED, "expelled: this node was too slow, or was stopped");
-                expel_out(r);
                 return;
         }
         if (!view_notice(r)) {
@@ -431,6 +430,11 @@ void view_deliver(struct repl *r, const struct repl_event *ev) {
                 return;
         }
         bool here = ring_equal(h.ring, r->ring) && h.members == r->members_hash;
+        if (h.type == WIRE_EXPEL && h.instance == 0) {
+                if (here && from != r->self)
+                        debt_stepped_out(r, from);
+                return;
+        }
         if (repl_variant(VARIANT_OLD_EPOCH) && (h.type == WIRE_TRAFFIC || h.type == WIRE_PART) && r->chosen &&
             (!here || h.round != r->round)) {
                 h.type == WIRE_TRAFFIC ? order_traffic(r, from, &h, body, len) : order_part(r, from, &h, body, len);

@@ -52,6 +52,7 @@ bool content_unit_is_free(const struct content *c, uint64_t offset);
 /* Makes sure that units for one content of so many bytes exist on disk, beside those of all other reservations; -ENOSPC. Released, with the
  * same number, after content_write has used them or when they are not needed. */
 errint_t content_reserve(struct content *c, uint64_t bytes);
+bool content_try_reserve(struct content *c, uint64_t bytes); /* false: the file would have to grow */
 void content_release(struct content *c, uint64_t bytes);
 /* Returns the free units that no reservation needs to the filesystem; they are allocated again before they are used. Call it only when
  * all used extents are marked. True: some were returned. */

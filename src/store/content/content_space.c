@@ -179,28 +179,28 @@ void content_give_back(struct content *c, const struct oplog_extent *e, size_t n
 }
 
 /* --- reserving ----------------------------------------------------------------------------------------------------------------------- */
-errint_t content_reserve(struct content *c, uint64_t bytes) {
-        uint64_t units = content_units(bytes);
-        if (bytes == 0)
+/* Returns 0 if it has reserved them, else by how many units the file has to grow. */
+static uint64_t reserve_free(struct content *c, uint64_t bytes) {
+        HOLD(&c->lock);
+        const struct content_map *m = &c->map;
+        uint64_t units = content_units(bytes), unreserved = m->free - MIN_OF(m->free, c->reserved);
+        size_t n;
+        if (unreserved >= units && place(m, bytes, OPLOG_EXTENTS_MAX, NULL, &n)) {
+                c->reserved += units;
                 return 0;
-        for (;;) {
-                uint64_t missing, tail;
-                size_t n;
-                {
-                        HOLD(&c->lock);
-                        const struct content_map *m = &c->map;
-                        uint64_t unreserved = m->free - MIN_OF(m->free, c->reserved);
-                        if (unreserved >= units && place(m, bytes, OPLOG_EXTENTS_MAX, NULL, &n)) {
-                                c->reserved += units;
-                                return 0;
-                        }
-                        tail = map_tail(m);
-                        missing = unreserved < units ? units - unreserved : units - MIN_OF(tail, units - 1);
-                }
-                errint_t r = grow(c, missing);
-                if (r < 0)
-                        return r;
         }
+        return unreserved < units ? units - unreserved : units - MIN_OF(map_tail(m), units - 1);
+}
+
+bool content_try_reserve(struct content *c, uint64_t bytes) {
+        return bytes == 0 || reserve_free(c, bytes) == 0;
+}
+
+errint_t content_reserve(struct content *c, uint64_t bytes) {
+        errint_t r = 0;
+        for (uint64_t missing; r == 0 && bytes > 0 && (missing = reserve_free(c, bytes)) > 0;)
+                r = grow(c, missing);
+        return r;
 }
 
 void content_release(struct content *c, uint64_t bytes) {

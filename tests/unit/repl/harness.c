@@ -229,6 +229,10 @@ static void run_effect(struct hcluster *c, size_t i, const struct repl_effect *f
         case EFFECT_LEAVE:
                 x->left = true;
                 break;
+        case EFFECT_REJOIN:
+                x->rejoins = !f->rejoin.if_needed;
+                x->rejoins_if_needed = true;
+                break;
         case EFFECT_FATAL:
                 x->fatal = true;
                 break;

@@ -51,6 +51,7 @@ struct hnode {
         size_t n_saves;
         uint8_t note[REPL_NOTE_SIZE], version_max;
         bool left, fatal;
+        bool rejoins, rejoins_if_needed; /* by EFFECT_REJOIN */
         char last_line[400];
         struct hview *view;
         size_t at; /* next message of the view */

@@ -11,6 +11,7 @@ int main(void) {
         srunner_add_suite(r, suite_merge());
         srunner_add_suite(r, suite_split());
         srunner_add_suite(r, suite_stall());
+        srunner_add_suite(r, suite_absence());
         srunner_add_suite(r, suite_early());
         srunner_add_suite(r, suite_losses());
         srunner_add_suite(r, suite_donor());

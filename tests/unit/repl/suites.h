@@ -3,6 +3,7 @@
 
 #include <check.h>
 
+Suite *suite_absence(void);
 Suite *suite_alone(void);
 Suite *suite_closes(void);
 Suite *suite_batch(void);

@@ -4,7 +4,8 @@
  * else it only enqueues. So on a quiet node the thread that asks completes its own operation without a thread switch; on a busy one
  * a runner hands over to the engine's own thread after a while.
  *
- * Threads: the engine's own (timers, hand-over) and the store's (flushes, group commit, checkpoints). Hooks and `done` callbacks run on
+ * Threads: the engine's own (timers, hand-over), the store's (flushes, group commit, checkpoints) and, in a cluster, the disk watch, which
+ * answers requests while the disk hangs. Otherwise hooks and `done` callbacks run on
  * whichever thread is the runner, without any lock; they may post, submit and withdraw, but must not wait for the engine.
  *
  * Lock order: none of the engine's locks is held while a hook, a callback, the store or the transport is called. The state's lock is
@@ -79,6 +80,8 @@ struct engine_hooks {
         void (*invalidate_all)(void *ctx, void *done_ctx);
         void (*tick)(void *ctx, uint64_t now_ms);     /* what the backend's `arm` asked for; from the engine's thread */
         void (*role)(void *ctx, bool primary, const char *reason);
+        /* From the disk watch, while the runner may be blocked: the disk hangs, and all requests have failed. `role` follows later. */
+        void (*stepped_out)(void *ctx);
         void (*locks_stable)(void *ctx, uint64_t seq); /* EFFECT_STABLE */
         void (*close_notice)(void *ctx, const struct close_notice *notice); /* EFFECT_CLOSE_NOTICE */
         void (*node_status)(void *ctx);                                     /* EFFECT_NODE_STATUS */
@@ -96,6 +99,7 @@ struct engine_config {
         bool waits_for_room; /* as store_loaded says: nothing is stepped before a rescue succeeds */
         const char *read_only_reason; /* the database is damaged and open for rescue; else NULL. With repl.damage the node heals */
         bool only_looks;              /* despite read_only_reason, the database is sound */
+        bool steps_out;               /* of the cluster when its disk hangs; needs a transport with set_presence */
         bool clean; /* the log was empty at start: the home has everything */
         enum sync_level level;
         uint64_t commit_interval_ms;
@@ -109,7 +113,7 @@ void *engine_hooks_ctx(const struct engine *e);
 const struct state *engine_state(const struct engine *e); /* in a hook under its lock */
 struct position engine_position(const struct engine *e); /* of the state, in a hook under its lock */
 uint64_t engine_primary_epoch(const struct engine *e); /* the epoch in which this node is primary; 0: it is not. From any thread */
-bool engine_ring_stalled(const struct engine *e); /* read-only because the ring makes no progress. From any thread, and in the role hook */
+bool engine_ring_stalled(const struct engine *e); /* read-only because the ring makes no progress, or the node has stepped out. From any thread, and in the role hook */
 /* False while a cluster node has neither received nor founded a tree, or can read nothing of its
  * own. From any thread, under any lock. */
 bool engine_has_tree(const struct engine *e);
@@ -167,10 +171,11 @@ struct engine_status {
         uint64_t queued;    /* events that wait for the machine */
         uint64_t unsent;    /* messages that the transport did not take yet */
         bool stalled;       /* waits for the store */
+        bool stepped_out;   /* of the cluster, because its disk hangs */
         bool store_failed;
         bool store_damaged; /* it failed at the start, and has not been replaced */
         bool unrepaired;   /* with store_failed: until a repair succeeds (engine/scrub.h) */
-        char store_reason[480]; /* why it failed, or that it waits for disk space; else "" */
+        char store_reason[480]; /* why it failed, or that it waits for disk space, or has stepped out; else "" */
 };
 /* How far a member's clock is behind this node's, as its operations tell; false: none came yet, or standalone. Any thread. */
 bool engine_clock_behind(const struct engine *e, uint32_t node, int64_t *ret_ms);

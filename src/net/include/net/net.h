@@ -6,8 +6,8 @@
  * message sent in one view is delivered in it; that CONFCHG and TOTEM come together; that quorum notices come in any order
  * relative to views, or at all.
  *
- * Threads: callbacks come from the transport's own thread (net_loop: from the thread that calls net_send), one at a time; they hand
- * the event over and return. net_send never blocks and never sleeps. */
+ * Threads: callbacks come from the transport's own thread (net_loop: from the thread that calls net_send), one at a time but for stand_in; they hand
+ * the event over and return. Except in `deliver`, corosync's thread avoids the disk (base/disk_wait.h). net_send never blocks and never sleeps. */
 #pragma once
 
 #include "base/base.h"
@@ -51,6 +51,11 @@ struct net_handler {
         void (*closed)(void *ctx, const char *reason); /* connection lost; the transport tries again by itself */
         void *ctx;
 };
+enum net_presence {
+        NET_PRESENT,
+        NET_ABSENT,   /* leaves the group, calls `closed`, and stays out */
+        NET_IF_NEEDED /* stays out as long as the group's members have a quorum */
+};
 struct net;
 struct net_ops {
         errint_t (*start)(struct net *n);                                    /* connects or keeps trying in the background */
@@ -58,6 +63,13 @@ struct net_ops {
         /* on: leaves the group, calls `closed`, and does not connect until called with off. Does not block; allowed before start. NULL in
          * a transport without other members. */
         void (*suspend)(struct net *n, bool on);
+        /* The next three are for a node whose disk hangs, and are NULL where suspend is. This one is independent of suspend, and does not block. */
+        void (*set_presence)(struct net *n, enum net_presence presence);
+        /* From `deliver`, once the message has its place in the order: on before what may block for long, off afterwards. */
+        void (*allow_stand_in)(struct net *n, bool on);
+        /* While that is allowed, does some of the work of the transport's thread, callbacks included. Returns 1 if more is waiting, and
+         * -ENOTCONN if the connection is lost; `closed` comes when that thread is back. */
+        int (*stand_in)(struct net *n);
         void (*leave)(struct net *n);
         void (*close)(struct net *n);
         uint32_t (*node_id)(struct net *n); /* 0 while unknown */

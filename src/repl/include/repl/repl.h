@@ -66,6 +66,8 @@ enum repl_event_kind {
         REPL_SAVED,       /* saved: answer to EFFECT_SAVE */
         REPL_STATUS,      /* status: what this node says of itself from now on */
         REPL_CLOSE_NOTICE, /* close_notice: to be sent */
+        REPL_DISK_HUNG,   /* the driver has answered all requests by itself: give them up as in a stall, and refuse new ones */
+        REPL_DISK_BACK,   /* disk_back: that is over. If the driver has left the group, it stays out until EFFECT_REJOIN */
         REPL_FOUND        /* an administrator: this node, which belonged to no cluster, founds one; found.cluster_id is on the medium */
 };
 
@@ -95,6 +97,7 @@ struct repl_event {
                 struct { uint64_t promised, adopted; } persisted;
                 struct { uint64_t tag; const char *error; /* NULL: success */ } saved;
                 struct { unsigned id; } timer;
+                struct { bool left; uint64_t left_ms; } disk_back;
                 struct { uint8_t cluster_id[16]; } found;
                 struct close_notice close_notice;
                 struct { const void *data; size_t len; } status; /* core/nodestatus.h, checked; at most NODESTATUS_MAX */
@@ -127,6 +130,7 @@ enum repl_effect_kind {
         EFFECT_SAVE,       /* save: what taking over another history would discard */
         EFFECT_NOTE,       /* note: REPL_NOTE_SIZE bytes for the next start */
         EFFECT_LEAVE,      /* leave the group */
+        EFFECT_REJOIN,     /* rejoin: after REPL_DISK_BACK, enter the group again; if_needed: only once it lacks a quorum */
         EFFECT_FATAL,      /* the node must stop: reason */
         EFFECT_LOG,        /* one line for the log: text, level */
         EFFECT_TRACE,      /* text of a state move */
@@ -142,6 +146,7 @@ struct repl_effect {
                          struct op_result result; bool local; uint64_t token; /* local: our own request `token` */
                          bool from_kernel; /* local, and our kernel knows what it changed */ } commit;
                 struct { uint64_t seq; } flush, stable;
+                struct { bool if_needed; } rejoin;
                 struct { uint64_t promised, adopted; const uint8_t *cluster_id; /* NULL: unchanged; else 16 bytes for store->set_cluster_id */ } persist;
                 struct { uint64_t token; struct op_result result; struct position pos; } reply; /* result.error also EROFS, EIO, EINTR, ESTALE (rules 13, 14) */
                 struct { unsigned id; uint64_t at_ms; } arm;
@@ -252,7 +257,9 @@ struct repl_slow { /* a node that holds up the others, as this one sees it */
         enum repl_symptom symptom;
         bool disk;         /* is the cause: it answered, but did not flush */
         uint64_t delay_ms; /* SLOW_LATE: on average, when it is late */
+        bool stepped_out;  /* its daemon runs, but has left the group */
 };
+#define REPL_DISK_HUNG_REASON "the disk that holds the database hangs: this node has left the cluster, and rejoins when the disk answers"
 #define REPL_STALE_REASON "waiting for %s, which may have newer changes; `coterie cluster force-quorum` overrides this"
 struct repl_status {
         const char *state; /* the machine's state in words */

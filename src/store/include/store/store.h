@@ -121,6 +121,7 @@ struct store_ops {
         /* Operations seq..., oldest first, while fn returns true; -ENOENT: older than the log holds. For catching up. */
         errint_t (*read_log)(struct store *s, uint64_t from_seq, bool (*fn)(void *ctx, struct position pos, const void *head, size_t head_len, const void *payload, size_t payload_len), void *ctx);
         errint_t (*reserve)(struct store *s, uint64_t bytes, bool frees); /* room for an operation of so many stored bytes; -ENOSPC. `frees`: unlinks, truncations, locks: may use the ballast */
+        bool (*try_reserve)(struct store *s, uint64_t bytes, bool frees); /* without the disk; false: only reserve can tell. NULL: that never needs it */
         void (*release)(struct store *s, uint64_t bytes);                 /* the reservation was used or is not needed */
         errint_t (*set_level)(struct store *s, enum sync_level level, enum sync_method method, bool direct, uint32_t padding); /* barrier, then a fresh page */
         void (*set_barrier_bytes)(struct store *s, uint64_t bytes); /* commit_bytes from now on; any thread */
