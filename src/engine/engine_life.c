@@ -325,6 +325,7 @@ static void report_stepped_out(struct engine_status *s) {
         s->repl.state = "offline";
         s->repl.reason = REPL_DISK_HUNG_REASON;
         s->repl.primary = s->repl.stalled = false;
+        s->n_former_members = s->repl.n_members;
         s->repl.n_members = s->repl.n_slow = 0;
         s->repl.progress = (struct repl_progress){0};
         if (!s->store_reason[0])

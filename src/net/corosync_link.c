@@ -400,6 +400,16 @@ void link_leave(struct corosync_link *l, const char *group) {
         (void)cpg_leave(l->cpg, &name); /* the connection is closed next, which leaves as well */
 }
 
+/* corosync 3.1.7 goes on delivering to a process that has only left the group. The library keeps what a running cpg_dispatch needs, and
+ * makes that call fail. */
+void link_abandon(struct corosync_link *l, const char *group) {
+        link_leave(l, group);
+        (void)pthread_mutex_lock(&link_handles_lock);
+        l->has_cpg = cpg_finalize(l->cpg) != CS_OK;
+        (void)pthread_mutex_unlock(&link_handles_lock);
+        l->open = false;
+}
+
 static bool lacks_quorum(cpg_handle_t cpg, votequorum_handle_t votequorum, const char *group) {
         struct cpg_name name = {.length = (uint32_t)strlen(group)};
         struct cpg_address members[CPG_MEMBERS_MAX];

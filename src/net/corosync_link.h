@@ -56,6 +56,7 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts);
 /* Any thread, one at a time, also during link_dispatch. */
 errint_t link_send(struct corosync_link *l, const struct iovec *iov, unsigned n_iov); /* -EAGAIN: refused for now; -ENOTCONN */
 void link_leave(struct corosync_link *l, const char *group);
+void link_abandon(struct corosync_link *l, const char *group); /* leaves, also during link_dispatch; link_close is still due */
 /* Without a link: whether the members of the group lack a quorum. False if corosync does not say. */
 bool link_group_lacks_quorum(const char *group);
 void link_read_info(struct corosync_link *l, struct net_cluster_info *info);

@@ -50,7 +50,6 @@ struct net_corosync {
         _Atomic bool force_quorum;
         struct corosync_link link; /* the thread's own, but for link_send while `connected` */
         pthread_mutex_t link_lock; /* makes it so: held by the thread unless it allows a stand-in; taken before send_lock */
-        bool link_ended;           /* under link_lock: a stand-in has left the group */
         pthread_mutex_t send_lock; /* serializes link_send, and keeps the link open for it; taken before `lock` */
         _Atomic unsigned direct_sends;
 
@@ -145,7 +144,6 @@ static bool connect_once(struct net_corosync *c) {
         if (c->nodes_changed)
                 c->nodes_changed(c->nodes_ctx);
         const struct net_cluster_info info = c->info;
-        c->link_ended = false;
         corosync_allow_stand_in(&c->net, true); /* the log may be on a disk that hangs */
         log_info("connected to corosync as node %u of cluster \"%s\"", c->node, info.cluster_name);
         corosync_allow_stand_in(&c->net, false);
@@ -386,7 +384,7 @@ static void *corosync_thread(void *arg) {
                         link_close(&c->link);
                         break;
                 }
-                if (e != -ECANCELED)
+                if (e != -ECANCELED && c->link.open) /* else it was suspended, or a stand-in has begun that */
                         disconnected(c, e == -EEXIST ? LINK_TWICE : "the connection to corosync was lost");
         }
         corosync_allow_stand_in(&c->net, true); /* `stop` keeps it from doing anything */
@@ -518,19 +516,17 @@ static int dispatch_past_gate(struct net_corosync *c) {
         return e < 0 ? -ENOTCONN : i == STAND_IN_BATCH;
 }
 
-/* The handles stay open, since the thread is inside a call that uses them. */
 static int stand_in_locked(struct net_corosync *c) {
         bool blocked = false;
 
-        if (!c->link.open || c->link_ended || stopping(c))
+        if (!c->link.open || stopping(c))
                 return 0;
         (void)send_some(c, &blocked); /* a lost connection shows below */
         if (presence_of(c) != NET_ABSENT)
                 return dispatch_past_gate(c);
         mark_disconnected(c, STEPPED_OUT);
         await_direct_send(c);
-        link_leave(&c->link, c->group);
-        c->link_ended = true;
+        link_abandon(&c->link, c->group);
         return 0;
 }
 
@@ -643,5 +639,6 @@ void net_corosync_info(struct net *n, struct net_cluster_info *ret) {
 
         lock(c);
         *ret = c->info;
+        ret->stepped_out = !c->info.connected && c->presence != NET_PRESENT;
         unlock(c);
 }

@@ -45,6 +45,13 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
 }
 
 /* The configured nodes that are not members. Without corosync, none are known. */
+static bool has_stepped_out(const struct repl_status *r, uint32_t node) {
+        for (size_t i = 0; i < r->n_slow; i++)
+                if (r->slow[i].node == node)
+                        return r->slow[i].stepped_out;
+        return false;
+}
+
 static json_t *offline(const struct report_sources *src, const struct repl_status *r) {
         cleanup_free struct net_nodelist *nodes = xmalloc(sizeof(*nodes));
         json_t *list = json_array();
@@ -56,8 +63,9 @@ static json_t *offline(const struct report_sources *src, const struct repl_statu
                 for (size_t j = 0; j < r->n_members; j++)
                         present = present || r->members[j].node == nodes->node[i].id;
                 if (!present)
-                        (void)json_array_append_new(list, json_pack("{sososo*}", "node", number(nodes->node[i].id), "name", report_text(nodes->node[i].name),
-                                                                    "in_ring", nodes->node[i].in_ring ? json_true() : NULL));
+                        (void)json_array_append_new(list, json_pack("{sososo*so*}", "node", number(nodes->node[i].id), "name", report_text(nodes->node[i].name),
+                                                                    "in_ring", nodes->node[i].in_ring ? json_true() : NULL, "stepped_out",
+                                                                    has_stepped_out(r, nodes->node[i].id) ? json_true() : NULL));
         }
         return list;
 }
@@ -199,6 +207,7 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
         set(c, "node", number(src->cluster->net->ops->node_id(src->cluster->net)));
         set(c, "connected", json_boolean(info.connected));
         set(c, "problem", report_text(info.connected ? "" : info.problem));
+        set(c, "stepped_out", json_boolean(info.stepped_out));
         set(c, "member", json_boolean(r->founded));
         set(ring, "node", number(r->ring.node));
         set(ring, "sequence", number(r->ring.seq));

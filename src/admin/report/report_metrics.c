@@ -171,7 +171,9 @@ static void print_member(const struct report_sources *src, FILE *f, const char *
 }
 
 /* Every member has a sample, and so has a slow node that is offline just now. */
-static void print_slow(const struct report_sources *src, FILE *f, const struct repl_status *r, const json_t *slow, bool disk) {
+static void print_slow(const struct report_sources *src, FILE *f, const struct engine_status *s, const json_t *slow, bool disk) {
+        const struct repl_status *r = &s->repl;
+        const size_t n_members = s->stepped_out ? s->n_former_members : r->n_members;
         const char *metric = disk ? "member_slow_disk" : "member_slow";
         bool printed[REPL_MEMBERS_MAX] = {0};
 
@@ -180,17 +182,20 @@ static void print_slow(const struct report_sources *src, FILE *f, const struct r
                 const json_t *item = json_array_get(slow, i);
                 uint32_t node = (uint32_t)json_integer_value(json_object_get(item, "node"));
                 print_member(src, f, metric, node, !disk || json_is_true(json_object_get(item, "disk")), 0);
-                for (size_t j = 0; j < r->n_members; j++)
+                for (size_t j = 0; j < n_members; j++)
                         printed[j] = printed[j] || r->members[j].node == node;
         }
-        for (size_t j = 0; j < r->n_members; j++)
+        for (size_t j = 0; j < n_members; j++)
                 if (!printed[j])
                         print_member(src, f, metric, r->members[j].node, 0, 0);
 }
 
-static void print_members(const struct report_sources *src, FILE *f, const struct repl_status *r) {
+static void print_members(const struct report_sources *src, FILE *f, const struct engine_status *s) {
+        const struct repl_status *r = &s->repl;
         unsigned synced = 0, expelled = 0;
 
+        for (size_t i = 0; i < r->n_slow; i++)
+                expelled += r->slow[i].stepped_out;
         for (size_t i = 0; i < r->n_members; i++) {
                 synced += r->members[i].synced;
                 expelled += r->members[i].expelled;
@@ -202,8 +207,8 @@ static void print_members(const struct report_sources *src, FILE *f, const struc
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
         json_auto_t *slow = slow_status(src->slow);
-        print_slow(src, f, r, slow, false);
-        print_slow(src, f, r, slow, true);
+        print_slow(src, f, s, slow, false);
+        print_slow(src, f, s, slow, true);
         head(f, "member_acked_sequence", "gauge", "last operation confirmed by the member");
         for (size_t i = 0; i < r->n_members; i++)
                 print_member(src, f, "member_acked_sequence", r->members[i].node, (double)r->members[i].acked_seq, 0);
@@ -334,7 +339,7 @@ char *report_metrics(const struct report_sources *src) {
         (void)fprintf(f, PREFIX "build_info{version=\"%s\"} 1\n", COTERIE_VERSION);
         print_node(src, f, &s);
         print_tree(src, f);
-        print_members(src, f, &s.repl);
+        print_members(src, f, &s);
         print_cluster(src, f);
         print_progress(f, &s.repl.progress);
         print_notify(src, f);

@@ -55,6 +55,8 @@ void check_corosync(struct doctor *d) {
                       "%s is missing: its settings were not checked", d->corosync);
         if (c && cli_flag(c, "connected"))
                 found(d, LEVEL_OK, "corosync", "", "connected, cluster %s", cli_text(c, "name"));
+        else if (cli_flag(c, "stepped_out"))
+                found(d, LEVEL_UNSEEN, "corosync", "", "%s", cli_text(c, "problem"));
         else if (c && !cli_text(c, "problem")[0] && cli_flag(json_object_get(d->status, "store"), "failed"))
                 found(d, LEVEL_UNSEEN, "corosync", "", "coteried does not connect while it cannot write its database");
         else if (c)

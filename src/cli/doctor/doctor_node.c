@@ -68,6 +68,8 @@ void check_version(struct doctor *d) {
 static const char *read_only_remedy(const struct doctor *d) {
         const json_t *c = cluster_of(d);
 
+        if (cli_flag(c, "stepped_out"))
+                return "check the disk of the database and dmesg, or end the freeze with fsfreeze -u; the node rejoins by itself";
         if (c && !cli_flag(c, "connected"))
                 return "see the corosync check below";
         if (cli_flag_or_text(d->status, "foreign_member", "reason", "*pmxcfs runs on *"))

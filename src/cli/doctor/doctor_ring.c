@@ -55,6 +55,8 @@ static void report_offline(struct doctor *d, const struct ring_stats *stats) {
                 uint64_t id = cli_number(node, "node");
                 const char *cause = "";
                 const char *remedy = "run `coterie doctor` there";
+                if (cli_flag(node, "stepped_out")) /* the check "slow" names it */
+                        continue;
                 for (size_t j = 0; stats && j < stats->n_peers; j++) {
                         if (stats->peers[j].node != id)
                                 continue;

@@ -98,7 +98,9 @@ static size_t missing_rows(struct table *t, const json_t *s) {
         size_t i, lagging = 0;
 
         if (!cli_flag(cluster, "connected")) {
-                add(&rows, "unknown: this node is not connected to its corosync");
+                add(&rows, "unknown: this node %s",
+                    cli_flag(cluster, "stepped_out") ? "has stepped out of the cluster"
+                                                     : "is not connected to its corosync");
                 return 0;
         }
         if (overview_disk_hangs(s) && cli_number(s, "queued_events") > 0) {
@@ -108,7 +110,9 @@ static size_t missing_rows(struct table *t, const json_t *s) {
         json_array_foreach(json_object_get(s, "offline"), i, node) {
                 g_autofree char *label = node_label(node);
                 add(&rows, "%s is %s", label,
-                    cli_flag(node, "in_ring") ? "in the ring without a daemon" : "offline");
+                    cli_flag(node, "stepped_out") ? "out of the cluster until its disk keeps up"
+                    : cli_flag(node, "in_ring")   ? "in the ring without a daemon"
+                                                  : "offline");
         }
         json_array_foreach(json_object_get(s, "members"), i, node) {
                 const char *state = overview_member_state(node, cli_flag(cluster, "quorate"));
@@ -136,12 +140,26 @@ static bool lacks_only_daemons(const json_t *s) {
                !cli_flag(json_object_get(s, "store"), "waiting");
 }
 
+/* The advice on slow nodes covers these. */
+static bool lacks_only_disks(const json_t *s) {
+        const json_t *offline = json_object_get(s, "offline");
+
+        for (size_t i = 0; i < json_array_size(offline); i++)
+                if (!cli_flag(json_array_get(offline, i), "stepped_out"))
+                        return false;
+        return json_array_size(offline) > 0 && !cli_flag(s, "stalled");
+}
+
 static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging) {
         const json_t *cluster = json_object_get(s, "cluster");
         bool offline = json_array_size(json_object_get(s, "offline")) > 0;
         bool writable = cli_flag(s, "writable") && cli_flag(s, "primary");
 
-        if (cli_flag(json_object_get(s, "store"), "failed") && !cli_flag(cluster, "connected") &&
+        if (lacks_only_disks(s) || (cli_flag(cluster, "stepped_out") && overview_disk_hangs(s)))
+                return;
+        if (cli_flag(cluster, "stepped_out"))
+                add(advice, "wait until this node rejoins; if it does not, check its disk");
+        else if (cli_flag(json_object_get(s, "store"), "failed") && !cli_flag(cluster, "connected") &&
             !cli_text(cluster, "problem")[0]) /* it has not tried to connect */
                 add(advice, "run `coterie doctor` to learn why the store cannot be written");
         else if (cluster && !cli_flag(cluster, "connected"))

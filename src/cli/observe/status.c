@@ -50,7 +50,7 @@ static void cluster_lines(struct table *t, const json_t *c) {
         if (!c)
                 return;
         if (!cli_flag(c, "connected")) {
-                line(t, "cluster", "not connected to corosync");
+                line(t, "cluster", "%s", cli_flag(c, "stepped_out") ? "stepped out" : "not connected to corosync");
                 return;
         }
         line(t, "cluster", "%s, node %" PRIu64 ", ring %" PRIu64 ".%" PRIu64, cli_text(c, "name"), cli_number(c, "node"),

@@ -172,6 +172,7 @@ struct engine_status {
         uint64_t unsent;    /* messages that the transport did not take yet */
         bool stalled;       /* waits for the store */
         bool stepped_out;   /* of the cluster, because its disk hangs */
+        size_t n_former_members; /* then: how many of repl.members are left from its last view */
         bool store_failed;
         bool store_damaged; /* it failed at the start, and has not been replaced */
         bool unrepaired;   /* with store_failed: until a repair succeeds (engine/scrub.h) */

@@ -99,6 +99,7 @@ struct net_corosync_config {
 };
 struct net_cluster_info {
         bool connected;
+        bool stepped_out; /* not connected because of set_presence */
         char cluster_name[256];
         uint64_t config_version; /* of corosync.conf; 0: it has none */
         char problem[256]; /* why not connected, in words */
