@@ -1,7 +1,6 @@
 /* log.c: formats a line, gives it to the sink. */
 #include "base/log.h"
 
-#include "base/log_queue.h"
 #include "base/text.h"
 #include <pthread.h>
 #include <stdatomic.h>
@@ -16,6 +15,7 @@
 #define ELLIPSIS_BYTES 3u
 
 static _Atomic int max_level = LOG_LEVEL_INFO;
+static _Atomic log_diversion_fn diversion_fn;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static log_sink_fn sink_fn; /* protected by lock */
 static void *sink_ctx;      /* protected by lock */
@@ -73,7 +73,17 @@ void log_write(enum log_level level, const char *line) {
         write_and_unlock(level, line);
 }
 
-/* The holder may be blocked in the sink, and the queue be switched on meanwhile. */
+void log_set_diversion(log_diversion_fn diversion) {
+        atomic_store(&diversion_fn, diversion);
+}
+
+static bool is_diverted(enum log_level level, const char *line) {
+        const log_diversion_fn diversion = atomic_load(&diversion_fn);
+
+        return diversion && diversion(level, line);
+}
+
+/* The holder may be blocked in the sink, and a diversion begin meanwhile. */
 static bool lock_within_a_second(void) {
         struct timespec until;
 
@@ -95,7 +105,7 @@ void log_at(enum log_level level, const char *fmt, ...) {
         if (n >= (int)sizeof(line))
                 memcpy(line + sizeof(line) - sizeof(ELLIPSIS), ELLIPSIS, sizeof(ELLIPSIS));
         flatten(line);
-        while (!log_queue_add(level, line))
+        while (!is_diverted(level, line))
                 if (lock_within_a_second()) {
                         write_and_unlock(level, line);
                         break;

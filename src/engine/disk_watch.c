@@ -4,10 +4,11 @@
 #include "base/disk_wait.h"
 #include "base/hold.h"
 #include "base/io.h"
-#include "base/log_queue.h"
+#include "base/log.h"
 #include "base/thread.h"
 #include "base/waker.h"
 #include "engine_internal.h"
+#include "log_queue.h"
 #include "repl/standing.h"
 #include "reserver.h"
 

@@ -34,4 +34,4 @@ bool disk_watch_is_out(const struct disk_watch *w); /* from stage 2 until the ma
 /* As store_ops.reserve, but -EROFS in stage 2 instead of waiting for the disk. */
 errint_t disk_watch_reserve(struct disk_watch *w, uint64_t bytes, bool frees);
 void disk_watch_refuse(struct disk_watch *w, struct event *request); /* that has not begun */
-void disk_watch_rejoin(struct disk_watch *w, bool if_needed); /* EFFECT_REJOIN */
+void disk_watch_rejoin(struct disk_watch *w, bool if_needed);        /* EFFECT_REJOIN */

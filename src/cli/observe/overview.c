@@ -159,8 +159,9 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
                 return;
         if (cli_flag(cluster, "stepped_out"))
                 add(advice, "wait until this node rejoins; if it does not, check its disk");
-        else if (cli_flag(json_object_get(s, "store"), "failed") && !cli_flag(cluster, "connected") &&
-            !cli_text(cluster, "problem")[0]) /* it has not tried to connect */
+        else if (cli_flag(json_object_get(s, "store"), "failed") &&
+                 !cli_flag(cluster, "connected") &&
+                 !cli_text(cluster, "problem")[0]) /* it has not tried to connect */
                 add(advice, "run `coterie doctor` to learn why the store cannot be written");
         else if (cluster && !cli_flag(cluster, "connected"))
                 add(advice, "check corosync on this node: `systemctl status corosync`");

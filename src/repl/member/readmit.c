@@ -22,9 +22,9 @@ struct readmit *readmit_new(void) {
 }
 
 static uint64_t backoff_ms(unsigned times) {
-        return times == 0 ? 0
-                          : MIN_OF(BACKOFF_MIN_MS << MIN_OF(times - 1, DOUBLINGS_MAX),
-                                   BACKOFF_MAX_MS);
+        return times == 0
+                       ? 0
+                       : MIN_OF(BACKOFF_MIN_MS << MIN_OF(times - 1, DOUBLINGS_MAX), BACKOFF_MAX_MS);
 }
 
 static void count_expulsion(struct readmit *s, uint64_t at_ms) {
@@ -83,7 +83,8 @@ uint64_t readmit_next_check(const struct repl *r) {
         if (is_needed(r))
                 return MAX_OF(s->attempted_ms + backoff_ms(s->attempts > 0), UINT64_C(1));
         return MAX_OF(s->expelled_ms + backoff_ms(s->expulsions),
-                      s->attempted_ms + backoff_ms(s->attempts)) ?: 1;
+                      s->attempted_ms + backoff_ms(s->attempts))
+                       ?: 1;
 }
 
 void readmit_check(struct repl *r) {

@@ -155,10 +155,10 @@ static struct standing standing_of(const struct hcluster *c, size_t i) {
                          &(struct repl_event){.kind = REPL_VIEW, .view = {v->ring, v->ids, v->n}});
         for (const struct hmessage *m = v->queue; m < v->queue + v->n_queue; m++) {
                 const struct hnode *from = &c->nodes[m->from];
-                standing_observe(
-                        &s, c->nodes[i].node,
-                        &(struct repl_event){.kind = REPL_DELIVER,
-                                             .deliver = {{from->node, from->pid}, m->data, m->len}});
+                standing_observe(&s, c->nodes[i].node,
+                                 &(struct repl_event){
+                                         .kind = REPL_DELIVER,
+                                         .deliver = {{from->node, from->pid}, m->data, m->len}});
         }
         return s;
 }

@@ -10,6 +10,10 @@ enum log_level { LOG_LEVEL_ERROR = 3, LOG_LEVEL_WARNING = 4, LOG_LEVEL_NOTICE = 
 typedef void (*log_sink_fn)(enum log_level level, const char *line, void *ctx);
 /* Calls of the sink are serialised; it must not log. */
 void log_set_sink(log_sink_fn sink, void *ctx); /* NULL: stderr, with the level's <N> prefix only when stderr is the journal */
+/* A diversion is offered each line first. If it returns true, it passes the line to log_write later. */
+typedef bool (*log_diversion_fn)(enum log_level level, const char *line);
+void log_set_diversion(log_diversion_fn diversion);
+void log_write(enum log_level level, const char *line);
 bool log_stderr_is_journal(void);
 void log_set_level(enum log_level level);
 void log_at(enum log_level level, const char *fmt, ...) __attribute__((cold, format(printf, 2, 3)));

@@ -1,6 +1,7 @@
-/* log_queue.c: see base/log_queue.h. */
-#include "base/log_queue.h"
+/* log_queue.c: see log_queue.h. */
+#include "log_queue.h"
 
+#include "base/log.h"
 #include "base/work_queue.h"
 
 #include <stdatomic.h>
@@ -32,18 +33,7 @@ static void write_line(void *ctx, void *item) {
         (void)atomic_fetch_sub(&waiting, 1);
 }
 
-void log_queue_set(bool on) {
-        if (on && !queue)
-                queue = work_queue_new("log", write_line, NULL, -1);
-        atomic_store(&is_on, on);
-}
-
-void log_queue_wait(void) {
-        if (queue)
-                work_queue_wait(queue);
-}
-
-bool log_queue_add(enum log_level level, const char *line) {
+static bool add_line(enum log_level level, const char *line) {
         const unsigned n = atomic_load(&waiting);
 
         if (!atomic_load(&is_on) && n == 0)
@@ -62,4 +52,17 @@ bool log_queue_add(enum log_level level, const char *line) {
         (void)atomic_fetch_sub(&waiting, 1);
         free(copy);
         return false;
+}
+
+void log_queue_set(bool on) {
+        if (on && !queue) {
+                queue = work_queue_new("log", write_line, NULL, -1);
+                log_set_diversion(add_line);
+        }
+        atomic_store(&is_on, on);
+}
+
+void log_queue_wait(void) {
+        if (queue)
+                work_queue_wait(queue);
 }
