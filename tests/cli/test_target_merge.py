@@ -1,13 +1,14 @@
 """A target that other programs write in too: `install = merge`, going back, owners and ACLs."""
 import os
+import random
 import shutil
 
-from harness import eq, group_options, test
+from harness import eq, group_options, test, volume
 from inotify_watch import Watch
 from machine import run
 from test_target import USER, Site, attributes, contents, write
 
-group_options(__name__, labels=['asan-nightly'])
+group_options(__name__, labels=['asan-nightly'], long=['random_turns_lose_nothing'])
 
 MERGE, MIRROR = 'install = merge', 'install = mirror'
 IN_MOVED_TO, IN_MOVE_SELF = 0x80, 0x800
@@ -289,3 +290,60 @@ def records_and_saved_files_are_private(t):
     for path in (s.records, *s.records.rglob('*')):
         if path.is_dir() or 'saved' not in path.parts:
             eq((path.stat().st_uid, path.stat().st_mode & 0o77), (0, 0), path)
+
+
+def edit_at_random(root, rng, text):
+    path = root / rng.choice(('a', 'b', 'c', 'a/a', 'a/b', 'b/a', 'a/a/a'))
+    if any(p.is_symlink() or not p.is_dir() for p in path.parents):
+        return
+    if path.is_dir() and not path.is_symlink():
+        shutil.rmtree(path)
+    path.unlink(missing_ok=True)
+    kind = rng.randrange(6)
+    if kind < 2:
+        write(path, {'a': text})
+    elif kind < 5:
+        write(path.parent, {path.name: '-> ' * (kind == 2) + text}, rng.choice((0o644, 0o600)))
+
+
+@test(timeout=900)
+def random_turns_lose_nothing(t):
+    def snapshot():
+        return contents(s.etc), {p: attributes(p) for p in s.etc.rglob('*')}
+
+    seed = int(os.environ.get('COTERIE_SEED', 1))
+    s, rng, source = Site(t), random.Random(seed), t.dir / 'tree'
+    source.mkdir()
+    for mode in (MERGE, MIRROR):
+        shutil.rmtree(s.target, ignore_errors=True)
+        s.configure(mode)
+        installed = {'conf': mode}
+        s.change(installed)
+        with s.runner():
+            s.wait()
+            for turn in range(volume(8, 100)):
+                for i in range(3):
+                    edit_at_random(source, rng, f'tree {mode} {turn} {i}')
+                write(source, {'conf': rng.choice(('SICK', 'fine', 'fine')) + f' {mode} {turn}'})
+                for i in range(2):
+                    edit_at_random(s.target, rng, f'local {mode} {turn} {i}')
+                found, local, tree = snapshot(), contents(s.target), contents(source)
+                s.change(tree)
+                try:
+                    s.wait()
+                except AssertionError as failure:
+                    eq(snapshot(), found, turn)
+                    eq('SICK' in tree['conf'] or 'is in the way' in str(failure), True, failure)
+                    for path in s.target.glob('[abc]') if 'in the way' in str(failure) else ():
+                        run('rm', '-r', path)
+                    continue
+                now = contents(s.target)
+                for name, text in tree.items():
+                    if mode == MIRROR or installed.get(name) != text:
+                        eq(now.get(name), text, (turn, name))
+                    elif name in local:
+                        eq(now.get(name), local[name], (turn, name))
+                eq(set(now.values()) & (set(installed.values()) - set(tree.values())), set(), turn)
+                kept = {*now.values(), *installed.values(), *s.saved()}
+                eq((set(local.values()) - kept, os.listdir(s.etc)), (set(), ['app']), turn)
+                installed = tree
