@@ -22,13 +22,15 @@ struct reading {
         int root;
         const json_t *list;
         uint32_t direct;
-        GHashTable *memory;
+        struct paths_memory *memory;
+        char *directory; /* of the last entry, up to its slash; `parent` is open on it */
+        int parent;
         struct sha256 hashes[DIGESTS];
         unsigned failed; /* a bit for each digest, as in all masks here */
 };
 
-GHashTable *paths_memory_new(void) {
-        return g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
+void paths_memory_done(struct paths_memory *m) {
+        g_clear_pointer(&m->files, g_hash_table_unref);
 }
 
 static bool same_time(struct timespec a, struct timespec b) {
@@ -72,14 +74,36 @@ static gboolean is_gone(void *key, void *file, void *unused) {
         return !seen;
 }
 
+static void close_parent(struct reading *x) {
+        cleanup_fdp_(&x->parent);
+        x->parent = -1;
+        g_clear_pointer(&x->directory, g_free);
+}
+
+/* The walk gives the entries of a directory one after the other. */
+static errint_t open_parent(struct reading *x, const char *path, const char **ret_name) {
+        const char *slash = strrchr(path, '/');
+        const size_t n = slash ? (size_t)(slash - path) + 1 : 0;
+
+        if (x->directory && path[n] && strlen(x->directory) == n &&
+            strncmp(x->directory, path, n) == 0) {
+                *ret_name = path + n;
+                return 0;
+        }
+        close_parent(x);
+        const errint_t r = mounted_parent(x->root, path, &x->parent, ret_name);
+        x->directory = r == 0 ? g_strndup(path, n) : NULL;
+        return r;
+}
+
 /* A directory's times are left out: a temporary file changes them on its own node only. */
 static errint_t add_inode(struct reading *x, const char *path, unsigned mask, bool *ret_directory) {
         const struct hash128 nothing = txn_node_state(&(struct txn_node){0});
         struct hash128 state = nothing;
-        cleanup_fd int parent = -1;
         const char *name = "";
         struct stat st = {0};
-        errint_t r = mounted_parent(x->root, path, &parent, &name);
+        errint_t r = open_parent(x, path, &name);
+        const int parent = x->parent;
 
         if (r == 0 && fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
                 r = -errno;
@@ -87,7 +111,7 @@ static errint_t add_inode(struct reading *x, const char *path, unsigned mask, bo
         if (r == 0 && !is_file)
                 r = read_state(parent, name, &state);
         else if (r == 0 && mask & 1U << STATE)
-                r = recall_state(x->memory, parent, name, &st, &state);
+                r = recall_state(x->memory->files, parent, name, &st, &state);
         *ret_directory = r == 0 && !is_file;
         if (r < 0 && r != -EXDEV) /* else a local mount, which is not the cluster's business */
                 return r;
@@ -127,12 +151,16 @@ static void finish(struct reading *x, enum digest which, char ret[STATE_TEXT]) {
                 (void)snprintf(ret + (2 * i), 3, "%02x", digest[i]);
 }
 
-struct paths_digests paths_read(int root, const struct path_set *paths, GHashTable *memory) {
+struct paths_digests paths_read(int root, const struct path_set *paths,
+                                struct paths_memory *memory) {
         CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = root, .sorted = true};
         json_auto_t *list = path_set_list(paths);
-        struct reading x = {root, list, paths->direct, memory, .failed = memory ? 0 : 1U << STATE};
+        struct reading x = {root,   list,         paths->direct,
+                            memory, .parent = -1, .failed = memory ? 0 : 1U << STATE};
         struct paths_digests digests = {0};
 
+        if (memory && !memory->files)
+                memory->files = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
         for (enum digest i = 0; i < DIGESTS; i++)
                 sha256_begin(&x.hashes[i]);
         for (size_t i = 0; i < json_array_size(list); i++)
@@ -145,9 +173,12 @@ struct paths_digests paths_read(int root, const struct path_set *paths, GHashTab
                         r = mounted_walk_enter(&walk, e->path);
                 if (r < 0 && r != -ENOENT && r != -ENOTDIR)
                         x.failed |= mask;
+                if (memory && memory->progress)
+                        memory->progress(memory->ctx);
         }
+        close_parent(&x);
         if (memory)
-                (void)g_hash_table_foreach_remove(memory, is_gone, NULL);
+                (void)g_hash_table_foreach_remove(memory->files, is_gone, NULL);
         finish(&x, CHANGE, digests.change);
         finish(&x, STATE, digests.state);
         finish(&x, CHANGE_0_3, digests.change_0_3);

@@ -10,8 +10,8 @@ void report_copy_text(char *field, size_t size, const char *text) {
 
         while ((valid[n] & 0xc0) == 0x80)
                 n--;
-        memcpy(field, valid, n);
-        memset(field + n, 0, size - n);
+        memset(field, 0, size);
+        (void)g_strlcpy(field, valid, n + 1);
 }
 
 const char *phase_name(enum phase phase) {

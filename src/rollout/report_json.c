@@ -321,6 +321,12 @@ static struct file_count count_of(const json_t *o, const json_t *fields, const c
         return files;
 }
 
+static void put_beat(json_t *o, uint64_t beat) {
+        put_number(o, "beat", beat);
+        put_number(o, "echo", beat);
+        put_number(o, "echo_0_5", beat);
+}
+
 static json_t *report_to(const struct report *r, const struct report_codec *c) {
         json_t *o = lasting_part(r, c), *fields = json_object();
 
@@ -343,9 +349,7 @@ static json_t *report_to(const struct report *r, const struct report_codec *c) {
         put_count(o, fields, "new", &r->findings.added);
         put_count(o, fields, "conflicts", &r->findings.conflicts);
         put_text(o, "saved", r->findings.saved);
-        put_number(o, "beat", r->beat);
-        put_number(o, "echo", r->beat);
-        put_number(o, "echo_0_5", r->beat);
+        put_beat(o, r->beat);
         put_number(o, "answered", r->answered);
         put_private(o, fields, c);
         return o;
@@ -376,6 +380,14 @@ char *report_encode(const struct report *r, const struct report_codec *codec) {
         if (!fits(o))
                 (void)json_object_del(json_object_get(o, "failure"), "private");
         return json_dumps(o, JSON_COMPACT);
+}
+
+char *report_amend(const char *text, uint64_t beat, bool stopped) {
+        json_auto_t *o = text ? json_loads(text, 0, NULL) : NULL;
+
+        put_beat(o, beat);
+        put_flag(o, "stopped", stopped);
+        return json_is_object(o) ? json_dumps(o, JSON_COMPACT) : NULL;
 }
 
 /* A runner that takes over from a newer one repeats the keys that it does not know. */

@@ -226,6 +226,8 @@ void runner_begin(struct runner *r) {
         r->report.answered = 0;
         if (!r->definition->problem)
                 compare_definition(r);
+        r->report.phase = PHASE_WAITING;
+        (void)runner_publish(r); /* the first look tries again */
 }
 
 /* Positions mean nothing in another tree, as after a database was set aside. */
@@ -257,8 +259,9 @@ static int refuse_definition(struct runner *r) {
 }
 
 int runner_look(struct runner *r, const struct sight *sight) {
-        g_autofree struct peer *peers = g_new(struct peer, sight->n_nodes + 1);
+        struct peer peers[REPORT_NODES_MAX];
 
+        PRE(sight->n_nodes <= REPORT_NODES_MAX);
         r->sight = sight;
         follow_tree(r);
         if (sight->asked > r->asked) {

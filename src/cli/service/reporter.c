@@ -97,13 +97,23 @@ bool reporter_publish(struct reporter *r) {
         return true;
 }
 
-bool reporter_recall(struct reporter *r) {
+void reporter_beat(struct reporter *r) {
+        cleanup_free char *text = report_amend(r->published, ++r->report->beat, false);
+
+        if (!text || !send_report(r, text))
+                return;
+        g_free(r->published);
+        r->published = g_strdup(text);
+}
+
+void reporter_refresh(struct reporter *r) {
         g_free(r->published);
         r->published = g_strdup(member_value(json_array_get(r->view->members, 0)));
         json_decref(r->status);
         r->status = json_incref(r->view->status);
-        if (r->saved)
-                return false;
+}
+
+void reporter_recall(struct reporter *r) {
         r->saved = record_load(r->status, r->view->service);
         r->saved_ms = env_now_ms();
         r->seen = json_incref(json_object_get(r->saved, "seen"));
@@ -115,18 +125,15 @@ bool reporter_recall(struct reporter *r) {
                         *r->report = n->report;
         if (!position_is_known(r->report->good.since)) /* a runner of 0.3.0 has no record */
                 r->report->good = recorded.good;
-        return true;
 }
 
 void reporter_done(struct reporter *r) {
-        json_auto_t *last = r->published ? json_loads(r->published, 0, NULL) : NULL;
+        cleanup_free char *last = report_amend(r->published, r->report->beat, true);
 
         if (r->saved)
                 save(r, true);
-        if (json_object_set_new(last, "stopped", json_true()) == 0) {
-                cleanup_free char *text = json_dumps(last, JSON_COMPACT);
-                (void)send_report(r, text); /* the daemon may have gone first */
-        }
+        if (r->saved && last)
+                (void)send_report(r, last); /* the daemon may have gone first */
         json_decref(r->seen);
         json_decref(r->good_links);
         json_decref(r->saved);

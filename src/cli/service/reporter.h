@@ -21,9 +21,10 @@ struct reporter {
         uint64_t saved_ms;
 };
 
-/* After each look. The first time, it fills the report, and returns true. */
-bool reporter_recall(struct reporter *r);
+void reporter_refresh(struct reporter *r); /* after each view_open */
+void reporter_recall(struct reporter *r);  /* fills the report; once, after view_read_reports */
 bool reporter_publish(struct reporter *r); /* needs an open view */
+void reporter_beat(struct reporter *r);    /* repeats the last report with a new beat */
 void reporter_done(struct reporter *r);    /* says that the runner has stopped */
 
 /* To standard error, once for as long as it stays the same; NULL ends it. */

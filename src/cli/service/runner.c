@@ -11,6 +11,7 @@
 
 #include <string.h>
 
+#define LONG_READ_MS       2000U
 #define CHORE_PAUSE_FACTOR 200U /* so each takes 0.5 % of the time at most */
 
 bool chore_is_due(const struct chore *c) {
@@ -20,6 +21,15 @@ bool chore_is_due(const struct chore *c) {
 
 void chore_done(struct chore *c, uint64_t began_ms) {
         *c = (struct chore){.done_ms = began_ms, .took_ms = env_now_ms() - began_ms};
+}
+
+void worker_on_reading(void *worker) {
+        struct worker *w = worker;
+
+        if (env_now_ms() - w->pulsed_ms < LONG_READ_MS)
+                return;
+        reporter_beat(&w->reporter);
+        w->pulsed_ms = env_now_ms();
 }
 
 /* A symlink outside the tree can change without an event, so the named paths are always resolved.
@@ -46,11 +56,21 @@ static char *update_paths(struct worker *w) {
         w->paths.is_private = paths_are_private(v->mountpoint, all, named);
         /* After a new subscription, what was read is from before it. */
         w->changes.stirred = !changes_follow(&w->changes, w->cli, all);
+        w->pulsed_ms = env_now_ms();
         view_follow(v, &w->paths);
         const bool is_readable = view_tree(v).read(v, &w->paths)->state[0];
         chore_done(&w->reading, began_ms);
         w->reading.wanted = !is_readable;
         return NULL;
+}
+
+/* Reading many files takes long, and `wait` gives up on a service without a report. */
+static int begin(struct worker *w) {
+        view_read_reports(&w->view);
+        reporter_recall(&w->reporter);
+        runner_begin(&w->runner);
+        w->has_begun = true;
+        return 0;
 }
 
 static int look(struct worker *w) {
@@ -63,14 +83,15 @@ static int look(struct worker *w) {
                 runner_release_turn(&w->runner);
                 return RUNNER_RETRY_MS;
         }
+        reporter_refresh(&w->reporter);
+        if (!w->has_begun)
+                return begin(w);
         if (asked > w->runner.asked)
                 w->reading.wanted = w->survey.wanted = true;
         g_autofree char *problem = g_strdup(w->definition->problem) ?: update_paths(w);
         if (!problem && w->changes.stirred && w->changes.fd >= 0)
                 return 0;
         view_read_reports(v);
-        if (reporter_recall(&w->reporter))
-                runner_begin(&w->runner);
         roster_update(v, &w->runner.report);
         const struct sight sight = {.self = cli_number(json_array_get(v->members, 0), "node"),
                                     .writable = v->writable,
@@ -104,14 +125,15 @@ static void sleep_for(struct worker *w, int ms) {
 }
 
 void runner_run(const struct cli *cli, const struct definition *d) {
-        struct worker w = {.cli = cli,
-                           .definition = d,
-                           .runner = {.host = &worker_host, .ctx = &w, .definition = d},
-                           .view = {.cli = cli, .service = d->name},
-                           .reporter = {.view = &w.view, .report = &w.runner.report},
-                           .changes.fd = -1,
-                           .turn = -1,
-                           .survey.wanted = true};
+        struct worker w = {
+                .cli = cli,
+                .definition = d,
+                .runner = {.host = &worker_host, .ctx = &w, .definition = d},
+                .view = {.cli = cli, .service = d->name, .memory = {worker_on_reading, &w}},
+                .reporter = {.view = &w.view, .report = &w.runner.report},
+                .changes.fd = -1,
+                .turn = -1,
+                .survey.wanted = true};
         g_autofree char *note = NULL, *problem = target_recover(d->name, &note);
 
         reporter_say(&w.reporter, "warning", note, NULL);

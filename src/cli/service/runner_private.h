@@ -22,6 +22,7 @@ struct worker {
         struct reporter reporter;
         struct changes changes;
         int turn;
+        bool has_begun;
 
         struct path_set paths;
         json_t *named; /* what those were resolved from */
@@ -32,5 +33,8 @@ struct worker {
         char saved[REPORT_TEXT];
         uint64_t pulsed_ms;
 };
+
+/* Without a beat, the others would take a runner that reads many files for dead. */
+void worker_on_reading(void *worker);
 
 extern const struct runner_host worker_host;

@@ -194,7 +194,10 @@ static void survey(void *worker, struct findings *f) {
         find_missing(w, f);
         if (!chore_is_due(&w->survey))
                 return;
+        w->pulsed_ms = began_ms;
+        target_on_progress(worker_on_reading, w);
         (void)findings_read_local(w->definition, f);
+        target_on_progress(NULL, NULL);
         chore_done(&w->survey, began_ms);
 }
 
@@ -225,6 +228,7 @@ static const struct paths_digests *read_paths(void *worker, const struct path_se
 static void read_again(void *worker) {
         struct worker *w = worker;
 
+        w->pulsed_ms = env_now_ms();
         view_follow(&w->view, &w->paths);
         w->reading.wanted = true;
 }

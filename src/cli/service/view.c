@@ -35,13 +35,12 @@ static void forget(struct view *v) {
 void view_done(struct view *v) {
         forget(v);
         g_clear_pointer(&v->quiet, g_hash_table_unref);
-        g_clear_pointer(&v->memory, g_hash_table_unref);
+        paths_memory_done(&v->memory);
 }
 
 /* --- the tree */
 
 void view_follow(struct view *v, const struct path_set *paths) {
-        v->memory = v->memory ?: paths_memory_new();
         v->followed = *paths;
         v->followed_is_read = false;
         g_hash_table_remove_all(v->digests);
@@ -49,7 +48,7 @@ void view_follow(struct view *v, const struct path_set *paths) {
 
 static const struct paths_digests *read_followed(struct view *v) {
         if (!v->followed_is_read) {
-                v->followed_digests = paths_read(v->root, &v->followed, v->memory);
+                v->followed_digests = paths_read(v->root, &v->followed, &v->memory);
                 v->followed_is_read = true;
                 v->read_at = v->position;
         }

@@ -19,9 +19,10 @@ struct view {
         bool writable, clustered;
         GArray *nodes; /* struct node_report: those that have the service */
 
-        struct position read_at; /* from before the followed paths were read */
+        struct position read_at;    /* from before the followed paths were read */
+        struct paths_memory memory; /* of those; the caller may set its `progress` */
 
-        GHashTable *digests, *quiet, *memory; /* private from here */
+        GHashTable *digests, *quiet; /* private from here */
         struct path_set followed;
         struct paths_digests followed_digests;
         bool followed_is_read;

@@ -125,9 +125,10 @@ static bool publish(void *machine) {
 
         if (m->is_killed)
                 return false;
-        if (!m->has_report || memcmp(&m->published, &m->runner.report, sizeof(m->published)) != 0)
+        if (!m->has_report || m->published.beat != m->runner.report.beat ||
+            m->published.phase != m->runner.report.phase)
                 m->published_ms = m->world->now_ms;
-        memcpy(&m->published, &m->runner.report, sizeof(m->published));
+        m->published = m->runner.report;
         m->has_report = true;
         return true;
 }

@@ -55,8 +55,15 @@ struct paths_digests {
          * same below all paths. */
         char change_0_3[STATE_TEXT], change_0_4[STATE_TEXT];
 };
-/* Remembers the digests of files, so that only those are read again that were written. */
-GHashTable *paths_memory_new(void);
+/* Remembers the digests of files, so that only those are read again that were written. It begins
+ * as zeros. */
+struct paths_memory {
+        void (*progress)(void *ctx); /* called for each file; may be NULL */
+        void *ctx;
+        GHashTable *files;
+};
+void paths_memory_done(struct paths_memory *m);
 /* `root` is the mount. A missing path is no error; after an error, a digest is "". So is the state
  * if `memory` is NULL. */
-struct paths_digests paths_read(int root, const struct path_set *paths, GHashTable *memory);
+struct paths_digests paths_read(int root, const struct path_set *paths,
+                                struct paths_memory *memory);

@@ -18,6 +18,9 @@ struct report_codec {
 
 /* Leaves out the least important parts until it fits a node status value. Free it. */
 char *report_encode(const struct report *r, const struct report_codec *codec);
+/* The same text with another `beat` and `stopped`, for which the tree need not be read. NULL if it
+ * is no report. */
+char *report_amend(const char *text, uint64_t beat, bool stopped);
 bool report_decode(const char *text, const struct report_codec *codec, struct report *ret);
 
 /* The part that outlasts a boot. */
