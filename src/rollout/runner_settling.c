@@ -68,6 +68,15 @@ static void note_new_content(struct runner *r, const struct paths_digests *now) 
         r->good_is_known = false;
 }
 
+/* A rewrite can come between a revert and the next look. */
+static void recognize_revert(struct report *report, const struct paths_digests *now) {
+        if (report->revert.state[0] && strcmp(report->revert.state, now->state) == 0) {
+                REPORT_SET(report->revert.after, now->change);
+                REPORT_SET(report->failure.after, now->change);
+        }
+        report->revert.state[0] = '\0';
+}
+
 bool runner_observe(struct runner *r) {
         const struct paths_digests now = *r->host->read(r->ctx, &r->sight->paths);
         const struct settling *s = &r->settling;
@@ -75,6 +84,7 @@ bool runner_observe(struct runner *r) {
                              strcmp(r->report.paths.list, r->sight->paths.list) != 0;
 
         r->report.paths = r->sight->paths;
+        recognize_revert(&r->report, &now);
         if (differs)
                 note_new_content(r, &now);
         else if (strcmp(now.change, r->report.change) == 0)

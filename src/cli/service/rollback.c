@@ -157,8 +157,8 @@ static int refuse_to_undo(struct rollback *r) {
         for (guint i = 0; reverts && i < reverts->len; i++) {
                 const struct service_revert *revert =
                         &g_array_index(reverts, struct service_revert, i);
-                json_auto_t *paths = path_set_list(&revert->paths);
-                for (guint k = 0; k < entries->len; k++) {
+                json_auto_t *paths = path_set_list(&revert->revert.paths);
+                for (guint k = 0; revert->stands && k < entries->len; k++) {
                         const struct txn_entry *e = &g_array_index(entries, struct txn_entry, k);
                         r->would_undo = paths_overlap(paths, e->path);
                         if (r->would_undo)
@@ -188,12 +188,15 @@ static int submit(struct rollback *r, const struct failure *failure) {
         const int exit = reporter_publish(r->reporter)
                                  ? submit_plan(r)
                                  : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
-        const struct paths_digests after = paths_read(r->view->root, &failure->paths, NULL);
-        if (exit != 0)
+        if (exit != 0) {
                 *revert = (struct revert){0};
-        else
-                REPORT_SET(revert->after, after.change);
-        return exit;
+                return exit;
+        }
+        const struct paths_digests after =
+                paths_read(r->view->root, &failure->paths, &r->reporter->view->memory);
+        REPORT_SET(revert->after, after.change);
+        REPORT_SET(revert->state, after.state);
+        return 0;
 }
 
 /* The plan holds only for the paths as it read them. The last look shows that this was still the

@@ -212,6 +212,7 @@ struct wait {
         struct failure failure;  /* of the rollout that this waits for */
         struct path_set paths;   /* of the first report that was seen */
         char change[STATE_TEXT]; /* of those paths, at that time */
+        char state[STATE_TEXT];  /* likewise; "" if the caller cannot read them */
         bool moved;              /* they have changed since */
         GArray *reverts;         /* that stood when this began */
         bool began;
@@ -252,7 +253,11 @@ static void begin(struct wait *w) {
         }
         if (failure->after[0] && (!busy || failure->finished))
                 w->earlier = *failure;
-        REPORT_SET(w->change, tree_change(view_tree(v), &w->paths));
+        if (w->paths.list[0]) {
+                view_follow(v, &w->paths);
+                REPORT_SET(w->change, tree_change(view_tree(v), &w->paths));
+                REPORT_SET(w->state, view_tree(v).read(v, &w->paths)->state);
+        }
         w->reverts = view_reverts(v);
         v->request = highest + 1;
         w->began = true;
@@ -263,13 +268,28 @@ static bool is_same_failure(const struct failure *a, const struct failure *b) {
         return a->present && b->present && a->node == b->node && strcmp(a->change, b->change) == 0;
 }
 
+static bool has_other_content(struct wait *w) {
+        return w->state[0] &&
+               strcmp(view_tree(&w->view).read(&w->view, &w->paths)->state, w->state) != 0;
+}
+
+/* A runner drops a reverted failure at the next change. While the paths are rewritten all the time,
+ * its digest may never be seen to match. */
+static bool is_reverted(struct view *v, const struct failure *failure) {
+        FOR_NODES (n, v)
+                if (!n->behind && n->report.failure.after[0] &&
+                    is_same_failure(&n->report.failure, failure))
+                        return true;
+        return failure->after[0] &&
+               strcmp(tree_change(view_tree(v), &failure->paths), failure->after) == 0;
+}
+
 /* Returns whether there is anything left to wait for. */
 static bool observe(struct wait *w) {
         struct view *v = &w->view;
         const struct tree_reader tree = view_tree(v);
         const struct failure failure = *failure_in(v);
-        const bool reverted =
-                failure.after[0] && strcmp(tree_change(tree, &failure.paths), failure.after) == 0;
+        const bool reverted = is_reverted(v, &failure);
         bool pending = !w->began;
 
         if (pending)
@@ -292,15 +312,20 @@ static bool observe(struct wait *w) {
         return pending;
 }
 
-static bool stood_before(const struct wait *w, const struct service_revert *revert) {
+/* Earlier versions copy a revert without its `change`. */
+static bool is_new(struct wait *w, const struct service_revert *now) {
+        const struct revert *revert = &now->revert;
+
         for (guint i = 0; w->reverts && i < w->reverts->len; i++) {
                 const struct service_revert *old =
                         &g_array_index(w->reverts, struct service_revert, i);
-                if (strcmp(old->service, revert->service) == 0 &&
-                    strcmp(old->paths.list, revert->paths.list) == 0)
-                        return true;
+                if (strcmp(old->service, now->service) == 0 &&
+                    (revert->change[0] ? strcmp(old->revert.change, revert->change) == 0 &&
+                                                 old->revert.after[0]
+                                       : old->stands))
+                        return false;
         }
-        return false;
+        return now->stands || (revert->change[0] && revert->after[0] && has_other_content(w));
 }
 
 /* A revert without a failure here: of a service that shares a path, or of a node that has died. */
@@ -313,9 +338,10 @@ static int judge_reverts(struct wait *w) {
                         &g_array_index(reverts, struct service_revert, i);
                 bool overlaps = false;
                 for (size_t k = 0; k < json_array_size(paths); k++)
-                        overlaps |= path_set_overlaps(
-                                &revert->paths, json_string_value(json_array_get(paths, k)) ?: "");
-                if (overlaps && !stood_before(w, revert))
+                        overlaps |= path_set_overlaps(&revert->revert.paths,
+                                                      json_string_value(json_array_get(paths, k))
+                                                              ?: "");
+                if (overlaps && is_new(w, revert))
                         return cli_fail(
                                 w->cli, CTL_FAILED,
                                 "the change was reverted, because the service %s failed with it",

@@ -144,10 +144,10 @@ static void add_revert(struct view *v, const json_t *item, GArray *reverts) {
         struct report report;
 
         if (!g_str_has_prefix(cli_text(item, "key"), SERVICE_KEY) ||
-            !report_decode(cli_text(item, "value"), &codec, &report) ||
-            !revert_stands(&report.revert, codec.tree))
+            !report_decode(cli_text(item, "value"), &codec, &report) || !report.revert.present)
                 return;
-        struct service_revert revert = {.paths = report.revert.paths};
+        struct service_revert revert = {.revert = report.revert,
+                                        .stands = revert_stands(&report.revert, codec.tree)};
         REPORT_SET(revert.service, cli_text(item, "key") + strlen(SERVICE_KEY));
         g_array_append_val(reverts, revert);
 }
@@ -198,13 +198,6 @@ static void add_node(struct view *v, const json_t *member, bool even_unreported)
         if (!n.reported && !even_unreported)
                 return;
         n.behind = report_is_behind(&n.report, v->request, codec.tree);
-        /* Only the state shows that the paths were merely rewritten, and reading it costs more. */
-        if (n.behind && v->request && n.report.answered >= v->request &&
-            n.report.phase == PHASE_CURRENT) {
-                if (strcmp(v->followed.list, n.report.paths.list) != 0)
-                        view_follow(v, &n.report.paths);
-                n.behind = report_is_behind(&n.report, v->request, codec.tree);
-        }
         n.quiet_ms = quiet_for(v, &n, member_value(member) ?: "");
         g_array_append_val(v->nodes, n);
         g_array_sort(v->nodes, by_id);
@@ -246,7 +239,7 @@ const char *view_open(struct view *v) {
 const char *view_refresh(struct view *v) {
         const char *obstacle = view_open(v);
 
-        v->followed = (struct path_set){0};
+        v->followed_is_read = false;
         if (!obstacle)
                 view_read_reports(v);
         return obstacle;

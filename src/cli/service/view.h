@@ -50,9 +50,10 @@ struct report_codec view_codec(struct view *v);
 
 struct service_revert {
         char service[SERVICE_NAME_MAX + 1];
-        struct path_set paths;
+        struct revert revert;
+        bool stands;
 };
-/* The reverts of all services that stand. Asks the daemon; NULL if that fails. */
+/* The reverts that the runners of all services report. Asks the daemon; NULL if that fails. */
 GArray *view_reverts(struct view *v);
 uint64_t view_patience_ms(const struct view *v); /* outlasts a membership change */
 uint64_t view_asked(const struct view *v);      /* the highest request of `wait`; asks the daemon */

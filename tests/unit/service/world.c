@@ -151,6 +151,7 @@ static enum attempt revert(void *machine, struct position to, char **ret_problem
         read_again(m);
         report->revert = (struct revert){.present = true, .paths = PATHS};
         REPORT_SET(report->revert.after, m->digests.change);
+        REPORT_SET(report->revert.state, m->digests.state);
         return ATTEMPT_DONE;
 }
 

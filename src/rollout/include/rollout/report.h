@@ -58,6 +58,7 @@ struct revert {
         struct path_set paths;
         char change[STATE_TEXT];
         char after[STATE_TEXT]; /* "" while it is being made */
+        char state[STATE_TEXT]; /* that it has made, until the runner has looked; not published */
 };
 
 /* The last state that all nodes ran. */
