@@ -212,6 +212,7 @@ struct flight {
         struct waiting w;
         struct flight *next; /* protected by node->lock, as are the flags */
         bool launched, applied, done;
+        bool in_tree; /* CONTENT: it was applied without an error */
         bool background, followed; /* see enum submit_flag */
         bool held_back; /* UNLOCK: changes to other files come first */
         _Atomic unsigned refs;

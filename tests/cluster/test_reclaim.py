@@ -134,6 +134,25 @@ def accepted_writes_and_stores_arrive_under_the_lock(c):
 
 
 @test(timeout=120)
+def a_service_that_logs_during_a_freeze_goes_on(c):
+    """Its first line is applied everywhere, but gets no answer before the node steps out."""
+    c.wait_primary(ALL, 30, synced=3)
+    with ExitStack() as stack:
+        do = actor(c, stack)
+        eq(do('f = lock("busy"); log = os.open("/mnt/busy.log", os.O_WRONLY | os.O_CREAT | '
+              'os.O_APPEND); os.write(log, b"1"); os.fsync(log)'), 'ok')
+        c.inside(3, 'fsfreeze', '--freeze', DISK)
+        try:
+            eq(do('os.write(log, b"2"); os.fsync(log)'), 'EIO')
+            c.wait(lambda: not held(c, 1), 30, 'the lock is free')
+        finally:
+            c.inside(3, 'fsfreeze', '--unfreeze', DISK)
+        c.wait_primary(ALL, 60, synced=3)
+        eq((do('os.write(log, b"3"); os.fsync(log)'), c.read(1, 'busy.log')), ('ok', '123'))
+        do('sys.exit()')
+
+
+@test(timeout=120)
 def a_second_instance_that_waits_on_the_node_stays_second(c):
     c.wait_primary(ALL, 30, synced=3)
     with ExitStack() as stack:

@@ -128,6 +128,7 @@ static void mark_applied(struct flight *f, errint_t error) {
                 return;
         (void)pthread_mutex_lock(&n->lock);
         f->applied = true;
+        f->in_tree = error == 0;
         n->view_stale = n->view_stale || error < 0;
         gather_settled(n);
         (void)pthread_mutex_unlock(&n->lock);
@@ -448,9 +449,12 @@ static void content_answered(struct flight *f, const struct op_result *r) {
                 (void)pthread_mutex_unlock(&n->lock);
         }
         if (r->error < 0) {
+                /* One that was applied here, but not confirmed, is lost only in a takeover. That ends its locks anyway. */
+                const bool lost = r->error != -EIO || !f->in_tree;
                 fail_sequences(f, r->error);
-                guard_answered(f->guard, true);
-                mapping_lost_write(n);
+                guard_answered(f->guard, lost);
+                if (lost)
+                        mapping_lost_write(n);
                 reclaims_review(fs);
         }
         bool moved = (f->op.write.flags & WRITE_APPEND) && r->offset != f->kernel_offset;

@@ -56,7 +56,7 @@ static bool queue_with_edit(struct flight *f) {
                 f->op.write.keep = f->op.write.size = u->size;
         }
         u->state = UNCHANGED_WRONG;
-        f->launched = f->applied = false;
+        f->launched = f->applied = f->in_tree = false;
         f->reserved = 0; /* released by the first attempt */
         gather_unsettled(f->node);
         return true;
