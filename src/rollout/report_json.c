@@ -341,6 +341,8 @@ static json_t *report_to(const struct report *r, const struct report_codec *c) {
         put_change(o, "change", r->change, &r->paths, c);
         put_text(o, "commands", r->commands);
         put_text(o, "targets", r->targets);
+        if (r->definition[0])
+                put(o, "definition", json_pack("{ss}", r->commands, r->definition));
         put_loaded(o, &r->loaded);
         put_loaded(json_object_get(o, "trial"), &r->trial.former);
         put(o, "failure", r->failure.present ? failure_to(&r->failure, c) : NULL);
@@ -433,6 +435,8 @@ bool report_decode(const char *text, const struct report_codec *codec, struct re
         REPORT_SET(r.change, change_of(o, "change", &r.paths, codec));
         REPORT_SET(r.commands, text_of(o, "commands"));
         REPORT_SET(r.targets, text_of(o, "targets"));
+        /* A runner of 0.4.0 repeats the key, but with other commands it no longer applies. */
+        REPORT_SET(r.definition, text_of(json_object_get(o, "definition"), r.commands));
         r.loaded = loaded_of(o);
         r.trial.former = loaded_of(json_object_get(o, "trial"));
         r.failure = failure_of(json_object_get(o, "failure"), codec);

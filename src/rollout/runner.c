@@ -16,6 +16,7 @@
 #include "runner_private.h"
 
 #include "core/feed.h"
+#include "rollout/definition_digest.h"
 
 #define BEAT_MS 1000U
 
@@ -194,30 +195,16 @@ static int act(struct runner *r) {
         return 0;
 }
 
-/* Returns whether the field had another digest. That of an empty text is empty. */
-static bool set_digest(char field[STATE_TEXT], const char *text) {
-        g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, text, -1);
-
-        digest[text[0] ? STATE_TEXT - 1 : 0] = '\0';
-        const bool differs = strcmp(digest, field) != 0;
-        report_copy_text(field, STATE_TEXT, digest);
-        return differs;
-}
-
 /* Other commands get another try, and other targets have yet to be installed. */
 static void compare_definition(struct runner *r) {
-        const struct definition *d = r->definition;
-        g_autoptr(GString) targets = g_string_new(NULL);
+        const struct definition_digests now = definition_digests_of(r->definition);
 
-        for (const struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++)
-                g_string_append_printf(targets, "%s\n%s\n%s:%s\n%s", t->path, t->local,
-                                       t->user ?: "", t->group ?: "", t->merges ? "merge\n" : "");
-        g_autofree char *commands = g_strconcat(targets->str, d->check ?: "", "\n", d->reload ?: "",
-                                                "\n", d->health ?: "", d->standby, NULL);
-        if (set_digest(r->report.commands, commands))
+        if (strcmp(r->report.commands, now.commands) != 0)
                 r->report.change[0] = '\0';
-        if (set_digest(r->report.targets, targets->str))
+        if (strcmp(r->report.targets, now.targets) != 0)
                 r->report.loaded = r->report.trial.former = (struct loaded){0};
+        REPORT_SET(r->report.commands, now.commands);
+        REPORT_SET(r->report.targets, now.targets);
 }
 
 void runner_begin(struct runner *r) {

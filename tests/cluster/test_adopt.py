@@ -1,6 +1,8 @@
 """`coterie service adopt` on three nodes, with stand-ins for ssh, systemctl and the service."""
 import contextlib
+import json
 import os
+import pty
 import shutil
 import socket
 import subprocess
@@ -66,6 +68,20 @@ class Machines(Rollout):
 
     def adopt(self, options='', status=0, answer=''):
         return self.on(1, f'coterie service adopt app {LOCAL} {options}', status, answer)
+
+    def advice(self, node):
+        """What `doctor` finds about services, with the remedies."""
+        findings = json.loads(self.on(node, 'coterie doctor --json 2>/dev/null', None))
+        return '\n'.join(f"{f['finding']}; {f['remedy']}" for f in findings
+                         if f['check'] == 'service' and f['level'] != 'ok')
+
+    def at_terminal(self, node, command, answer):
+        ours, theirs = pty.openpty()
+        with open(ours, 'w') as keyboard, open(theirs) as terminal:
+            print(answer, file=keyboard, flush=True)
+            return subprocess.run([self.dir / 'ssh', str(node), command], stdin=terminal, text=True,
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=140,
+                                  check=True).stdout
 
     def definitions(self):
         return [path.read_text() for path in sorted(self.dir.glob('[123]/*.conf'))]
@@ -147,6 +163,7 @@ def a_node_of_0_4_0_gets_a_definition_that_it_understands(c):
         try:
             says(m.adopt('--all --yes'), 'has an older Coterie')
             eq(m.definitions(), [text + m.text for text in (MERGED, MIRRORED, MERGED)])
+            eq('differs' in m.advice(1), False)
             m.on(2, 'coterie service adopt app --all')
             eq(m.definitions(), [text + m.text for text in (MERGED, MIRRORED, MERGED)])
         finally:
@@ -218,3 +235,117 @@ def an_example_gets_a_target_also_without_systemd(c):
         says(m.on(2, f'coterie service adopt nginx {LOCAL}/conf'), '`coterie service run`')
         says(m.definitions()[1], f'path = /mnt/nginx\ntarget = {LOCAL}/conf\n', 'nginx -t')
         eq((c.mnt(1) / 'nginx').read_text(), 'same\n')
+
+
+@test
+def it_shows_who_would_lose_access(c):
+    with Machines(c) as m:
+        m.define(1, 'app', 'path = /mnt/app\nowner = root:nogroup\n' + m.text)
+        m.on(1, f'cd {LOCAL}; for f in key users; do echo secret >$f; chmod 600 $f; done')
+        m.on(2, f'cd {LOCAL}; echo secret | tee key >users; chmod 600 key; chown nobody:nogroup key;'
+                'chmod 640 users; setfacl -m u:nobody:r users')
+        state = f'stat -c "%n %U:%G %a" {LOCAL}/*; getfacl -p {LOCAL}/users'
+        before = m.on(2, state)
+        says(m.adopt('--all', 1), 'nothing was changed',
+             f'node2: {LOCAL}/key will belong to root:nogroup instead of nobody:nogroup',
+             f'node2: {LOCAL}/users will get mode 0600 instead of 0640',
+             f'node2: {LOCAL}/users will lose its ACL',
+             f'node3: {LOCAL}/key will be added with owner root:nogroup and mode 0600')
+        eq((m.on(2, state), m.shared.exists()), (before, False))
+        # The group of a file matters only if it may do more or less than others.
+        says(m.adopt(), f'node1: {LOCAL}/conf will belong to root:nogroup instead of root:root')
+        m.on(3, f'setfacl -m u:nobody:rwx {LOCAL}')
+        m.adopt('--all --yes')
+        eq(m.on(2, f'stat -c %U:%G {LOCAL}/key; getfacl -ps {LOCAL}/users'), 'root:nogroup\n')
+        says(m.on(3, f'getfacl -p {LOCAL}'), 'user:nobody:rwx')
+
+
+@test
+def it_writes_nothing_that_fails_the_check_on_some_node(c):
+    """The service reads the tree already, as sshd does with an Include, and refuses duplicates."""
+    with Machines(c) as m:
+        check = f'! cat {LOCAL}/conf $(cat {LOCAL}/include) /dev/null | sort | uniq -d | grep .'
+        m.define(1, 'app', f'path = /mnt/app\ncheck = {check}\nreload = true\n')
+        before = m.definitions()
+        for node, local in ((1, 'true'), (2, 'true'), (3, f'touch {LOCAL}/include')):
+            # In the last case, the rollout would repair it, but need not come about.
+            m.on(1, local)
+            m.on(node, f'echo /mnt/app/conf >{LOCAL}/include')
+            says(m.adopt('--all --yes', 1), 'would fail once its files are in /mnt/app', 'same')
+            eq((m.shared.exists(), m.definitions()), (False, before))
+            m.on(node, f'{check} && rm {LOCAL}/include')
+        m.on(3, f'echo same >>{LOCAL}/conf')  # a node that the adoption repairs
+        m.adopt('--all --yes')
+        m.on(3, check)
+
+
+@test
+def links_within_the_directory_stay_within_the_tree(c):
+    links = {'on/absolute': (f'{LOCAL}/all/site', '../all/site'),
+             'on/back': ('../../app/all/site', '../all/site'),
+             'on/near': (f'{LOCAL}/on/absolute', 'absolute'), 'on/top': (f'{LOCAL}/', '..'),
+             'on/kept': ('../all/./site', '../all/./site'), 'here': (LOCAL, '.'),
+             'outside': (f'{LOCAL}/../apple', f'{LOCAL}/../apple'),
+             'similar': (f'{LOCAL}le', f'{LOCAL}le')}
+    with Machines(c) as m:
+        for n in ALL:
+            m.on(n, f'cd {LOCAL}; mkdir all on; echo old >all/site; ' +
+                 '; '.join(f'ln -s {text} {name}' for name, (text, _) in links.items()))
+        says(m.adopt('--all'), f'node2: {LOCAL}/on/absolute will link to the same file as ../all')
+        eq({name: os.readlink(m.shared / name) for name in links},
+           {name: text for name, (_, text) in links.items()})
+        eq(m.on(1, 'find $COTERIE_SERVICES_DIR/../[123]/.state -name saved'), '')
+        eq(m.advice(2), '')
+        m.on(1, 'echo new >/mnt/app/on/absolute && coterie service wait app')
+        eq(m.on(3, f'cat {LOCAL}/on/absolute'), 'new\n')
+
+        m.on(1, f'ln -s {LOCAL}/all/site "/mnt/app/on/of 0.4.0" && coterie service wait app')
+        advice = m.advice(2)
+        says(advice, f'/mnt/app/on/of 0.4.0 leads to the local {LOCAL}/all/site')
+        m.on(2, advice.split('`')[1] + ' && coterie service wait app')
+        eq((os.readlink(m.shared / 'on/of 0.4.0'), m.advice(2)), ('../all/site', ''))
+
+
+@test
+def it_does_not_guess_the_directory(c):
+    with Machines(c) as m:
+        m.on(1, 'mkdir /mnt/sshd; echo "# empty" >/mnt/sshd/a.conf')
+        says(m.on(1, 'coterie service adopt sshd --yes', 1), 'cannot tell where', 'DIRECTORY')
+        # /etc/default exists on every node, but the others have the files elsewhere.
+        m.define(1, 'app', 'path = /mnt/default\n' + m.text)
+        m.adopt()
+        m.define(2, 'app', 'path = /mnt/default\n' + m.text)
+        says(m.on(2, 'coterie service adopt app --dry-run', 1), '`coterie service adopt app --all` on node1')
+
+        m.define(1, 'nginx', 'path = /mnt/own\nreload = true\nsettle = 50ms\n')
+        m.on(1, f'rm -rf /mnt/nginx; mkdir {LOCAL}2; echo a >{LOCAL}2/a;'
+                f'coterie service adopt nginx {LOCAL}2')
+        before = m.definitions()
+        said = m.on(3, f'coterie service adopt nginx {LOCAL}', 1)
+        says(said, 'the example differs from the definition of node1', 'nothing was changed')
+        eq(m.definitions(), before)
+
+
+@test
+def definitions_that_differ_are_named_and_replaced_on_request(c):
+    with Machines(c) as m:
+        m.define(2, 'app', '# the same in other words\n' + m.text + MERGED)
+        m.define(3, 'app', MERGED.replace(LOCAL, '/run/wrong') + m.text)
+        says(m.adopt('--all --yes', 1), 'node3: its definition differs', '-target = /run/wrong')
+        m.define(3, 'app', MERGED + m.text + 'timeout = 9s\n')
+        before = m.definitions()[1:]
+        says(m.adopt('--all --yes'), '-timeout = 9s', '--replace-definitions')
+        says(m.at_terminal(1, 'coterie service adopt app --all --dry-run', 'y'), 'keeps its own')
+        eq(m.definitions()[1:], before)
+        says(m.advice(2), 'the definition on node3 differs from that on node2', 'adopt app --all')
+        says(m.at_terminal(1, 'coterie service adopt app --all', 'y'), 'Give node3 the definition')
+        eq(m.definitions()[1:], [before[0], MERGED + m.text])
+        eq(((m.dir / '3/app.conf.old').read_text(), m.advice(2)), (before[1], ''))
+
+        m.define(1, 'app', MERGED + m.text + 'health = : password\n')
+        (m.dir / '1/app.conf').chmod(0o600)
+        says(m.advice(1), 'has changed since the runner started')
+        said = m.adopt('--all --replace-definitions') + m.on(2, 'coterie node get')
+        eq('password' in said, False, said)
+        eq([path.stat().st_mode & 0o777 for path in m.dir.glob('[123]/app.conf')], [0o600] * 3)
+        eq((len(set(m.definitions())), m.advice(1)), (1, ''))

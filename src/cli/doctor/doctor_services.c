@@ -1,11 +1,15 @@
 /* doctor_services.c: the services of this node, and nodes that no longer follow theirs. */
 #include "doctor.h"
 
+#include "mounted/mounted.h"
+#include "rollout/definition_digest.h"
 #include "rollout/target.h"
+#include "service/links.h"
 #include "service/roster.h"
 #include "service/selection.h"
 #include "service/target_commands.h"
 
+#include <string.h>
 #include <unistd.h>
 
 #define RESTART "run `systemctl restart coterie-service`"
@@ -49,7 +53,84 @@ static void advise(struct doctor *d, const char *text) {
               end ? (int)(end - text) : INT_MAX, text);
 }
 
-static void check_service(struct doctor *d, const char *name) {
+/* Runners up to version 0.4.0 do not tell, and neither does one whose definition is invalid. */
+static void check_definitions(struct doctor *d, const struct view *v, const struct definition *x) {
+        g_autoptr(GString) others = g_string_new(NULL);
+        const struct node_report *first = NULL;
+        char written[STATE_TEXT];
+
+        FOR_NODES (n, v)
+                if (n->report.definition[0] && (!first || n->self))
+                        first = n;
+        if (!first)
+                return;
+        FOR_NODES (n, v)
+                if (n->report.definition[0] &&
+                    strcmp(n->report.definition, first->report.definition) != 0)
+                        g_string_append_printf(others, "%s%s", others->len ? ", " : "", n->name);
+        g_autofree char *remedy = g_strdup_printf(
+                "unless that is intended, run `coterie service adopt %s --all` on the node with "
+                "the right one; it shows the differences, and asks",
+                v->service);
+        if (others->len > 0)
+                found(d, LEVEL_ADVICE, "service",
+                      first->report.targets[0]
+                              ? remedy
+                              : "unless that is intended, copy the right one, then " RESTART,
+                      "%s: the definition on %s differs from that on %s", v->service, others->str,
+                      first->name);
+        if (!x || !first->self || first->report.stopped)
+                return;
+        definition_digest(x, v->mountpoint, written);
+        if (strcmp(written, first->report.definition) != 0)
+                found(d, LEVEL_ADVICE, "service", RESTART,
+                      "%s: the definition has changed since the runner started", v->service);
+}
+
+static void check_standby(struct doctor *d, const struct view *v) {
+        FOR_NODES (n, v)
+                if (!n->report.standby)
+                        return;
+        if (v->nodes->len > 0)
+                found(d, LEVEL_ADVICE, "service",
+                      "unless that is intended, start it; until then, only its check tests a change",
+                      "no present node runs %s: it is on standby everywhere", v->service);
+}
+
+static void check_link(struct doctor *d, const char *service, const char *target, const char *top,
+                       const char *below) {
+        g_autofree char *link = g_strconcat(top, below, NULL);
+        g_autofree char *local = g_strconcat(target, below, NULL);
+        g_autofree char *text = g_file_read_link(link, NULL);
+        g_autofree char *relative =
+                text && text[0] == '/' ? link_made_relative(target, local, text) : NULL;
+
+        if (!relative)
+                return;
+        g_autofree char *from = g_shell_quote(relative), *to = g_shell_quote(link);
+        g_autofree char *remedy = g_strdup_printf("run `ln -sfn -- %s %s`", from, to);
+        found(d, LEVEL_ADVICE, "service", remedy,
+              "%s: %s leads to the local %s, so an edit through it misses the tree", service, link,
+              text);
+}
+
+static void check_links(struct doctor *d, const struct view *v, const struct definition_target *t) {
+        cleanup_free char *top = realpath(t->path, NULL);
+        const char *in_tree = top ? resolve_below(v->mountpoint, top) : NULL;
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = v->root, .sorted = true};
+
+        /* A file has no entries, and what this user cannot read is passed over. */
+        if (!in_tree || mounted_walk_enter(&walk, in_tree) < 0)
+                return;
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));)
+                if (e->is_directory && !paths_ignore(e->name))
+                        (void)mounted_walk_enter(&walk, e->path);
+                else if (!paths_ignore(e->name))
+                        check_link(d, v->service, t->local, top, resolve_below(in_tree, e->path));
+}
+
+/* `x` is this node's definition, or NULL. */
+static void check_service(struct doctor *d, const char *name, const struct definition *x) {
         CLEANUP(view_done) struct view v = {.cli = d->cli, .service = name};
         const char *obstacle = d->status ? view_refresh(&v) : "coteried does not answer";
 
@@ -65,6 +146,10 @@ static void check_service(struct doctor *d, const char *name) {
                 else if (n->self)
                         check_report(d, &v, n);
         }
+        check_standby(d, &v);
+        check_definitions(d, &v, x);
+        for (size_t i = 0; x && i < x->n_targets; i++)
+                check_links(d, &v, &x->targets[i]);
 }
 
 static void advise_merge(struct doctor *d, const struct definition *x, const json_t *changes) {
@@ -122,10 +207,10 @@ void check_services_state(struct doctor *d) {
                         found(d, LEVEL_FAULT, "service", "correct it, then " RESTART, "%s",
                               x->problem);
                 else
-                        check_service(d, x->name);
+                        check_service(d, x->name, x);
                 if (!x->problem)
                         check_targets(d, x);
         }
         for (guint i = 0; i < names->len; i++)
-                check_service(d, names->pdata[i]);
+                check_service(d, names->pdata[i], NULL);
 }

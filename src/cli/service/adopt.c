@@ -1,17 +1,19 @@
 /* adopt.c: `coterie service adopt`: sets a service up to run from a checked copy of the tree.
  *
- * Nothing changes until every node has been surveyed and the user has accepted the differences.
+ * Nothing changes until every node has tried the result and the user has accepted the changes.
  * Then one transaction fills the tree, and each node gets its definition and its runner. The first
  * rollout does the rest: it saves what it replaces, and turns a symlink into a copy. So the command
- * never touches the service's files, and a second run completes an interrupted one. */
+ * changes nothing that the service reads, and a second run completes an interrupted one. */
+#include "adopt_changes.h"
 #include "adopt_node.h"
+#include "adopt_peers.h"
+#include "adopt_trial.h"
 #include "cluster/conf_files.h"
 #include "cluster/remote.h"
 #include "common/unified.h"
 #include "config/options.h"
 #include "mounted/mounted.h"
 #include "repl/repl.h"
-#include "rollout/target_plan.h"
 #include "service.h"
 #include "txn/submit.h"
 
@@ -22,7 +24,8 @@ struct member {
         uint64_t id;
         const char *name;
         struct remote *remote; /* NULL: this node */
-        json_t *survey;
+        json_t *comparison, *survey;
+        bool replaces; /* its definition by that of this node */
 };
 
 struct adoption {
@@ -33,12 +36,14 @@ struct adoption {
         json_t *planned;   /* the plan's files */
         struct member members[REPL_MEMBERS_MAX];
         size_t n;
+        bool asks; /* something that was shown needs the user's consent */
 };
 #define FOR_MEMBERS(m, a) for (struct member *m = (a)->members; (m) < (a)->members + (a)->n; (m)++)
 
 static void adoption_done(struct adoption *a) {
         FOR_MEMBERS (m, a) {
                 remote_close(m->remote);
+                json_decref(m->comparison);
                 json_decref(m->survey);
         }
         plan_free(a->plan);
@@ -55,17 +60,25 @@ static int report(const struct adoption *a, char *problem) {
         return shown ? cli_fail(a->cli, CTL_FAILED, "%s", shown) : taken ? CTL_FAILED : 0;
 }
 
+static bool is_up_to_date(const struct member *m) { /* later than version 0.4.0 */
+        return json_object_get(m->comparison, "offers_merge");
+}
+
 /* Returns the reply, or NULL after printing the problem. */
 static json_t *ask(struct adoption *a, const struct member *m, const char *step) {
         json_auto_t *reply = m->remote ? NULL : json_object();
+        const bool compares = strcmp(step, "compare") == 0;
+        json_auto_t *request = json_pack("{sssIsb}", "step", step, "node", (json_int_t)m->id,
+                                         "replace", m->replaces || compares);
 
-        (void)json_object_update_new(a->request,
-                                     json_pack("{sssI}", "step", step, "node", (json_int_t)m->id));
+        (void)json_object_update_missing(request, a->request);
+        if (strcmp(step, "survey") == 0 && is_up_to_date(m))
+                (void)json_object_set_new(request, "copy", adopt_trial_pack(a->plan));
         if (m->remote)
-                reply = remote_ask(m->remote, json_incref(a->request));
-        else if (report(a, adopt_node_serve(a->cli, a->request, reply)) != 0)
+                reply = remote_ask(m->remote, json_incref(request));
+        else if (report(a, adopt_node_serve(a->cli, request, reply)) != 0)
                 return NULL;
-        if (json_object_get(reply, "note"))
+        if (json_object_get(reply, "note") && !compares)
                 (void)cli_fail(a->cli, 0, "%s: %s", m->name, cli_text(reply, "note"));
         return json_incref(reply);
 }
@@ -74,6 +87,8 @@ static int begin(struct adoption *a) {
         const struct arguments *args = &a->cli->args;
         json_auto_t *status = NULL;
 
+        if (arg_given(args, "--replace-definitions") && !arg_given(args, "--all"))
+                return cli_fail(a->cli, CTL_USAGE, "--replace-definitions needs --all");
         if (!definition_name_is_valid(args->words[0]))
                 return cli_bad_value(a->cli, "NAME", args->words[0],
                                      "letters, digits, dots, dashes and underscores");
@@ -92,8 +107,10 @@ static int begin(struct adoption *a) {
                                cli_text(cluster, "name"), "node", (json_int_t)id);
         if (!a->request)
                 return cli_bad_value(a->cli, "DIRECTORY", args->words[1], "a path in UTF-8");
-        if ((exit = report(a, adopt_node_open(a->cli, a->request, &a->here))) != 0)
+        if ((exit = report(a, adopt_node_open(a->cli, a->request, &a->here))) != 0 ||
+            (exit = report(a, adopt_peers_refuse_guess(a->cli, &a->here))) != 0)
                 return exit;
+        (void)json_object_set_new(a->request, "private", json_boolean(a->here.draft.is_private));
         const char *name =
                 cli_text(cli_node(json_object_get(a->here.status, "members"), id), "name");
         a->members[a->n++] = (struct member){.id = id, .name = name[0] ? name : "this node"};
@@ -161,8 +178,7 @@ static int plan_copy(struct adoption *a) {
                         g_strdup_printf(
                                 "%s is missing or empty, and so is %s; install the service, or name its DIRECTORY",
                                 n->draft.local, n->draft.path));
-        exit = exit ?: report(a, refuse_exposure(n));
-        return exit ?: report(a, adopt_node_check(n)) ?: plan_dry_run(a->plan);
+        return exit ?: report(a, refuse_exposure(n)) ?: plan_dry_run(a->plan);
 }
 
 /* The addresses come from the local corosync.conf, which only root can have written. */
@@ -186,87 +202,68 @@ static int connect_to_members(struct adoption *a) {
                 g_autofree char *address = conf_address_of(&file->conf, node);
                 if (!(m.remote = remote_open(a->cli, arg_text(&a->cli->args, "--ssh"), address)))
                         return CTL_FAILED;
-                m.survey = ask(a, &m, "survey"); /* before the next ssh can ask for a password */
+                /* Before the next ssh can ask for a password. */
+                m.comparison = ask(a, &m, "compare");
                 a->members[a->n++] = m;
-                if (!m.survey)
+                if (!m.comparison)
                         return CTL_FAILED;
-                if (strcmp(cli_text(m.survey, "path"), a->here.path) != 0)
-                        return cli_fail(
-                                a->cli, CTL_FAILED,
-                                "%s defines the service with another path; correct or remove its definition there",
-                                m.name);
         }
         return exit;
 }
 
-static GTree *listing_of(json_t *list) {
-        GTree *files = target_files_new();
-        const char *name = NULL;
-        const json_t *file = NULL;
-
-        json_object_foreach(list, name, file) {
-                size_t len = 0;
-                g_autofree uint8_t *bytes = g_base64_decode(cli_text(file, "content"), &len);
-                struct txn_node node = {.mode = (uint32_t)cli_number(file, "mode")};
-                const errint_t r = blob_from_bytes(bytes, len, &node.content);
-                POST(r != -ENOMEM);
-                target_files_add(files, name, &node, NULL);
-                blob_unref(node.content);
+static int survey_members(struct adoption *a) {
+        FOR_MEMBERS (m, a) {
+                if (!(m->survey = ask(a, m, "survey")))
+                        return CTL_FAILED;
+                if (strcmp(cli_text(m->survey, "path"), a->here.path) != 0)
+                        return cli_fail(
+                                a->cli, CTL_FAILED,
+                                "%s defines the service with another path; correct or remove its definition there",
+                                m->name);
         }
-        return files;
+        return 0;
 }
 
-/* Keys stay off the screen: a file is shown only if everybody can reach and read it. */
-static bool is_public(GTree *files, const struct target_file *f) {
-        if (!f || f->path[0] != '/' || !(f->node.mode & S_IROTH))
-                return false;
-        g_autofree char *path = g_strdup(f->path);
-        for (char *slash; (slash = strrchr(path, '/'));) {
-                *slash = '\0';
-                const struct target_file *directory = g_tree_lookup(files, path);
-                if (directory && !(directory->node.mode & S_IXOTH))
-                        return false;
-        }
-        return true;
+static void show_diff(const struct adoption *a, const struct member *m, struct blob *old,
+                      const char *source, struct blob *new) {
+        if (!a->cli->json) /* if it fails, the line above it suffices */
+                (void)cli_unified_diff(a->cli, m->name, old, source, new);
+        blob_unref(old);
+        blob_unref(new);
 }
 
-static void show_step(const struct adoption *a, const struct member *m,
-                      const struct target_plan *plan, const struct target_step *s) {
-        if (!s->before)
-                (void)cli_done(a->cli, "%s: %s will be added", m->name, s->path);
-        else if (s->after && target_digest_equal(&s->before->digest, &s->after->digest))
-                (void)cli_done(a->cli, "%s: %s has mode %04o, not %04o", m->name, s->path,
-                               s->before->node.mode & ALLPERMS, s->after->node.mode & ALLPERMS);
-        else
-                (void)cli_done(a->cli, "%s: %s differs; it will be saved and replaced", m->name,
-                               s->path);
-        if (!a->cli->json && is_public(plan->local, s->before) && is_public(plan->wanted, s->after))
-                (void)cli_unified_diff(a->cli, m->name, s->before->node.content,
-                                       a->plan ? a->members[0].name : "the tree",
-                                       s->after->node.content); /* the line above suffices */
-}
-
-/* Shows the member's first installation, and adds the number of its steps to *n. */
-static int show_plan(const struct adoption *a, const struct member *m, size_t *n) {
+static char *estimate_changes(struct adoption *a, const struct member *m, json_t *changes) {
+        const struct definition *d = a->here.draft.definition;
         json_t *has = json_object_get(m->survey, "has");
 
-        if (!has)
-                return 0;
-        g_autoptr(GTree) nothing = target_files_new(), local = listing_of(has);
-        g_autoptr(GTree) wanted = listing_of(a->planned ?: json_object_get(m->survey, "gets"));
-        TARGET_PLAN(plan);
-        plan = target_plan_make(nothing, wanted, local);
-        if (plan.obstacle)
-                return cli_fail(a->cli, CTL_FAILED,
-                                "%s: %s is a directory with local files, but would be a file; "
-                                "move it away; nothing was changed",
-                                m->name, plan.obstacle);
-        FOR_STEPS (s, &plan)
-                show_step(a, m, &plan, s);
-        FOR_FILES (f, local)
-                if (!g_tree_lookup(wanted, f->path))
-                        (void)cli_done(a->cli, "%s: %s stays local", m->name, f->path);
-        *n += plan.n_steps;
+        for (size_t i = 0; has && i < d->n_targets; i++)
+                if (d->targets[i].user) {
+                        (void)cli_done(a->cli, "%s: the shared files in %s will belong to %s:%s",
+                                       m->name, d->targets[i].local, d->targets[i].user,
+                                       d->targets[i].group);
+                        a->asks = true;
+                }
+        return has ? adopt_changes_estimate(changes, has,
+                                            a->planned ?: json_object_get(m->survey, "gets"))
+                   : NULL;
+}
+
+static int show_changes(struct adoption *a, const struct member *m) {
+        json_auto_t *changes = json_incref(json_object_get(m->survey, "changes")) ?: json_array();
+        g_autofree char *problem = estimate_changes(a, m, changes);
+
+        if (problem)
+                return report(a, g_strdup_printf("%s: %s", m->name, problem));
+        for (size_t i = 0; i < json_array_size(changes); i++) {
+                const json_t *change = json_array_get(changes, i);
+                const json_t *before = json_object_get(change, "before");
+                a->asks |= cli_flag(change, "asks");
+                (void)cli_done(a->cli, "%s: %s", m->name, cli_text(change, "text"));
+                if (before)
+                        show_diff(a, m, adopt_content_unpack(before),
+                                  a->plan ? a->members[0].name : "the tree",
+                                  adopt_content_unpack(json_object_get(change, "after")));
+        }
         return 0;
 }
 
@@ -289,16 +286,69 @@ static int confirm(const struct cli *cli) {
 }
 
 /* Without a terminal it asks nothing, since a script's input may be meant for something else. */
-static void offer_merge(struct adoption *a, bool dry_run) {
-        bool offered = false, accepted = arg_given(&a->cli->args, "--yes");
+static bool is_accepted(const struct cli *cli, const char *option, const char *question) {
+        return arg_given(&cli->args, option) ||
+               (!arg_given(&cli->args, "--dry-run") && !cli->json && isatty(STDIN_FILENO) &&
+                is_answered_yes(question));
+}
+
+static struct blob *blob_of(const char *text) {
+        struct blob *content = NULL;
+        const errint_t r = blob_from_bytes(text, strlen(text), &content);
+
+        POST(r == 0);
+        return content;
+}
+
+/* --yes does not answer this, because definitions may differ on purpose. */
+static void offer_definition(struct adoption *a) {
+        const struct draft *d = &a->here.draft;
+        const char *here = a->members[0].name;
 
         FOR_MEMBERS (m, a) {
-                if (!json_object_get(m->survey, "offers_merge"))
-                        (void)cli_fail(a->cli, 0,
-                                       "%s has an older Coterie, whose rollouts replace all local "
-                                       "changes; run this again when you have upgraded it",
+                if (!cli_flag(m->comparison, "differs") || !d->own)
+                        continue;
+                (void)cli_done(a->cli, "%s: its definition differs from that of %s", m->name, here);
+                if (json_object_get(m->comparison, "own") && !d->is_private)
+                        show_diff(a, m, blob_of(cli_text(m->comparison, "own")), here,
+                                  blob_of(d->text));
+                g_autofree char *question =
+                        g_strdup_printf("Give %s the definition of %s?", m->name, here);
+                m->replaces = is_accepted(a->cli, "--replace-definitions", question);
+                if (!m->replaces)
+                        (void)cli_done(a->cli,
+                                       "%s: it keeps its own; --replace-definitions changes that",
                                        m->name);
-                if (!cli_flag(m->survey, "offers_merge"))
+        }
+}
+
+/* A node without a definition gets the example, which may not be what the others have. */
+static void question_example(struct adoption *a) {
+        g_autofree char *other = adopt_peers_other_definition(a->cli, &a->here);
+
+        FOR_MEMBERS (m, a)
+                if (!other && cli_flag(m->comparison, "differs"))
+                        other = g_strdup(m->name);
+        if (a->here.draft.own || !other)
+                return;
+        a->asks = true;
+        (void)cli_done(a->cli,
+                       "%s: the example differs from the definition of %s; to copy that instead, "
+                       "run `coterie service adopt %s --all` on %s",
+                       a->members[0].name, other, a->here.draft.definition->name, other);
+}
+
+static void offer_merge(struct adoption *a, bool dry_run) {
+        bool offered = false;
+
+        FOR_MEMBERS (m, a) {
+                if (!is_up_to_date(m))
+                        (void)cli_fail(a->cli, 0,
+                                       "%s has an older Coterie, which cannot try the result first, "
+                                       "and whose rollouts replace all local changes; run this "
+                                       "again when you have upgraded it",
+                                       m->name);
+                if (m->replaces || !cli_flag(m->comparison, "offers_merge"))
                         continue;
                 offered = true;
                 (void)cli_done(a->cli,
@@ -308,8 +358,7 @@ static void offer_merge(struct adoption *a, bool dry_run) {
         }
         if (!offered)
                 return;
-        if (!accepted && !dry_run && !a->cli->json && isatty(STDIN_FILENO))
-                accepted = is_answered_yes("Add `install = merge`?");
+        const bool accepted = is_accepted(a->cli, "--yes", "Add `install = merge`?");
         if (accepted)
                 (void)cli_done(a->cli, "%s add `install = merge`", dry_run ? "would" : "will");
         else
@@ -319,10 +368,10 @@ static void offer_merge(struct adoption *a, bool dry_run) {
 
 static int propose(struct adoption *a, bool dry_run) {
         const char *verb = dry_run ? "would" : "will";
-        size_t differences = 0;
 
+        question_example(a);
         FOR_MEMBERS (m, a)
-                if (show_plan(a, m, &differences) != 0)
+                if (show_changes(a, m) != 0)
                         return CTL_FAILED;
         if (a->plan)
                 (void)cli_done(a->cli, "%s: %s copy %s to %s (%s)", a->members[0].name, verb,
@@ -334,8 +383,7 @@ static int propose(struct adoption *a, bool dry_run) {
                         (void)cli_done(a->cli, "%s: %s %s", m->name, verb,
                                        json_string_value(json_array_get(steps, i)) ?: "");
         }
-        return differences == 0 || dry_run || arg_given(&a->cli->args, "--yes") ? 0
-                                                                                : confirm(a->cli);
+        return !a->asks || dry_run || arg_given(&a->cli->args, "--yes") ? 0 : confirm(a->cli);
 }
 
 static int carry_out(struct adoption *a) {
@@ -364,7 +412,7 @@ int service_adopt(struct cli *cli) {
 
         if (exit == 0 && !a.here.is_shared)
                 exit = plan_copy(&a);
-        if (exit == 0 && !(a.members[0].survey = ask(&a, a.members, "survey")))
+        if (exit == 0 && !(a.members[0].comparison = ask(&a, a.members, "compare")))
                 exit = CTL_FAILED;
         if (exit != 0 || (all && (exit = connect_to_members(&a)) != 0))
                 return exit;
@@ -372,10 +420,9 @@ int service_adopt(struct cli *cli) {
         for (size_t i = 0; all && i < json_array_size(offline); i++)
                 (void)cli_fail(cli, 0, "%s is left out; run this again when coteried runs there",
                                cli_text(json_array_get(offline, i), "name"));
-        if ((exit = propose(&a, dry_run)) != 0)
-                return exit;
+        offer_definition(&a);
         offer_merge(&a, dry_run);
-        if (dry_run)
-                return 0;
+        if ((exit = survey_members(&a) ?: propose(&a, dry_run)) != 0 || dry_run)
+                return exit;
         return (a.plan ? plan_submit(a.plan) : 0) ?: carry_out(&a);
 }

@@ -1,20 +1,25 @@
 /* adopt_node.c: see adopt_node.h. */
 #include "adopt_node.h"
 
+#include "adopt_changes.h"
+#include "adopt_peers.h"
+#include "adopt_trial.h"
 #include "base/child.h"
 #include "base/io.h"
 #include "base/program.h"
 #include "cluster/host.h"
+#include "links.h"
 #include "mounted/mounted.h"
-#include "rollout/command.h"
+#include "rollout/definition_digest.h"
 #include "rollout/paths.h"
-#include "rollout/target_files.h"
+#include "rollout/target_disk.h"
 #include "target_commands.h"
 
 #include <string.h>
 #include <unistd.h>
 
 #define RUNNER "coterie-service.service"
+#define FORMER ".old" /* ends the name of a definition that was replaced */
 
 void adopt_node_done(struct adopt_node *n) {
         if (n->mountpoint)
@@ -35,6 +40,16 @@ static bool has_files(int root, const char *path) {
         return false;
 }
 
+static struct draft_request wanted_by(const json_t *request) {
+        return (struct draft_request){
+                .name = cli_text(request, "service"),
+                .directory = cli_text(request, "directory"),
+                .offer = cli_text(request, json_object_get(request, "text") ? "text" : "offer"),
+                .excluded = cli_text(request, "excluded"),
+                .merges = cli_flag(request, "merge"),
+                .replaces = cli_flag(request, "replace")};
+}
+
 char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt_node *ret) {
         const char *name = cli_text(request, "service");
 
@@ -48,12 +63,7 @@ char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt
         if (cli_number(cluster, "node") != cli_number(request, "node") ||
             strcmp(cli_text(cluster, "name"), cli_text(request, "cluster")) != 0)
                 return g_strdup("ssh has reached another machine than that node; check --ssh");
-        const struct draft_request wanted = {
-                .name = name,
-                .directory = cli_text(request, "directory"),
-                .offer = cli_text(request, json_object_get(request, "text") ? "text" : "offer"),
-                .excluded = cli_text(request, "excluded"),
-                .merges = cli_flag(request, "merge")};
+        const struct draft_request wanted = wanted_by(request);
         char *problem = draft_make(&wanted, ret->mountpoint, &ret->draft);
         if (problem)
                 return problem;
@@ -62,32 +72,24 @@ char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt
         return NULL;
 }
 
-static char *content_of(const struct txn_node *node) {
-        char *bytes = g_strnfill(blob_size(node->content), '\0');
-
-        if (node->content)
-                (void)blob_read(node->content, 0, bytes, blob_size(node->content));
-        return bytes;
-}
-
 static void list_file(json_t *list, const char *local, const struct txn_node *node) {
         cleanup_free char *name = cli_shown(local);
-        g_autofree char *bytes = content_of(node);
-        g_autofree char *content = g_base64_encode((uint8_t *)bytes, blob_size(node->content));
 
         (void)json_object_set_new(list, name,
-                                  json_pack("{siss}", "mode", (int)node->mode, "content", content));
+                                  json_pack("{siso}", "mode", (int)node->mode, "content",
+                                            adopt_content_pack(node->content)));
 }
 
-/* A relative symlink that leaves the directory would lead elsewhere from within the tree. */
-static errint_t anchor_link(const char *top, const char *local, struct txn_node *node) {
-        g_autofree char *text = content_of(node), *parent = g_path_get_dirname(local);
-        g_autofree char *absolute = g_canonicalize_filename(text, parent);
+static errint_t adapt_link(const char *top, const char *local, bool for_tree,
+                           struct txn_node *node) {
+        g_autofree char *old = adopt_content_text(node->content);
+        g_autofree char *text = for_tree ? link_made_relative(top, local, old) : NULL;
 
-        if (text[0] == '/' || resolve_below(top, absolute))
+        text = text ?: link_made_absolute(top, local, old);
+        if (!text)
                 return 0;
         g_clear_pointer(&node->content, blob_unref);
-        return blob_from_bytes(absolute, strlen(absolute), &node->content);
+        return blob_from_bytes(text, strlen(text), &node->content);
 }
 
 char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t *list,
@@ -115,7 +117,7 @@ char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t 
                 if (r == 0 && S_ISDIR(item.node.mode))
                         r = mounted_walk_enter(&walk, e->path);
                 else if (r == 0 && S_ISLNK(item.node.mode))
-                        r = anchor_link(top, local, &item.node);
+                        r = adapt_link(top, local, plan, &item.node);
                 else if (r == 0 && !S_ISREG(item.node.mode))
                         continue; /* sockets and the like belong to this machine */
                 if (r == -EFBIG || (bytes += blob_size(item.node.content)) > LIMIT_TXN_CONTENT)
@@ -131,19 +133,6 @@ char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t 
                         return g_strdup("");
         }
         return NULL;
-}
-
-char *adopt_node_check(const struct adopt_node *n) {
-        const struct definition *d = n->draft.definition;
-        struct command_result result = {.end = COMMAND_SUCCEEDED};
-
-        if (d->check)
-                command_run(&(struct command){.text = d->check, .timeout_ms = d->timeout_ms},
-                            &result);
-        if (result.end == COMMAND_SUCCEEDED)
-                return NULL;
-        return g_strdup_printf("install or repair %s first: its check %s: %s", d->name,
-                               result.reason, program_one_line(result.output));
 }
 
 /* The drop-in with which a service that read the tree directly required the mount, if it is
@@ -178,27 +167,74 @@ static char *list_shared(const struct adopt_node *n, json_t *list) {
 }
 
 /* On a node that is set up already, they stay until the user decides or the tree changes. */
-static bool notes_local_changes(const struct draft *d, json_t *reply) {
+static void note_local_changes(const struct draft *d, json_t *reply) {
         json_auto_t *changes = NULL;
 
         g_free(target_local_changes(d->definition, &changes)); /* the runner reports problems */
         if (!d->is_adopted || json_array_size(changes) == 0)
-                return false;
+                return;
         g_autofree char *text = target_changes_text(d->definition->name, json_array_size(changes),
                                                     cli_text(json_array_get(changes, 0), "path"));
-        return json_object_set_new(reply, "note", json_string(text)) == 0;
+        (void)json_object_set_new(reply, "note", json_string(text));
 }
 
-static char *survey(const struct adopt_node *n, const json_t *request, json_t *reply) {
-        const struct draft *d = &n->draft;
-        const bool exists = access(d->local, F_OK) == 0;
-        g_autofree char *drop_in = needless_drop_in(n);
-        g_auto(GStrv) excluded = g_strsplit(cli_text(request, "excluded"), "\n", -1);
-        json_t *steps = json_array(), *has = json_object(), *gets = json_object();
+/* Whether the node's own definition would mean something else than the offered one. */
+static bool own_differs(const struct adopt_node *n, const json_t *request, bool merges) {
+        CLEANUP(draft_done) struct draft own = {0};
+        CLEANUP(draft_done) struct draft offered = {0};
+        struct draft_request wanted = wanted_by(request);
+        char a[STATE_TEXT], b[STATE_TEXT];
 
-        (void)json_object_update_new(reply, json_pack("{sssososo}", "path", n->path, "steps", steps,
-                                                      "has", has, "gets", gets));
-        (void)json_object_set_new(reply, "offers_merge", json_boolean(d->offers_merge));
+        wanted.merges = merges;
+        g_autofree char *problem = draft_make(&wanted, n->mountpoint, &offered);
+        wanted.replaces = false;
+        if (problem || (problem = draft_make(&wanted, n->mountpoint, &own)))
+                return true;
+        definition_digest(own.definition, n->mountpoint, a);
+        definition_digest(offered.definition, n->mountpoint, b);
+        return strcmp(a, b) != 0;
+}
+
+/* The request has "replace", so that a definition with another target is no error. */
+static void compare(const struct adopt_node *n, const json_t *request, json_t *reply) {
+        CLEANUP(draft_done) struct draft kept = {0};
+        struct draft_request wanted = wanted_by(request);
+        const struct draft *d = &n->draft;
+
+        wanted.replaces = false;
+        g_free(draft_make(&wanted, n->mountpoint, &kept)); /* the survey reports a problem */
+        (void)json_object_set_new(reply, "offers_merge", json_boolean(kept.offers_merge));
+        if (!d->own || !own_differs(n, request, false) || !own_differs(n, request, true))
+                return;
+        (void)json_object_set_new(reply, "differs", json_true());
+        if (!d->is_private)
+                (void)json_object_set_new(reply, "own", json_string(d->own));
+}
+
+/* For version 0.4.0, which compares the files itself. */
+static char *list_files(const struct adopt_node *n, const json_t *request, json_t *reply) {
+        g_auto(GStrv) excluded = g_strsplit(cli_text(request, "excluded"), "\n", -1);
+        json_t *has = json_object(), *gets = json_object();
+
+        (void)json_object_update_new(reply, json_pack("{soso}", "has", has, "gets", gets));
+        char *problem = n->is_shared ? list_shared(n, gets) : NULL;
+        if (!json_object_get(reply, "note") && access(n->draft.local, F_OK) == 0 &&
+            !n->draft.is_link)
+                return problem ?: adopt_node_read(n, excluded, has, NULL);
+        (void)json_object_del(reply, "has");
+        return problem || json_object_get(reply, "note") ? problem : adopt_trial_check(n);
+}
+
+static char *survey(const struct cli *cli, const struct adopt_node *n, const json_t *request,
+                    json_t *reply) {
+        const struct draft *d = &n->draft;
+        g_autofree char *drop_in = needless_drop_in(n);
+        json_t *steps = json_array();
+
+        (void)json_object_update_new(reply, json_pack("{ssso}", "path", n->path, "steps", steps));
+        if (d->own && cli_flag(request, "replace"))
+                (void)json_array_append_new(
+                        steps, json_sprintf("keep its definition as %s" FORMER, d->file));
         if (!d->is_written)
                 (void)json_array_append_new(
                         steps, json_sprintf("write %s, with the target %s", d->file, d->local));
@@ -211,23 +247,63 @@ static char *survey(const struct adopt_node *n, const json_t *request, json_t *r
         if (drop_in)
                 (void)json_array_append_new(steps, json_sprintf("remove %s", drop_in));
         (void)json_array_append_new(steps, json_string("enable and restart " RUNNER));
-        char *problem = n->is_shared ? list_shared(n, gets) : NULL;
-        if (!notes_local_changes(d, reply) && exists && !d->is_link)
-                return problem ?: adopt_node_read(n, excluded, has, NULL);
-        (void)json_object_del(reply, "has");
-        return problem || json_object_get(reply, "note") ? problem : adopt_node_check(n);
+        note_local_changes(d, reply);
+        if (!json_object_get(request, "copy"))
+                return list_files(n, request, reply);
+        (void)json_object_set_new(reply, "changes", json_array());
+        return d->is_adopted && adopt_peers_is_at_rest(cli, n)
+                       ? NULL
+                       : adopt_trial_run(n, json_object_get(request, "copy"),
+                                         json_object_get(reply, "changes"));
 }
 
-static char *start(const struct draft *d, json_t *reply) {
+/* Commands may hold passwords, so the copy of a private definition is private too. */
+static char *write_definition(const struct draft *d, const json_t *request) {
         struct stat old;
-        const bool exists = stat(d->file, &old) == 0;
-        const struct io_options options = {.like = exists ? &old : NULL, .mode = exists ? 0 : 0644};
+        const bool exists = stat(d->file, &old) == 0, replaces = cli_flag(request, "replace");
+        struct io_options options = {.like = exists ? &old : NULL, .mode = exists ? 0 : 0644};
+        g_autofree char *former = g_strconcat(d->file, FORMER, NULL);
         errint_t r = g_mkdir_with_parents(definitions_directory(), 0755) < 0 ? -errno : 0;
 
+        if (r == 0 && replaces && d->own && strcmp(d->own, d->text) != 0)
+                r = io_replace(AT_FDCWD, former, d->own, strlen(d->own), options);
+        if (cli_flag(request, "private") && (replaces || !exists))
+                options = (struct io_options){0};
         if (r == 0 && !d->is_written)
                 r = io_replace(AT_FDCWD, d->file, d->text, strlen(d->text), options);
-        if (r < 0)
-                return g_strdup_printf("%s: %s", d->file, strerror(-r));
+        return r < 0 ? g_strdup_printf("%s: %s", d->file, strerror(-r)) : NULL;
+}
+
+/* The first rollout would take another spelling of a link for a conflict. It replaces any link that
+ * this fails to. */
+static void respell_links(const struct adopt_node *n) {
+        g_autoptr(GTree) files = NULL;
+        g_autofree char *problem = target_take(n->draft.definition, n->mountpoint, true, &files);
+        TARGET_PLAN(plan);
+
+        if (problem || (problem = target_foresee(n->draft.definition->name, files, &plan)))
+                return;
+        FOR_STEPS (s, &plan) {
+                if (!s->before || !s->after || !S_ISLNK(s->after->node.mode) ||
+                    g_tree_lookup(plan.installed, s->path))
+                        continue;
+                g_autofree char *old = g_file_read_link(s->path, NULL);
+                g_autofree char *text = adopt_content_text(s->after->node.content);
+                g_autofree char *parent = g_path_get_dirname(s->path);
+                g_autofree char *spare = g_build_filename(parent, DISK_WORK "-link", NULL);
+                if (old && link_texts_agree(s->path, old, text) && disk_remove(spare) == 0 &&
+                    disk_create(spare, &s->after->node) == 0 && disk_rename(spare, s->path, 0) < 0)
+                        (void)disk_remove(spare);
+        }
+}
+
+static char *start(const struct adopt_node *n, const json_t *request, json_t *reply) {
+        char *problem = write_definition(&n->draft, request);
+
+        if (problem)
+                return problem;
+        if (!n->draft.is_adopted)
+                respell_links(n);
         g_autofree char *no_manager = SYSTEMCTL("show", "--property=Version");
         if (no_manager) {
                 (void)json_object_set_new(
@@ -261,6 +337,11 @@ char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *rep
                 return problem;
         POST(n.draft.file && n.draft.local && n.draft.definition);
         if (strcmp(step, "start") == 0)
-                return start(&n.draft, reply);
-        return strcmp(step, "finish") == 0 ? finish(cli, &n) : survey(&n, request, reply);
+                return start(&n, request, reply);
+        if (strcmp(step, "finish") == 0)
+                return finish(cli, &n);
+        if (strcmp(step, "compare") != 0)
+                return survey(cli, &n, request, reply);
+        compare(&n, request, reply);
+        return NULL;
 }

@@ -3,17 +3,23 @@
  * The request "adopt" (cluster/setup.h) has "step", "service", "directory" and "offer" (draft.h),
  * "excluded" (one pattern per line), and "cluster" and "node", which say whom it is meant for.
  * "text" replaces "offer" for the versions that know the key `install`, and "merge" adds that key
- * to a definition that lacks it. Each step can be repeated.
+ * to a definition that lacks it. With "replace", the offer takes the place of the node's own
+ * definition, and "private" keeps others from reading it. Each step can be repeated.
  *
- * survey | changes nothing; replies with the keys below
- * start  | writes the definition, and enables and restarts the runner
- * finish | waits for the rollout
+ * compare | changes nothing; says whether the node's own definition "differs" from the offer, gives
+ *         | it as "own" unless it is private, and replies with "offers_merge" (draft.h)
+ * survey  | changes nothing; tries the result (adopt_trial.h), and replies with the keys below
+ * start   | writes the definition, and enables and restarts the runner
+ * finish  | waits for the rollout
  *
- * "path" is the path within the tree, and "steps" says in words what would change. "has" lists the
- * local files, unless there is nothing to compare, and "gets" those that the tree would install.
- * Both map a name, as it is shown, to "mode" and "content" (base64). "offers_merge" is absent
- * up to version 0.4.0. A "note" is for the user;
- * after "start", it means that no runner was started. */
+ * "path" is the path within the tree, "steps" says in words what the node would do, and "changes"
+ * what would become of its files (adopt_changes.h). A "note" is for the user; after "start", it
+ * means that no runner was started.
+ *
+ * Version 0.4.0 takes "compare" for a survey, and sends no "copy" with one. Such a survey has no
+ * "changes". Instead, "has" lists the local files, unless there is nothing to compare, and "gets"
+ * those that the tree would install. Both map a name, as it is shown, to "mode" and "content"
+ * (base64). */
 #pragma once
 
 #include "commands.h"
@@ -36,4 +42,3 @@ void adopt_node_done(struct adopt_node *n);
  * NULL. The plan prints its own failures, and the problem is then empty. */
 char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t *list,
                       struct plan *plan);
-char *adopt_node_check(const struct adopt_node *n); /* runs the service's check on what is here */

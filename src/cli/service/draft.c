@@ -7,7 +7,6 @@
 #include <fnmatch.h>
 #include <string.h>
 
-#define USUAL_MOUNT "/etc/cluster.d"
 #define EXCLUDES    "# adopt excludes: "
 #define MERGE       "install = merge\n"
 
@@ -21,6 +20,7 @@ static const struct {
 void draft_done(struct draft *d) {
         g_free(d->file);
         g_free(d->text);
+        g_free(d->own);
         g_free(d->offer);
         g_free(d->old_offer);
         free(d->path);
@@ -151,6 +151,18 @@ static char *parse(struct draft *d, const char *name) {
         return g_strdup(d->definition->problem);
 }
 
+static bool everybody_reads(const char *file) {
+        cleanup_free char *at = realpath(file, NULL);
+        struct stat st;
+
+        if (!at || stat(at, &st) < 0 || !(st.st_mode & S_IROTH))
+                return false;
+        for (*strrchr(at, '/') = '\0'; at[0]; *strrchr(at, '/') = '\0')
+                if (stat(at, &st) < 0 || !(st.st_mode & S_IXOTH))
+                        return false;
+        return true;
+}
+
 static char *read_own(struct draft *d, const char *name) {
         g_autoptr(GPtrArray) all = definitions_load();
         char why[RESOLVE_WHY];
@@ -163,10 +175,10 @@ static char *read_own(struct draft *d, const char *name) {
                         continue;
                 if (own->problem) /* rewriting it would turn an untrusted file into a trusted one */
                         return g_strdup(own->problem);
-                if (resolve_read(d->file, (size_t)KEYFILE_LINE * KEYFILE_LINES, &d->text, NULL,
+                if (resolve_read(d->file, (size_t)KEYFILE_LINE * KEYFILE_LINES, &d->own, NULL,
                                  why) < 0)
                         return g_strdup_printf("%s: %s", d->file, why);
-                d->is_written = true;
+                d->is_private = !everybody_reads(d->file);
         }
         return NULL;
 }
@@ -306,9 +318,10 @@ char *draft_make(const struct draft_request *r, const char *mountpoint, struct d
         char *problem = read_own(ret, name);
         if (problem)
                 return problem;
-        if (!ret->text)
-                ret->text = with_mountpoint(offer[0] ? offer : example_of(name), USUAL_MOUNT,
-                                            mountpoint);
+        ret->is_written = ret->own && !r->replaces;
+        ret->text = ret->is_written ? g_strdup(ret->own)
+                                    : with_mountpoint(offer[0] ? offer : example_of(name),
+                                                      USUAL_MOUNT, mountpoint);
         if (!ret->text[0]) {
                 GString *text = g_string_new(NULL);
                 g_string_printf(
@@ -323,8 +336,10 @@ char *draft_make(const struct draft_request *r, const char *mountpoint, struct d
                 return problem;
         g_autofree char *usual = usual_target(ret->definition, mountpoint);
         ret->local = g_canonicalize_filename(directory[0] ? directory : usual, NULL);
+        const bool has_target = ret->definition->n_targets > 0;
         if ((problem = place(ret, name, mountpoint) ?: choose_merge(ret, name, r->merges)))
                 return problem;
+        ret->is_assumed = !directory[0] && !has_target && !ret->is_link;
         ret->is_adopted = ret->is_written;
         record_patterns(ret, name, r->excluded);
         ret->offer = with_mountpoint(ret->text, mountpoint, USUAL_MOUNT);

@@ -130,18 +130,29 @@ static bool is_stopped_here(const struct cli *cli) {
         return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) == 0;
 }
 
+/* Only a node that has the definition can tell another where the files belong. */
+static char *adoption_advice(const struct view *v) {
+        FOR_NODES (n, v)
+                if (n->reported && n->report.targets[0])
+                        return g_strdup_printf("run `coterie service adopt %s --all` on %s",
+                                               v->service, n->name);
+        return g_strdup_printf("copy %s.conf from another node, and start coterie-service.service",
+                               v->service);
+}
+
 char *roster_complaint(const struct view *v, const struct node_report *n) {
         const bool unreported = !n->reported;
+        g_autofree char *adoption = unreported ? adoption_advice(v) : NULL;
 
         if (unreported &&
             (n->self ? !is_defined_here(v->service) : omits(v, n->name, SERVICE_NAMES_KEY)))
                 return g_strdup_printf(
-                        "%s had the service %s, but lacks it now; run `coterie service adopt %s` there",
-                        n->name, v->service, v->service);
+                        "%s had the service %s, but lacks it now; %s",
+                        n->name, v->service, adoption);
         if (unreported && !n->self)
                 return g_strdup_printf(
-                        "%s had the service %s, but its runner is stopped; start coterie-service.service there, or if the machine was replaced, run `coterie service adopt %s`",
-                        n->name, v->service, v->service);
+                        "%s had the service %s, but its runner is stopped; start coterie-service.service there, or if the machine was replaced, %s",
+                        n->name, v->service, adoption);
         if (unreported || n->report.stopped || (n->self && is_stopped_here(v->cli)))
                 return g_strdup_printf(
                         "the runner of %s on %s is stopped; restart coterie-service.service there",

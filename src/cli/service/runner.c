@@ -4,6 +4,7 @@
 
 #include "base/env.h"
 #include "common/interrupt.h"
+#include "rollout/definition_digest.h"
 #include "rollout/target.h"
 #include "roster.h"
 #include "runner_private.h"
@@ -69,6 +70,10 @@ static int begin(struct worker *w) {
         view_read_reports(&w->view);
         reporter_recall(&w->reporter);
         runner_begin(&w->runner);
+        if (w->definition->problem)
+                w->runner.report.definition[0] = '\0';
+        else
+                definition_digest(w->definition, w->view.mountpoint, w->runner.report.definition);
         w->has_begun = true;
         return 0;
 }

@@ -10,6 +10,7 @@
 
 #define SERVICE_NAME_MAX  48U
 #define SERVICE_PATHS_MAX 16U
+#define USUAL_MOUNT       "/etc/cluster.d" /* as examples and other nodes name the tree */
 
 /* A local copy of one path. No target of a service is at or below another. */
 struct definition_target {

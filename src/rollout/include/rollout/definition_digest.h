@@ -1,0 +1,16 @@
+/* definition_digest.h: digests by which nodes compare their definitions without publishing them.
+ * Pure, any thread. */
+#pragma once
+
+#include "rollout/paths.h"
+
+struct definition_digests {
+        char targets[STATE_TEXT];  /* where and how the files are installed; "" without targets */
+        char commands[STATE_TEXT]; /* that, and the commands */
+};
+/* Without `install = merge`, these are the digests of version 0.4.0. */
+struct definition_digests definition_digests_of(const struct definition *d);
+/* Whether a node that reports these `targets` installs the files where `d` does, in any mode. */
+bool definition_has_targets(const struct definition *d, const char *targets);
+/* Covers all that the file means. Comments, layout and the node's mount point do not count. */
+void definition_digest(const struct definition *d, const char *mountpoint, char ret[STATE_TEXT]);
