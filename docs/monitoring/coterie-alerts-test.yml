@@ -15,6 +15,13 @@ tests:
       - {series: 'coterie_repairs_total{instance="a"}', values: '2x180'}
       - {series: 'coterie_scrub_failed{instance="a"}', values: '0x180'}
       - {series: 'coterie_service_failed{instance="a",service="nginx"}', values: '0x180'}
+      # a rollout, a restart of the runner and an edit that is published soon; b is on standby
+      - {series: 'coterie_service_phase{instance="a",service="nginx",phase="current"}', values: '1x50 0x9 1x120'}
+      - {series: 'coterie_service_phase{instance="a",service="nginx",phase="waiting"}', values: '0x50 1x9 0x120'}
+      - {series: 'coterie_service_phase{instance="a",service="nginx",phase="standby"}', values: '0x180'}
+      - {series: 'coterie_service_phase{instance="b",service="nginx",phase="standby"}', values: '1x180'}
+      - {series: 'coterie_service_runner_stopped{instance="a",service="nginx"}', values: '0x12 1x3 0x164'}
+      - {series: 'coterie_service_local_changes{instance="a",service="nginx"}', values: '0x30 2x40 0x109'}
       - {series: 'coterie_scrub_damaged_versions{instance="a"}', values: '0x180'}
       - {series: 'coterie_scrub_age_seconds{instance="a"}', values: '600000+60x180'}
       - {series: 'coterie_scrub_interval_seconds{instance="a"}', values: '604800x180'}
@@ -80,6 +87,14 @@ tests:
       - {series: 'coterie_repairs_total{instance="a"}', values: '0x170 1x10'}
       - {series: 'coterie_scrub_failed{instance="a"}', values: '1x180'}
       - {series: 'coterie_service_failed{instance="a",service="nginx"}', values: '1x180'}
+      - {series: 'coterie_service_phase{instance="a",service="nginx",phase="failed"}', values: '1x180'}
+      - {series: 'coterie_service_runner_stopped{instance="b",service="nginx"}', values: '1x180'}
+      - {series: 'coterie_service_phase{instance="b",service="nginx",phase="unknown"}', values: '1x180'}
+      - {series: 'coterie_service_phase{instance="a",service="bind9",phase="waiting"}', values: '1x170 0x9'}
+      - {series: 'coterie_service_phase{instance="a",service="bind9",phase="running"}', values: '0x170 1x9'}
+      - {series: 'coterie_service_phase{instance="a",service="haproxy",phase="standby"}', values: '1x180'}
+      - {series: 'coterie_service_phase{instance="b",service="haproxy",phase="standby"}', values: '1x180'}
+      - {series: 'coterie_service_local_changes{instance="a",service="nginx"}', values: '2x180'}
       - {series: 'coterie_scrub_damaged_versions{instance="a"}', values: '1x180'}
       - {series: 'coterie_scrub_age_seconds{instance="a"}', values: '700000+60x180'}
       - {series: 'coterie_scrub_interval_seconds{instance="a"}', values: '604800x180'}
@@ -133,6 +148,10 @@ tests:
           - {labels: '{alertname="CoterieRepaired"}', value: 1}
           - {labels: '{alertname="CoterieScrubFailed"}', value: 1}
           - {labels: '{alertname="CoterieServiceFailed"}', value: 1}
+          - {labels: '{alertname="CoterieRunnerStopped"}', value: 1}
+          - {labels: '{alertname="CoterieRolloutStuck"}', value: 1}
+          - {labels: '{alertname="CoterieServiceRunsNowhere"}', value: 1}
+          - {labels: '{alertname="CoterieLocalChanges"}', value: 1}
           - {labels: '{alertname="CoterieScrubOverdue"}', value: 1}
           - {labels: '{alertname="CoterieHistoryDamaged"}', value: 1}
           - {labels: '{alertname="CoterieDiskFull"}', value: 1}

@@ -57,6 +57,37 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the last change to {{ $labels.service }} was not rolled out"
           remedy: "coterie service status has the cause; the next change starts a new rollout"
+      - alert: CoterieRunnerStopped
+        expr: coterie_service_runner_stopped == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.service }} gets no changes, because the runner is stopped"
+          remedy: "systemctl enable --now coterie-service; its journal has the cause"
+      - alert: CoterieRolloutStuck
+        # A stopped runner and a failure have their own alerts.
+        expr: >-
+          sum without (phase) (coterie_service_phase{phase!~"current|standby"}) == 1
+          unless coterie_service_runner_stopped == 1 unless coterie_service_failed == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $labels.service }} has not caught up with the tree for 15 minutes"
+          remedy: "coterie service status shows which node has the turn; coterie status shows the quorum"
+      - alert: CoterieServiceRunsNowhere
+        expr: min by (service) (coterie_service_phase{phase="standby"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.service }} is on standby on all nodes"
+          remedy: "unless that is intended, start it on a node; until then, only its check tests a change"
+      - alert: CoterieLocalChanges
+        expr: coterie_service_local_changes > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value }} files of {{ $labels.service }} differ from the tree"
+          remedy: "see coterie service diff on that node, then run coterie service publish or coterie service discard"
       - alert: CoterieScrubOverdue
         expr: coterie_scrub_age_seconds > (coterie_scrub_interval_seconds > 0) + 86400
         labels: {severity: warning}

@@ -363,6 +363,7 @@ static void make_admin(struct daemon *d) {
                                             .scrubber = d->admin.scrubber,
                                             .slow = slow_new(&d->cluster, nodekeys, d->admin.messages),
                                             .nodekeys = nodekeys,
+                                            .services = service_metrics_new(nodekeys, d->options->db.text, rundir_path(d->rundir)),
                                             .edge = &d->edge,
                                             .herald = &d->herald,
                                             .started_ms = d->started_ms,

@@ -133,6 +133,7 @@ static void done(struct daemon *d) {
         images_free(d->admin.images);
         feed_free(d->feed);
         free(d->report.slow);
+        service_metrics_free(d->report.services);
         conflict_alarm_free(d->admin.alarm);
         conf_installer_free(d->admin.installer);
         messages_free(d->admin.messages);

@@ -6,7 +6,6 @@
 #include "base/disk_wait.h"
 #include "fields.h"
 #include "report_refused.h"
-#include "service_metrics.h"
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -346,7 +345,7 @@ char *report_metrics(const struct report_sources *src) {
         print_conflicts(src, f);
         print_disk(src, f);
         print_scrub(src, f);
-        service_metrics_print(src->nodekeys, f);
+        service_metrics_print(src->services, f);
         print_counters(f, src->metrics);
         print_errors(f, src->metrics);
         print_kinds(f, src->metrics);

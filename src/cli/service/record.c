@@ -2,16 +2,15 @@
 #include "record.h"
 
 #include "base/io.h"
+#include "ctl/service_report.h"
 #include "rollout/sector_file.h"
 
 #include <string.h>
 
-#define DIRECTORY "-rollouts"
-#define SUFFIX    ".json"
-#define FORMAT    1
+#define FORMAT 1
 
 static char *path_of(const json_t *status, const char *service) {
-        return g_strconcat(cli_text(status, "database"), DIRECTORY "/", service, SUFFIX, NULL);
+        return g_strconcat(cli_text(status, "database"), SERVICE_RECORDS "/", service, SERVICE_RECORD_SUFFIX, NULL);
 }
 
 static char *checksum_of(const json_t *report) {
@@ -44,13 +43,13 @@ errint_t record_save(const json_t *status, const char *service, json_t *record) 
 }
 
 void record_add_names(const json_t *status, GPtrArray *names) {
-        g_autofree char *path = g_strconcat(cli_text(status, "database"), DIRECTORY, NULL);
+        g_autofree char *path = g_strconcat(cli_text(status, "database"), SERVICE_RECORDS, NULL);
         g_autoptr(GDir) directory = g_dir_open(path, 0, NULL);
 
         for (const char *file; directory && (file = g_dir_read_name(directory));) {
-                if (!g_str_has_suffix(file, SUFFIX))
+                if (!g_str_has_suffix(file, SERVICE_RECORD_SUFFIX))
                         continue;
-                g_autofree char *name = g_strndup(file, strlen(file) - strlen(SUFFIX));
+                g_autofree char *name = g_strndup(file, strlen(file) - strlen(SERVICE_RECORD_SUFFIX));
                 if (!g_ptr_array_find_with_equal_func(names, name, g_str_equal, NULL))
                         g_ptr_array_add(names, g_steal_pointer(&name));
         }

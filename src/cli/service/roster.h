@@ -8,8 +8,6 @@
 
 #include "view.h"
 
-#define RUNNER_LOCK "service.lock" /* in the run directory */
-
 /* Publishes the names of this node's services, and withdraws the others. Returns an exit status. */
 int roster_publish(const struct cli *cli, const GPtrArray *definitions);
 /* Updates the list in this node's report. */

@@ -7,6 +7,7 @@
 #include "admin/cluster.h"
 #include "admin/conflict_alarm.h"
 #include "admin/scrubber.h"
+#include "admin/service_metrics.h"
 #include "admin/settings.h"
 #include "admin/slow.h"
 #include "engine/conflicts.h"
@@ -24,6 +25,7 @@ struct report_sources {
         struct scrubber *scrubber;
         struct slow *slow;
         struct nodekeys *nodekeys;
+        struct service_metrics *services;
         /* These start after the control socket; each slot holds NULL until then. */
         _Atomic(struct fuse_edge *) *edge;
         _Atomic(struct herald *) *herald;

@@ -8,3 +8,9 @@
 #define SERVICE_REMOVED_KEY "coterie.services-removed" /* those that it has given up, likewise */
 #define SERVICE_WAIT_KEY                                                                           \
         "coterie.wait." /* and the name: the number of a request for health tests */
+
+#define RUNNER_LOCK "service.lock" /* in the run directory; the runner holds it with flock(2) */
+
+/* What outlasts a boot is in DATABASE SERVICE_RECORDS "/" NAME SERVICE_RECORD_SUFFIX. */
+#define SERVICE_RECORDS       "-rollouts"
+#define SERVICE_RECORD_SUFFIX ".json"
