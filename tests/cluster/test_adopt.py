@@ -242,8 +242,8 @@ def it_shows_who_would_lose_access(c):
     with Machines(c) as m:
         m.define(1, 'app', 'path = /mnt/app\nowner = root:nogroup\n' + m.text)
         m.on(1, f'cd {LOCAL}; for f in key users; do echo secret >$f; chmod 600 $f; done')
-        m.on(2, f'cd {LOCAL}; echo secret | tee key >users; chmod 600 key; chown nobody:nogroup key;'
-                'chmod 640 users; setfacl -m u:nobody:r users')
+        m.on(2, f'cd {LOCAL}; echo secret | tee key >users; chmod 600 key;'
+                'chown nobody:nogroup key; chmod 640 users; setfacl -m u:nobody:r users')
         state = f'stat -c "%n %U:%G %a" {LOCAL}/*; getfacl -p {LOCAL}/users'
         before = m.on(2, state)
         says(m.adopt('--all', 1), 'nothing was changed',
@@ -315,7 +315,8 @@ def it_does_not_guess_the_directory(c):
         m.define(1, 'app', 'path = /mnt/default\n' + m.text)
         m.adopt()
         m.define(2, 'app', 'path = /mnt/default\n' + m.text)
-        says(m.on(2, 'coterie service adopt app --dry-run', 1), '`coterie service adopt app --all` on node1')
+        says(m.on(2, 'coterie service adopt app --dry-run', 1),
+             '`coterie service adopt app --all` on node1')
 
         m.define(1, 'nginx', 'path = /mnt/own\nreload = true\nsettle = 50ms\n')
         m.on(1, f'rm -rf /mnt/nginx; mkdir {LOCAL}2; echo a >{LOCAL}2/a;'

@@ -70,9 +70,9 @@ static json_t *read_reports(const struct service_metrics *m) {
                 if (item.key_len <= prefix || memcmp(item.key, SERVICE_KEY, prefix) != 0)
                         continue;
                 g_autofree char *name = g_strndup(item.key + prefix, item.key_len - prefix);
-                (void)json_object_set_new(
-                        reports, name,
-                        json_loadb((const char *)item.value, item.len, 0, NULL) ?: json_null());
+                (void)json_object_set_new(reports, name,
+                                          json_loadb((const char *)item.value, item.len, 0, NULL)
+                                                  ?: json_null());
         }
         return reports;
 }
@@ -137,12 +137,10 @@ void service_metrics_print(const struct service_metrics *m, FILE *f) {
         head(f, "failed",
              "1 if the service's last rollout failed, it is unhealthy, or its definition is "
              "invalid");
-        json_object_foreach(reports, name, r)
-                sample(f, "failed", name,
-                       json_object_get(r, "failure") || json_object_get(r, "problem"));
+        json_object_foreach(reports, name, r) sample(
+                f, "failed", name, json_object_get(r, "failure") || json_object_get(r, "problem"));
         head(f, "phase", "1 for the phase that the service is in on this node, 0 for the others");
-        json_object_foreach(reports, name, r)
-                print_phase(f, name, phase_of(r, lock));
+        json_object_foreach(reports, name, r) print_phase(f, name, phase_of(r, lock));
         head(f, "runner_stopped", "1 if the node has the service, but no runner follows the tree");
         json_object_foreach(reports, name, r)
                 sample(f, "runner_stopped", name, is_stopped(r, lock));

@@ -343,11 +343,12 @@ static void offer_merge(struct adoption *a, bool dry_run) {
 
         FOR_MEMBERS (m, a) {
                 if (!is_up_to_date(m))
-                        (void)cli_fail(a->cli, 0,
-                                       "%s has an older Coterie, which cannot try the result first, "
-                                       "and whose rollouts replace all local changes; run this "
-                                       "again when you have upgraded it",
-                                       m->name);
+                        (void)cli_fail(
+                                a->cli, 0,
+                                "%s has an older Coterie, which cannot try the result first, "
+                                "and whose rollouts replace all local changes; run this "
+                                "again when you have upgraded it",
+                                m->name);
                 if (m->replaces || !cli_flag(m->comparison, "offers_merge"))
                         continue;
                 offered = true;

@@ -211,7 +211,8 @@ static void describe_copy(struct change c) {
 
 /* Whether the step replaces a symlink into the tree by a copy of what it leads to. */
 static bool replaces_link(const struct target_step *s, const char *mountpoint) {
-        if (!s->before || !s->after || !S_ISLNK(s->before->node.mode) || S_ISLNK(s->after->node.mode))
+        if (!s->before || !s->after || !S_ISLNK(s->before->node.mode) ||
+            S_ISLNK(s->after->node.mode))
                 return false;
         cleanup_free char *end = realpath(s->path, NULL);
         return end && g_strcmp0(resolve_below(mountpoint, end), s->after->source) == 0;
@@ -248,8 +249,8 @@ void adopt_changes_add_local(json_t *changes, const struct target_plan *plan,
                 for (guint i = 0; i < names->len; i++) {
                         g_autofree char *path = g_build_filename(f->path, names->pdata[i], NULL);
                         const char *relative = path + strlen(root) + 1;
-                        if (!g_tree_lookup(wanted, path) && !g_tree_lookup(plan->installed, path) && !paths_ignore(relative) &&
-                            !draft_excludes(excluded, relative))
+                        if (!g_tree_lookup(wanted, path) && !g_tree_lookup(plan->installed, path) &&
+                            !paths_ignore(relative) && !draft_excludes(excluded, relative))
                                 (void)say(changes, path, false, "stays local");
                 }
         }

@@ -188,7 +188,8 @@ static bool own_differs(const struct adopt_node *n, const json_t *request, bool 
         wanted.merges = merges;
         g_autofree char *problem = draft_make(&wanted, n->mountpoint, &offered);
         wanted.replaces = false;
-        if (problem || (problem = draft_make(&wanted, n->mountpoint, &own)))
+        problem = problem ?: draft_make(&wanted, n->mountpoint, &own);
+        if (problem)
                 return true;
         definition_digest(own.definition, n->mountpoint, a);
         definition_digest(offered.definition, n->mountpoint, b);
@@ -281,7 +282,8 @@ static void respell_links(const struct adopt_node *n) {
         g_autofree char *problem = target_take(n->draft.definition, n->mountpoint, true, &files);
         TARGET_PLAN(plan);
 
-        if (problem || (problem = target_foresee(n->draft.definition->name, files, &plan)))
+        problem = problem ?: target_foresee(n->draft.definition->name, files, &plan);
+        if (problem)
                 return;
         FOR_STEPS (s, &plan) {
                 if (!s->before || !s->after || !S_ISLNK(s->after->node.mode) ||

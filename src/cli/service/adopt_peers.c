@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 /* After a failure, it has no nodes. */
-#define VIEW(view_, cli_, node)                                                                     \
+#define VIEW(view_, cli_, node)                                                                    \
         CLEANUP(view_done)                                                                         \
-        struct view view_ = {.cli = (cli_), .service = (node)->draft.definition->name};             \
+        struct view view_ = {.cli = (cli_), .service = (node)->draft.definition->name};            \
         (void)view_refresh(&(view_))
 
 char *adopt_peers_refuse_guess(const struct cli *cli, const struct adopt_node *n) {
@@ -52,8 +52,10 @@ char *adopt_peers_other_definition(const struct cli *cli, const struct adopt_nod
                 const struct report *r = &peer->report;
                 if (peer->self)
                         continue;
-                if (r->definition[0] ? strcmp(r->definition, digest) != 0
-                                     : r->targets[0] && strcmp(definition_digests_of(&mirrors).commands, r->commands) != 0)
+                if (r->definition[0]
+                            ? strcmp(r->definition, digest) != 0
+                            : r->targets[0] && strcmp(definition_digests_of(&mirrors).commands,
+                                                      r->commands) != 0)
                         return g_strdup(peer->name);
         }
         return NULL;

@@ -61,15 +61,14 @@ static char *show_copy(const struct adopt_node *n, const json_t *copy) {
                 const json_t *item = json_array_get(copy, i);
                 size_t len = 0;
                 g_autofree uint8_t *path = g_base64_decode(cli_text(item, "path"), &len);
-                struct txn_entry e = {
-                        .path = g_strndup((char *)path, len),
-                        .action = TXN_PUT,
-                        .set = (unsigned)cli_number(item, "set"),
-                        .node = {.mode = (uint32_t)cli_number(item, "mode"),
-                                 .uid = (uint32_t)cli_number(item, "uid"),
-                                 .gid = (uint32_t)cli_number(item, "gid"),
-                                 .content =
-                                         adopt_content_unpack(json_object_get(item, "content"))}};
+                struct txn_entry e = {.path = g_strndup((char *)path, len),
+                                      .action = TXN_PUT,
+                                      .set = (unsigned)cli_number(item, "set"),
+                                      .node = {.mode = (uint32_t)cli_number(item, "mode"),
+                                               .uid = (uint32_t)cli_number(item, "uid"),
+                                               .gid = (uint32_t)cli_number(item, "gid"),
+                                               .content = adopt_content_unpack(
+                                                       json_object_get(item, "content"))}};
                 e.node.xattrs = g_base64_decode(cli_text(item, "xattrs"), &e.node.xattrs_len);
                 g_array_append_val(entries, e);
                 if (txn_path_check(e.path) < 0)
@@ -180,7 +179,7 @@ char *adopt_trial_run(const struct adopt_node *n, const json_t *copy, json_t *ch
         progress_end(); /* its thread must not hold a lock during the fork */
         const errint_t r =
                 fd < 0 ? -errno : child_run(&(struct child){.run = run_child, .ctx = &t}, &status);
-        json_auto_t *result = r == 0 && status == 0 && lseek(fd, 0, SEEK_SET) == 0
+        json_auto_t *result = fd >= 0 && r == 0 && status == 0 && lseek(fd, 0, SEEK_SET) == 0
                                       ? json_loadfd(fd, 0, NULL)
                                       : NULL;
         if (!result)

@@ -7,8 +7,8 @@
 #include <fnmatch.h>
 #include <string.h>
 
-#define EXCLUDES    "# adopt excludes: "
-#define MERGE       "install = merge\n"
+#define EXCLUDES "# adopt excludes: "
+#define MERGE    "install = merge\n"
 
 /* docs/services.d is compiled in, because many systems do not keep /usr/share/doc. */
 static const struct {

@@ -10,7 +10,8 @@
 #define FORMAT 1
 
 static char *path_of(const json_t *status, const char *service) {
-        return g_strconcat(cli_text(status, "database"), SERVICE_RECORDS "/", service, SERVICE_RECORD_SUFFIX, NULL);
+        return g_strconcat(cli_text(status, "database"), SERVICE_RECORDS "/", service,
+                           SERVICE_RECORD_SUFFIX, NULL);
 }
 
 static char *checksum_of(const json_t *report) {
@@ -49,7 +50,8 @@ void record_add_names(const json_t *status, GPtrArray *names) {
         for (const char *file; directory && (file = g_dir_read_name(directory));) {
                 if (!g_str_has_suffix(file, SERVICE_RECORD_SUFFIX))
                         continue;
-                g_autofree char *name = g_strndup(file, strlen(file) - strlen(SERVICE_RECORD_SUFFIX));
+                g_autofree char *name =
+                        g_strndup(file, strlen(file) - strlen(SERVICE_RECORD_SUFFIX));
                 if (!g_ptr_array_find_with_equal_func(names, name, g_str_equal, NULL))
                         g_ptr_array_add(names, g_steal_pointer(&name));
         }

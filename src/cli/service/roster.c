@@ -146,9 +146,8 @@ char *roster_complaint(const struct view *v, const struct node_report *n) {
 
         if (unreported &&
             (n->self ? !is_defined_here(v->service) : omits(v, n->name, SERVICE_NAMES_KEY)))
-                return g_strdup_printf(
-                        "%s had the service %s, but lacks it now; %s",
-                        n->name, v->service, adoption);
+                return g_strdup_printf("%s had the service %s, but lacks it now; %s", n->name,
+                                       v->service, adoption);
         if (unreported && !n->self)
                 return g_strdup_printf(
                         "%s had the service %s, but its runner is stopped; start coterie-service.service there, or if the machine was replaced, %s",

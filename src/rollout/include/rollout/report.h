@@ -105,7 +105,7 @@ struct report {
         struct path_set paths;
         char change[STATE_TEXT];
         char commands[STATE_TEXT], targets[STATE_TEXT]; /* digests of the definition */
-        char definition[STATE_TEXT]; /* of all of it; "" up to version 0.4.0 */
+        char definition[STATE_TEXT];                    /* of all of it; "" up to version 0.4.0 */
         struct loaded loaded;
         struct trial trial;
         struct good good;
