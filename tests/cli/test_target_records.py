@@ -40,7 +40,7 @@ def one_line_costs_little_at_the_device(t):
     s.change(zones(100))
     with s.runner():
         s.wait()
-        for number in range(3):
+        for number in range(7):  # until the runner's record has all its earlier good states
             cost = cost_of_one_line(s, disk, number)
             t.note(f'{cost.written // KIB} KiB, {cost.flushes} flushes')
             at_most(cost.written, 256 * KIB, 'bytes')
