@@ -22,6 +22,7 @@ set(COTERIE_LAYERS base core repl repo mounted rollout store net fs fuse ctl con
 foreach(layer ${COTERIE_LAYERS})
   add_subdirectory(src/${layer})
 endforeach()
+add_subdirectory(src/adapter)
 add_subdirectory(docs/man)
 add_subdirectory(bench)
 if(BUILD_TESTING AND CHECK_FOUND)

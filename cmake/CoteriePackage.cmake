@@ -34,7 +34,7 @@ set(CPACK_DEBIAN_DAEMON_PACKAGE_RECOMMENDS "coterie (= ${PROJECT_VERSION}-1), co
 set(CPACK_DEBIAN_DAEMON_PACKAGE_SUGGESTS coterie-doc)
 set(CPACK_DEBIAN_DAEMON_DESCRIPTION "${common}This is the daemon and the helper of mount.")
 set(CPACK_DEBIAN_CLI_PACKAGE_NAME coterie)
-set(CPACK_DEBIAN_CLI_PACKAGE_RECOMMENDS "coteried, curl, procps") # the examples of services
+set(CPACK_DEBIAN_CLI_PACKAGE_RECOMMENDS "coteried, curl, iproute2, procps") # coterie-adapter
 set(CPACK_DEBIAN_CLI_DESCRIPTION "${common}This is the command that looks after it.")
 set(CPACK_DEBIAN_CLI_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/cmake/package/coterie/prerm
   ${CMAKE_SOURCE_DIR}/cmake/package/coterie/postinst ${CMAKE_SOURCE_DIR}/cmake/package/coterie/postrm)

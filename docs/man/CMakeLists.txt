@@ -5,14 +5,14 @@ if(NOT Python3_FOUND)
   return()
 endif()
 set(pages)
-foreach(page coteried.8 coterie.1 coterie.conf.5 mount.coterie.8 coteried-pmxcfs.8)
+foreach(page coteried.8 coterie.1 coterie-adapter.1 coterie.conf.5 mount.coterie.8 coteried-pmxcfs.8)
   string(REGEX REPLACE ".*\\." "" section ${page})
   add_custom_command(OUTPUT ${CMAKE_BINARY_DIR}/man/${page}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/fill.py ${CMAKE_CURRENT_SOURCE_DIR}/${page}.in ${CMAKE_BINARY_DIR}/man/${page}
       ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${PROJECT_VERSION}
     DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${page}.in ${CMAKE_CURRENT_SOURCE_DIR}/fill.py coterie coteried VERBATIM)
   list(APPEND pages ${CMAKE_BINARY_DIR}/man/${page})
-  if(page STREQUAL coterie.1)
+  if(section STREQUAL 1)
     set(component cli)
   elseif(page STREQUAL coteried-pmxcfs.8)
     set(component pmxcfs)

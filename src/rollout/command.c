@@ -13,7 +13,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define TICK_MS 100U
+#define TICK_MS    100U
+#define USUAL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 struct running {
         const struct command *command;
@@ -72,11 +73,26 @@ static bool tick(void *running) {
         return ++r->ticks % (TICK_MS / CHILD_TICK_MS) != 0 || !c->tick || c->tick(c->ctx);
 }
 
+/* Commands also find the programs that lie beside this one, such as coterie-adapter in a build
+ * directory. That directory comes last, and not at all if everybody may add programs to it. */
+static char **environment(void) {
+        g_autofree char *self = g_file_read_link("/proc/self/exe", NULL);
+        g_autofree char *directory = g_path_get_dirname(self ?: "");
+        g_autofree char *path = g_strjoin(":", g_getenv("PATH") ?: USUAL_PATH, directory, NULL);
+        struct stat st;
+
+        if (!self || strchr(directory, ':') || stat(directory, &st) < 0 || st.st_mode & S_IWOTH)
+                return g_get_environ();
+        return g_environ_setenv(g_get_environ(), "PATH", path, true);
+}
+
 void command_run(const struct command *c, struct command_result *ret) {
         cleanup_fd int output = memfd_create("output", MFD_CLOEXEC | MFD_ALLOW_SEALING);
         cleanup_fd int unprepared = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        g_auto(GStrv) env = environment();
         const struct child child = {.argv = CHILD_ARGV("sh", "-c", c->text),
                                     .program = "/bin/sh",
+                                    .env = env,
                                     .fds = {CHILD_NULL, output, output},
                                     .run = prepare,
                                     .own_group = true,

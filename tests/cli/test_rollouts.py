@@ -319,7 +319,7 @@ def targets_and_owners_are_validated(t):
         eq(cause in said, True, said)
 
 
-# systemctl is a stand-in that reloads as Debian's unit does. $1 is the service's path.
+# systemctl is a stand-in. $1 is the service's path.
 NGINX = '''
 ip link set lo up
 for d in /run /var/log/nginx /var/lib/nginx; do mount -t tmpfs tmpfs $d; done
@@ -337,11 +337,12 @@ coterie service wait app
 curl -fsS --noproxy localhost http://localhost:8081/
 site "$1" "listen 8080;"
 coterie service wait app 2>&1 | grep "has refused the reload"
-grep 8081 "$1/nginx.conf"
+grep 8080 "$1/nginx.conf"
+curl -fsS --noproxy localhost http://localhost:8081/
 '''
 SYSTEMCTL = '''#!/bin/sh
 case $1 in
-reload-or-restart) if test -s /run/nginx.pid; then nginx -s reload; else nginx; fi ;;
+-q) test -s /run/nginx.pid ;;
 is-active) if test -s /run/nginx.pid; then echo active; else echo inactive; exit 3; fi ;;
 show) cat /run/nginx.pid ;;
 esac

@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import pty
+import re
 import shutil
 import socket
 import subprocess
@@ -173,6 +174,26 @@ def a_node_of_0_4_0_gets_a_definition_that_it_understands(c):
 
 
 @test
+def a_node_of_0_4_gets_no_command_that_it_lacks(c):
+    with Machines(c) as m:
+        old, adopt = m.dir / 'bin3', f'coterie service adopt nginx {LOCAL} --all --yes'
+        old.symlink_to(releases.programs(c.bin.parent, '0.4.0'))
+        for path in m.dir.glob('[123]/*.conf'):
+            path.unlink()
+        commands = 'check = coterie-adapter nginx check\nreload = %s\nsettle = 50ms\n'
+        try:
+            m.define(1, 'nginx', 'path = /mnt/app\n' + commands % 'cd /; coterie-adapter -h')
+            says(m.on(1, adopt, 1), 'upgrade_coterie_on_this_node')
+            eq((m.shared.exists(), len(m.definitions())), (False, 1))
+            m.define(1, 'nginx', 'path = /mnt/app\n' + commands % 'true')
+            m.on(1, adopt)
+            eq([re.search('check = (.*)', text)[1] for text in m.definitions()],
+               ['coterie-adapter nginx check'] * 2 + ['nginx -t'])
+        finally:
+            old.unlink()
+
+
+@test
 def it_refuses_a_directory_in_the_place_of_a_file(c):
     with Machines(c) as m:
         m.on(2, f'cd {LOCAL}; rm conf; mkdir conf; touch conf/mine')
@@ -233,7 +254,7 @@ def it_shows_nobody_what_a_directory_above_hides(c):
 def an_example_gets_a_target_also_without_systemd(c):
     with Machines(c) as m, m.failing('show', 2):
         says(m.on(2, f'coterie service adopt nginx {LOCAL}/conf'), '`coterie service run`')
-        says(m.definitions()[1], f'path = /mnt/nginx\ntarget = {LOCAL}/conf\n', 'nginx -t')
+        says(m.definitions()[1], f'path = /mnt/nginx\ntarget = {LOCAL}/conf\n', 'nginx check')
         eq((c.mnt(1) / 'nginx').read_text(), 'same\n')
 
 

@@ -45,31 +45,15 @@ def move_in(m, guide):
     said = guide.follow(m, 'Containers')
     assert 'listen 443 ssl' in said and 'X-Node one' in said, said
     guide.follow(m, 'Keep a way in')
+    m.sh(f'echo PasswordAuthentication no >{TREE}/sshd/keys.conf; coterie service wait sshd')
+    del guide.left['Enable a site of Apache']  # package.examples runs it
 
 
-# Per example: commands that set its service up, a file, a good text and a bad one.
-EXAMPLES = {
-    'nginx': ('', 'nginx/conf.d/new.conf', 'tcp_nodelay on;', 'nonsense;'),
-    'haproxy': ('', 'haproxy/haproxy.cfg', SITE + '\n maxconn 10', SITE + '\n nonsense'),
-    'sshd': ('', 'sshd/new.conf', 'MaxAuthTries 5', 'Nonsense yes'),
-    'sudoers': (f'mkdir {TREE}/sudoers.d; echo "@includedir {TREE}/sudoers.d" >>/etc/sudoers',
-                'sudoers.d/new', 'nobody ALL=/bin/true', 'nobody nonsense')}
-
-
-def the_examples_work(m):
-    for name, (setup, _, _, _) in EXAMPLES.items():
-        m.sh(f'cp -n /usr/share/doc/coterie/examples/{name}.conf /etc/coterie/services.d; {setup}')
-    m.systemctl('restart', 'coterie-service')
-    for name, (_, path, good, bad) in EXAMPLES.items():
-        put = f'coterie put {TREE}/{path} --mode 0440'
-        m.sh(f'echo "{good}" | {put}; coterie service wait {name}')
-        assert 'check of the service' in m.sh(f'! echo "{bad}" | {put} 2>&1')
-        said = m.sh(f'echo "{bad}" | {put} --no-check; ! coterie service wait {name} 2>&1')
-        assert 'reverted to' in said and m.sh(f'cat {TREE}/{path}') == good + '\n', said
-    # Both pass the check. nginx has port 80, so sshd exits, and must be started again.
-    for line in ('Port 2222', 'Port 80'):
-        said = m.sh(f'echo "{line}" >{TREE}/sshd/port.conf; ! coterie service wait sshd 2>&1')
-        assert login_methods(m) == '(publickey).', (said, login_methods(m))
+def a_bad_change_of_a_direct_reader_is_reverted(m):
+    path = f'{TREE}/haproxy/haproxy.cfg'
+    m.sh(f'echo "{SITE}" | coterie put {path}; coterie service wait haproxy')
+    said = m.sh(f'echo nonsense >>{path}; ! coterie service wait haproxy 2>&1')
+    assert 'reverted to' in said and m.sh('cat ' + path) == SITE + '\n', said
 
 
 def survive_crashes(m):
@@ -105,13 +89,13 @@ def lose_the_mount(m, guide):
 
 
 @test(tier='nightly',
-      programs=('corosync', 'curl', 'haproxy', 'nginx', 'openssl', 'ssh', 'sshd', 'visudo'))
+      programs=('corosync', 'curl', 'haproxy', 'nginx', 'openssl', 'ssh', 'sshd'))
 def the_guide_works(host):
     guide = Guide()
     host.found_cluster()
     with host.booted() as m:
         move_in(m, guide)
-        the_examples_work(m)
+        a_bad_change_of_a_direct_reader_is_reverted(m)
         survive_crashes(m)
         lose_the_mount(m, guide)
     host.set_quorum(False)

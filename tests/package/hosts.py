@@ -16,7 +16,7 @@ TREE = '/etc/cluster.d'
 CLUSTERED = 'db = /var/lib/coterie/tree.db\nmountpoint = %s\n' % TREE
 STANDALONE = CLUSTERED + 'standalone = yes\n'
 PROGRAMS = {'coteried': 'usr/sbin', 'mount.coterie': 'usr/sbin', 'coterie': 'usr/bin',
-            'coterie-generator': 'lib/systemd/system-generators'}
+            'coterie-adapter': 'usr/bin', 'coterie-generator': 'lib/systemd/system-generators'}
 
 
 class Host:

@@ -7,10 +7,10 @@ from pathlib import Path
 import manual
 import pacemaker
 import servers
+from examples import eventually
 from hosts import TREE
 from network import Network, Node
 from roots import Tests, group_options, need_programs, test
-from test_services import eventually
 
 group_options(__name__, tier='nightly', steps=True, seconds=600)
 
@@ -90,8 +90,11 @@ def only_the_active_node_reloads(net: Network, one: Node, *_: Node) -> None:
         follow('A service that runs on one node', 2, one)
         assert 'standby' in follow('A service that runs on one node', 3, one)
         check_serves(net, 2)
-        one.run(f'echo nonsense >{TREE}/{RELEASE}; coterie service wait nginx', 1)
-        eventually(one, f'cat {TREE}/{RELEASE}', 'X-Release 2')
+        for text, cause in (('nonsense', 'check'), ('server { listen 22; }', 'refused the reload')):
+            said = one.run(f'echo "{text}" >{TREE}/{RELEASE}; coterie service wait nginx', 1)
+            assert cause in said, said
+            for node in net.nodes.values():
+                eventually(node, f'cat /etc/{RELEASE}', 'X-Release 2')
         active(net).run('coterie restart; systemctl restart coterie coterie-service')
         one.wait_writable(3)
         release(net, 3)

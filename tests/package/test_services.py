@@ -3,10 +3,10 @@ import tempfile
 from pathlib import Path
 
 import servers
+from examples import eventually
 from hosts import TREE
-from network import FACTOR, Network, on_all
+from network import Network, on_all
 from roots import group_options, need_programs, test
-from units import wait
 
 group_options(__name__, tier='nightly', steps=True, seconds=600)
 
@@ -29,11 +29,6 @@ with smtplib.SMTP('127.0.0.1', local_hostname='localhost', timeout=20) as s:
     'bind9': 'host -t TXT site.test 127.0.0.1'}
 MAIN_FILES = ('nginx/nginx.conf', 'haproxy/haproxy.cfg', 'postfix/main.cf', 'bind/named.conf')
 WORKER = '[Service]\nExecStart=sleep infinity\n[Install]\nWantedBy=multi-user.target\n'
-
-
-def eventually(node, command, text):
-    wait(lambda: text in node.run(command, None), 30 * FACTOR,
-         lambda: f'{node.name}: no "{text}" from `{command}`: {node.run(command, None)}', pause=0.5)
 
 
 def check_answers(word, *nodes):
@@ -118,12 +113,13 @@ def changes_arrive_despite_other_ids(net, one, two, three):
 
 
 @test
-def a_setting_that_passes_the_check_is_taken_back(net, one, two, three):
+def a_setting_that_passes_the_check_is_held(net, one, two, three):
     """Only smtpd itself refuses this value, and nginx finds haproxy on its port."""
     for name, path, line in (('postfix', 'postfix/main.cf', 'smtpd_timeout = never'),
                              ('nginx', SITES['nginx'][0], 'server { listen 82; }')):
         one.run(f'echo "{line}" >>{TREE}/{path}; coterie service wait {name}', 1)
-        eventually(one, f'grep -c "{line}" {TREE}/{path}', '0')
+        check_answers('first', one, two, three)
+        one.run(f'grep "{line}" {TREE}/{path}; sed -i "/{line}/d" {TREE}/{path}')
     settle(one)
     check_answers('first', one, two, three)
 
@@ -142,7 +138,7 @@ def a_drop_in_is_shared(net, *nodes):
 @test
 def a_held_typo_and_a_reboot_stop_nothing(net, *nodes):
     one = nodes[0]
-    for node in nodes:
+    for node in nodes:  # haproxy's definition from 0.3.0 has the line
         node.run('sed -i /^on_failure/d /etc/coterie/services.d/*\n'
                  'systemctl restart coterie-service')
     settle(one)

@@ -241,7 +241,7 @@ static char *survey(const struct cli *cli, const struct adopt_node *n, const jso
                         steps, json_sprintf("write %s, with the target %s", d->file, d->local));
         if (d->updates_reload)
                 (void)json_array_append_new(
-                        steps, json_string("take `standby` and `reload` from the current example"));
+                        steps, json_string("replace an old example's commands with today's"));
         if (d->is_link)
                 (void)json_array_append_new(
                         steps, json_sprintf("replace the symlink %s by a copy", d->local));

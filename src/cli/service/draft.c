@@ -3,6 +3,7 @@
 
 #include "base/keyfile.h"
 #include "base/resolve.h"
+#include "examples.h"
 
 #include <fnmatch.h>
 #include <string.h>
@@ -311,6 +312,17 @@ static char *choose_merge(struct draft *d, const char *name, bool accepted) {
         return parse(d, name);
 }
 
+static void update_commands(struct draft *d, const char *name) {
+        char *text = examples_update(name, example_of(name), d->text);
+
+        if (!text)
+                return;
+        g_free(d->text);
+        d->text = text;
+        d->updates_reload = true;
+        d->is_written = false;
+}
+
 char *draft_make(const struct draft_request *r, const char *mountpoint, struct draft *ret) {
         const char *name = r->name, *directory = r->directory, *offer = r->offer;
 
@@ -341,8 +353,10 @@ char *draft_make(const struct draft_request *r, const char *mountpoint, struct d
                 return problem;
         ret->is_assumed = !directory[0] && !has_target && !ret->is_link;
         ret->is_adopted = ret->is_written;
+        update_commands(ret, name);
         record_patterns(ret, name, r->excluded);
         ret->offer = with_mountpoint(ret->text, mountpoint, USUAL_MOUNT);
-        ret->old_offer = rewrite(ret->offer, "install", NULL);
+        g_autofree char *mirrored = rewrite(ret->offer, "install", NULL);
+        ret->old_offer = examples_for_0_4(name, example_of(name), mirrored);
         return parse(ret, name);
 }

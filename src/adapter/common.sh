@@ -1,0 +1,128 @@
+#!/bin/bash
+# coterie-adapter: checks, reloads and tests the services that Coterie has example definitions for.
+# Most of them reload in the background, so that `systemctl reload` succeeds even if they refuse the
+# files. A reload here succeeds only when the service shows that it has loaded them.
+#
+# The build joins this file and those of the services into one script. A service NAME defines
+# NAME_unit, NAME_check, NAME_reload and NAME_health, and may define NAME_runs and NAME_stopped.
+# The runner ends a command that takes too long, so most waits have no limit of their own.
+set -uo pipefail
+export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
+
+fail() {
+        echo "$*" >&2
+        exit 1
+}
+
+# A status above 125 tells the runner that the command has no answer.
+give_up() {
+        echo "coterie-adapter: $*" >&2
+        exit 126
+}
+
+need() {
+        type -P "$1" >/dev/null || give_up "$1 is missing; install the package $2"
+}
+
+defines() { declare -F "${SERVICE}_$1" >/dev/null; }
+may_start() { [ "$START" = yes ]; }
+main_pid() { systemctl show -P MainPID "$UNIT"; }
+is_alive() { [[ $1 =~ ^[1-9][0-9]*$ ]] && grep -qs '^State:\s[^Z]' "/proc/$1/status"; }
+refused() { fail "$UNIT has refused the reload; see $1"; }
+
+# within SECONDS COMMAND...: repeats the command until it succeeds.
+within() {
+        local end=$((SECONDS + $1))
+        until "${@:2}"; do
+                [ $SECONDS -lt "$end" ] || return 1
+                sleep 0.1
+        done
+}
+
+# listeners PID: prints ADDRESS:PORT and the inode of each TCP socket on which the process listens.
+listeners() {
+        ss -Hltnpe | awk -v owner="pid=$1," 'index($0, owner) {
+                match($0, /ino:[0-9]+/); print $4, substr($0, RSTART, RLENGTH) }'
+}
+
+# listens PID PORT...: leaves the first port on which the process does not listen in MISSING.
+listens() {
+        local sockets
+        sockets=$(listeners "$1")
+        for MISSING in "${@:2}"; do
+                [[ $sockets = *":$MISSING "* ]] || return 1
+        done
+}
+
+# Any answer but a server error counts. Statuses of curl that also count may follow the URL.
+answers_http() {
+        local url=$1 said status=0
+        need curl curl
+        said=$(curl -qsS --noproxy '*' -o /dev/null -w '%{http_code}' "$url" 2>&1) || status=$?
+        [[ " ${*:2} " != *" $status "* ]] || return 0
+        [ $status = 0 ] || fail "$url: ${said%$'\n'*}"
+        [[ $said = [1-4]* ]] || fail "$url answers with status $said"
+}
+
+runs() {
+        if defines runs; then "${SERVICE}_runs"; else systemctl -q is-active "$UNIT"; fi
+}
+
+require_running() {
+        runs || fail "$UNIT does not run; see journalctl -u $UNIT"
+}
+
+# A unit that has failed is started again, unless starting it is up to a cluster manager.
+standby() {
+        need systemctl systemd
+        case $(systemctl is-active "$UNIT") in
+        inactive | deactivating) ;;
+        failed) ! may_start || return 1 ;;
+        *) return 1 ;;
+        esac
+        ! defines stopped || "${SERVICE}_stopped"
+}
+
+restart() {
+        may_start || fail "$UNIT must be started or restarted, which --no-start forbids"
+        systemctl reset-failed "$UNIT" 2>/dev/null # also resets the limit on starts
+        systemctl restart "$UNIT" || exit 1
+}
+
+is_wanted() {
+        systemctl -q is-active "$UNIT" || systemctl -q is-enabled "$UNIT" ||
+                { defines stopped && ! "${SERVICE}_stopped"; }
+}
+
+# The service's own reload follows a start too, because it has the test of what was loaded.
+reload() {
+        if ! runs; then
+                is_wanted ||
+                        fail "$UNIT is neither running nor enabled; start it, or reset its state"
+                restart
+                require_running
+        fi
+        "${SERVICE}_reload"
+}
+
+main() {
+        local usage='usage: coterie-adapter [--no-start] SERVICE check|standby|reload|health [ARG...]'
+        local services
+        services=$(compgen -A function | sed -n 's/_unit$//p' | paste -sd' ')
+        START=yes
+        case ${1:-} in
+        -h | --help) printf '%s\nservices: %s\n' "$usage" "$services" && return ;;
+        --no-start) START=no && shift ;;
+        esac
+        [ $# -ge 2 ] || give_up "$usage"
+        SERVICE=$1
+        defines unit || give_up "unknown service \"$SERVICE\"; there are: $services"
+        UNIT=$("${SERVICE}_unit")
+        case $2:$# in
+        standby:2) standby ;;
+        reload:2) reload ;;
+        check:*) "${SERVICE}_check" "${@:3}" ;;
+        health:*) require_running && "${SERVICE}_health" "${@:3}" ;;
+        *) give_up "$usage" ;;
+        esac
+}

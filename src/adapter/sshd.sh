@@ -1,0 +1,68 @@
+# shellcheck shell=bash
+# sshd goes on without a port that it cannot bind, and exits if it can bind none. Nothing here
+# connects to it: it logs each connection without a login, and from version 9.8 penalizes its source.
+
+sshd_unit() { echo ssh; }
+
+# The ports of ssh.socket, if systemd listens in place of sshd.
+sshd_socket_ports() {
+        systemctl -q is-active ssh.socket &&
+                systemctl show -P Listen ssh.socket | grep -Po ':\K\d+(?= \(Stream\))'
+}
+
+sshd_has_socket() { [ -n "$(sshd_socket_ports)" ]; }
+sshd_stopped() { ! sshd_has_socket; }
+
+# With the socket, sshd starts at the first connection.
+sshd_runs() {
+        systemctl -q is-active "$UNIT" || { sshd_has_socket && ! systemctl -q is-failed "$UNIT"; }
+}
+
+# systemd removes /run/sshd when sshd stops.
+sshd_check() {
+        need ss iproute2
+        mkdir -p /run/sshd && sshd -t
+}
+
+# After SIGHUP, sshd closes its sockets, reads the files, and opens new sockets.
+sshd_has_reloaded() {
+        local sockets
+        is_alive "$1" || return 0
+        sockets=$(listeners "$1")
+        [ -n "$sockets" ] && ! grep -qxF "$2" <<<"$sockets"
+}
+
+sshd_has_failed() { [[ $(systemctl is-active "$UNIT") != @(active|reloading|deactivating) ]]; }
+
+sshd_reload() {
+        local pid old ports
+        # On SIGHUP, Debian 12's sshd tries to bind the socket's port, and exits. Sessions survive a
+        # restart, and systemd holds new connections meanwhile.
+        if sshd_has_socket; then
+                restart
+                return
+        fi
+        pid=$(main_pid)
+        old=$(listeners "$pid")
+        mapfile -t ports < <(sshd -T | sed -En 's/^listenaddress \S*:([0-9]+).*/\1/Ip')
+        systemctl reload "$UNIT" || refused "journalctl -u $UNIT"
+        until sshd_has_reloaded "$pid" "$old"; do sleep 0.1; done
+        if ! is_alive "$pid"; then
+                within 10 sshd_has_failed
+                refused "journalctl -u $UNIT"
+        fi
+        # Ports, not addresses: a shared file may list the addresses of all nodes.
+        within 2 listens "$pid" "${ports[@]}" ||
+                fail "sshd does not listen on port $MISSING; see journalctl -u $UNIT"
+}
+
+sshd_health() {
+        local port ports
+        if ports=$(sshd_socket_ports); then
+                for port; do
+                        grep -qxF "$port" <<<"$ports" || fail "ssh.socket lacks port $port"
+                done
+        else
+                listens "$(main_pid)" "$@" || fail "sshd does not listen on port $MISSING"
+        fi
+}
