@@ -167,6 +167,16 @@ static json_t *failure_basics(const struct failure *f) {
         return o;
 }
 
+static json_t *describe_taken_back(const struct taken_back *t) {
+        g_auto(GStrv) lines = g_strsplit(t->paths, "\n", -1);
+        json_t *paths = json_array();
+
+        for (char **line = lines; *line && **line; line++)
+                (void)json_array_append_new(paths, json_string(*line));
+        return json_pack("{sIssso}", "count", (json_int_t)t->count, "name", t->name, "paths",
+                         paths);
+}
+
 json_t *failure_describe(const struct failure *f) {
         g_autofree char *outcome =
                 g_strconcat(f->outcome, f->obstacle[0] ? ": " : "", f->obstacle, NULL);
@@ -176,6 +186,8 @@ json_t *failure_describe(const struct failure *f) {
         put(o, "paths", path_set_list(&f->paths));
         put_text(o, "outcome", outcome);
         put(o, "reverted", json_boolean(f->after[0]));
+        if (f->taken_back.count > 0)
+                put(o, "taken_back", describe_taken_back(&f->taken_back));
         return o;
 }
 
@@ -193,6 +205,11 @@ static json_t *failure_to(const struct failure *f, const struct report_codec *c)
         if (strcmp(f->output, WITHHELD) != 0)
                 put_text(fields, "output", f->output);
         put_text(fields, "obstacle", f->obstacle);
+        if (f->taken_back.count > 0)
+                put(o, "taken_back",
+                    json_pack("{sIss}", "count", (json_int_t)f->taken_back.count, "name",
+                              f->taken_back.name));
+        put_text(fields, "taken_back", f->taken_back.paths);
         put_private(o, fields, c);
         return o;
 }
@@ -227,6 +244,9 @@ static struct failure failure_of(const json_t *o, const struct report_codec *c) 
         REPORT_SET(f.after, change_of(o, "after", &f.paths, c));
         REPORT_SET(f.commands, text_of(o, "commands"));
         REPORT_SET(f.outcome, outcome[0]);
+        f.taken_back.count = number_of(json_object_get(o, "taken_back"), "count");
+        REPORT_SET(f.taken_back.name, text_of(json_object_get(o, "taken_back"), "name"));
+        REPORT_SET(f.taken_back.paths, text_of(fields, "taken_back"));
         if (outcome[0] && !f.after[0])
                 REPORT_SET(f.obstacle, outcome[1] ?: text_of(fields, "obstacle"));
         return f;

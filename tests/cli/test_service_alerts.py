@@ -1,4 +1,4 @@
-"""What the metrics and `doctor` say when a rollout is not happening."""
+"""What the metrics, `doctor` and `status` say when a change does not arrive."""
 import json
 import re
 import subprocess
@@ -66,3 +66,32 @@ def standby_and_local_changes_are_shown(t):
         (target / 'conf').write_text('edited\n')
         s.run('service', 'wait', 'app')
         eq((gauges(s), runs_nowhere()), ({'phase': 'standby', 'local_changes': 1}, ['advice']))
+
+
+@test
+def a_revert_names_every_file(t):
+    s = Stage(t, 'on_failure = revert\n')
+    for name in ('gone', 'same'):
+        (s.app / name).write_text('old\n')
+
+    def revert(names):
+        source = t.dir / f'source{len(names)}'
+        (source / 'sub').mkdir(parents=True)
+        for name, text in {'conf': 'BAD\n', 'same': 'old\n', **dict.fromkeys(names, '')}.items():
+            (source / name).write_text(text)
+        s.run('apply', source, '--to', s.app, '--delete', '--no-check')
+        wait_until(lambda: (s.status()['app']['failure'] or {}).get('taken_back', {}).get('count')
+                   == len(names) + 3, 100, 'the revert')
+        wait_until(lambda: s.status()['app']['nodes'][0]['phase'] == 'current', 100, 'its end')
+        return s.run('service', 'status')
+
+    with s.runner():
+        s.run('service', 'wait', 'app')
+        eq(re.findall(f'taken back: "?{s.app}/([^"\\n]*)', revert(['sub/hidden\nname'])),
+           ['conf', 'gone', 'sub', 'sub/hidden\\x0aname'])
+        eq('hidden' in s.run('log') + s.run('node', 'get'), False)
+        many = [f'sub/file{i:03}' for i in range(100)]
+        said = revert(many)
+        shown = s.status()['app']['failure']['taken_back']['paths']
+        eq(f'{103 - len(shown)} more files, which the journal of' in said, True, said)
+    eq(re.findall(f'the revert removed: {s.app}/(sub/file.*)', s.said()), many)

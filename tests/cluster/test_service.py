@@ -194,7 +194,12 @@ def a_failure_outlasts_its_node(c):
         app.kill(broken)
         c.shutdown(broken)
         c.wait_primary([other], 30, synced=2)
-        eq('output of reload' in app.wait('app', 1, other), True)
+        said = app.wait('app', 1, other)
+        eq('output of reload' in said, True)
+        for text in (said, app.coterie(other, 'service', 'status').stdout):
+            eq(f'node {broken} (node{broken}) is offline' in text, True, text)
+        status, = json.loads(app.coterie(other, 'service', 'status', '--json').stdout)
+        eq(status['offline'], [{'node': broken, 'name': f'node{broken}'}])
         c.boot(broken)
         c.wait_primary(ALL, 30, synced=3)
         app.start(broken)

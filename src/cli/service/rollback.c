@@ -170,10 +170,36 @@ static int refuse_to_undo(struct rollback *r) {
         return reverts ? 0 : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
 }
 
+/* Names can be private, so the cluster log gets none. */
+static void name_files(const struct rollback *r, GArray *entries) {
+        struct taken_back *t = &r->reporter->report->failure.taken_back;
+
+        *t = (struct taken_back){0};
+        REPORT_SET(t->name, cli_text(json_array_get(r->view->members, 0), "name"));
+        for (guint i = 0; i < entries->len; i++) {
+                const struct txn_entry *e = &g_array_index(entries, struct txn_entry, i);
+                if (e->action == TXN_CHECK ||
+                    (e->action == TXN_PUT && !(e->set & ~(TXN_SET_MTIME | TXN_SET_ATIME))))
+                        continue;
+                g_autofree char *whole = g_strconcat(r->view->mountpoint, e->path, NULL);
+                cleanup_free char *shown = cli_shown(whole);
+                g_autofree char *line = g_strconcat(shown, "\n", NULL);
+                reporter_say(r->reporter, NULL,
+                             e->action == TXN_PUT ? "the revert restored" : "the revert removed",
+                             shown);
+                t->count++;
+                if (strlen(t->paths) + strlen(line) < sizeof(t->paths))
+                        (void)g_strlcat(t->paths, line, sizeof(t->paths));
+        }
+}
+
 static int submit_plan(struct rollback *r) {
+        g_autoptr(GArray) entries = plan_entries(r->plan);
         int exit = plan_submit(r->plan);
 
         r->applied = exit == 0;
+        if (r->applied)
+                name_files(r, entries);
         for (guint i = 0; exit == 0 && !plan_is_confirmed(r->plan) && i < r->planned->len; i++)
                 exit = compare_path(r, r->planned->pdata[i], confirm_restoration);
         return exit;

@@ -37,6 +37,47 @@ static const struct failure *failure_in(struct view *v) {
         return best;
 }
 
+static void print_taken_back(FILE *f, const struct taken_back *t) {
+        g_auto(GStrv) paths = g_strsplit(t->paths, "\n", -1);
+        cleanup_free char *node = cli_shown(t->name);
+        uint64_t n = 0;
+
+        for (; paths[n] && paths[n][0]; n++)
+                (void)fprintf(f, "  taken back: %s\n", paths[n]);
+        if (n < t->count)
+                (void)fprintf(f, "  taken back: %s, which the journal of %s names\n",
+                              n > 0 ? counted(t->count - n, "more file", "more files").text
+                                    : counted(t->count, "file", "files").text,
+                              node);
+}
+
+/* Whether they have the service, and what they run, is not known here. */
+static void note_offline(const struct view *v, FILE *f, const char *prefix) {
+        const json_t *offline = json_object_get(v->status, "offline");
+
+        for (size_t i = 0; i < json_array_size(offline); i++) {
+                const json_t *node = json_array_get(offline, i);
+                cleanup_free char *name = cli_shown(cli_text(node, "name"));
+                (void)fprintf(f,
+                              "%snode %" PRIu64
+                              " (%s) is offline, and gets no changes until it returns\n",
+                              prefix, cli_number(node, "node"), name);
+        }
+}
+
+static json_t *describe_offline(const struct view *v) {
+        const json_t *offline = json_object_get(v->status, "offline");
+        json_t *nodes = json_array();
+
+        for (size_t i = 0; i < json_array_size(offline); i++) {
+                const json_t *node = json_array_get(offline, i);
+                (void)json_array_append_new(nodes, json_pack("{sIss}", "node",
+                                                             (json_int_t)cli_number(node, "node"),
+                                                             "name", cli_text(node, "name")));
+        }
+        return nodes;
+}
+
 static void print_failure(FILE *f, const char *prefix, const struct failure *failure) {
         g_autofree char *text = failure_text(failure);
         g_auto(GStrv) lines = g_strsplit(failure->output, "\n", -1);
@@ -47,6 +88,7 @@ static void print_failure(FILE *f, const char *prefix, const struct failure *fai
                 cleanup_free char *safe = cli_shown(*line);
                 (void)fprintf(f, "    %s\n", safe);
         }
+        print_taken_back(f, &failure->taken_back);
 }
 
 /* Another node's are as its runner last saw them. */
@@ -97,7 +139,8 @@ static json_t *describe(struct view *v) {
 
         FOR_NODES (n, v)
                 (void)json_array_append_new(nodes, describe_node(v, n));
-        return json_pack("{sssoso?}", "service", v->service, "nodes", nodes, "failure",
+        return json_pack("{sssososo?}", "service", v->service, "nodes", nodes, "offline",
+                         describe_offline(v), "failure",
                          failure->present ? failure_describe(failure) : NULL);
 }
 
@@ -143,6 +186,7 @@ static void print_services(const GArray *views) {
                 if (failure_in(v)->present)
                         print_failure(remarks, v->service, failure_in(v));
         }
+        note_offline(&g_array_index(views, struct view, 0), remarks, "");
         table_print(t, stdout);
         table_free(t);
         if (fclose(remarks) == 0)
@@ -440,6 +484,7 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
                 standby += n->report.standby;
         }
         note_local_changes(v, exit != 0);
+        note_offline(v, stderr, "coterie service: note that ");
         if (exit != 0)
                 return exit;
         if (is_same_failure(&w->earlier, failure_in(&w->view)))

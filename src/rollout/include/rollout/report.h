@@ -37,6 +37,13 @@ struct author {
         char name[REPORT_NAME], user[64], program[80], position[48];
 };
 
+/* The files that a revert has changed. */
+struct taken_back {
+        uint64_t count;
+        char name[REPORT_NAME];  /* of the node that made it, whose journal names them all */
+        char paths[REPORT_TEXT]; /* private: as many as fit, safe to show, one per line */
+};
+
 /* A failure that counts against a change. */
 struct failure {
         bool present;
@@ -51,6 +58,7 @@ struct failure {
         char obstacle[400];     /* private: why it was not reverted */
         char after[STATE_TEXT]; /* the change that its revert has made */
         bool finished;          /* all nodes are done with that */
+        struct taken_back taken_back;
 };
 
 struct revert {
