@@ -273,6 +273,11 @@ def it_shows_who_would_lose_access(c):
              f'node2: {LOCAL}/users will lose its ACL',
              f'node3: {LOCAL}/key will be added with owner root:nogroup and mode 0600')
         eq((m.on(2, state), m.shared.exists()), (before, False))
+        m.on(1, 'coterie rule add narrow mode /app file=0640')
+        try:
+            says(m.adopt(status=1), f'node1: {LOCAL}/conf will get mode 0640 instead of 0644')
+        finally:
+            m.on(1, 'coterie rule remove narrow')
         # The group of a file matters only if it may do more or less than others.
         says(m.adopt(), f'node1: {LOCAL}/conf will belong to root:nogroup instead of root:root')
         m.on(3, f'setfacl -m u:nobody:rwx {LOCAL}')
@@ -295,6 +300,10 @@ def it_writes_nothing_that_fails_the_check_on_some_node(c):
             says(m.adopt('--all --yes', 1), 'would fail once its files are in /mnt/app', 'same')
             eq((m.shared.exists(), m.definitions()), (False, before))
             m.on(node, f'{check} && rm {LOCAL}/include')
+        m.define(2, 'other', 'path = /mnt/app\ncheck = test ! -e /mnt/app/conf\nreload = true\n')
+        says(m.adopt('--all --yes', 1), 'the service other would fail')
+        (m.dir / '2/other.conf').unlink()
+        eq(m.shared.exists(), False)
         m.on(3, f'echo same >>{LOCAL}/conf')  # a node that the adoption repairs
         m.adopt('--all --yes')
         m.on(3, check)
@@ -322,7 +331,7 @@ def links_within_the_directory_stay_within_the_tree(c):
 
         m.on(1, f'ln -s {LOCAL}/all/site "/mnt/app/on/of 0.4.0" && coterie service wait app')
         advice = m.advice(2)
-        says(advice, f'/mnt/app/on/of 0.4.0 leads to the local {LOCAL}/all/site')
+        says(advice, '/mnt/app/on/of 0.4.0', f'leads to the local {LOCAL}/all/site')
         m.on(2, advice.split('`')[1] + ' && coterie service wait app')
         eq((os.readlink(m.shared / 'on/of 0.4.0'), m.advice(2)), ('../all/site', ''))
 

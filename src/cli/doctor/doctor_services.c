@@ -109,9 +109,12 @@ static void check_link(struct doctor *d, const char *service, const char *target
                 return;
         g_autofree char *from = g_shell_quote(relative), *to = g_shell_quote(link);
         g_autofree char *remedy = g_strdup_printf("run `ln -sfn -- %s %s`", from, to);
-        found(d, LEVEL_ADVICE, "service", remedy,
-              "%s: %s leads to the local %s, so an edit through it misses the tree", service, link,
-              text);
+        cleanup_free char *shown = cli_shown(link);
+        cleanup_free char *end = cli_shown(text);
+        found(d, LEVEL_ADVICE, "service",
+              g_utf8_validate(remedy, -1, NULL) ? remedy : "make the symlink relative",
+              "%s: %s leads to the local %s, so an edit through it misses the tree", service, shown,
+              end);
 }
 
 static void check_links(struct doctor *d, const struct view *v, const struct definition_target *t) {

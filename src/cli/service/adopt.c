@@ -32,8 +32,9 @@ struct adoption {
         const struct cli *cli;
         struct adopt_node here;
         json_t *request;
-        struct plan *plan; /* fills the tree; NULL: that has the files */
-        json_t *planned;   /* the plan's files */
+        struct plan *plan;         /* fills the tree; NULL: that has the files */
+        json_t *planned;           /* the plan's files */
+        struct rule_shaper *rules; /* they may give those other owners and modes */
         struct member members[REPL_MEMBERS_MAX];
         size_t n;
         bool asks; /* something that was shown needs the user's consent */
@@ -47,6 +48,7 @@ static void adoption_done(struct adoption *a) {
                 json_decref(m->survey);
         }
         plan_free(a->plan);
+        rule_shaper_free(a->rules);
         json_decref(a->planned);
         json_decref(a->request);
         adopt_node_done(&a->here);
@@ -73,7 +75,7 @@ static json_t *ask(struct adoption *a, const struct member *m, const char *step)
 
         (void)json_object_update_missing(request, a->request);
         if (strcmp(step, "survey") == 0 && is_up_to_date(m))
-                (void)json_object_set_new(request, "copy", adopt_trial_pack(a->plan));
+                (void)json_object_set_new(request, "copy", adopt_trial_pack(a->plan, a->rules));
         if (m->remote)
                 reply = remote_ask(m->remote, json_incref(request));
         else if (report(a, adopt_node_serve(a->cli, request, reply)) != 0)
@@ -169,6 +171,7 @@ static int plan_copy(struct adoption *a) {
         a->plan = plan_new(a->cli, n->root, (struct plan_options){0});
         plan_cover(a->plan, n->path, NULL);
         a->planned = json_object();
+        a->rules = rule_shaper_new();
         int exit =
                 n->draft.is_link ? 0 : report(a, adopt_node_read(n, excluded, a->planned, a->plan));
         if (exit == 0 && json_object_size(a->planned) <
@@ -178,7 +181,7 @@ static int plan_copy(struct adoption *a) {
                         g_strdup_printf(
                                 "%s is missing or empty, and so is %s; install the service, or name its DIRECTORY",
                                 n->draft.local, n->draft.path));
-        return exit ?: report(a, refuse_exposure(n)) ?: plan_dry_run(a->plan);
+        return exit ?: report(a, refuse_exposure(n)) ?: plan_dry_run(a->plan) ?: submit_load_rules(a->cli, a->rules);
 }
 
 /* The addresses come from the local corosync.conf, which only root can have written. */

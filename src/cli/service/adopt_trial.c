@@ -10,6 +10,7 @@
 #include "base/program.h"
 #include "common/progress.h"
 #include "rollout/command.h"
+#include "rollout/paths.h"
 #include "rollout/preview.h"
 #include "rollout/target.h"
 
@@ -25,15 +26,16 @@ static json_t *pack_bytes(const void *bytes, size_t len) {
         return json_string(text);
 }
 
-json_t *adopt_trial_pack(struct plan *plan) {
+json_t *adopt_trial_pack(struct plan *plan, struct rule_shaper *rules) {
         g_autoptr(GArray) entries = plan ? plan_entries(plan) : NULL;
         json_t *copy = json_array();
 
         for (guint i = 0; entries && i < entries->len; i++) {
                 const struct txn_entry *e = &g_array_index(entries, struct txn_entry, i);
-                const struct txn_node *n = &e->node;
+                struct txn_node shaped = e->node, *n = &shaped;
                 if (e->action != TXN_PUT)
                         continue;
+                (void)rule_shape(rules, e->path, n); /* the plan's dry run has passed the rules */
                 (void)json_array_append_new(
                         copy, json_pack("{sosIsIsIsIsoso}", "path",
                                         pack_bytes(e->path, strlen(e->path) + 1), "set",
@@ -104,6 +106,34 @@ static void put_text(json_t *result, const char *key, char *owned) {
                 (void)json_object_set_new(result, key, json_string(valid));
 }
 
+/* The other services that read this part of the tree must go on passing their checks. */
+static char *show_copy_to_all(const struct adopt_node *n, const json_t *copy) {
+        g_autoptr(GPtrArray) all = definitions_load(), passing = g_ptr_array_new();
+
+        for (guint i = 0; all && i < all->len; i++) {
+                const struct definition *d = all->pdata[i];
+                json_auto_t *paths = NULL;
+                if (d->problem || strcmp(d->name, n->draft.definition->name) == 0)
+                        continue;
+                g_free(paths_resolve(d, n->mountpoint, &paths)); /* its runner reports it */
+                if (!paths_overlap(paths, n->path))
+                        continue;
+                g_autofree char *failure = run_check(d);
+                if (!failure)
+                        g_ptr_array_add(passing, all->pdata[i]);
+        }
+        char *problem = show_copy(n, copy);
+        for (guint i = 0; !problem && i < passing->len; i++) {
+                const struct definition *d = passing->pdata[i];
+                g_autofree char *failure = run_check(d);
+                if (failure)
+                        problem = g_strdup_printf(
+                                "the service %s would fail with these files in %s: its check %s; nothing was changed",
+                                d->name, n->draft.path, failure);
+        }
+        return problem;
+}
+
 static char *try_out(const struct trial *t, json_t *result) {
         const struct adopt_node *n = t->node;
         const struct definition *d = n->draft.definition;
@@ -111,7 +141,7 @@ static char *try_out(const struct trial *t, json_t *result) {
         json_t *changes = json_object_get(result, "changes");
         g_autoptr(GTree) files = NULL;
         TARGET_PLAN(plan);
-        char *problem = copies ? show_copy(n, t->copy) : NULL;
+        char *problem = copies ? show_copy_to_all(n, t->copy) : NULL;
 
         if (problem || (problem = target_take(d, n->mountpoint, true, &files)))
                 return problem;
