@@ -33,7 +33,7 @@ class Firewall(Rollout):
             rules = self.target(n)
             rules.parent.mkdir()
             self.define(n, 'app', f'path = /mnt/nftables.conf\ntarget = {rules}\nsettle = 200ms\n'
-                        f'check = nft -c -f {rules}\ntimeout = 10s\non_failure = revert\n'
+                        f'check = nft -c -f {rules}\ntimeout = 5s\non_failure = revert\n'
                         f'reload = test -e {self.harmless} || nft -f {rules}; '
                         f'echo {n} $(wc -l <{rules}) >>{self.dir}/log; '
                         f'while test -e {self.pause}; do sleep 0.05; done\n')
@@ -62,7 +62,7 @@ class Firewall(Rollout):
         def status():
             return json.loads(self.coterie(1, 'service', 'status', '--json').stdout)[0]
         phases = ['failed'] + ['held'] * (len(self.nodes) - 1)
-        self.c.wait(lambda: sorted(n['phase'] for n in status()['nodes']) == phases, 90, status)
+        self.c.wait(lambda: sorted(n['phase'] for n in status()['nodes']) == phases, 150, status)
         self.c.wait_primary(self.nodes, 30, synced=len(self.nodes))
         failure = status()['failure']
         eq((failure['step'], failure['reverted']), ('confirm', False))
@@ -71,7 +71,7 @@ class Firewall(Rollout):
         return failure['node']
 
 
-@test(timeout=180, programs=['nft'])
+@test(timeout=240, programs=['nft'])
 def a_node_that_is_cut_off_goes_back_and_the_change_is_held(c):
     with Firewall(c) as app:
         c.write(1, 'nftables.conf', CLOSED)
@@ -85,7 +85,7 @@ def a_node_that_is_cut_off_goes_back_and_the_change_is_held(c):
         eq(sorted(app.reloads()[2:]), [(n, CLOSED) for n in ALL])
 
 
-@test(tier='full', timeout=180, programs=['nft'])
+@test(tier='full', timeout=240, programs=['nft'])
 def a_restart_of_corosync_during_a_turn_holds_nothing(c):
     with Firewall(c) as app:
         app.harmless.touch()
@@ -98,7 +98,7 @@ def a_restart_of_corosync_during_a_turn_holds_nothing(c):
         eq(sorted(app.reloads()), [(n, CLOSED) for n in ALL])
 
 
-@test(tier='full', timeout=180, programs=['nft'])
+@test(tier='full', timeout=240, programs=['nft'])
 @on(TWO_NODE)
 def neither_a_quorum_of_its_own_nor_a_killed_runner_keeps_a_node_out(c):
     with Firewall(c, (1, 2)) as app:

@@ -400,6 +400,8 @@ static void start_runner(struct machine *m) {
         m->context.uc_stack = (stack_t){.ss_sp = m->stack, .ss_size = STACK_SIZE};
         m->context.uc_link = &m->world->context;
         makecontext(&m->context, run_runner, 0);
+        m->context.uc_stack =
+                (stack_t){0}; /* or ASan clears the whole stack's state at each switch */
         m->is_killed = false;
         m->wake_ms = m->world->now_ms + 1000;
 }
