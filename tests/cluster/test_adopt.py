@@ -12,7 +12,7 @@ import releases
 from harness import eq, group_options, test
 from rollout import ALL, Rollout
 
-group_options(__name__, seconds=40, labels=['asan-nightly'])
+group_options(__name__, seconds=70, labels=['asan-nightly'])
 
 # ssh NODE COMMAND. Addresses end in the id. It keeps our PID namespace, so that it can be nested.
 SSH = '''#!/bin/sh
@@ -380,3 +380,16 @@ def definitions_that_differ_are_named_and_replaced_on_request(c):
         eq('password' in said, False, said)
         eq([path.stat().st_mode & 0o777 for path in m.dir.glob('[123]/app.conf')], [0o600] * 3)
         eq((len(set(m.definitions())), m.advice(1)), (1, ''))
+
+
+@test(timeout=400)
+def an_example_is_no_other_definition_than_that_of_0_4_0(c):
+    with Machines(c) as m:
+        old = m.dir / 'bin2'
+        old.symlink_to(releases.programs(c.bin.parent, '0.4.0'))
+        with m.failing('show', 2):  # so it does not wait for a health test that cannot pass
+            m.on(2, f'rm -rf /mnt/nginx; coterie service adopt nginx {LOCAL}')
+        m.on(2, 'systemctl restart')
+        c.wait(lambda: 'node2' in m.on(3, 'coterie service status'), 30, 'its report')
+        said = m.on(3, f'coterie service adopt nginx {LOCAL} --dry-run')
+        eq('differs' in said, False, said)

@@ -252,10 +252,10 @@ static char *survey(const struct cli *cli, const struct adopt_node *n, const jso
         if (!json_object_get(request, "copy"))
                 return list_files(n, request, reply);
         (void)json_object_set_new(reply, "changes", json_array());
-        return d->is_adopted && adopt_peers_is_at_rest(cli, n)
-                       ? NULL
-                       : adopt_trial_run(n, json_object_get(request, "copy"),
-                                         json_object_get(reply, "changes"));
+        if (d->is_adopted && adopt_peers_is_at_rest(cli, n))
+                return d->updates_reload ? adopt_trial_check(n) : NULL;
+        return adopt_trial_run(n, json_object_get(request, "copy"),
+                               json_object_get(reply, "changes"));
 }
 
 /* Commands may hold passwords, so the copy of a private definition is private too. */

@@ -40,22 +40,33 @@ char *adopt_peers_refuse_guess(const struct cli *cli, const struct adopt_node *n
                 name, d->path, name);
 }
 
+/* What a node of version 0.4.0 would report if it had been given the draft. */
+static struct definition_digests digests_of_0_4(const struct adopt_node *n) {
+        g_autoptr(GString) text = g_string_new(n->draft.old_offer);
+        g_autofree char *mount = g_strconcat(n->mountpoint, "/", NULL);
+
+        (void)g_string_replace(text, USUAL_MOUNT "/", mount, 0);
+        FILE *f = fmemopen(text->str, text->len, "r");
+        POST(f != NULL);
+        struct definition *old = definition_parse(n->draft.definition->name, n->draft.file, f);
+        const struct definition_digests digests = definition_digests_of(old);
+        (void)fclose(f); /* only read */
+        definition_free(old);
+        return digests;
+}
+
 char *adopt_peers_other_definition(const struct cli *cli, const struct adopt_node *n) {
-        struct definition mirrors = *n->draft.definition; /* as version 0.4.0 would have it */
+        const struct definition_digests old = digests_of_0_4(n);
         char digest[STATE_TEXT];
 
         VIEW(v, cli, n);
         definition_digest(n->draft.definition, n->mountpoint, digest);
-        for (size_t i = 0; i < mirrors.n_targets; i++)
-                mirrors.targets[i].merges = false;
         FOR_NODES (peer, &v) {
                 const struct report *r = &peer->report;
-                if (peer->self)
-                        continue;
-                if (r->definition[0]
-                            ? strcmp(r->definition, digest) != 0
-                            : r->targets[0] && strcmp(definition_digests_of(&mirrors).commands,
-                                                      r->commands) != 0)
+                const bool differs =
+                        r->definition[0] ? strcmp(r->definition, digest) != 0
+                                         : r->targets[0] && strcmp(r->commands, old.commands) != 0;
+                if (differs && !peer->self)
                         return g_strdup(peer->name);
         }
         return NULL;
