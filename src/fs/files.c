@@ -1,6 +1,5 @@
 /* files.c: open files. */
 #include "internal.h"
-#include "lock/reclaim.h"
 #include "lock/survivors.h"
 #include "write/page_merge.h"
 
@@ -212,8 +211,7 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                 sequence_written(h, offset, p, n, error);
         if (writeback && error < 0) { /* the kernel would go on showing the page, and take it for clean */
                 sequence_fail(h->node, h->sequence, "a page of its mapping could not be written back");
-                mapping_lost_write(h->node);
-                reclaims_review(fs);
+                mapping_lost_stores(h->node);
                 backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, h->node->ino);
         }
         if (error < 0)

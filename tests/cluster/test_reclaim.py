@@ -169,6 +169,28 @@ def a_second_instance_that_waits_on_the_node_stays_second(c):
         eq(c.wait_ended(second, 'the second instance'), os.EX_OK)
 
 
+@test(timeout=120)
+def sqlite_loses_no_row_when_its_shared_memory_is_lost(c):
+    """The quorum is lost, so nobody releases node 3's locks, but its pages cannot be sent."""
+    c.wait_primary(ALL, 30, synced=3)
+    with ExitStack() as stack:
+        do = actor(c, stack)
+        eq([do(line) for line in (OPEN_WAL.format('alone.db'), *[INSERT] * 5)], ['ok'] * 6)
+        eq(do('g = open("/mnt/alone.db-shm")'), 'ok')
+        for node in (1, 2):
+            c.script('kill', node, 'corosync')
+        c.wait(lambda: c.is_refused(3), 30, 'node 3 is read-only')
+        eq(do('os.fsync(g.fileno())'), 'EROFS')
+        c.script('start', 1, 'corosync')
+        c.wait_primary((1, 3), 60, synced=2)
+        c.script('start', 2, 'corosync')
+        c.wait_primary(ALL, 60, synced=3)
+        assert do(INSERT).startswith('SQLITE_') and '/alone.db-shm' in fenced(c), fenced(c)
+        do('db.close(); g.close(); sys.exit()')
+    c.wait(lambda: not held(c, 1), 10, 'the locks have ended with their process')
+    eq(count_rows(c, 1, 'alone.db'), 5)
+
+
 @test(timeout=240)
 def beside_nodes_of_0_4_0(c):
     with released(c, build_release(c, '0.4.0')):

@@ -491,6 +491,21 @@ void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id) {
                 log_loss(t, id);
 }
 
+void grants_lost_file(struct fs *fs, uint64_t ino) {
+        GHashTableIter iter;
+        gpointer key = NULL;
+
+        HOLD(&fs->handles_lock);
+        g_hash_table_iter_init(&iter, fs->grants->all);
+        while (g_hash_table_iter_next(&iter, &key, NULL)) {
+                struct grant *g = key;
+                if (g->id.ino != ino)
+                        continue;
+                lose(fs, g);
+                guards_lost(fs, g->id);
+        }
+}
+
 /* A range counts only if the old table had it: a restored grant may claim more than it ever had. */
 static bool has_shrunk(struct fs *fs, const struct grant *g, const struct state *now,
                        const struct state *old, bool downgrading) {

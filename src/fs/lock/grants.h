@@ -102,6 +102,7 @@ GArray *grants_list_lost(struct fs *fs); /* struct lost_grant; the caller's */
 
 /* The cluster has taken the lock away. With the state's lock. */
 void grants_lost(struct fs *fs, const struct tree *t, struct lock_id id);
+void grants_lost_file(struct fs *fs, uint64_t ino); /* all on it, though the table keeps them */
 /* Another history was taken over. `downgrading` has the struct lock_id of unanswered requests for
  * shared locks, which that history may have applied. With the state's lock. */
 void grants_replaced(struct fs *fs, const struct state *s, const struct state *old,

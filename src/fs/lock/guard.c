@@ -133,6 +133,10 @@ static bool guard_has(const struct fs_guard *g, struct lock_id id) {
         return lock_ids_have(g->locks, id);
 }
 
+bool guard_has_stores(const struct fs_guard *g) {
+        return g && guard_has(g, (struct lock_id){.ino = g->ino, .owner = MAPPING_OWNER});
+}
+
 void guard_merge(struct fs_guard **into, const struct fs_guard *from) {
         if (!from)
                 return;

@@ -474,7 +474,7 @@ GArray *mapping_reclaimable(struct fs *fs, uint64_t ino) {
         const struct mapping m = n ? mapping_of(n) : (struct mapping){0};
         const struct range r = {MAPPING_CLAIMED, m.stored ? MAPPING_STORED : MAPPING_CLAIMED, true};
 
-        if (m.claimed == 0 || m.blocked || m.lost_write || m.forfeited ||
+        if (m.claimed == 0 || m.blocked || m.forfeited ||
             !claim_of(fs, ino).enabled)
                 return NULL;
         return g_array_append_vals(g_array_new(FALSE, FALSE, sizeof(r)), &r, 1);
@@ -485,12 +485,19 @@ void mapping_forfeit(struct fs *fs, uint64_t ino) {
         if (!n)
                 return;
         HOLD(&n->lock);
-        n->mapping.forfeited = n->mapping.stored;
+        n->mapping.forfeited = n->mapping.forfeited || n->mapping.stored;
 }
 
-void mapping_lost_write(struct node *n) {
-        HOLD(&n->lock);
-        n->mapping.lost_write = n->mapping.lost_write || n->mapping.stored;
+void mapping_lost_stores(struct node *n) {
+        (void)pthread_mutex_lock(&n->lock);
+        const bool is_news = n->mapping.claimed > 0 && !n->mapping.forfeited;
+        n->mapping.forfeited = n->mapping.claimed > 0;
+        (void)pthread_mutex_unlock(&n->lock);
+        if (!is_news)
+                return;
+        grants_lost_file(n->fs, n->ino);
+        reclaims_review(n->fs);
+        locks_lost(n->fs);
 }
 
 static bool is_mapped_elsewhere(struct fs *fs, uint64_t ino) {

@@ -45,8 +45,7 @@ struct mapping {
         bool announcing;          /* MAPPING_STORED is being taken */
         bool saw_stores;          /* another node stored while direct handles were open */
         bool blocked;             /* see block_if_abandoned */
-        bool lost_write;          /* of the file, since it has stored */
-        bool forfeited;           /* it had stored and lost the claim, whatever the table says */
+        bool forfeited;           /* it has lost stores or their claim, whatever the table says */
 };
 
 enum open_kind {
@@ -69,11 +68,13 @@ void mapping_rejoined(struct node *n);
 GArray *mapping_reclaimable(struct fs *fs, uint64_t ino);
 bool mapping_has_foreign_locker(struct fs *fs, uint64_t ino); /* a record lock of another node */
 void mapping_forfeit(struct fs *fs, uint64_t ino); /* it will not; the state's lock may be held */
-void mapping_lost_write(struct node *n);
+/* A page could not be written back, so the shared memory has gone back to an older content. Programs
+ * cannot notice that: the claim is forfeited, and the holders of locks on the file are fenced. */
+void mapping_lost_stores(struct node *n);
 /* Whether stores are accepted, and kept, while the node is away. The kernel cannot keep a page
  * whose write-back fails, and the claim is likely to come back. The node's lock is held. */
 static inline bool mapping_keeps_stores(const struct mapping *m) {
-        return m->stored && !m->announcing && !m->forfeited && !m->lost_write;
+        return m->stored && !m->announcing && !m->forfeited;
 }
 /* Other nodes may not know yet that this one has stored. */
 bool mapping_is_announcing(struct node *n);

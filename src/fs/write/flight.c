@@ -453,8 +453,8 @@ static void content_answered(struct flight *f, const struct op_result *r) {
                 const bool lost = r->error != -EIO || !f->in_tree;
                 fail_sequences(f, r->error);
                 guard_answered(f->guard, lost);
-                if (lost)
-                        mapping_lost_write(n);
+                if (lost && guard_has_stores(f->guard))
+                        mapping_lost_stores(n);
                 reclaims_review(fs);
         }
         bool moved = (f->op.write.flags & WRITE_APPEND) && r->offset != f->kernel_offset;

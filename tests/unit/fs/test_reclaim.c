@@ -325,6 +325,28 @@ START_TEST(a_mapping_goes_on_unless_another_node_used_the_file) {
 }
 END_TEST
 
+/* The node was never excluded. 0: it is the first store, which is refused at once. */
+START_TEST(a_lost_store_fences_those_who_rely_on_the_mapping) {
+        struct scene s = scene_in_cluster();
+
+        ck_assert_int_eq(lock_range(&s, F_RDLCK, 0, 0), 0);
+        if (_i == 1)
+                ck_assert_int_eq(store(&s, "one"), 0);
+        s.k->refuse = s.k->not_writable = -EROFS;
+        ck_assert_int_eq(store(&s, "two"), _i == 0 ? -EROFS : 0);
+        ck_assert_int_lt(do_fsync(s.k, s.data, s.data_fh), 0);
+        s.k->refuse = s.k->not_writable = 0;
+        ck_assert_int_eq(lock_range(&s, F_WRLCK, 1, 1), -ENOLCK);
+        ck_assert_int_eq(mkdir_as(&s, &child, "refused"), -EIO);
+        do_release(s.k, s.data, s.data_fh);
+        s.data_fh = open_as(&s, &root_caller, s.data);
+        ck_assert_int_eq(lock_range(&s, F_WRLCK, 1, 1), 0);
+        ck_assert_int_eq(store(&s, "new"), 0);
+        ck_assert_int_eq(mkdir_as(&s, &child, "made"), 0);
+        fake_free(s.k);
+}
+END_TEST
+
 static Suite *suite_reclaim(void) {
         const TTest *const tests[] = {locks_that_nobody_took_come_back_as_they_were,
                                       a_move_that_the_holder_has_worked_past_does_not_count,
@@ -342,6 +364,7 @@ static Suite *suite_reclaim(void) {
         tcase_add_loop_test(c, a_second_exclusion_before_the_answer_is_noticed, 0, 2);
         tcase_add_loop_test(c, a_mapping_goes_on_unless_another_node_used_the_file, 0,
                             N_MAPPED_CASES);
+        tcase_add_loop_test(c, a_lost_store_fences_those_who_rely_on_the_mapping, 0, 2);
         suite_add_tcase(s, c);
         return s;
 }
