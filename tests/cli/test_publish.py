@@ -178,6 +178,13 @@ def a_new_file_stays_as_private_as_it_is(t):
     (s.target / 'keys/new').chmod(0o600)
     publish(s, '--new')
     eq([attributes(s.app / name)[2] for name in ('keys/new', 'closed')], [0o600, 0o700])
+    write(s.app, {'open/old': 'public'})
+    with s.runner():
+        s.wait()
+    (s.target / 'open').chmod(0o700)
+    (s.target / 'open/old').write_text('SECRET')
+    says(publish(s, status=1), 'open/old: only a local directory')
+    eq((s.app / 'open/old').read_text(), 'public')
 
 
 @test

@@ -12,7 +12,9 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failed=0 checks=0
 layers=()
-for dir in "$source_dir"/src/*/; do layers+=("$(basename "$dir")"); done
+for dir in "$source_dir"/src/*/; do
+  [[ -z $(find "$dir" -name '*.c') ]] || layers+=("$(basename "$dir")")
+done
 
 complain() {
   echo "planted: $*" >&2

@@ -82,7 +82,7 @@ static char *find_source(const struct publication *p, const struct target_change
         return *ret ? NULL : disk_refusal(c->path, IN_TREE_TOO);
 }
 
-/* --- who may read a new file */
+/* --- who may read a published file */
 
 /* Of the group's and the others' read permission, what a directory lets through. */
 static uint32_t passable(uint32_t mode, gid_t gid, const struct txn_node *file) {
@@ -91,14 +91,15 @@ static uint32_t passable(uint32_t mode, gid_t gid, const struct txn_node *file) 
         return mode & S_IXGRP && gid == file->gid ? S_IRGRP : 0;
 }
 
-/* The directories that also hold the mount point do not count. In the tree, one that is yet to be
- * published is like the local one. */
-static uint32_t readers(const struct publication *p, const char *path,
+/* The directories above `top` do not count, nor those that also hold the mount point. In the tree,
+ * one that is yet to be published is like the local one. */
+static uint32_t readers(const struct publication *p, const char *path, const char *top,
                         const struct txn_node *file) {
         g_autofree char *at = g_path_get_dirname(path);
         uint32_t bits = file->mode & (file->gid == getegid() ? S_IROTH : S_IRGRP | S_IROTH);
 
-        for (; at[0] && !path_is_below(p->mountpoint, at); *strrchr(at, '/') = '\0') {
+        for (; at[0] && resolve_below(top, at) && !path_is_below(p->mountpoint, at);
+             *strrchr(at, '/') = '\0') {
                 const char *source = resolve_below(p->mountpoint, at);
                 const struct target_change *c =
                         source ? g_hash_table_lookup(p->sources, source) : NULL;
@@ -108,11 +109,15 @@ static uint32_t readers(const struct publication *p, const char *path,
         return bits;
 }
 
+/* For a file that the tree has already, the directories above the target have never counted. */
 static char *refuse_exposure(const struct publication *p, const char *path, const char *source,
-                             const struct txn_node *node) {
+                             const struct txn_node *node, bool is_new) {
+        const char *below = "";
+        const char *top =
+                is_new ? "" : selection_target(p->selection->definition, path, &below)->local;
         g_autofree char *shared = g_strconcat(p->mountpoint, source, NULL);
 
-        if (!S_ISREG(node->mode) || !(readers(p, shared, node) & ~readers(p, path, node)))
+        if (!S_ISREG(node->mode) || !(readers(p, shared, "", node) & ~readers(p, path, top, node)))
                 return NULL;
         return disk_refusal(path, "only a local directory keeps users from reading it, and the "
                                   "tree would not; run `chmod go=` on it, or on its directory in "
@@ -189,7 +194,7 @@ static int publish_file(struct publication *p, const struct target_change *c) {
         if (problem || (problem = refuse_file(p, c, &local.node, &shared.node)))
                 return refuse(p, problem);
         const struct txn_node node = published_node(c, &local.node, &shared.node);
-        if (!shared.node.mode && (problem = refuse_exposure(p, c->path, source, &node)))
+        if ((problem = refuse_exposure(p, c->path, source, &node, !shared.node.mode)))
                 return refuse(p, problem);
         return plan_want_instead(p->plan, source, &shared.node, &node);
 }
