@@ -15,7 +15,7 @@ full="bindfs bpftrace corosync-qdevice corosync-qnetd git gnuplot-nox jq libacl1
       ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof lsyncd mercurial
       moreutils nano openssh-client openssh-server openssl patch perl quilt rcs stow subversion sudo time tree ucf unison unzip vim-tiny zip
       apache2-bin apache2-data apache2-utils bind9-host bind9-utils dbus
-      age btrfs-progs bzip2 restic rrdcached rrdtool strace xz-utils
+      age btrfs-progs bzip2 certbot cron pebble restic rrdcached rrdtool strace xz-utils
       clang clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
 nightly="cppcheck haproxy lintian qemu-system-x86 spin"
 
