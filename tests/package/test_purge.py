@@ -57,7 +57,8 @@ def pack(work, name):
     (work / name / 'DEBIAN').mkdir(parents=True)
     (work / name / 'DEBIAN').chmod(0o755)
     (work / name / 'DEBIAN/control').write_text(CONTROL % name)
-    shutil.copy(SCRIPTS[name], work / name / 'DEBIAN')
+    if name in SCRIPTS:
+        shutil.copy(SCRIPTS[name], work / name / 'DEBIAN')
     roots.run('dpkg-deb', '-Znone', '-b', work / name)
     return work / (name + '.deb')
 
