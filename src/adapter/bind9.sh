@@ -33,13 +33,13 @@ bind9_has() {
 }
 
 bind9_reload() {
-        local zones zone class view type
+        local zones zone class rest
         SERIALS=$(bind9_checkconf -z | sed 's/$/ /; s,^zone \./,zone /,')
         zones=$(bind9_checkconf -l) || fail "$zones"
         rndc reload || refused "journalctl -u $UNIT"
-        while read -r zone class view type; do
-                [[ $type = @(master|primary) ]] || continue
-                within 10 bind9_has "$zone" "$class" "$view" ||
+        while read -r zone class rest; do # the view, whose name may have spaces, and the type
+                [[ $rest = *\ @(master|primary) && $rest != *' in-view '* ]] || continue
+                within 10 bind9_has "$zone" "$class" "\"${rest% *}\"" ||
                         fail "named has not loaded the zone $zone: $STATUS; see journalctl -u $UNIT"
         done <<<"$zones"
 }

@@ -13,7 +13,7 @@ from hosts import SOURCE, TREE
 from network import FACTOR, Network, Node, on_all
 from roots import Tests, group_options, need_programs, test
 
-group_options(__name__, steps=True, seconds=180)
+group_options(__name__, steps=True, seconds=300)
 
 PAGE = manual.sections((manual.GUIDE / 'services.md').read_text())
 DEFINITIONS = '/etc/coterie/services.d'
@@ -41,14 +41,17 @@ def check_logins(one: Node, two: Node) -> None:
     two.run('ssh -o BatchMode=yes one.example.org true')
 
 
-def fails(node: Node, example: Example, path: str, lines: str, cause: str) -> None:
+def fails(net: Network, example: Example, path: str, lines: str, cause: str) -> None:
     """Adds lines that must fail the rollout for that cause, and takes them out again."""
+    node = net.nodes['one']
     before = node.run(f'cat {TREE}/{path}')
     put = f"coterie put {TREE}/{path} <<'END'\n{before}"
     node.run(f'{put}{lines}\nEND')
     said = example.wait(node, 1)
     assert re.search(cause, said), said
     assert lines in node.run(f'cat {TREE}/{path}'), 'the change was not held'
+    for name in example.runs_on:  # a service that has exited is started with its last good files
+        eventually(net.nodes[name], example.question, 'release3')
     node.run(put + 'END')
     example.wait(node)
 
@@ -100,7 +103,7 @@ def a_typo_is_refused_or_held(net: Network, one: Node, two: Node) -> None:
 def a_refused_reload_fails_the_rollout(net: Network, one: Node, two: Node) -> None:
     def refuse(example: Example) -> None:
         if example.refusal:
-            fails(one, example, *example.refusal, 'has refused the reload|does not listen on port')
+            fails(net, example, *example.refusal, 'has refused the reload|does not listen on port')
         else:  # sudo has no reload, but would skip this file
             one.run(f'chown nobody {TREE}/{example.file}')
             assert 'wrong owner' in example.wait(one, 1)
@@ -122,7 +125,7 @@ def nginx_takes_444_and_another_spelling_of_its_pid_file(net: Network, one: Node
     nginx.wait(one)
     one.run('curl --noproxy "*" http://localhost/', 52)
     assert one.run('cat /run/nginx.pid') == master
-    fails(one, nginx, nginx.file, f'server {{ listen {BUSY}; }}', 'has refused the reload')
+    fails(net, nginx, nginx.file, f'server {{ listen {BUSY}; }}', 'has refused the reload')
 
 
 def named_must_read_and_load_its_zones(net: Network, one: Node) -> None:
