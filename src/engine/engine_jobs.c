@@ -303,6 +303,28 @@ void engine_found(struct engine *e, const uint8_t cluster_id[CLUSTER_ID_SIZE], v
         engine_post_queued_call(e, found_call, job);
 }
 
+struct proposal {
+        struct repl_event event;
+        uint32_t nodes[];
+};
+
+static void propose_call(struct engine *e, void *ctx) {
+        cleanup_free struct proposal *p = ctx;
+
+        p->event.now_ms = engine_now_ms(e);
+        if (!atomic_load(&e->failed))
+                engine_step(e, &p->event);
+}
+
+void engine_found_if_needed(struct engine *e, const uint8_t cluster_id[CLUSTER_ID_SIZE], const uint32_t *nodes, size_t n) {
+        struct proposal *p = xmalloc(sizeof(*p) + n * sizeof(*nodes));
+
+        p->event = (struct repl_event){.kind = REPL_FOUND_IF_NEEDED, .found = {.nodes = p->nodes, .n_nodes = n}};
+        memcpy(p->event.found.cluster_id, cluster_id, CLUSTER_ID_SIZE);
+        memcpy(p->nodes, nodes, n * sizeof(*nodes));
+        engine_post_queued_call(e, propose_call, p);
+}
+
 /* --- another sync level */
 
 static errint_t level_run(struct engine *e, struct store_job *job) {

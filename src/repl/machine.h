@@ -11,13 +11,14 @@
  *   nodestatus.c what members say of themselves  stall.c    a ring that makes no progress
  *   closes.c     notices that a writer has closed a file    share.c  writers yield to a newcomer
  *   batch.c     when concurrent writers wait for each other, to share a message
- *   early.c     answers that do not wait for the other members
+ *   early.c     answers that do not wait for the other members    founding.c  one founder among many
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
 #include "order/batch.h"
 #include "base/table.h"
 #include "member/election_info.h"
+#include "member/founding.h"
 #include "variant.h"
 #include "wire.h"
 
@@ -196,6 +197,7 @@ struct repl {
         struct debts *debts;
         struct early *early;
         struct healing *healing; /* NULL: the state is sound */
+        struct founding founding;
         struct state_cell phase;
         const char *reason; /* why not primary */
         char reason_text[256];
@@ -341,6 +343,7 @@ static inline struct member *repl_me(struct repl *r) {
 void repl_move(struct repl *r, enum phase to, const char *reason);
 void repl_move_text(struct repl *r, enum phase to, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 void repl_set_reason(struct repl *r, const char *fmt, ...) __attribute__((format(printf, 2, 3))); /* within the phase */
+static inline bool member_has_history(const struct member *m) { return m->has_state && (m->state.adopted > 0 || m->state.seq > 0); }
 bool repl_is_founded(const struct repl *r);
 uint8_t repl_version_min(const struct repl *r);
 struct repl_effect *repl_effect(struct repl *r, enum repl_effect_kind kind);

@@ -481,6 +481,9 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
         case REPL_FOUND:
                 on_found(r, ev->found.cluster_id);
                 break;
+        case REPL_FOUND_IF_NEEDED:
+                founding_propose(r, ev);
+                break;
         }
 }
 
@@ -533,6 +536,14 @@ uint64_t repl_stable_seq(const struct repl *r) {
         return r->stable;
 }
 
+static bool has_other_tree(const struct repl *r, const struct member *m) {
+        if (!m->has_state || cluster_id_is_none(m->state.cluster_id) || healing_is_observer(&m->state))
+                return false;
+        if (!repl_is_founded(r) || r->healing)
+                return m->aside == ASIDE_FOREIGN;
+        return memcmp(m->state.cluster_id, r->config.cluster_id, sizeof(r->config.cluster_id)) != 0;
+}
+
 void repl_status(const struct repl *r, struct repl_status *ret) {
         *ret = (struct repl_status){
                 .state = state_text(&r->phase),
@@ -550,6 +561,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .n_members = r->n_members,
                 .waiting = r->n_requests + r->n_barriers,
                 .founded = repl_is_founded(r) || r->healing,
+                .founding = r->founding.step == FOUNDING_WRITING,
                 .damaged = r->healing != NULL,
                 .withholds = healing_withholds(r),
                 .weak = r->choice.weak,
@@ -572,6 +584,8 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 ret->members[i].synced = m->synced && r->epoch_active;
                 ret->members[i].expelled = !m->in_round;
                 ret->members[i].damaged = i == r->self ? ret->damaged : healing_is_observer(&m->state);
+                ret->members[i].has_history = member_has_history(m);
+                ret->members[i].other_tree = has_other_tree(r, m);
                 ret->members[i].acked_seq = m->acked;
                 ret->members[i].acked_medium = m->medium;
                 ret->members[i].feature_level_max = m->state.highest;

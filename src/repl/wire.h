@@ -118,7 +118,7 @@ void wire_part_encode(const struct wire_part *p, struct enc *e); /* without the 
 errint_t wire_part_decode(const void *p, size_t n, struct wire_part *ret);
 
 /* ROUND: why u8. EXPEL: u64, bit i: the i-th of the view's members. READMIT, FORGIVE: nothing. */
-enum { ROUND_GAP = 1, ROUND_QUORUM = 2, ROUND_RESTART = 3, ROUND_DIGEST = 4, ROUND_OVERDUE = 5, ROUND_BEHIND = 6, ROUND_WHY_COUNT };
+enum { ROUND_GAP = 1, ROUND_QUORUM = 2, ROUND_RESTART = 3, ROUND_DIGEST = 4, ROUND_OVERDUE = 5, ROUND_BEHIND = 6, ROUND_FOUND = 7, ROUND_WHY_COUNT };
 
 /* CLOSE (closes.c): u8 closed (0 or 1) · u32 node · u64 ino · u64 seq */
 #define CLOSE_NOTICE_SIZE 21u

@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "store/conflict_dir.h"
+#include <glib.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -31,6 +32,17 @@ static void waiting_reason(const struct cluster *cluster, const struct repl_stat
         (void)snprintf(buf, size, "%s" REPL_STALE_REASON, s->stale ? "" : "no quorum: ", nodes);
 }
 
+static void other_trees_reason(const struct cluster *cluster, const struct repl_status *s, char *buf, size_t size) {
+        g_autoptr(GString) nodes = g_string_new(NULL);
+        char label[CLUSTER_LABEL_SIZE];
+
+        for (size_t i = 0; i < s->n_members; i++)
+                if (s->members[i].other_tree)
+                        g_string_append_printf(nodes, "%s%s", nodes->len > 0 ? ", " : "", cluster_label(cluster, s->members[i].node, label));
+        if (nodes->len > 0)
+                (void)snprintf(buf, size, "; nodes with a different tree do not count: %s", nodes->str);
+}
+
 /* Without a connection the transport knows better than the machine why. */
 bool cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
         struct net_cluster_info info = {0};
@@ -55,6 +67,8 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
         else if (own)
                 (void)snprintf(buf, size, "%s%s%s", own, empty ? "; this node is empty and waits for the cluster's tree" : "",
                                empty && !s->repl.any_founded ? "; to create a cluster, run `coterie cluster init` on one node" : "");
+        if (own && s->repl.few_votes)
+                other_trees_reason(cluster, &s->repl, buf + strlen(buf), size - strlen(buf));
         return own != NULL;
 }
 
@@ -101,6 +115,10 @@ void cluster_command(const struct cluster *cluster, struct ctl_call *c) {
         }
         if (!name && strcmp(ctl_call_word(c, 0), "force-quorum") == 0) {
                 absent_force_command(cluster, c);
+                return;
+        }
+        if (name && strcmp(ctl_call_word(c, 0), "init-if-needed") == 0) {
+                founding_command(cluster, c, name);
                 return;
         }
         if (strcmp(ctl_call_word(c, 0), "init") != 0) {

@@ -33,6 +33,7 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
                 set(m, "synced", json_boolean(r->members[i].synced));
                 set(m, "expelled", json_boolean(r->members[i].expelled));
                 set(m, "damaged", json_boolean(r->members[i].damaged));
+                set(m, "other_tree", json_boolean(r->members[i].other_tree));
                 set(m, "feature_level_max", number(r->members[i].feature_level_max));
                 set(m, "acked_sequence", number(r->members[i].acked_seq));
                 set(m, "flushed_sequence", number(r->members[i].acked_medium));
@@ -209,6 +210,7 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
         set(c, "problem", report_text(info.connected ? "" : info.problem));
         set(c, "stepped_out", json_boolean(info.stepped_out));
         set(c, "member", json_boolean(r->founded));
+        set(c, "founding", json_boolean(r->founding));
         set(ring, "node", number(r->ring.node));
         set(ring, "sequence", number(r->ring.seq));
         set(c, "ring", ring);

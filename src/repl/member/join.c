@@ -56,6 +56,7 @@ void join_persisted(struct repl *r, const struct repl_event *ev) {
                         readmit_probed(r, r->now - r->persist_began);
                 }
         }
+        founding_persisted(r);
         catchup_step(r);
         join_persist(r);
 }

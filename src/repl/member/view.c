@@ -55,6 +55,8 @@ void view_ask_round(struct repl *r, unsigned why) {
 
 static void send_state(struct repl *r) {
         const struct quorum_notice *q = view_notice(r);
+        if (r->founding.step == FOUNDING_WRITING) /* another round follows */
+                return;
         /* Catching up applies operations before the promise. If we go on alone, our next epoch must still follow theirs. */
         r->promised = MAX_OF(r->promised, r->state->pos.epoch);
         struct wire_state s = {
@@ -98,6 +100,7 @@ static void round_reset(struct repl *r) {
         }
         r->own_number = r->own_seen = 0;
         nodestatus_round(r);
+        founding_round_ended(&r->founding);
         r->round_told = r->round_unsure = false;
         r->chosen = r->epoch_active = r->forgiven = r->forgive_told = false;
         r->choice = (struct choice){0};
@@ -309,6 +312,7 @@ static void on_state(struct repl *r, size_t from, const struct wire_header *h, c
                 if (r->members[i].in_round && !r->members[i].has_state)
                         return;
         join_chosen(r);
+        founding_states_complete(r);
 }
 
 /* Which messages of a member that is heard belong to this round; false: dropped. */
@@ -358,6 +362,8 @@ static void deliver_here(struct repl *r, size_t from, const struct wire_header *
                 if (len == 1 && *body == ROUND_OVERDUE) /* for everybody the STATEs of the next round are the second ones */
                         r->state_retold = repl_phase(r) == PHASE_COLLECT;
                 view_round(r, view_round_bits(r), "a new round");
+                if (len == 1 && *body == ROUND_FOUND && from == r->self)
+                        founding_round_initiated(&r->founding);
                 break;
         case WIRE_EXPEL:
                 expel_delivered(r, from, body, len);

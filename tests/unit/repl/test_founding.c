@@ -143,10 +143,93 @@ START_TEST(empty_node_joins_and_takes_the_id) {
 }
 END_TEST
 
+static void propose(struct hcluster *c, size_t i) {
+        uint32_t nodes[3];
+        struct repl_event ev = {.kind = REPL_FOUND_IF_NEEDED, .found = {.nodes = nodes, .n_nodes = 3}};
+
+        for (size_t k = 0; k < 3; k++)
+                nodes[k] = (uint32_t)k + 1;
+        memset(ev.found.cluster_id, 'a' + (int)i, 16);
+        hc_step(c, i, &ev);
+}
+
+static void boot_empty(struct hcluster *c) {
+        hc_init(c, 3);
+        for (size_t i = 0; i < 3; i++) {
+                hc_wipe(c, i);
+                hc_boot(c, i);
+        }
+}
+
+static size_t count_trees(const struct hcluster *c) {
+        bool seen[UINT8_MAX + 1] = {true};
+        size_t n = 0;
+
+        for (size_t i = 0; i < 3; i++) {
+                n += !seen[c->nodes[i].cluster_id[0]];
+                seen[c->nodes[i].cluster_id[0]] = true;
+        }
+        return n;
+}
+
+START_TEST(nothing_is_founded_without_every_node) {
+        struct hcluster c;
+        boot_empty(&c);
+        hc_view(&c, HC_SET(0, 1));
+        hc_settle(&c);
+        propose(&c, 0);
+        hc_settle(&c);
+        ck_assert_uint_eq(count_trees(&c), 0);
+        hc_view(&c, ALL3);
+        hc_settle(&c);
+        ck_assert_uint_eq(count_trees(&c), 0); /* the request has not stayed behind */
+        propose(&c, 0);
+        hc_crash(&c, 2); /* between the test and the founding */
+        hc_view(&c, HC_SET(0, 1));
+        hc_settle(&c);
+        ck_assert_uint_eq(count_trees(&c), 0);
+        hc_done(&c);
+}
+END_TEST
+
+/* Requests, messages, slow disks, crashes and new views, in an order that follows from the seed. */
+START_TEST(one_tree_is_founded_in_any_order) {
+        uint64_t random = (uint64_t)_i;
+        struct hcluster c;
+        boot_empty(&c);
+        hc_view(&c, ALL3);
+        for (unsigned step = 0; step < 300; step++) {
+                random = random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+                const size_t i = (random >> 33) % 3, what = (random >> 48) % 100;
+                if (what < 25)
+                        propose(&c, i);
+                else if (what < 88)
+                        (void)hc_deliver(&c, i); /* there may be none */
+                else if (what < 96)
+                        (void)hc_event(&c, i); /* likewise */
+                if (what == 99) {
+                        hc_crash(&c, i);
+                        hc_boot(&c, i);
+                }
+                if (what >= 96)
+                        hc_view(&c, ALL3);
+                ck_assert_uint_le(count_trees(&c), 1);
+        }
+        hc_settle(&c);
+        propose(&c, (size_t)_i % 3);
+        hc_settle(&c);
+        ck_assert_uint_eq(count_trees(&c), 1);
+        ck_assert(c.nodes[0].primary && c.nodes[1].primary && c.nodes[2].primary);
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_founding(void) {
         Suite *s = suite_create("founding");
         TCase *t = tcase_create("founding");
         tcase_add_test(t, forgetful_members_do_not_choose);
+        tcase_add_test(t, nothing_is_founded_without_every_node);
+        tcase_add_loop_test(t, one_tree_is_founded_in_any_order, 0, 200);
         tcase_add_test(t, forgetful_wait_ends);
         tcase_add_test(t, founder_does_not_wait);
         tcase_add_test(t, founder_promises_first);

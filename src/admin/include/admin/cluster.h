@@ -28,6 +28,9 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
 void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error,
                        const char *what);
 void cluster_command(const struct cluster *cluster, struct ctl_call *c);
+/* Tries once, and answers at once; the client repeats the call. The random `token` gives the new
+ * cluster its id, and so tells the client whether it was the one that founded it. */
+void founding_command(const struct cluster *cluster, struct ctl_call *c, const char *token);
 void upgrade_command(const struct cluster *cluster, struct ctl_call *c);
 /* Takes the next step towards a writable node and answers at once; the client repeats the call. */
 void absent_force_command(const struct cluster *cluster, struct ctl_call *c);

@@ -150,6 +150,8 @@ struct engine_level {
 void engine_set_level(struct engine *e, const struct engine_level *level, void (*done)(void *ctx, errint_t error), void *ctx);
 /* This node, which belongs to no cluster, founds one with this id. -EEXIST: it belongs to one already. */
 void engine_found(struct engine *e, const uint8_t cluster_id[CLUSTER_ID_SIZE], void (*done)(void *ctx, errint_t error), void *ctx);
+/* Posts REPL_FOUND_IF_NEEDED. The status shows whether it has had an effect. */
+void engine_found_if_needed(struct engine *e, const uint8_t cluster_id[CLUSTER_ID_SIZE], const uint32_t *nodes, size_t n);
 /* Stop waiting for absent members. Does nothing unless the machine is holding. */
 void engine_force(struct engine *e);
 void engine_set_healing(struct engine *e, const char *obstacle); /* see repl_set_healing */

@@ -68,7 +68,8 @@ enum repl_event_kind {
         REPL_CLOSE_NOTICE, /* close_notice: to be sent */
         REPL_DISK_HUNG,   /* the driver has answered all requests by itself: give them up as in a stall, and refuse new ones */
         REPL_DISK_BACK,   /* disk_back: that is over. If the driver has left the group, it stays out until EFFECT_REJOIN */
-        REPL_FOUND        /* an administrator: this node, which belonged to no cluster, founds one; found.cluster_id is on the medium */
+        REPL_FOUND,       /* an administrator: this node, which belonged to no cluster, founds one; found.cluster_id is on the medium */
+        REPL_FOUND_IF_NEEDED /* found: try once to found a cluster, if all of these nodes are members and none has a tree */
 };
 
 enum repl_request_kind {
@@ -98,7 +99,7 @@ struct repl_event {
                 struct { uint64_t tag; const char *error; /* NULL: success */ } saved;
                 struct { unsigned id; } timer;
                 struct { bool left; uint64_t left_ms; } disk_back;
-                struct { uint8_t cluster_id[16]; } found;
+                struct { uint8_t cluster_id[16]; const uint32_t *nodes; size_t n_nodes; } found;
                 struct close_notice close_notice;
                 struct { const void *data; size_t len; } status; /* core/nodestatus.h, checked; at most NODESTATUS_MAX */
                 struct { uint64_t tag; bool end; errint_t error; struct position pos; const void *head; size_t head_len; const void *payload; size_t payload_len; } log_part;
@@ -272,12 +273,15 @@ struct repl_status {
         struct repl_ring ring;
         size_t n_members;
         struct { uint32_t node, pid; bool synced, expelled, damaged; uint64_t acked_seq, acked_medium;
+                 bool has_history; /* it has had a tree, of whatever cluster */
+                 bool other_tree;  /* it belongs to another cluster than this node or, if this node has none, than most votes */
                  unsigned feature_level_max; /* 0: not known yet */ } members[REPL_MEMBERS_MAX];
         size_t n_slow;
         struct repl_slow slow[REPL_MEMBERS_MAX];
         size_t waiting; /* requests */
         struct repl_progress progress;
         bool founded;   /* belongs to a cluster */
+        bool founding;  /* but the id is not on its disk yet */
         bool any_founded; /* some member does */
         uint8_t cluster_id[16]; /* zeros: none */
         bool damaged;   /* and waits to heal */
