@@ -27,7 +27,10 @@ int cli_fail(const struct cli *cli, int exit, const char *fmt, ...) __attribute_
 int cli_usage(const struct cli *cli, const char *problem);
 /* Says in one line what a command has changed, unless --json was given; returns 0. */
 int cli_done(const struct cli *cli, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Asks for a yes on a terminal. Without one it returns true, so that scripts go on. */
+/* With --json, prints whether the command has changed anything; returns 0. */
+int cli_changed(const struct cli *cli, bool changed);
+#define OPTION_CHANGED OPTION("--json", "print JSON that says whether anything changed")
+/* Asks for a yes if standard input is a terminal. Otherwise it returns true, so that scripts go on. */
 bool cli_confirm(const char *question);
 int cli_bad_value(const struct cli *cli, const char *option, const char *value, const char *valid);
 int cli_fail_asking(const struct cli *cli, errint_t error); /* what ctl_connect or ctl_ask returned */

@@ -8,7 +8,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define DEFAULT_KEY   "/etc/corosync/authkey"
 #define KEY_BYTES_MIN 128
 #define KEY_BYTES_MAX 4096 /* corosync ignores the rest */
 
@@ -46,7 +45,8 @@ char *conf_key_path(const struct conf *c) {
 
         if (strcmp(cipher, "none") == 0 && strcmp(hash, "none") == 0)
                 return NULL;
-        return conf_value(c, "totem", "keyfile", has(c, "totem", "key", NULL) ? DEFAULT_KEY : NULL);
+        return conf_value(c, "totem", "keyfile",
+                          has(c, "totem", "key", NULL) ? CONF_DEFAULT_KEY : NULL);
 }
 
 /* EACCES proves nothing: corosync may override permissions, and the daemon may not. */

@@ -125,7 +125,8 @@ def only_coterie_leaves_a_node(one: Node, two: Node, three: Node) -> None:
         says(one, 'remove three --ssh false', 'still runs corosync', 1)
         one.write('root/old', OLD_PEER)
         says(one, 'add three --ssh "sh old"', 'would restart corosync', 1)
-        says(one, 'conf apply', 'would keep its old corosync.conf', 1)
+        says(one, 'conf apply ' + one.edit(CONF, 'token: 5000', 'token: 6000'),
+             'would keep its old corosync.conf', 1)
         says(one, 'remove two --keep-corosync', 'no quorum', 1)
         says(two, 'retire --keep-corosync', 'read-only', 1)
 

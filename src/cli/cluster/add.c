@@ -14,6 +14,7 @@
 #include "base/env.h"
 #include "common/progress.h"
 #include "conf_apply.h"
+#include "config/conf_needs.h"
 #include "config/conf_rollout.h"
 #include "host.h"
 #include "owner_diff.h"
@@ -43,6 +44,7 @@ struct adding {
         bool changed;   /* this run has distributed a file */
         bool in_ring;   /* the machine's corosync is, and stays as it is */
         bool foreign;   /* Coterie has not distributed the installed file */
+        bool unfinished; /* Coterie has installed that file, but was killed before the reload */
         json_t *forced; /* the members whose quorum was forced; NULL: it was not */
 };
 
@@ -101,8 +103,13 @@ static int check_cluster(struct adding *a) {
         const struct conf_file *base =
                 !can_change && copies.installed ? copies.installed : copies.newest;
         a->file = conf_file_of(xstrdup(base->text));
-        a->in_force = base == copies.installed && quorum_knows_all(&a->where, &base->conf);
-        a->foreign = !copies.shared || strcmp(copies.shared->text, base->text) != 0;
+        const bool published = copies.shared && strcmp(copies.shared->text, base->text) == 0;
+        const bool ours = published || conf_is_pending(&a->where, base);
+        a->unfinished = can_change && ours && base == copies.installed &&
+                        !conf_runs_on_all(&a->where, base->conf.version);
+        a->in_force = base == copies.installed && !a->unfinished &&
+                      quorum_knows_all(&a->where, &base->conf);
+        a->foreign = !ours;
         const bool ready = cli_flag(a->where.status, "writable") || lacks_daemons(a);
         return ready && node_of(a, a->where.node) ? 0 : refuse_read_only(a);
 }
@@ -123,12 +130,20 @@ static json_t *links_of(const struct adding *a) {
         return links;
 }
 
-static int meet(struct adding *a) {
+/* In base64; "" if it cannot be read. */
+static char *read_key(const char *path, GError **error) {
         g_autofree char *key = NULL;
+        size_t len = 0;
+
+        (void)g_file_get_contents(path, &key, &len, error); /* a ring may have none */
+        return g_base64_encode((const uint8_t *)key, len);
+}
+
+static int meet(struct adding *a) {
+        g_autofree char *key_path = host_key_path(&a->file->conf);
         g_autoptr(GError) error = NULL;
         json_auto_t *links = links_of(a);
         size_t n = json_array_size(links);
-        size_t len = 0;
 
         if (n == 0)
                 return cli_fail(a->cli, CTL_FAILED, "this node has no ring0_addr in corosync.conf");
@@ -136,19 +151,25 @@ static int meet(struct adding *a) {
                 return cli_fail(a->cli, CTL_USAGE,
                                 "too many --address options: the cluster has %zu link%s", n,
                                 n == 1 ? "" : "s");
-        (void)g_file_get_contents(COROSYNC_KEY, &key, &len, &error); /* a ring may have none */
         a->remote = remote_open(a->cli, arg_text(a->arguments, "--ssh"), a->arguments->words[0]);
         if (!a->remote)
                 return CTL_FAILED;
-        g_autofree char *encoded = g_base64_encode((const uint8_t *)key, len);
-        a->machine = remote_ask(a->remote, json_pack("{sssOsssO}", "request", "describe", "cluster",
-                                                     where_cluster(&a->where, "name"), "key",
-                                                     encoded, "links", links));
+        g_autofree char *usual = read_key(CONF_DEFAULT_KEY, NULL);
+        g_autofree char *named = read_key(key_path, &error);
+        a->machine = remote_ask(a->remote, json_pack("{sssOsssssO}", "request", "describe",
+                                                     "cluster", where_cluster(&a->where, "name"),
+                                                     "key", usual, "named_key", named, "links",
+                                                     links));
         if (!a->machine)
                 return CTL_FAILED;
         a->in_ring = cli_number(a->machine, "ring_node") != 0;
         if (error && !a->in_ring)
                 return cli_fail(a->cli, CTL_FAILED, "%s", error->message);
+        if (!a->in_ring && strcmp(key_path, CONF_DEFAULT_KEY) != 0 &&
+            !cli_flag(a->machine, "takes_named_key"))
+                return cli_fail(a->cli, CTL_FAILED,
+                                "%s is too old to install the key file %s; upgrade its packages",
+                                a->arguments->words[0], key_path);
         if (cli_number(a->machine, "feature_level_max") <
             cli_number(a->where.status, "feature_level"))
                 return cli_fail(a->cli, CTL_FAILED,
@@ -307,6 +328,7 @@ static int distribute(struct adding *a, const struct conf_file *draft) {
         conf_file_free(a->file);
         a->file = steal_pointer(&installed);
         a->changed = true;
+        a->unfinished = false;
         return 0;
 }
 
@@ -410,7 +432,7 @@ static int give_vote(struct adding *a) {
         const struct conf_node *node = node_of(a, a->id);
 
         if (!needs_vote(a))
-                return 0;
+                return a->unfinished ? distribute(a, a->file) ?: await_sync(a) : 0;
         g_autofree char *text = conf_with_vote(&a->file->conf, node);
         CLEANUP(conf_file_freep)
         struct conf_file *draft =
@@ -445,7 +467,7 @@ static int rehearse(struct adding *a) {
 static int join(struct adding *a) {
         bool member = where_member(&a->where, a->id) != NULL;
 
-        if (is_synced(a) && !needs_vote(a))
+        if (is_synced(a) && !needs_vote(a) && !a->unfinished)
                 return cli_done(a->cli, "%s is already node %u; nothing was changed", a->name,
                                 a->id);
         int exit = send_conf(a, "check");

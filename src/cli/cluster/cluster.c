@@ -1,36 +1,15 @@
-/* cluster.c: `coterie cluster`: its subcommands; init and join. */
+/* cluster.c: `coterie cluster`: its subcommands, and join. */
 #include "commands.h"
 #include "cluster_conf.h"
+#include "common/patience.h"
 #include "conf_files.h"
 #include "database.h"
+#include "init.h"
 #include "remove.h"
 #include "retire.h"
 #include "setup.h"
 
 #include <string.h>
-
-static int init_offline(const struct cli *cli, const char *path) {
-        struct database_facts facts;
-        g_autofree char *problem = database_inspect(path, &facts);
-
-        if (facts.used)
-                return cli_fail(cli, CTL_FAILED, "%s already belongs to a cluster and needs no init; start coteried with it", path);
-        if (problem || (problem = database_found(path)))
-                return cli_fail(cli, CTL_FAILED, "%s", problem);
-        return cli_done(cli, "%s is ready to found a cluster; start coteried with it", path);
-}
-
-static int run_init(struct cli *cli) {
-        const struct arguments *a = &cli->args;
-
-        if (arg_given(a, "--db"))
-                return a->n == 0 ? init_offline(cli, arg_text(a, "--db")) : cli_usage(cli, "give either NAME or --db");
-        int exit = cli_ask(cli, 2 + a->n, (const char *const[]){"cluster", "init", a->words[0]}, NULL);
-        if (exit == 0 && conf_is_example_installed())
-                (void)cli_fail(cli, 0, "warning: corosync has Debian's example configuration, so no other node can join; "
-                                       "`coterie cluster create NAME` replaces it and keeps the tree");
-        return exit ? exit : cli_done(cli, "this node has founded the cluster");
-}
 
 static int run_join(struct cli *cli) {
         const char *db = arg_text(&cli->args, "--db");
@@ -76,7 +55,8 @@ static const struct cli_command conf_subcommands[] = {
         COMMAND("apply", "[FILE]", cluster_conf_apply,
                    "check a corosync.conf, install it on all members and reload it; by default the newest one",
                    .options = OPTIONS(OPTION("--dry-run", "only check, on all members"),
-                                      OPTION("--force", "despite an older file, unknown or unreloadable keys, or a lost quorum"))),
+                                      OPTION("--force", "despite an older or unchanged file, unknown or unreloadable keys, or a lost quorum"),
+                                      OPTION_CHANGED)),
         COMMAND("put", "FILE", cluster_conf_put, "the same step by step: put it into the tree, then"),
         COMMAND("install", NULL, cluster_conf_install, "install it, on each node, then"),
         COMMAND("reload", NULL, cluster_conf_reload, "reload it, on one"),
@@ -89,6 +69,7 @@ const struct cli_command command_cluster = COMMAND(
                     "coterie cluster add two.example.org\n"
                     "coterie cluster remove two\n"
                     "coterie cluster conf apply corosync.conf --dry-run\n"
+                    "coterie cluster init --if-needed\n"
                     "coterie cluster init --db /var/lib/coterie/tree.db\n"
                     "coterie cluster join --db /var/lib/coterie/tree.db",
         .subcommands = SUBCOMMANDS(
@@ -118,10 +99,14 @@ const struct cli_command command_cluster = COMMAND(
                 COMMAND("force-quorum", NULL, cluster_force_quorum,
                            "make this node writable without the nodes that it waits for; switch those off first",
                            .options = OPTIONS(YES_OPTION)),
-                COMMAND("init", "[NAME]", run_init,
-                           "without systemd: make the running daemon's tree the cluster's; NAME must be corosync's cluster_name",
-                           .options = OPTIONS(OPTION(
-                                   "--db FILE", "the same for a database that is not in use; one that was used standalone needs no init")),
+                COMMAND("init", "[NAME]", cluster_init,
+                           "make the running daemon's tree the cluster's; NAME must be corosync's cluster_name",
+                           .options = OPTIONS(
+                                   OPTION("--if-needed", "only if all nodes are present and none has a tree; safe on all nodes at once"),
+                                   OPTION("--wait DURATION", "how long --if-needed waits for the daemon and the other nodes",
+                                          .fallback = "2min", PATIENCE_DURATION),
+                                   OPTION("--db FILE", "the same for a database that is not in use; one that was used standalone needs no init"),
+                                   OPTION_CHANGED),
                            .syntax = SYNTAX_EMPTY),
                 COMMAND("join", NULL, run_join, "without systemd: check that a database is empty, or create an empty one",
                            .options = OPTIONS(OPTION("--db FILE", "the database", .required = true)))));

@@ -54,7 +54,14 @@ int cluster_conf_apply(struct cli *cli) {
         if (exit || (exit = conf_copies_read(cli, &w, a->n == 0, &copies)))
                 return exit;
         exit = a->n > 0 ? conf_file_load(cli, a->words[0], &file) : conf_copies_need_one(cli, &copies);
-        return exit ? exit : conf_apply(cli, &w, &copies, file ?: copies.newest, (struct apply_options){.dry_run = arg_given(a, "--dry-run"), .force = arg_given(a, "--force")});
+        if (exit)
+                return exit;
+        const struct conf_file *draft = file ?: copies.newest;
+        const struct apply_options options = {.dry_run = arg_given(a, "--dry-run"), .force = arg_given(a, "--force")};
+        if (options.force || !conf_is_in_force(&w, &copies, draft))
+                return conf_apply(cli, &w, &copies, draft, options) ?: cli_changed(cli, true);
+        (void)cli_done(cli, "version %" PRIu64 " of corosync.conf is already in force; nothing was changed", copies.installed->conf.version);
+        return cli_changed(cli, false);
 }
 
 static int install(const struct cli *cli, const struct where *w, const struct conf_file *file) {

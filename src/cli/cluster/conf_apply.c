@@ -5,6 +5,7 @@
 #include "base/io.h"
 #include "common/progress.h"
 #include "conf_guard.h"
+#include "conf_keys.h"
 #include "config/conf_needs.h"
 #include "config/conf_rollout.h"
 #include "config/options.h"
@@ -253,6 +254,38 @@ static bool is_same_but_for_version(const struct conf_file *a, const struct conf
         return strcmp(text, b->text) == 0;
 }
 
+bool conf_is_pending(const struct where *w, const struct conf_file *file) {
+        g_autofree char *path =
+                g_build_filename(cli_text(w->status, "mountpoint"), ROLLOUT_FILE, NULL);
+        char reason[RESOLVE_WHY];
+        const char *doubt = NULL;
+        struct stat st;
+
+        if (lstat(path, &st) < 0 || st.st_uid != geteuid())
+                return false;
+        CLEANUP(conf_file_freep) struct conf_file *pending = conf_shared_read(path, &doubt, reason);
+        return pending && strcmp(pending->text, file->text) == 0;
+}
+
+/* The installed file may have been edited in place, without a new version. The tree's copy would
+ * show that. Where there is none, only corosync can tell, and only a config_version speaks for the
+ * files of the other members. */
+bool conf_is_in_force(const struct where *w, const struct conf_copies *copies,
+                      const struct conf_file *draft) {
+        const struct conf_file *installed = copies->installed;
+
+        if (!installed || !cli_flag(w->status, "writable") ||
+            draft->conf.version > installed->conf.version ||
+            (strcmp(draft->text, installed->text) != 0 &&
+             !is_same_but_for_version(draft, installed)) ||
+            (copies->shared && strcmp(copies->shared->text, installed->text) != 0))
+                return false;
+        json_auto_t *running = running_conf_read();
+        return running && conf_runs_on_all(w, installed->conf.version) &&
+               (copies->shared ||
+                (installed->conf.version > 0 && conf_keys_are_running(running, &installed->conf)));
+}
+
 /* A file that corosync does not take must not wait on the disks for its next start. But installing
  * the same one again would overwrite corosync.conf.old, which may be the last good copy. */
 static const char *roll_back(struct rollout r, const struct conf_file *previous) {
@@ -298,9 +331,9 @@ int conf_apply(const struct cli *cli, const struct where *w, const struct conf_c
         if (exit != 0 || options.quiet)
                 return exit;
         size_t n = json_array_size(json_object_get(w->status, "members"));
-        (void)printf("%s version %" PRIu64 " of corosync.conf on %zu node%s\n",
-                     options.dry_run ? "would install" : "installed and reloaded",
-                     next->conf.version, n, n == 1 ? "" : "s");
+        (void)cli_done(cli, "%s version %" PRIu64 " of corosync.conf on %zu node%s",
+                       options.dry_run ? "would install" : "installed and reloaded",
+                       next->conf.version, n, n == 1 ? "" : "s");
         conf_warn_of_absent(cli, w, &next->conf);
         return 0;
 }

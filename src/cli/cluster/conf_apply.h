@@ -16,3 +16,8 @@ int conf_put(const struct cli *cli, const struct where *w, const struct conf_cop
              const struct conf_file *file);
 int conf_apply(const struct cli *cli, const struct where *w, const struct conf_copies *copies,
                const struct conf_file *draft, struct apply_options options);
+/* Whether a run that is under way, or was killed, has been distributing this file. */
+bool conf_is_pending(const struct where *w, const struct conf_file *file);
+/* Whether applying `draft` would change nothing but config_version. */
+bool conf_is_in_force(const struct where *w, const struct conf_copies *copies,
+                      const struct conf_file *draft);

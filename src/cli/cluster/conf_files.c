@@ -278,6 +278,13 @@ static void list_outdated(const struct where *w, uint64_t version, GString *list
         }
 }
 
+bool conf_runs_on_all(const struct where *w, uint64_t version) {
+        g_autoptr(GString) outdated = g_string_new(NULL);
+
+        list_outdated(w, version, outdated);
+        return outdated->len == 0;
+}
+
 /* The tool's status is only about this node, and from corosync 3.1.8 on is 0 after a refusal. */
 int conf_reload_all(const struct cli *cli, const struct where *w, uint64_t version) {
         g_autoptr(GString) outdated = g_string_new(NULL);

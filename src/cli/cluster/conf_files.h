@@ -76,3 +76,5 @@ int conf_file_next(const struct cli *cli, const struct where *w, const struct co
 void conf_warn_of_absent(const struct cli *cli, const struct where *w, const struct conf *c);
 /* Has every corosync read its file again, and fails unless all members then run `version`. */
 int conf_reload_all(const struct cli *cli, const struct where *w, uint64_t version);
+/* Whether the corosync of every member runs this config_version. */
+bool conf_runs_on_all(const struct where *w, uint64_t version);

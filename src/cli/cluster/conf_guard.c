@@ -4,6 +4,7 @@
 
 #include "conf_keys.h"
 #include "config/conf_needs.h"
+#include "quorum.h"
 #include "ring_stats.h"
 #include "ring_users.h"
 #include "running_conf.h"
@@ -39,68 +40,16 @@ static int check_membership(const struct cli *cli, const struct where *w, const 
         return 0;
 }
 
-static uint64_t number_of(const struct conf *c, const char *section, const char *key) {
-        g_autofree char *value = conf_value(c, section, key, "0");
-
-        return g_ascii_strtoull(value, NULL, 10);
-}
-
-static uint64_t device_votes(const struct conf *c) {
-        g_autofree char *model = conf_value(c, "quorum.device", "model", NULL);
-
-        return model ? number_of(c, "quorum.device", "votes") ?: c->n - 1 : 0;
-}
-
-static uint64_t votes_present(const struct where *w, const struct conf *c) {
-        uint64_t votes = 0;
-
-        for (size_t i = 0; i < c->n; i++)
-                votes += where_member(w, c->nodes[i].id) ? c->nodes[i].votes : 0;
-        return votes;
-}
-
-/* Of a list of tie breakers, only the first is sure to decide. */
-static bool wins_tie(const struct where *w, const struct conf *c) {
-        g_autofree char *rule = conf_value(c, "quorum", "auto_tie_breaker_node", "lowest");
-        const bool highest = strcmp(rule, "highest") == 0;
-        uint32_t id = c->nodes[0].id;
-
-        for (size_t i = 1; i < c->n; i++)
-                if (highest ? c->nodes[i].id > id : c->nodes[i].id < id)
-                        id = c->nodes[i].id;
-        return number_of(c, "quorum", "auto_tie_breaker") &&
-               where_member(w, (uint32_t)g_ascii_strtoull(rule, NULL, 10) ?: id);
-}
-
-/* By the rules of votequorum(5). A device counts only if it votes already. */
 static int check_quorum(const struct cli *cli, const struct where *w, const struct conf *was,
                         const struct conf *c) {
-        const uint64_t now = (uint64_t)json_integer_value(where_cluster(w, "votes"));
-        const bool device_is_up = was && device_votes(was) > 0 && now > votes_present(w, was);
-        const uint64_t present = votes_present(w, c) + (device_is_up ? device_votes(c) : 0);
-        uint64_t expected = device_votes(c);
+        const struct quorum_outlook outlook = quorum_under(w, was, c);
 
-        for (size_t i = 0; i < c->n; i++)
-                expected += c->nodes[i].votes;
-        expected = MAX_OF(expected, number_of(c, "quorum", "expected_votes"));
-        const bool half_suffices =
-                (number_of(c, "quorum", "two_node") && c->n <= 2 && device_votes(c) == 0) ||
-                wins_tie(w, c);
-        if (2 * present + half_suffices > expected)
+        if (outlook.holds)
                 return 0;
         return cli_fail(cli, CTL_FAILED,
                         "the members would have %" PRIu64 " of %s and lose their quorum; start the "
                         "offline nodes, add new ones with `coterie cluster add`, or give --force",
-                        present, counted(expected, "vote", "votes").text);
-}
-
-/* `cluster add` lists the third node without a vote at first. */
-static bool can_split(const struct conf *c) {
-        size_t voters = 0;
-
-        for (size_t i = 0; i < c->n; i++)
-                voters += c->nodes[i].votes > 0;
-        return voters > 2 && number_of(c, "quorum", "two_node") && device_votes(c) == 0;
+                        outlook.present, counted(outlook.expected, "vote", "votes").text);
 }
 
 static int check_two_node(const struct cli *cli, const struct where *w, const struct conf *c) {
@@ -109,7 +58,7 @@ static int check_two_node(const struct cli *cli, const struct where *w, const st
         const bool could_split =
                 is_on && json_integer_value(where_cluster(w, "votes_expected")) > 2;
 
-        if (!can_split(c) || could_split)
+        if (!quorum_can_split(c) || could_split)
                 return 0;
         return cli_fail(cli, CTL_FAILED,
                         "with two_node, each of the %zu nodes would have a quorum by itself; set "

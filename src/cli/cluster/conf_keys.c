@@ -248,3 +248,55 @@ char *conf_keys_needing_restart(const struct conf *was, json_t *running, const s
         }
         return NULL;
 }
+
+struct listing {
+        struct gathering all;
+        unsigned node; /* the position of the present node section */
+};
+
+static void list_key(void *ctx, const char *section, const char *key, const char *value) {
+        struct listing *l = ctx;
+        const bool of_node = strcmp(section, "nodelist.node") == 0;
+        const bool of_link = strcmp(section, INTERFACE) == 0;
+
+        if (!key) {
+                l->node += of_node;
+                if (of_link)
+                        end_interface(&l->all);
+                return;
+        }
+        if (of_link && is_among(key, "linknumber ringnumber")) {
+                l->all.link = (unsigned)g_ascii_strtoull(value, NULL, 10);
+                return;
+        }
+        g_autofree char *full = of_node ? g_strdup_printf("%s.%u.%s", section, l->node, key)
+                                        : g_strconcat(section, ".", key, NULL);
+        g_autofree char *name = g_strescape(of_link ? key : full, NULL);
+        g_autofree char *text = g_utf8_make_valid(value, -1);
+        (void)json_object_set_new(of_link ? l->all.interface : l->all.keys, name,
+                                  json_string(text));
+}
+
+/* Whether the key can only have come from a file. */
+static bool is_configured(const char *key) {
+        return is_comparable(key) || is_among(key, "nodelist.node.* logging.*");
+}
+
+bool conf_keys_are_running(json_t *running, const struct conf *c) {
+        json_auto_t *keys = json_object();
+        json_auto_t *interface = json_object();
+        struct listing l = {.all = {.keys = keys, .interface = interface}};
+        const char *key = NULL;
+        json_t *value = NULL;
+
+        conf_walk(c, list_key, &l);
+        json_object_foreach(keys, key, value) {
+                if (!json_equal(value, json_object_get(running, key)))
+                        return false;
+        }
+        json_object_foreach(running, key, value) {
+                if (is_configured(key) && differs(running, keys, key))
+                        return false;
+        }
+        return true;
+}

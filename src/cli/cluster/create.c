@@ -43,11 +43,11 @@ static char *first_conf(const struct host *h, const char *cluster, const char *n
 }
 
 /* A key that is there stays: other software may have it too. */
-static GBytes *find_key(void) {
+static GBytes *find_key(const char *path) {
         char *key = NULL;
         size_t len = 0;
 
-        if (g_file_get_contents(COROSYNC_KEY, &key, &len, NULL))
+        if (g_file_get_contents(path, &key, &len, NULL))
                 return g_bytes_new_take(key, len);
         key = xmalloc(KEY_BYTES);
         ssize_t got = getrandom(key, KEY_BYTES, 0); /* up to 256 bytes come whole */
@@ -98,10 +98,9 @@ static char *await_founded(const struct host *h, const char *cluster) {
         }
 }
 
-static void describe(const struct host *h, const char *conf) {
+static void describe(const struct host *h, const char *conf, const char *key_path) {
         (void)printf("would write %s:\n\n%s\n", COROSYNC_CONF, conf);
-        (void)printf("would %s %s\n", access(COROSYNC_KEY, F_OK) == 0 ? "keep" : "create",
-                     COROSYNC_KEY);
+        (void)printf("would %s %s\n", access(key_path, F_OK) == 0 ? "keep" : "create", key_path);
         (void)printf("would %s %s\n",
                      h->tree.used || h->tree.files > 0 ? "keep the tree in"
                                                        : "create an empty tree in",
@@ -133,7 +132,8 @@ static int start(const struct host *h, const struct host_plan *plan, const char 
 }
 
 static int found(const struct host *h, const char *cluster, const char *conf, bool dry_run) {
-        g_autoptr(GBytes) key = find_key();
+        g_autofree char *key_path = host_key_path(h->corosync ? &h->corosync->conf : NULL);
+        g_autoptr(GBytes) key = find_key(key_path);
         struct host_plan plan = {.corosync_conf = conf, .key = key, .role = HOST_FOUNDS};
         g_autofree char *problem = host_check(h, &plan);
 
@@ -143,7 +143,7 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
                 (void)cli_done(h->cli, "advice for %s: " LAZYTIME_FINDING "; " LAZYTIME_REMEDY,
                                h->options.db.text);
         if (dry_run) {
-                describe(h, conf);
+                describe(h, conf, key_path);
                 return 0;
         }
         progress_step(h->cli, "starting corosync and coteried", 0, PROGRESS_SHARE);

@@ -22,8 +22,8 @@ struct enrollment {
         uint32_t ring_node; /* 0: its corosync is not in the caller's ring */
 };
 
-static bool has_key(GBytes *key) {
-        g_autofree char *own = host_key_digest();
+static bool has_key(const struct conf *c, GBytes *key) {
+        g_autofree char *own = host_key_digest(c);
         g_autofree char *other = g_compute_checksum_for_bytes(G_CHECKSUM_SHA256, key);
 
         return own ? strcmp(own, other) == 0 : g_bytes_get_size(key) == 0;
@@ -41,11 +41,13 @@ static uint32_t node_in_ring_with(const struct conf *c, const char *peer) {
         return 0;
 }
 
-static char *check_fitness(struct enrollment *e, const char *cluster, GBytes *key) {
+static char *check_fitness(struct enrollment *e, const json_t *request, GBytes *key) {
+        const char *cluster = cli_text(request, "cluster");
+        const bool named = json_object_get(request, "named_key") != NULL;
         const struct host *h = &e->host;
         const struct conf *c = h->corosync ? &h->corosync->conf : NULL;
 
-        if (c && (!conf_span_is(c, c->cluster_name, cluster) || !has_key(key))) {
+        if (c && (!conf_span_is(c, c->cluster_name, cluster) || !has_key(named ? c : NULL, key))) {
                 g_autofree char *name = conf_span_text(c, c->cluster_name);
                 return g_strdup_printf(
                         "it belongs to another cluster, \"%s\"; if that is no longer "
@@ -65,7 +67,8 @@ static char *describe(struct enrollment *e, const json_t *request, json_t *reply
         const json_t *links = json_object_get(request, "links");
         json_t *addresses = json_array();
         size_t len = 0;
-        uint8_t *bytes = g_base64_decode(cli_text(request, "key"), &len);
+        const char *named = json_string_value(json_object_get(request, "named_key"));
+        uint8_t *bytes = g_base64_decode(named ?: cli_text(request, "key"), &len);
         g_autoptr(GBytes) key = g_bytes_new_take(bytes, len);
         g_autofree char *name = host_node_name();
 
@@ -73,9 +76,9 @@ static char *describe(struct enrollment *e, const json_t *request, json_t *reply
         (void)json_object_set_new(reply, "name", json_string(name));
         (void)json_object_set_new(reply, "host", json_string(g_get_host_name()));
         (void)json_object_set_new(reply, "feature_level_max", json_integer(FEATURE_LEVEL_NEWEST));
+        (void)json_object_set_new(reply, "takes_named_key", json_true());
         e->inspected = true;
-        char *problem = host_inspect(e->cli, &e->host)
-                                ?: check_fitness(e, cli_text(request, "cluster"), key);
+        char *problem = host_inspect(e->cli, &e->host) ?: check_fitness(e, request, key);
         if (!problem && e->host.corosync)
                 e->ring_node = node_in_ring_with(&e->host.corosync->conf,
                                                  cli_text(json_array_get(links, 0), "peer"));

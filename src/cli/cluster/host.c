@@ -4,6 +4,7 @@
 #include "base/io.h"
 #include "base/keyfile.h"
 #include "base/program.h"
+#include "config/conf_needs.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
 #include "ring_users.h"
@@ -129,11 +130,16 @@ char *host_node_name(void) {
         return g_strndup(name, strcspn(name, "."));
 }
 
-char *host_key_digest(void) {
+char *host_key_path(const struct conf *c) {
+        return (c ? conf_key_path(c) : NULL) ?: g_strdup(CONF_DEFAULT_KEY);
+}
+
+char *host_key_digest(const struct conf *c) {
+        g_autofree char *path = host_key_path(c);
         g_autofree char *key = NULL;
         size_t len = 0;
 
-        if (!g_file_get_contents(COROSYNC_KEY, &key, &len, NULL))
+        if (!g_file_get_contents(path, &key, &len, NULL))
                 return NULL;
         return g_compute_checksum_for_data(G_CHECKSUM_SHA256, (const uint8_t *)key, len);
 }
@@ -210,6 +216,21 @@ static char *prepare_database(const struct host *h, const struct host_plan *plan
         return NULL;
 }
 
+static char *install_key(const struct host_plan *plan) {
+        g_autofree struct conf *conf = NEW(struct conf);
+        char reason[160];
+
+        if (conf_parse(plan->corosync_conf, strlen(plan->corosync_conf), conf, reason,
+                       sizeof(reason)) < 0)
+                return g_strdup_printf("the cluster's corosync.conf cannot be used: %s", reason);
+        g_autofree char *path = host_key_path(conf);
+        g_autofree char *directory = g_path_get_dirname(path);
+        if (g_mkdir_with_parents(directory, 0755) < 0)
+                return g_strdup_printf("cannot create %s: %s", directory, strerror(errno));
+        return replace_keeping_old(path, g_bytes_get_data(plan->key, NULL),
+                                   g_bytes_get_size(plan->key), 0400);
+}
+
 /* corosync.conf comes last: whoever finds it knows that the database is this cluster's. */
 char *host_carry_out(const struct host *h, const struct host_plan *plan) {
         char *problem = SYSTEMCTL("stop", "coterie.service");
@@ -228,9 +249,7 @@ char *host_carry_out(const struct host *h, const struct host_plan *plan) {
                 problem = problem ?: SYSTEMCTL("enable", "coterie.service");
                 return problem ?: SYSTEMCTL("start", "coterie.service");
         }
-        problem = problem
-                          ?: replace_keeping_old(COROSYNC_KEY, g_bytes_get_data(plan->key, NULL),
-                                                 g_bytes_get_size(plan->key), 0400);
+        problem = problem ?: install_key(plan);
         problem = problem
                           ?: replace_keeping_old(COROSYNC_CONF, plan->corosync_conf,
                                                  strlen(plan->corosync_conf), 0644);

@@ -11,8 +11,6 @@
 
 #include <glib.h>
 
-#define COROSYNC_KEY "/etc/corosync/authkey"
-
 struct host {
         const struct cli *cli;
         struct options options;     /* of coterie.service */
@@ -29,8 +27,10 @@ void host_done(struct host *h);
 json_t *host_status(const struct host *h);
 /* The host name up to its first dot. */
 char *host_node_name(void);
-/* The SHA-256 of corosync's key; NULL if that cannot be read. */
-char *host_key_digest(void);
+/* The key file that `c` names. If it names none, or is NULL, corosync's default. */
+char *host_key_path(const struct conf *c);
+/* The SHA-256 of that file; NULL if it cannot be read. */
+char *host_key_digest(const struct conf *c);
 
 #define SYSTEMCTL(...) host_systemctl((const char *const[]){"systemctl", __VA_ARGS__, NULL})
 char *host_systemctl(const char *const *argv);

@@ -1,7 +1,10 @@
 /* quorum.c: see quorum.h. */
 #include "quorum.h"
 
+#include "config/conf_needs.h"
+
 #include <glib.h>
+#include <string.h>
 
 bool quorum_is_forced(const json_t *status) {
         return cli_flag_or_text(json_object_get(status, "cluster"), "quorum_lowered", "weak_quorum",
@@ -19,17 +22,64 @@ bool quorum_knows_all(const struct where *w, const struct conf *c) {
         return true;
 }
 
-bool quorum_holds_under(const struct where *w, const struct conf *c) {
-        const bool breaks_ties = json_string_length(where_cluster(w, "weak_quorum")) > 0 &&
-                                 !quorum_is_forced(w->status);
-        uint64_t listed = 0;
-        uint64_t present = 0;
+static uint64_t number_of(const struct conf *c, const char *section, const char *key) {
+        g_autofree char *value = conf_value(c, section, key, "0");
 
-        for (size_t i = 0; i < c->n; i++) {
-                listed += c->nodes[i].votes;
-                present += where_member(w, c->nodes[i].id) ? c->nodes[i].votes : 0;
-        }
-        return present > 0 && 2 * present + breaks_ties > listed;
+        return g_ascii_strtoull(value, NULL, 10);
+}
+
+static uint64_t device_votes(const struct conf *c) {
+        g_autofree char *model = conf_value(c, "quorum.device", "model", NULL);
+
+        return model ? number_of(c, "quorum.device", "votes") ?: c->n - 1 : 0;
+}
+
+static uint64_t votes_present(const struct where *w, const struct conf *c) {
+        uint64_t votes = 0;
+
+        for (size_t i = 0; i < c->n; i++)
+                votes += where_member(w, c->nodes[i].id) ? c->nodes[i].votes : 0;
+        return votes;
+}
+
+/* Of a list of tie breakers, only the first is sure to decide. */
+static bool wins_tie(const struct where *w, const struct conf *c) {
+        g_autofree char *rule = conf_value(c, "quorum", "auto_tie_breaker_node", "lowest");
+        const bool highest = strcmp(rule, "highest") == 0;
+        uint32_t id = c->nodes[0].id;
+
+        for (size_t i = 1; i < c->n; i++)
+                if (highest ? c->nodes[i].id > id : c->nodes[i].id < id)
+                        id = c->nodes[i].id;
+        return number_of(c, "quorum", "auto_tie_breaker") &&
+               where_member(w, (uint32_t)g_ascii_strtoull(rule, NULL, 10) ?: id);
+}
+
+struct quorum_outlook quorum_under(const struct where *w, const struct conf *was,
+                                   const struct conf *c) {
+        const uint64_t now = (uint64_t)json_integer_value(where_cluster(w, "votes"));
+        const bool device_is_up = was && device_votes(was) > 0 && now > votes_present(w, was);
+        const uint64_t present = votes_present(w, c) + (device_is_up ? device_votes(c) : 0);
+        uint64_t expected = device_votes(c);
+
+        for (size_t i = 0; i < c->n; i++)
+                expected += c->nodes[i].votes;
+        expected = MAX_OF(expected, number_of(c, "quorum", "expected_votes"));
+        const bool half_suffices =
+                (number_of(c, "quorum", "two_node") && c->n <= 2 && device_votes(c) == 0) ||
+                wins_tie(w, c);
+        return (struct quorum_outlook){.holds = 2 * present + half_suffices > expected,
+                                       .present = present,
+                                       .expected = expected};
+}
+
+/* `cluster add` lists the third node without a vote at first. */
+bool quorum_can_split(const struct conf *c) {
+        size_t voters = 0;
+
+        for (size_t i = 0; i < c->n; i++)
+                voters += c->nodes[i].votes > 0;
+        return voters > 2 && number_of(c, "quorum", "two_node") && device_votes(c) == 0;
 }
 
 int64_t quorum_spare_votes(const struct where *w, const struct conf *c) {

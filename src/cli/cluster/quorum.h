@@ -1,5 +1,5 @@
-/* quorum.h: what `cluster add` and `remove` ask about votes and absent nodes. All answers
- * come from the daemon's status. */
+/* quorum.h: what the `cluster` commands ask about votes and absent nodes. All answers come from
+ * the daemon's status and the given files. */
 #pragma once
 
 #include "conf_files.h"
@@ -9,8 +9,16 @@
 bool quorum_is_forced(const json_t *status);
 /* Whether every node of `c` is in the node list of the running corosync. */
 bool quorum_knows_all(const struct where *w, const struct conf *c);
-/* Whether the members that `c` lists would have a quorum under it. */
-bool quorum_holds_under(const struct where *w, const struct conf *c);
+/* What the members that `c` lists would have under it, by the rules of votequorum(5). A device
+ * counts only if it votes already, under `was`, which may be NULL. */
+struct quorum_outlook {
+        bool holds;
+        uint64_t present, expected;
+};
+struct quorum_outlook quorum_under(const struct where *w, const struct conf *was,
+                                   const struct conf *c);
+/* Whether two_node would give each of more than two nodes a quorum by itself. */
+bool quorum_can_split(const struct conf *c);
 /* The votes beyond a quorum, without those of nodes that have no daemon. Negative: too few. */
 int64_t quorum_spare_votes(const struct where *w, const struct conf *c);
 /* The nodes of `c` that are not members, as operands for a command line. The caller frees it. */

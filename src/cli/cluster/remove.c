@@ -143,6 +143,12 @@ static bool can_spare_leavers(const struct removal *r) {
         return left >= 0;
 }
 
+static bool keeps_quorum(const struct removal *r, const struct conf *rest) {
+        const struct conf_file *installed = r->copies.installed;
+
+        return quorum_under(&r->where, installed ? &installed->conf : NULL, rest).holds;
+}
+
 static int plan(struct removal *r) {
         int exit = where_find(r->cli, &r->where) ?: read_copies(r);
 
@@ -160,21 +166,25 @@ static int plan(struct removal *r) {
                         r->cli, CTL_FAILED,
                         "the remaining daemons would have no quorum, so the tree would be read-only; to go on anyway, run `coterie cluster retire --keep-corosync --force` on the node; nothing was changed");
         CLEANUP(conf_file_freep) struct conf_file *rest = edited(r, conf_without);
-        if (r->keep_corosync || !has_online_leaver(r) || quorum_holds_under(&r->where, &rest->conf))
+        if (r->keep_corosync || !has_online_leaver(r) || keeps_quorum(r, &rest->conf))
                 return check_rest(r, rest);
         g_autofree char *absent = quorum_absent_nodes(&r->where, &rest->conf);
         return cli_fail(r->cli, CTL_FAILED,
                         "the remaining members would have no quorum%s%s; nothing was changed",
-                        absent[0] ? "; first start or remove " : "", absent);
+                        absent[0] ? "; first start or remove "
+                                  : "; first lower expected_votes in corosync.conf",
+                        absent);
 }
 
 /* Returns the reply. Returns NULL and sets l->missed if the node has not given one. */
 static json_t *ask(const struct removal *r, struct leaver *l, const char *request) {
-        g_autofree char *digest = host_key_digest();
-        json_auto_t *reply =
-                remote_ask(l->remote, json_pack("{sssOsssI}", "request", request, "cluster",
-                                                where_cluster(&r->where, "name"), "key_digest",
-                                                digest ?: "", "node", (json_int_t)l->id));
+        const struct conf_file *installed = r->copies.installed;
+        g_autofree char *usual = host_key_digest(NULL);
+        g_autofree char *named = host_key_digest(installed ? &installed->conf : NULL);
+        json_auto_t *reply = remote_ask(
+                l->remote, json_pack("{sssOsssssI}", "request", request, "cluster",
+                                     where_cluster(&r->where, "name"), "key_digest", usual ?: "",
+                                     "named_key_digest", named ?: "", "node", (json_int_t)l->id));
 
         if (cli_flag(reply, "is_node"))
                 return json_incref(reply);
@@ -301,7 +311,7 @@ static int apply(struct removal *r) {
         const struct conf *rest = &r->copies.newest->conf;
         g_autofree char *absent = quorum_absent_nodes(&r->where, rest);
 
-        if (!quorum_holds_under(&r->where, rest))
+        if (absent[0] && !keeps_quorum(r, rest))
                 return cli_done(r->cli,
                                 "changed only %s, because the members would have no quorum; to "
                                 "finish, remove the other lost nodes: `coterie cluster remove %s`",

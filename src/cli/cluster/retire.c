@@ -41,6 +41,7 @@ static void report_other_units(GString *report) {
 /* corosync.conf goes late: while it is there, another run recognizes the machine. */
 static char *retire(const struct host *h, bool keep_corosync, GString *report) {
         const char *database = h->options.db.text;
+        g_autofree char *key = host_key_path(h->corosync ? &h->corosync->conf : NULL);
         g_autofree char *kept = NULL;
         char *problem = SYSTEMCTL("disable", "coterie.service");
 
@@ -54,7 +55,7 @@ static char *retire(const struct host *h, bool keep_corosync, GString *report) {
         if (!problem && access(database, F_OK) == 0)
                 problem = database_set_aside(database, LABEL, &kept);
         if (!problem && !keep_corosync)
-                problem = set_aside(COROSYNC_CONF) ?: set_aside(COROSYNC_KEY);
+                problem = set_aside(COROSYNC_CONF) ?: set_aside(key);
         g_string_append_printf(report, "coterie.service and %s.service are stopped and disabled",
                                keep_corosync ? "coterie-service" : "corosync");
         if (kept)
@@ -96,10 +97,11 @@ static uint64_t own_node(const struct host *h) {
 /* The address of a lost node may have gone to any other machine. */
 static bool is_meant(const struct host *h, const json_t *request) {
         const struct conf *c = h->corosync ? &h->corosync->conf : NULL;
-        g_autofree char *digest = host_key_digest();
+        const char *named = json_string_value(json_object_get(request, "named_key_digest"));
+        g_autofree char *digest = host_key_digest(named ? c : NULL);
 
         return c && conf_span_is(c, c->cluster_name, cli_text(request, "cluster")) &&
-               strcmp(digest ?: "", cli_text(request, "key_digest")) == 0 &&
+               strcmp(digest ?: "", named ?: cli_text(request, "key_digest")) == 0 &&
                own_node(h) == cli_number(request, "node");
 }
 

@@ -17,7 +17,11 @@
  * retire   | the same                      | is_node, report
  * withdraw | the same                      | the same; leaves corosync alone. Unknown up to 0.3.0
  *
- * So does `service adopt`; see service/adopt_node.h.
+ * Versions up to 0.4.0 know only the default key file, and `key` and `key_digest` are of that.
+ * Later ones add, and prefer, `named_key` and `named_key_digest`: of the file that corosync.conf
+ * names. Their reply to "describe" has `takes_named_key`.
+ *
+ * `service adopt` uses enroll too; see service/adopt_node.h.
  *
  * A request names its kind in "request". `key` is base64. Each of `links` has `peer`, an address of
  * the cluster, and `address` if one was given. A reply has "reply", which is ENROLL_VERSION, and

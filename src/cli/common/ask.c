@@ -2,6 +2,7 @@
 #include "progress.h"
 
 #include "base/text.h"
+#include <fcntl.h>
 #include <glib.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -44,6 +45,14 @@ int cli_done(const struct cli *cli, const char *fmt, ...) {
         (void)putchar('\n');
         (void)fflush(stdout);
         progress_resume();
+        return 0;
+}
+
+int cli_changed(const struct cli *cli, bool changed) {
+        json_auto_t *o = json_pack("{s:b}", "changed", changed);
+
+        if (cli->json)
+                cli_print_json(o);
         return 0;
 }
 
@@ -195,8 +204,12 @@ void cli_bytes(uint64_t v, char *buf, size_t size) {
 bool cli_confirm(const char *question) {
         char answer[16] = "";
 
-        if (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO) || !isatty(STDERR_FILENO))
+        if (!isatty(STDIN_FILENO))
                 return true;
-        (void)fprintf(stderr, "%s [y/N] ", question);
+        (void)fflush(stdout);
+        /* Standard error may go to a file, where nobody would see the question. */
+        const char *terminal = isatty(STDERR_FILENO) ? NULL : ttyname(STDIN_FILENO);
+        cleanup_fd int fd = terminal ? open(terminal, O_WRONLY | O_NOCTTY | O_CLOEXEC) : -1;
+        (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "%s [y/N] ", question);
         return fgets(answer, sizeof(answer), stdin) && g_ascii_tolower(answer[0]) == 'y';
 }

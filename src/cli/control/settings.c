@@ -6,6 +6,7 @@
 #include "config/options.h"
 #include "core/settings.h"
 #include "core/temp_names.h"
+#include "txn/submit.h"
 #include <glib.h>
 #include <string.h>
 
@@ -165,6 +166,29 @@ static int set_all(const struct cli *cli, int argc, char **argv) {
         return exit;
 }
 
+/* Appends the present value of each setting that the operands name. */
+static int read_values(const struct cli *cli, json_t *values) {
+        for (size_t i = 0; i < cli->args.n; i++) {
+                g_autofree char *name = g_strndup(cli->args.words[i], strcspn(cli->args.words[i], "="));
+                json_auto_t *list = NULL;
+                if (settings_find(name, strlen(name)))
+                        submit_try_catch_up(cli);
+                int exit = cli_ask_json(cli, 2, (const char *const[]){"get", name}, &list);
+                if (exit != 0)
+                        return exit;
+                (void)json_array_append(values, json_object_get(json_array_get(list, 0), "value"));
+        }
+        return 0;
+}
+
+static int set_and_compare(const struct cli *cli) {
+        json_auto_t *before = json_array();
+        json_auto_t *after = json_array();
+        int exit = read_values(cli, before) ?: set_all(cli, (int)cli->args.n, cli->args.words);
+
+        return exit ?: read_values(cli, after) ?: cli_changed(cli, !json_equal(before, after));
+}
+
 static int cli_set(struct cli *cli) {
         const int argc = (int)cli->args.n;
         char **argv = cli->args.words;
@@ -173,9 +197,11 @@ static int cli_set(struct cli *cli) {
                 if (!strchr(argv[i], '=') || argv[i][0] == '=')
                         return cli_usage(cli, argv[i][0] == '=' ? "NAME before \"=\" is missing" : "\"=VALUE\" after the name is missing");
         int exit = 0;
-        for (int i = 0; i < argc && exit == 0 && argc > 1; i++) /* a wrong one changes nothing */
+        for (int i = 0; i < argc && exit == 0 && (argc > 1 || cli->json); i++) /* a wrong one changes nothing */
                 exit = set_one(cli, argv[i], true);
-        return exit != 0 ? exit : set_all(cli, argc, argv);
+        if (exit != 0)
+                return exit;
+        return cli->json ? set_and_compare(cli) : set_all(cli, argc, argv);
 }
 
 const struct cli_command command_get = COMMAND(
@@ -194,4 +220,5 @@ const struct cli_command command_set = COMMAND(
                 "then set one by one, cluster settings first. If one fails, those already set are listed.",
         .examples = "coterie set sync_level=file\n"
                     "coterie set file_size_max=32M\n"
-                    "coterie set temp_names=common");
+                    "coterie set temp_names=common",
+        .options = OPTIONS(OPTION_CHANGED));

@@ -294,6 +294,7 @@ void check_members(struct doctor *d) {
         const json_t *members = json_object_get(d->status, "members"), *m;
         size_t i, synced = 0, compared = 0;
         bool clocks = true;
+        g_autofree char *other_trees = overview_other_trees_remedy(d->status);
 
         if (!cli_flag(cluster_of(d), "connected"))
                 return; /* check_corosync reports that */
@@ -308,12 +309,15 @@ void check_members(struct doctor *d) {
                 if (cli_flag(m, "damaged"))
                         found(d, LEVEL_FAULT, "members", "run `coterie doctor` there to see what its healing waits for",
                               "node %" PRIu64 " has a damaged database", cli_number(m, "node"));
+                if (cli_flag(m, "other_tree"))
+                        found(d, cli_flag(d->status, "writable") ? LEVEL_ADVICE : LEVEL_FAULT, "members", other_trees,
+                              "node %" PRIu64 " has a different tree", cli_number(m, "node"));
                 synced += cli_flag(m, "synced");
                 compared += json_object_get(m, "clock_behind_ms") != NULL;
                 clocks = !check_their_clock(d, m) && clocks;
         }
-        if (!cli_flag(cluster_of(d), "quorate"))
-                return; /* nobody is synced, and check_quorum says why */
+        if (!cli_flag(cluster_of(d), "quorate") || other_trees)
+                return; /* the cause has been reported */
         if (synced < json_array_size(members))
                 found(d, LEVEL_ADVICE, "members", unsynced_remedy(d), "%zu of %zu members are synced", synced, json_array_size(members));
         else

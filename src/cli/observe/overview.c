@@ -59,6 +59,34 @@ bool overview_disk_hangs(const json_t *status) {
         return strcmp(cli_text(own, "symptom"), "hung") == 0;
 }
 
+bool overview_is_writable(const json_t *status) {
+        return cli_flag(status, "writable") && cli_flag(status, "primary") &&
+               !cli_flag(status, "stalled") && !overview_disk_hangs(status);
+}
+
+const char *overview_obstacle(const json_t *status) {
+        if (cli_text(status, "reason")[0])
+                return cli_text(status, "reason");
+        return overview_disk_hangs(status) ? "it is waiting for its disk"
+                                           : "the tree is mounted read-only";
+}
+
+char *overview_other_trees_remedy(const json_t *status) {
+        const json_t *members = json_object_get(status, "members");
+        bool any = false;
+
+        for (size_t i = 0; i < json_array_size(members); i++)
+                any = any || cli_flag(json_array_get(members, i), "other_tree");
+        if (!any)
+                return NULL;
+        return g_strdup_printf(
+                "more than one tree was founded, as by `coterie cluster init` on several nodes; "
+                "choose the one to keep, and on each node with another, run `systemctl stop "
+                "coterie`, move %s* away, and run `systemctl start coterie`. In scripts, use "
+                "`coterie cluster init --if-needed`",
+                cli_text(status, "database"));
+}
+
 static void state_row(struct table *t, const json_t *s) {
         const char *reason = cli_text(s, "reason");
         const char *state = cli_flag(s, "primary") ? "writable" : "waiting";
@@ -117,6 +145,10 @@ static size_t missing_rows(struct table *t, const json_t *s) {
         json_array_foreach(json_object_get(s, "members"), i, node) {
                 const char *state = overview_member_state(node, cli_flag(cluster, "quorate"));
                 g_autofree char *label = node_label(node);
+                if (cli_flag(node, "other_tree")) {
+                        add(&rows, "%s has a different tree", label);
+                        continue;
+                }
                 if (strcmp(state, "synced") == 0 || strcmp(state, "no-quorum") == 0)
                         continue;
                 if (strcmp(state, "joining") == 0 && strcmp(cli_text(s, "state"), "expelled") == 0)
@@ -154,6 +186,7 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
         const json_t *cluster = json_object_get(s, "cluster");
         bool offline = json_array_size(json_object_get(s, "offline")) > 0;
         bool writable = cli_flag(s, "writable") && cli_flag(s, "primary");
+        g_autofree char *other_trees = overview_other_trees_remedy(s);
 
         if (lacks_only_disks(s) || (cli_flag(cluster, "stepped_out") && overview_disk_hangs(s)))
                 return;
@@ -165,6 +198,8 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
                 add(advice, "run `coterie doctor` to learn why the store cannot be written");
         else if (cluster && !cli_flag(cluster, "connected"))
                 add(advice, "check corosync on this node: `systemctl status corosync`");
+        else if (other_trees)
+                add(advice, "%s", other_trees);
         else if (json_object_get(s, "catching_up"))
                 add(advice, "wait until this node has caught up");
         else if (offline && json_is_false(json_object_get(s, "has_tree")))

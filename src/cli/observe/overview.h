@@ -15,3 +15,8 @@ bool overview_disk_hangs(const json_t *status);
 #define LOCAL_MODE_REMEDY  "stop coteried-pmxcfs and start it without -l to return to the cluster"
 /* Whether a member runs the pmxcfs profile with -l. Only root can tell. */
 bool overview_is_local_mode(const json_t *status);
+/* Whether a write would go through now, and if not, why. */
+bool overview_is_writable(const json_t *status);
+const char *overview_obstacle(const json_t *status);
+/* NULL unless the members have different trees. g_free it. */
+char *overview_other_trees_remedy(const json_t *status);

@@ -1,6 +1,7 @@
 /* status.c: `coterie status`, `members` and `metrics`: the state of the daemon. */
 #include "commands.h"
 #include "cluster/conf_files.h"
+#include "common/patience.h"
 #include "overview.h"
 
 #include <inttypes.h>
@@ -200,8 +201,25 @@ int cluster_status(struct cli *cli) {
         return list_members(cli, s, true);
 }
 
+static int await_writable(const struct cli *cli) {
+        CLEANUP(patience_done) struct patience p = patience_begin(cli, arg_number(&cli->args, "--wait"));
+        json_auto_t *s = NULL;
+
+        do {
+                json_decref(s);
+                s = patience_ask(&p, 1, (const char *const[]){"status"});
+                if (s && !overview_is_writable(s))
+                        patience_note(&p, CTL_NO_QUORUM, overview_obstacle(s));
+        } while (p.exit != 0 && patience_pause(&p));
+        if (s && cli->json)
+                cli_print_json(s);
+        else if (s)
+                print_status(s);
+        return p.exit == 0 ? 0 : cli_fail(cli, p.exit, "this node is not writable: %s", p.reason);
+}
+
 static int cli_status(struct cli *cli) {
-        return cli_report(cli, "status", print_status);
+        return arg_given(&cli->args, "--wait") ? await_writable(cli) : cli_report(cli, "status", print_status);
 }
 
 static int cli_metrics(struct cli *cli) {
@@ -219,8 +237,11 @@ static int cli_metrics(struct cli *cli) {
 const struct cli_command command_status = COMMAND(
         "status", NULL, cli_status, "show the state of this node",
         .examples = "coterie status\n"
+                    "coterie status --wait 2min\n"
                     "coterie status --json | jq .counters.log_bytes",
-        .options = OPTIONS(OPTION_JSON));
+        .options = OPTIONS(OPTION("--wait DURATION", "first wait until the daemon runs and this node is writable; fail if that takes longer",
+                                  PATIENCE_DURATION),
+                           OPTION_JSON));
 
 const struct cli_command command_members = COMMAND(
         "members", NULL, cli_members, "list the nodes of the cluster and their state",

@@ -344,6 +344,7 @@ void plan_print(struct plan *p) {
                 else if (x->verb)
                         print_item(x);
         }
+        (void)json_object_set_new(all, "changed", json_boolean(json_array_size(changes) > 0));
         if (p->cli->json)
                 cli_print_json(all);
         json_decref(all);

@@ -1,6 +1,7 @@
 /* put.c: `coterie put`: replaces one file, optionally as a compare-and-swap. */
 #include "base/io.h"
 #include "commands.h"
+#include "mounted/mounted.h"
 #include "service/check.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
@@ -48,6 +49,41 @@ static int read_input(const struct cli *cli, struct blob **ret) {
         return r < 0 ? cli_fail(cli, CTL_FAILED, "standard input: %s", strerror(-r)) : 0;
 }
 
+/* Whether the file already has all that the entry would give it, as far as the rules allow. */
+static int compare(const struct cli *cli, int root, const struct txn_entry *e, bool *ret_same) {
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+        int exit = submit_catch_up(cli) ?: submit_load_rules(cli, rules);
+
+        if (exit != 0 || mounted_read(root, e->path, &now) < 0 || !S_ISREG(now.node.mode))
+                return exit;
+        struct txn_node wanted = now.node;
+        wanted.content = e->node.content;
+        if (e->set & TXN_SET_MODE)
+                wanted.mode = e->node.mode;
+        if (e->set & TXN_SET_UID)
+                wanted.uid = e->node.uid;
+        if (e->set & TXN_SET_GID)
+                wanted.gid = e->node.gid;
+        *ret_same = rule_shape(rules, e->path, &wanted) == 0 &&
+                    hash128_equal(txn_node_state(&wanted), txn_node_state(&now.node));
+        return 0;
+}
+
+/* A caller who is told that nothing has changed must not find a new mtime. Without --json, the file
+ * is always written, and so its watchers always wake up. */
+static int submit(const struct cli *cli, int root, const struct txn_entry *e,
+                  struct txn_builder *b) {
+        bool same = false;
+        int exit = cli->json ? compare(cli, root, e, &same) : 0;
+
+        if (exit == 0 && same)
+                exit = submit_dry_run(cli, b); /* the condition may still fail */
+        else if (exit == 0)
+                exit = check_services(cli, e, 1) ?: submit_txn(cli, b);
+        return exit ?: cli_changed(cli, !same);
+}
+
 static int cli_put(struct cli *cli) {
         struct txn_entry e = plan_put_entry();
         CLEANUP(txn_builder_done) struct txn_builder b;
@@ -74,7 +110,7 @@ static int cli_put(struct cli *cli) {
         e.node.content = content;
         errint_t r = txn_builder_add(&b, &e);
         return r < 0 ? submit_fail_path(cli, CTL_FAILED, argument, strerror(-r))
-                     : (check_services(cli, &e, 1) ?: submit_txn(cli, &b));
+                     : submit(cli, root, &e, &b);
 }
 
 const struct cli_command command_put = COMMAND(
@@ -89,4 +125,5 @@ const struct cli_command command_put = COMMAND(
                 OPTION("--if-absent", "only if PATH does not exist"),
                 OPTION_MODE("permissions, in octal"),
                 OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user"),
-                OPTION_NO_CHECK));
+                OPTION_NO_CHECK,
+                OPTION("--json", "write only if the file differs, and print whether it did")));

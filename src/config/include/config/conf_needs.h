@@ -6,6 +6,8 @@
 
 #include "config/corosync_conf.h"
 
+#define CONF_DEFAULT_KEY "/etc/corosync/authkey"
+
 /* The path of the key that corosync would read; NULL: it reads none. */
 char *conf_key_path(const struct conf *c);
 /* NULL, or a sentence about the first file or directory that corosync would miss. */

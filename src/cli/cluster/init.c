@@ -1,0 +1,142 @@
+/* init.c: see init.h. */
+#include "init.h"
+
+#include "common/patience.h"
+#include "conf_files.h"
+#include "config/options.h"
+#include "database.h"
+#include "quorum.h"
+
+#include <glib.h>
+#include <string.h>
+
+#define QUIET_POLLS 10u /* nodes that start together need no message */
+
+static int init_offline(const struct cli *cli, const char *path) {
+        struct database_facts facts;
+        g_autofree char *problem = database_inspect(path, &facts);
+
+        if (facts.used)
+                return cli_fail(
+                        cli, CTL_FAILED,
+                        "%s already belongs to a cluster and needs no init; start coteried with it",
+                        path);
+        if (problem || (problem = database_found(path)))
+                return cli_fail(cli, CTL_FAILED, "%s", problem);
+        (void)cli_done(cli, "%s is ready to found a cluster; start coteried with it", path);
+        return cli_changed(cli, true);
+}
+
+static int report(const struct cli *cli, bool founded) {
+        (void)cli_done(cli, founded ? "this node has founded the cluster"
+                                    : "the cluster already has a tree; nothing was changed");
+        return cli_changed(cli, founded);
+}
+
+/* The packages start corosync with an example that lists only this machine. Until corosync runs
+ * the real file, "all nodes" would be too few. */
+static const char *doubt_about_nodes(const struct where *w) {
+        char reason[RESOLVE_WHY];
+        CLEANUP(conf_file_freep) struct conf_file *file = conf_installed_read(reason);
+
+        if (!file)
+                return COROSYNC_CONF " cannot be read, so the cluster's nodes are not known";
+        if (conf_is_debian_example(&file->conf))
+                return "corosync has Debian's example configuration; install the cluster's as "
+                       COROSYNC_CONF " and restart corosync";
+        if (!quorum_knows_all(w, &file->conf))
+                return "corosync does not know all nodes of " COROSYNC_CONF "; restart corosync";
+        return NULL;
+}
+
+/* One attempt. True if the cluster has a tree. */
+static bool attempt(struct patience *p, const char *token, bool *asked, bool *ret_founded) {
+        const char *name = p->cli->args.words[0];
+        CLEANUP(where_done)
+        struct where w = {.status = patience_ask(p, 1, (const char *const[]){"status"})};
+
+        if (!w.status)
+                return false;
+        const json_t *cluster = json_object_get(w.status, "cluster");
+        const bool connected = cli_flag(cluster, "connected");
+        if (name && cluster && strcmp(name, cli_text(cluster, "name")) != 0) {
+                cleanup_free char *shown = cli_shown(cli_text(cluster, "name"));
+                g_autofree char *text = g_strdup_printf(
+                        "corosync's cluster is named %s: set cluster_name in corosync.conf, or "
+                        "give that name",
+                        shown);
+                patience_note(p, connected ? CTL_FAILED : CTL_NO_QUORUM,
+                              connected ? text : cli_text(w.status, "reason"));
+                p->until_ms = connected ? 0 : p->until_ms;
+                return false;
+        }
+        const bool member = !cluster || cli_flag(cluster, "member");
+        if (member && !*asked && !cli_flag(cluster, "founding"))
+                return true;
+        const char *doubt = NULL;
+        if (!member)
+                doubt = connected ? doubt_about_nodes(&w) : cli_text(w.status, "reason");
+        if (doubt) {
+                patience_note(p, CTL_NO_QUORUM, doubt);
+                return false;
+        }
+        json_auto_t *answer =
+                patience_ask(p, 3, (const char *const[]){"cluster", "init-if-needed", token});
+        if (p->exit == CTL_USAGE) { /* up to 0.4.0 */
+                patience_note(p, CTL_FAILED,
+                              "this node's daemon is too old to found a tree safely; run `coterie "
+                              "restart` after an upgrade, or run this on a newer node");
+                return false;
+        }
+        *asked = true;
+        *ret_founded = cli_flag(answer, "founded");
+        if (answer)
+                patience_note(p, CTL_NO_QUORUM,
+                              cli_text(answer, "obstacle")[0]
+                                      ? cli_text(answer, "obstacle")
+                                      : "waiting for the nodes to agree on a founder");
+        return cli_flag(answer, "exists");
+}
+
+static int init_if_needed(const struct cli *cli) {
+        CLEANUP(patience_done)
+        struct patience p = patience_begin(cli, arg_number(&cli->args, "--wait"));
+        g_autofree char *token = g_uuid_string_random();
+        g_autofree char *said = NULL;
+        bool asked = false;
+        bool founded = false;
+
+        for (unsigned polls = 1; !attempt(&p, token, &asked, &founded); polls++) {
+                if (!patience_pause(&p))
+                        return cli_fail(cli, p.exit, "this node has no tree yet: %s", p.reason);
+                if (polls % QUIET_POLLS != 0 || g_strcmp0(said, p.reason) == 0)
+                        continue;
+                g_free(said);
+                said = g_strdup(p.reason);
+                (void)cli_fail(cli, 0, "%s", said);
+        }
+        return report(cli, founded);
+}
+
+int cluster_init(struct cli *cli) {
+        const struct arguments *a = &cli->args;
+
+        if (arg_given(a, "--if-needed"))
+                return arg_given(a, "--db")
+                               ? cli_usage(cli, "--if-needed asks the other nodes, so it needs a "
+                                                "running daemon instead of --db")
+                               : init_if_needed(cli);
+        if (arg_given(a, "--wait"))
+                return cli_usage(cli, "--wait needs --if-needed");
+        if (arg_given(a, "--db"))
+                return a->n == 0 ? init_offline(cli, arg_text(a, "--db"))
+                                 : cli_usage(cli, "give either NAME or --db");
+        int exit =
+                cli_ask(cli, 2 + a->n, (const char *const[]){"cluster", "init", a->words[0]}, NULL);
+        if (exit == 0 && conf_is_example_installed())
+                (void)cli_fail(cli, 0,
+                               "warning: corosync has Debian's example configuration, so no other "
+                               "node can join; `coterie cluster create NAME` replaces it and keeps "
+                               "the tree");
+        return exit ?: report(cli, true);
+}
