@@ -68,7 +68,7 @@ endforeach()
 file(GLOB documents ${CMAKE_SOURCE_DIR}/docs/*.md)
 install(FILES ${documents} ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE_DIR}/NEWS.md DESTINATION share/doc/coterie-doc COMPONENT doc)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs/guide ${CMAKE_SOURCE_DIR}/docs/reference ${CMAKE_SOURCE_DIR}/docs/internals
-  ${CMAKE_SOURCE_DIR}/docs/monitoring DESTINATION share/doc/coterie-doc COMPONENT doc)
+  ${CMAKE_SOURCE_DIR}/docs/monitoring ${CMAKE_SOURCE_DIR}/docs/ansible DESTINATION share/doc/coterie-doc COMPONENT doc)
 # A configuration that is there already stays.
 install(CODE "if(NOT EXISTS \"\$ENV{DESTDIR}${CMAKE_INSTALL_FULL_SYSCONFDIR}/coterie/coterie.conf\")
   file(INSTALL DESTINATION \"${CMAKE_INSTALL_FULL_SYSCONFDIR}/coterie\" TYPE FILE FILES \"${CMAKE_SOURCE_DIR}/cmake/package/coterie.conf\")

@@ -1,0 +1,127 @@
+# Sets up a Coterie cluster that shares nginx's configuration; see guide/automation.md.
+# Put Coterie's packages and corosync's key (authkey) into the directory "files" beside this file.
+- name: Set up a Coterie cluster
+  hosts: coterie
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  vars:
+    cluster_name: example
+    first_corosync_conf: |
+      totem {
+          version: 2
+          cluster_name: {{ cluster_name }}
+          config_version: 1
+          transport: knet
+          crypto_cipher: aes256
+          crypto_hash: sha256
+          token: 3000
+      }
+      quorum {
+          provider: corosync_votequorum
+      }
+      logging {
+          to_syslog: yes
+      }
+      system {
+          allow_knet_handle_fallback: yes
+      }
+      nodelist {
+      {% for host in groups['coterie'] %}
+          node {
+              nodeid: {{ hostvars[host].node_id }}
+              name: {{ hostvars[host].inventory_hostname_short }}
+              ring0_addr: {{ hostvars[host].node_address }}
+          }
+      {% endfor %}
+      }
+  tasks:
+    - name: Install Debian's packages
+      ansible.builtin.apt:
+        name: [corosync, nginx, curl, procps]
+
+    - name: Copy Coterie's packages
+      ansible.builtin.copy:
+        src: "{{ item }}"
+        dest: /var/cache/
+        mode: "0644"
+      loop: &packages "{{ query('fileglob', 'coteried_*.deb') + query('fileglob', 'coterie_*.deb') }}"
+
+    - name: Install Coterie's packages
+      ansible.builtin.apt:
+        deb: "/var/cache/{{ item | basename }}"
+      loop: *packages
+
+    - name: Install corosync's key
+      ansible.builtin.copy:
+        src: authkey
+        dest: /etc/corosync/authkey
+        mode: "0400"
+      diff: false
+      notify: Restart corosync
+
+    # Once the cluster exists, `coterie cluster conf apply` changes this file. So a node keeps the
+    # one that it has, and a reinstalled node gets that of another node.
+    - name: Read corosync.conf
+      ansible.builtin.slurp:
+        src: /etc/corosync/corosync.conf
+      register: installed
+
+    - name: Install corosync.conf
+      vars:
+        ours: '(?m)^\s*cluster_name:\s*{{ cluster_name | regex_escape }}\s*$'
+        in_use: >-
+          {{ ansible_play_hosts | map('extract', hostvars, ['installed', 'content'])
+             | map('b64decode') | select('search', ours) | list }}
+      when: installed.content | b64decode is not search(ours)
+      ansible.builtin.copy:
+        content: "{{ (in_use + [first_corosync_conf]) | first }}"
+        dest: /etc/corosync/corosync.conf
+        mode: "0644"
+      notify: Restart corosync
+
+    - name: Restart corosync now, if its files have changed
+      ansible.builtin.meta: flush_handlers
+
+    - name: Start the services
+      ansible.builtin.systemd:
+        name: "{{ item }}"
+        state: started
+        enabled: true
+      loop: [corosync, coterie, nginx]
+
+    - name: Found the tree, unless the cluster has one
+      ansible.builtin.command: coterie cluster init --if-needed --json
+      register: result
+      changed_when: &changed result.rc == 0 and (result.stdout | from_json).changed
+
+    - name: Wait until the tree is writable
+      ansible.builtin.command: coterie status --wait 2min
+      changed_when: false
+
+    # The first node's files go into the tree, and the others receive them.
+    - name: Adopt nginx
+      ansible.builtin.command: coterie service adopt nginx --yes --json
+      throttle: 1
+      register: result
+      changed_when: *changed
+
+    # All nodes share the file, so one of them changes it.
+    - name: Hide nginx's version
+      ansible.builtin.command:
+        cmd: coterie put /etc/cluster.d/nginx/conf.d/tokens.conf --mode 0644 --json
+        stdin: server_tokens off;
+      run_once: true
+      register: result
+      changed_when: *changed
+
+    - name: Wait for the rollout
+      ansible.builtin.command: coterie service wait nginx
+      run_once: true
+      changed_when: false
+
+  handlers:
+    - name: Restart corosync
+      ansible.builtin.systemd:
+        name: corosync
+        state: restarted
