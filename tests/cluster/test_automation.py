@@ -122,7 +122,7 @@ def a_pipe_does_not_skip_the_question(c):
 @test(timeout=240)
 def several_trees_and_hidden_files_are_named(c):
     anew(c)
-    c.inside(1, 'touch', '/mnt/too-early')
+    c.inside(1, 'sh', '-c', 'mount -o remount,rw /mnt; touch /mnt/too-early')
     for n in ALL:
         eq(changed(c, n, 'cluster', 'init', '--db', DB), True)
         c.script('start', n, 'daemon')

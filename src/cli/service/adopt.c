@@ -408,6 +408,13 @@ static int carry_out(struct adoption *a) {
                         a->here.draft.path);
 }
 
+static bool changes_anything(struct adoption *a) {
+        FOR_MEMBERS (m, a)
+                if (!cli_flag(m->survey, "set_up"))
+                        return true;
+        return a->plan != NULL;
+}
+
 int service_adopt(struct cli *cli) {
         CLEANUP(adoption_done) struct adoption a = {.cli = cli};
         const bool dry_run = arg_given(&cli->args, "--dry-run"),
@@ -426,7 +433,8 @@ int service_adopt(struct cli *cli) {
                                cli_text(json_array_get(offline, i), "name"));
         offer_definition(&a);
         offer_merge(&a, dry_run);
-        if ((exit = survey_members(&a) ?: propose(&a, dry_run)) != 0 || dry_run)
-                return exit;
-        return (a.plan ? plan_submit(a.plan) : 0) ?: carry_out(&a);
+        exit = survey_members(&a) ?: propose(&a, dry_run);
+        if (exit == 0 && !dry_run)
+                exit = (a.plan ? plan_submit(a.plan) : 0) ?: carry_out(&a);
+        return exit ?: cli_changed(cli, changes_anything(&a));
 }

@@ -226,6 +226,16 @@ static char *list_files(const struct adopt_node *n, const json_t *request, json_
         return problem || json_object_get(reply, "note") ? problem : adopt_trial_check(n);
 }
 
+static bool is_set_up(const struct cli *cli, const struct adopt_node *n) {
+        const struct draft *d = &n->draft;
+
+        if (!d->is_written || d->is_link || !adopt_peers_runs_draft(cli, n))
+                return false;
+        g_autofree char *no_manager = SYSTEMCTL("show", "--property=Version");
+        g_autofree char *lack = SYSTEMCTL("is-enabled", RUNNER) ?: SYSTEMCTL("is-active", RUNNER);
+        return no_manager || !lack;
+}
+
 static char *survey(const struct cli *cli, const struct adopt_node *n, const json_t *request,
                     json_t *reply) {
         const struct draft *d = &n->draft;
@@ -248,6 +258,7 @@ static char *survey(const struct cli *cli, const struct adopt_node *n, const jso
         if (drop_in)
                 (void)json_array_append_new(steps, json_sprintf("remove %s", drop_in));
         (void)json_array_append_new(steps, json_string("enable and restart " RUNNER));
+        (void)json_object_set_new(reply, "set_up", json_boolean(!drop_in && is_set_up(cli, n)));
         note_local_changes(d, reply);
         if (!json_object_get(request, "copy"))
                 return list_files(n, request, reply);

@@ -14,7 +14,7 @@
  *
  * "path" is the path within the tree, "steps" says in words what the node would do, and "changes"
  * what would become of its files (adopt_changes.h). A "note" is for the user; after "start", it
- * means that no runner was started.
+ * means that no runner was started. "set_up" says that only the restart is left to do.
  *
  * Version 0.4.0 takes "compare" for a survey, and sends no "copy" with one. Such a survey has no
  * "changes". Instead, "has" lists the local files, unless there is nothing to compare, and "gets"

@@ -82,3 +82,14 @@ bool adopt_peers_is_at_rest(const struct cli *cli, const struct adopt_node *n) {
                                strcmp(peer->report.targets, own.targets) == 0;
         return false;
 }
+
+bool adopt_peers_runs_draft(const struct cli *cli, const struct adopt_node *n) {
+        char digest[STATE_TEXT];
+
+        VIEW(v, cli, n);
+        definition_digest(n->draft.definition, n->mountpoint, digest);
+        FOR_NODES (peer, &v)
+                if (peer->self)
+                        return strcmp(peer->report.definition, digest) == 0;
+        return false;
+}

@@ -10,3 +10,5 @@ char *adopt_peers_refuse_guess(const struct cli *cli, const struct adopt_node *n
 char *adopt_peers_other_definition(const struct cli *cli, const struct adopt_node *n);
 /* Whether this node is done with what the tree holds, so that a restart installs nothing. */
 bool adopt_peers_is_at_rest(const struct cli *cli, const struct adopt_node *n);
+/* Whether this node's runner reports the draft's definition. */
+bool adopt_peers_runs_draft(const struct cli *cli, const struct adopt_node *n);

@@ -22,6 +22,7 @@ const struct cli_command command_service = COMMAND(
                         .options = OPTIONS(
                                 OPTION("--all", "on every member, over ssh"),
                                 OPTION("--dry-run", "only show the differences and the steps"),
+                                OPTION_CHANGED,
                                 OPTION("--yes",
                                        "accept the changes to files, and `install = merge`"),
                                 OPTION("--replace-definitions",
