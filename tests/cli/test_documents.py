@@ -158,7 +158,7 @@ TREE = r'/etc/cluster\.d'
 OURS = rf'(coterie|coteried|mount -t coterie)( |$)|(?:cat|grep -H \.) {TREE}/|echo .*> {TREE}/|(mkdir -p|getfattr .*) {TREE}/|ln -s \.coterie/'
 
 
-OTHER_LANGUAGES = {'text', 'ini', 'sql', 'json', 'console'}  # cli.tutorial runs the last
+OTHER_LANGUAGES = {'text', 'ini', 'sql', 'json', 'yaml', 'console'}  # cli.tutorial runs the last
 
 
 def code(text):
@@ -235,6 +235,7 @@ OTHERS = (
     (r'coterie-sim ', 'the entries sim.* run it'),
     (rf'ln -s {TREE}/.coterie/metrics ', 'another program looks there'),
     (r'(age|ssh|restic) .*\| coterie ', 'cli.repo_pipes runs it'),
+    (r'ansible-playbook |systemctl enable --now corosync coterie$', 'package.ansible runs the playbook, which does that'),
     (r'bpftrace ', 'it wants a kernel with uprobes'),
 )
 

@@ -155,7 +155,8 @@ def changes_are_reported(t):
                        ('node set role a', 'set role on this node'),
                        ('log --append x', 'added 1 message to the cluster log')):
         eq(d.coterie(*argv.split()).stdout, says + '\n')
-        eq(d.coterie('--json', *argv.split()).stdout, '')
+        eq(d.coterie('--json', *argv.split()).stdout,
+           '{\n  "changed": false\n}\n' if argv.startswith('set ') else '')
     eq(d.coterie('dump', t.dir / 'a.tar').stdout.startswith('1 file, '), True)
     d.expect_alive = False
     eq(d.coterie('stop').stdout, 'stopped the daemon\n')

@@ -94,7 +94,9 @@ def repeating_changes_nothing(c):
     path(c, 1, 'draft').write_text(installed(c)[0].replace('token: 3000', 'token: 4000'))
     eq(changed(c, 1, *apply), True)
     files = installed(c)
-    eq([changed(c, 1, *apply), changed(c, 2, *apply[:3])], [False, False])
+    eq(changed(c, 1, *apply), False)
+    with ThreadPoolExecutor() as pool:
+        eq(list(pool.map(lambda n: changed(c, n, *apply[:3]), ALL)), [False] * 3)
     (c.mnt(1) / 'corosync.conf').unlink()
     eq((changed(c, 1, *apply), installed(c)), (False, files))
     path(c, 1).write_text(files[0].replace('token: 4000', 'token: 5000'))  # edited in place
@@ -133,9 +135,14 @@ def several_trees_and_hidden_files_are_named(c):
         report = c.coterie(n, 'doctor', check=False).stdout
         assert 'more than one tree' in report and ('too-early' in report) == (n == 1), report
     assert any('with a different tree do not count' in c.reason(n) for n in ALL)
+    chosen = c.status(1)['tree_id']
     for n in (2, 3):
-        restart(c, n, wipe=True)
+        c.coterie(n, 'stop')
+    for n in (2, 3):
+        c.inside(n, 'sh', '-c', f'mv {DB}* "$(mktemp -d /var/lib/coterie/old.XXXXXX)"')
+        c.script('start', n, 'daemon')
     c.wait_primary(ALL, 60, synced=3)
+    eq(c.status(3)['tree_id'], chosen)
 
 
 @test(timeout=1800, tier='nightly')

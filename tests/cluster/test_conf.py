@@ -319,7 +319,7 @@ def a_new_node_gets_no_users_copy(c):
 def absent_nodes_are_named(c):
     c.shutdown(3)
     c.wait_primary((1, 2), 30, synced=2)
-    done = run(c, '', 'apply')
+    done = run(c, path(c, 1).read_text() + '# changed\n', 'apply', DRAFT)
     eq((done.returncode, 'on 2 nodes' in done.stdout), (0, True), done.stderr)
     eq('node 3 (node3) is offline and misses this change' in done.stderr, True, done.stderr)
     eq('node 3 (node3) is offline' in run(c, '', 'reload').stderr, True)

@@ -60,6 +60,8 @@ int cluster_conf_apply(struct cli *cli) {
         const struct apply_options options = {.dry_run = arg_given(a, "--dry-run"), .force = arg_given(a, "--force")};
         if (options.force || !conf_is_in_force(&w, &copies, draft))
                 return conf_apply(cli, &w, &copies, draft, options) ?: cli_changed(cli, true);
+        if ((exit = conf_check_members(cli, &w, &copies)))
+                return exit;
         (void)cli_done(cli, "version %" PRIu64 " of corosync.conf is already in force; nothing was changed", copies.installed->conf.version);
         return cli_changed(cli, false);
 }

@@ -34,6 +34,7 @@ struct rollout {
         int fd;                           /* of the pending file, locked */
         uint64_t ino;
         bool new_key;   /* it names another key file, and --force was not given */
+        bool queues;    /* behind another run, instead of failing */
         bool must_undo; /* some member may have installed it, and not all run it */
 };
 
@@ -74,7 +75,13 @@ static int begin(struct rollout *r) {
         (void)snprintf(r->pending, sizeof(r->pending), "%s/" ROLLOUT_FILE,
                        cli_text(r->where->status, "mountpoint"));
         r->fd = -1;
+        const uint64_t until_ms =
+                env_monotonic_ms(env_system()) + ring_timeout_ms(r->cli, r->where->status);
         errint_t error = create_pending(r);
+        while (error == -EAGAIN && r->queues && env_monotonic_ms(env_system()) < until_ms) {
+                (void)usleep(POLL_US);
+                error = create_pending(r);
+        }
         if (error == -EAGAIN)
                 return cli_fail(r->cli, CTL_FAILED,
                                 "another change of corosync.conf is under way; try again later");
@@ -284,6 +291,17 @@ bool conf_is_in_force(const struct where *w, const struct conf_copies *copies,
         return running && conf_runs_on_all(w, installed->conf.version) &&
                (copies->shared ||
                 (installed->conf.version > 0 && conf_keys_are_running(running, &installed->conf)));
+}
+
+int conf_check_members(const struct cli *cli, const struct where *w,
+                       const struct conf_copies *copies) {
+        struct rollout r = {.cli = cli,
+                            .where = w,
+                            .file = copies->installed,
+                            .copies = copies,
+                            .queues = true};
+
+        return roll_out(&r, true);
 }
 
 /* A file that corosync does not take must not wait on the disks for its next start. But installing

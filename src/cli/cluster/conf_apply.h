@@ -21,3 +21,6 @@ bool conf_is_pending(const struct where *w, const struct conf_file *file);
 /* Whether applying `draft` would change nothing but config_version. */
 bool conf_is_in_force(const struct where *w, const struct conf_copies *copies,
                       const struct conf_file *draft);
+/* Has every member check the installed file, which fails if one has a newer file or another key. */
+int conf_check_members(const struct cli *cli, const struct where *w,
+                       const struct conf_copies *copies);

@@ -3,40 +3,51 @@
 #include "doctor.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <glib.h>
+#include <linux/magic.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/vfs.h>
 
 #define NAMES_SHOWN 5u
 
-/* A clone of the parent's mount has none of the mounts below it, and is visible to nobody else. */
-static DIR *open_below(const char *parent, const char *name) {
-        cleanup_fd int clone = open_tree(AT_FDCWD, parent, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-        cleanup_fd int fd =
-                clone < 0 ? -1 : openat(clone, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+struct look {
+        const char *mountpoint;
+        DIR *below;
+        int error;
+};
 
-        if (dir)
-                (void)steal_fd(&fd);
-        return dir;
+/* Runs in a thread, because it moves to a mount namespace of its own. The tree is detached only
+ * there, and only once nothing can propagate from there to the other namespaces. */
+static void *look_below(void *ctx) {
+        struct look *l = ctx;
+
+        if (unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
+            umount2(l->mountpoint, MNT_DETACH) == 0)
+                l->below = opendir(l->mountpoint);
+        l->error = errno;
+        return NULL;
+}
+
+static bool mount_is_fuse(const char *path) {
+        struct statfs fs;
+
+        return statfs(path, &fs) == 0 && (uint32_t)fs.f_type == FUSE_SUPER_MAGIC;
 }
 
 void check_hidden(struct doctor *d) {
         g_autoptr(GString) names = g_string_new(NULL);
         size_t n = 0;
 
-        if (!d->status)
-                return;
-        cleanup_free char *path = realpath(d->mountpoint, NULL);
-        if (!path)
+        if (!d->status || !mount_is_fuse(d->mountpoint))
                 return; /* check_mount reports that */
-        g_autofree char *parent = g_path_get_dirname(path);
-        g_autofree char *name = g_path_get_basename(path);
-        DIR *dir = open_below(parent, name);
+        struct look look = {.mountpoint = d->mountpoint};
+        (void)g_thread_join(g_thread_new("below", look_below, &look)); /* it returns nothing */
+        DIR *dir = look.below;
         if (!dir) {
-                found(d, LEVEL_UNSEEN, "hidden files", errno == EPERM ? "run this as root" : "",
-                      "cannot look below the mount: %s", strerror(errno));
+                found(d, LEVEL_UNSEEN, "hidden files", look.error == EPERM ? "run this as root" : "",
+                      "cannot look below the mount: %s", strerror(look.error));
                 return;
         }
         for (const struct dirent *e; (e = readdir(dir));) {
@@ -49,11 +60,11 @@ void check_hidden(struct doctor *d) {
         (void)closedir(dir); /* only read */
         if (n == 0)
                 return;
-        g_autofree char *quoted = g_shell_quote(parent);
+        g_autofree char *quoted = g_shell_quote(d->mountpoint);
         g_autofree char *remedy = g_strdup_printf(
                 "they were written while the tree was not mounted; to reach them, run `unshare -m "
-                "sh`, and in that shell `mount --bind %s /mnt`; then move them out of /mnt/%s",
-                quoted, name);
+                "sh`, and in that shell `umount -l %s`; then move them elsewhere",
+                quoted);
         found(d, LEVEL_ADVICE, "hidden files", remedy, "the mount at %s hides %s: %s%s",
               d->mountpoint, counted(n, "entry", "entries").text, names->str,
               n > NAMES_SHOWN ? ", …" : "");

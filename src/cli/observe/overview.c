@@ -81,9 +81,9 @@ char *overview_other_trees_remedy(const json_t *status) {
                 return NULL;
         return g_strdup_printf(
                 "more than one tree was founded, as by `coterie cluster init` on several nodes; "
-                "choose the one to keep, and on each node with another, run `systemctl stop "
-                "coterie`, move %s* away, and run `systemctl start coterie`. In scripts, use "
-                "`coterie cluster init --if-needed`",
+                "choose the one to keep, and run `systemctl stop coterie` on all nodes with "
+                "another; only then move %s* away on each, and run `systemctl start coterie`. In "
+                "scripts, use `coterie cluster init --if-needed`",
                 cli_text(status, "database"));
 }
 
