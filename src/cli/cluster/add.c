@@ -39,13 +39,13 @@ struct adding {
         json_t *machine; /* its reply to "describe" */
         char *name;
         uint32_t id;
-        uint64_t votes; /* that both ends must count before the node has arrived */
-        bool in_force;  /* `file` is the installed one, and corosync knows all of its nodes */
-        bool changed;   /* this run has distributed a file */
-        bool in_ring;   /* the machine's corosync is, and stays as it is */
-        bool foreign;   /* Coterie has not distributed the installed file */
+        uint64_t votes;  /* that both ends must count before the node has arrived */
+        bool in_force;   /* `file` is the installed one, and corosync knows all of its nodes */
+        bool changed;    /* this run has distributed a file */
+        bool in_ring;    /* the machine's corosync is, and stays as it is */
+        bool foreign;    /* Coterie has not distributed the installed file */
         bool unfinished; /* Coterie has installed that file, but was killed before the reload */
-        json_t *forced; /* the members whose quorum was forced; NULL: it was not */
+        json_t *forced;  /* the members whose quorum was forced; NULL: it was not */
 };
 
 static void adding_done(struct adding *a) {
@@ -156,10 +156,10 @@ static int meet(struct adding *a) {
                 return CTL_FAILED;
         g_autofree char *usual = read_key(CONF_DEFAULT_KEY, NULL);
         g_autofree char *named = read_key(key_path, &error);
-        a->machine = remote_ask(a->remote, json_pack("{sssOsssssO}", "request", "describe",
-                                                     "cluster", where_cluster(&a->where, "name"),
-                                                     "key", usual, "named_key", named, "links",
-                                                     links));
+        a->machine =
+                remote_ask(a->remote, json_pack("{sssOsssssO}", "request", "describe", "cluster",
+                                                where_cluster(&a->where, "name"), "key", usual,
+                                                "named_key", named, "links", links));
         if (!a->machine)
                 return CTL_FAILED;
         a->in_ring = cli_number(a->machine, "ring_node") != 0;

@@ -42,8 +42,8 @@ static const char *doubt_about_nodes(const struct where *w) {
         if (!file)
                 return COROSYNC_CONF " cannot be read, so the cluster's nodes are not known";
         if (conf_is_debian_example(&file->conf))
-                return "corosync has Debian's example configuration; install the cluster's as "
-                       COROSYNC_CONF " and restart corosync";
+                return "corosync has Debian's example configuration; install the cluster's as " COROSYNC_CONF
+                       " and restart corosync";
         if (!quorum_knows_all(w, &file->conf))
                 return "corosync does not know all nodes of " COROSYNC_CONF "; restart corosync";
         return NULL;

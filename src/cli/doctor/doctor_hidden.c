@@ -46,7 +46,8 @@ void check_hidden(struct doctor *d) {
         (void)g_thread_join(g_thread_new("below", look_below, &look)); /* it returns nothing */
         DIR *dir = look.below;
         if (!dir) {
-                found(d, LEVEL_UNSEEN, "hidden files", look.error == EPERM ? "run this as root" : "",
+                found(d, LEVEL_UNSEEN, "hidden files",
+                      look.error == EPERM ? "run this as root" : "",
                       "cannot look below the mount: %s", strerror(look.error));
                 return;
         }
