@@ -80,7 +80,7 @@ def one_survivor_of_five(cluster, page):
 def restore_a_whole_cluster(cluster, page):
     nodes = one, two, _ = list(cluster.nodes.values())
     take_backup(two)
-    one.run('rm %s/kept; coterie cluster conf apply' % TREE)
+    one.run('rm %s/kept; coterie cluster conf apply --force' % TREE)
     page.run(1, *nodes)
     page.run(2, two, FILE=BACKUP)
     page.run(3, *nodes)
