@@ -2,6 +2,8 @@
  * writes there before the daemon has started reports success, and nobody sees the files again. */
 #include "doctor.h"
 
+#include "base/thread.h"
+
 #include <dirent.h>
 #include <glib.h>
 #include <linux/magic.h>
@@ -43,7 +45,12 @@ void check_hidden(struct doctor *d) {
         if (!d->status || !mount_is_fuse(d->mountpoint))
                 return; /* check_mount reports that */
         struct look look = {.mountpoint = d->mountpoint};
-        (void)g_thread_join(g_thread_new("below", look_below, &look)); /* it returns nothing */
+        pthread_t thread;
+        const errint_t error = thread_start("below", look_below, &look, &thread);
+        if (error < 0)
+                look.error = -error;
+        else
+                (void)pthread_join(thread, NULL); /* it is joinable */
         DIR *dir = look.below;
         if (!dir) {
                 found(d, LEVEL_UNSEEN, "hidden files",
