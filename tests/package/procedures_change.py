@@ -63,7 +63,7 @@ def a_node_misses_a_change(cluster, page):
     two.run('hostname two')
     three.shut_down()
     one.wait_writable(2)
-    assert 'misses this change' in page.run(1, one, FILE=CONF)
+    assert 'misses this change' in page.run(1, one, FILE=one.edit(CONF, r'\Z', '# changed\n'))
     three.boot()
     three.run('while ! systemctl -q is-failed corosync; do sleep 0.3; done')
     findings = json.loads(one.run('coterie doctor --json', None))
