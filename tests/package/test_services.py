@@ -132,7 +132,7 @@ def a_drop_in_is_shared(net, *nodes):
     nodes[0].write('etc/systemd/system/worker.service.d/user.conf', '[Service]\nUser=nobody\n')
     nodes[0].write('etc/coterie/services.d/worker.conf', f'path = {TREE}/worker\n'
                    'reload = systemctl daemon-reload && systemctl try-restart worker\n')
-    nodes[0].run('coterie service adopt worker /etc/systemd/system/worker.service.d --all --yes')
+    nodes[0].run('coterie service adopt worker /etc/systemd/system/worker.service.d --all')
 
 
 @test

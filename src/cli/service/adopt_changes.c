@@ -91,16 +91,27 @@ static bool has_acl(const char *path) {
                lgetxattr(path, "system.posix_acl_default", NULL, 0) > 0;
 }
 
+/* Whether the node has the target that the path belongs to. */
+static bool has_target(const struct target_plan *plan, const char *path) {
+        g_autofree char *at = g_strdup(path);
+
+        for (; g_tree_lookup(plan->wanted, at); *strrchr(at, '/') = '\0')
+                if (g_tree_lookup(plan->local, at))
+                        return true;
+        return false;
+}
+
 static void describe_new(const struct change *c) {
         const struct target_file *f = c->step->after;
+        const bool asks = !c->mountpoint || has_target(c->plan, f->path);
 
         if (!c->mountpoint || S_ISLNK(f->node.mode)) {
-                (void)say(c->list, f->path, true, "will be added");
+                (void)say(c->list, f->path, asks, "will be added");
                 return;
         }
         g_autofree char *owner = owner_text(&f->node);
         g_autofree char *source = g_strconcat(c->mountpoint, f->source, NULL);
-        (void)say(c->list, f->path, true, "will be added with owner %s and mode %04o%s", owner,
+        (void)say(c->list, f->path, asks, "will be added with owner %s and mode %04o%s", owner,
                   f->node.mode & ALLPERMS,
                   has_acl(source) ? ", but without the ACL that it has in the tree" : "");
 }
