@@ -136,8 +136,8 @@ def remove_nodes_on_a_bad_day(cluster, page):
             'until ssh %s test -e %s.removed -a ! -e %s; do sleep 0.05; done; kill -9 $! || true'
             % (three.address, CONF, CONF))
     one.wait_writable(2)
-    page.run(1, one, NODE='three', status=None)  # the first run may have finished
-    assert not one.status()['offline']
+    said = page.run(1, one, NODE='three', status=None)  # the first run may have finished
+    assert not one.status()['offline'], said
     check_retired(three)
     add(one, three)
 

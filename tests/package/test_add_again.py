@@ -50,8 +50,11 @@ def remove_plans_with_expected_votes(one: Node, two: Node) -> None:
 
 
 @test
-def remove_sets_the_named_key_aside(one: Node, two: Node) -> None:
+def a_killed_remove_is_completed_with_the_named_key(one: Node, two: Node) -> None:
+    one.run(KILLED_ADD.replace('when=1', 'when=3').replace('add two.example.org', 'remove two'))
+    assert two.address not in one.file(CONF).read_text() and one.status()['offline']
     one.run('coterie cluster remove two')
+    assert not one.status()['offline']
     assert not two.file(KEY).exists() and two.file(KEY + '.removed').exists()
 
 

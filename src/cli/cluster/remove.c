@@ -8,6 +8,7 @@
 #include "remote.h"
 #include "retire.h"
 #include "ring_users.h"
+#include "running_conf.h"
 #include "setup.h"
 
 #include <string.h>
@@ -57,6 +58,29 @@ static bool is_leaver(const struct removal *r, uint64_t id) {
         return false;
 }
 
+/* A run that was killed before the reload has left the node only in the running corosync. */
+static bool choose_unlisted(struct removal *r, const char *word) {
+        const json_t *offline = json_object_get(r->where.status, "offline");
+
+        for (size_t i = 0; i < json_array_size(offline); i++) {
+                const uint32_t id = (uint32_t)cli_number(json_array_get(offline, i), "node");
+                const char *name = cli_text(json_array_get(offline, i), "name");
+                g_autofree char *number = g_strdup_printf("%u", id);
+                if ((strcmp(word, number) != 0 && strcmp(word, name) != 0) ||
+                    conf_node_by(&r->copies.newest->conf, number))
+                        continue;
+                if (is_leaver(r, id) || r->n == ARRAY_LEN(r->leavers))
+                        return true;
+                json_auto_t *running = running_conf_read();
+                r->leavers[r->n++] = (struct leaver){
+                        .id = id,
+                        .label = g_strdup_printf("node %u (%s)", id, name[0] ? name : "-"),
+                        .address = g_strdup(running_conf_address(running, id, 0) ?: name)};
+                return true;
+        }
+        return false;
+}
+
 /* An earlier run may have taken the node out of the tree's copy only. */
 static int choose(struct removal *r, const char *word) {
         const struct conf *c = &r->copies.newest->conf;
@@ -64,6 +88,8 @@ static int choose(struct removal *r, const char *word) {
         if (!conf_node_by(c, word) && r->copies.installed)
                 c = &r->copies.installed->conf;
         const struct conf_node *node = conf_node_by(c, word);
+        if (!node && choose_unlisted(r, word))
+                return 0;
         if (!node)
                 return cli_fail(r->cli, CTL_FAILED,
                                 "no node has the id or the name %s; `coterie members` lists them",
