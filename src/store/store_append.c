@@ -7,6 +7,14 @@ uint64_t store_random(void) {
         return env_random64(env_system());
 }
 
+/* A record's `low` is all that tells it from one of the half's previous life behind a gap. With a
+ * random salt, one start in some hundreds would take such a leftover for a sign of lost records. */
+uint64_t store_next_salt(uint64_t salt) {
+        const uint64_t random = store_random();
+
+        return (random & ~UINT64_C(0xffff)) | (uint16_t)(salt + 0x2000 + random % 0x2000);
+}
+
 errint_t store_usable(const struct sqlite_store *s) {
         return s->failed[0] || s->stopped || s->read_only ? -EROFS : s->trouble;
 }

@@ -183,8 +183,8 @@ static void capture_halves(struct sqlite_store *s, struct capture *c) {
         struct home_meta *m = &c->meta;
         if (c->kind != CHECKPOINT_NORMAL) { /* the log begins anew afterwards */
                 m->half = 1 - s->half;
-                m->salt[0] = store_random();
-                m->salt[1] = store_random();
+                m->salt[0] = store_next_salt(s->salt[0]);
+                m->salt[1] = store_next_salt(s->salt[1]);
                 return;
         }
         if (s->other_free && oplog_used(s->log) > 0)
@@ -192,7 +192,7 @@ static void capture_halves(struct sqlite_store *s, struct capture *c) {
         m->half = s->half;
         m->salt[s->half] = s->salt[s->half];
         c->free_half = s->other_free ? -1 : (int)(1 - s->half);
-        m->salt[1 - s->half] = s->other_free ? s->salt[1 - s->half] : store_random();
+        m->salt[1 - s->half] = s->other_free ? s->salt[1 - s->half] : store_next_salt(s->salt[1 - s->half]);
 }
 
 static void capture_meta(struct sqlite_store *s, struct capture *c, const struct state *state) {

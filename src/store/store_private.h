@@ -284,6 +284,7 @@ void store_stamp(struct sqlite_store *s, uint64_t seq); /* under lock: operation
 errint_t store_flush_content(struct sqlite_store *s);
 errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq); /* content, then log */
 uint64_t store_random(void);
+uint64_t store_next_salt(uint64_t salt); /* of a half of the log */
 
 /* store_capture.c */
 errint_t store_prepare(struct store *base, const struct state *state, enum store_checkpoint_kind kind);

@@ -423,7 +423,7 @@ static errint_t announce(struct opening *o, const struct replayed *x) {
         store_boot_mark(s, meta.boot_id);
         for (unsigned h = 0; h < 2; h++)
                 if (!x->used[h])
-                        meta.salt[h] = store_random();
+                        meta.salt[h] = store_next_salt(meta.salt[h]);
         errint_t r = announce_in_log(o, &meta);
         if (r < 0)
                 return r;
