@@ -22,7 +22,8 @@ bool guard_is_fenced(const struct fs_guard *g);          /* takes no lock */
 bool guard_is_suspended(const struct fs_guard *g);       /* and not fenced; takes no lock */
 /* The cluster has applied the change, or it was a write and is lost. No lock may be held. */
 void guard_answered(struct fs_guard *g, bool lost);
-bool guard_has_stores(const struct fs_guard *g); /* through a mapping; once it is no longer gathered */
+bool guard_has_stores(
+        const struct fs_guard *g); /* through a mapping; once it is no longer gathered */
 /* Whether one of its locks is on the file that is changed. Only for its creator; takes no lock. */
 bool guard_locks_file(const struct fs_guard *g);
 

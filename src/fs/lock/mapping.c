@@ -474,8 +474,7 @@ GArray *mapping_reclaimable(struct fs *fs, uint64_t ino) {
         const struct mapping m = n ? mapping_of(n) : (struct mapping){0};
         const struct range r = {MAPPING_CLAIMED, m.stored ? MAPPING_STORED : MAPPING_CLAIMED, true};
 
-        if (m.claimed == 0 || m.blocked || m.forfeited ||
-            !claim_of(fs, ino).enabled)
+        if (m.claimed == 0 || m.blocked || m.forfeited || !claim_of(fs, ino).enabled)
                 return NULL;
         return g_array_append_vals(g_array_new(FALSE, FALSE, sizeof(r)), &r, 1);
 }

@@ -68,8 +68,9 @@ void mapping_rejoined(struct node *n);
 GArray *mapping_reclaimable(struct fs *fs, uint64_t ino);
 bool mapping_has_foreign_locker(struct fs *fs, uint64_t ino); /* a record lock of another node */
 void mapping_forfeit(struct fs *fs, uint64_t ino); /* it will not; the state's lock may be held */
-/* A page could not be written back, so the shared memory has gone back to an older content. Programs
- * cannot notice that: the claim is forfeited, and the holders of locks on the file are fenced. */
+/* A page could not be written back, so the shared memory has gone back to an older content.
+ * Programs cannot notice that: the claim is forfeited, and the holders of locks on the file are
+ * fenced. */
 void mapping_lost_stores(struct node *n);
 /* Whether stores are accepted, and kept, while the node is away. The kernel cannot keep a page
  * whose write-back fails, and the claim is likely to come back. The node's lock is held. */
