@@ -34,7 +34,8 @@ def bash_completes(t):
     eq(complete('backup', '--r'), ['--replace'])
     eq(complete('sync', '--c'), ['--checkpoint'])
     eq(complete('cluster', '--'), ['--address', '--name', '--dry-run', '--existing-ring', '--ssh', '--yes', '--force',
-                                   '--keep-corosync', '--db', '--help'])  # not what the help names of other programs
+                                   '--keep-corosync', '--json', '--if-needed', '--wait', '--db',
+                                   '--help'])  # not what the help names of other programs
     eq(complete('lock', 'x', '--'), ['--ttl', '--wait', '--help'])
     (t.dir / 'some-file').write_text('')
     eq(complete('check', 'some'), ['some-file'])

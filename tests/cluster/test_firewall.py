@@ -25,7 +25,7 @@ class Firewall(Rollout):
     """Each reload logs its node and the number of lines. It waits while `pause` exists, and loads
     nothing while `harmless` does."""
 
-    def __init__(self, c, nodes=ALL):
+    def __init__(self, c, nodes=ALL, timeout='5s'):
         super().__init__(c, nodes)
         self.pause, self.harmless = self.dir / 'pause', self.dir / 'harmless'
         c.write(1, 'nftables.conf', OPEN)
@@ -33,7 +33,7 @@ class Firewall(Rollout):
             rules = self.target(n)
             rules.parent.mkdir()
             self.define(n, 'app', f'path = /mnt/nftables.conf\ntarget = {rules}\nsettle = 200ms\n'
-                        f'check = nft -c -f {rules}\ntimeout = 5s\non_failure = revert\n'
+                        f'check = nft -c -f {rules}\ntimeout = {timeout}\non_failure = revert\n'
                         f'reload = test -e {self.harmless} || nft -f {rules}; '
                         f'echo {n} $(wc -l <{rules}) >>{self.dir}/log; '
                         f'while test -e {self.pause}; do sleep 0.05; done\n')
@@ -87,7 +87,7 @@ def a_node_that_is_cut_off_goes_back_and_the_change_is_held(c):
 
 @test(tier='full', timeout=240, programs=['nft'])
 def a_restart_of_corosync_during_a_turn_holds_nothing(c):
-    with Firewall(c) as app:
+    with Firewall(c, timeout='2min') as app:  # the reload is paused until corosync is gone
         app.harmless.touch()
         node = app.pause_in_reload()
         c.script('kill', node, 'corosync')
