@@ -51,6 +51,7 @@ for line in sys.stdin:
 
 def actor(c, stack, *prefix):
     process = start(c, stack, *prefix, sys.executable, '-c', ACTOR)
+    stack.callback(process.stdin.close)  # this ends it; the signal reaches only nsenter
 
     def do(line):
         process.stdin.write(line + '\n')
