@@ -425,7 +425,7 @@ static bool is_pending(struct node *n) {
 }
 
 /* Read the flags before the table: an announcement shows in the table before its flag is reset. */
-static bool is_lost(struct node *n) {
+bool mapping_is_lost(struct node *n) {
         const bool pending = is_pending(n);
         struct mapping m = mapping_of(n);
         if (m.forfeited)
@@ -438,7 +438,7 @@ static bool is_lost(struct node *n) {
 
 errint_t mapping_write_back(struct handle *h) {
         struct node *n = h->node;
-        bool trusted = mapping_of(n).trusted; /* before the table, as in is_lost */
+        bool trusted = mapping_of(n).trusted; /* before the table, as in mapping_is_lost */
         const bool pending = is_pending(n);
         struct claim c = claim_of(n->fs, n->ino);
         if (!c.enabled)
@@ -455,7 +455,7 @@ errint_t mapping_write_back(struct handle *h) {
         (void)pthread_mutex_unlock(&n->lock);
         flight_unref(f);
         node_pump(n);
-        if (!is_lost(n))
+        if (!mapping_is_lost(n))
                 return 0;
         mapping_log(n->fs, n->ino, REFUSED_LOST, 0);
         return -EIO;
@@ -511,10 +511,6 @@ errint_t mapping_check_write(struct node *n) {
         return is_mapped_elsewhere(n->fs, n->ino) ? -EBUSY : 0;
 }
 
-bool mapping_is_lost(struct node *n) {
-        return is_lost(n);
-}
-
 bool mapping_is_announcing(struct node *n) {
         return mapping_of(n).announcing;
 }
@@ -547,7 +543,7 @@ errint_t mapping_check_lock(struct fs *fs, uint64_t ino) {
         if (is_mapped_elsewhere(fs, ino))
                 return -ENOLCK;
         bool blocked = n && mapping_of(n).blocked;
-        if (!blocked && !(n && is_lost(n)))
+        if (!blocked && !(n && mapping_is_lost(n)))
                 return 0;
         mapping_log(fs, ino, blocked ? REFUSED_BLOCKED : REFUSED_LOST, 0);
         return -ENOLCK;
