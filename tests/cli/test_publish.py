@@ -18,25 +18,25 @@ def says(said, *texts):
 @test
 def a_revert_writes_only_through_the_links_of_root(t):
     s = Site(t)
-    shared = s.d.mnt / 'shared'
-    write(shared, {'list': '1', 'dir/a': '1', 'chain': '1', 'own': '1', 'release/a': '1'})
-    write(s.d.mnt, {'app/notes': '-> ../shared/list', 'app/dir': '-> ../shared/dir',
-                    'hop': '-> shared/chain', 'current': '-> shared/release'}, owner=USER)
-    write(s.app, {'own': '-> ../shared/own', 'chain': '-> ../hop'})
+    common = s.d.mnt / 'common'
+    write(common, {'list': '1', 'dir/a': '1', 'chain': '1', 'own': '1', 'release/a': '1'})
+    write(s.d.mnt, {'app/notes': '-> ../common/list', 'app/dir': '-> ../common/dir',
+                    'hop': '-> common/chain', 'current': '-> common/release'}, owner=USER)
+    write(s.app, {'own': '-> ../common/own', 'chain': '-> ../hop'})
     s.configure(f'on_failure = revert\npath = {s.d.mnt}/current')
     with s.runner():
         s.wait()
         before = s.status()['app']['nodes'][0]['position']
-        s.change({**dict.fromkeys(contents(shared), '2'), 'own': 'BAD'}, shared)
+        s.change({**dict.fromkeys(contents(common), '2'), 'own': 'BAD'}, common)
         s.wait(1)
-        eq(contents(shared), {**dict.fromkeys(contents(shared), '2'), 'own': '1'})
+        eq(contents(common), {**dict.fromkeys(contents(common), '2'), 'own': '1'})
     for path in ('dir/', 'dir/a'):
         says(s.run('revert', f'{s.app}/{path}', '--to', before, status=1), 'another user',
-             f'give {shared}/dir')
-    eq((shared / 'dir/a').read_text(), '2')
+             f'give {common}/dir')
+    eq((common / 'dir/a').read_text(), '2')
     os.lchown(s.app / 'dir', 0, 0)
     s.run('revert', s.app / 'dir/a', '--to', before)
-    eq((shared / 'dir/a').read_text(), '1')
+    eq((common / 'dir/a').read_text(), '1')
 
 
 def merging_site(t, files, extra=''):
@@ -125,13 +125,13 @@ def a_link_is_not_published_without_its_file(t):
 @test
 def publish_writes_only_through_the_links_of_root(t):
     s = merging_site(t, {'conf': '1', 'link': '-> conf', 'node': '-> ../.coterie/local/node'})
-    shared, own = s.d.mnt / 'shared', (s.d.mnt / '.coterie/local').resolve()
+    common, own = s.d.mnt / 'common', (s.d.mnt / '.coterie/local').resolve()
     files = {'list': '1', 'dir/a': '1'}
     own.mkdir(parents=True)
-    write(shared, files)
-    write(s.d.mnt, {'app/notes': '-> ../shared/list', 'app/dir': '-> ../shared/dir',
-                    'hop': '-> shared/list'}, owner=USER)
-    write(s.app, {'roots': '-> ../shared/list', 'chain': '-> ../hop'})
+    write(common, files)
+    write(s.d.mnt, {'app/notes': '-> ../common/list', 'app/dir': '-> ../common/dir',
+                    'hop': '-> common/list'}, owner=USER)
+    write(s.app, {'roots': '-> ../common/list', 'chain': '-> ../hop'})
     with s.runner():
         s.wait()
     changed = ('notes', 'chain', 'dir/a', 'dir/new')
@@ -140,10 +140,10 @@ def publish_writes_only_through_the_links_of_root(t):
         says(publish(s, name, status=1), "another user's symlink")
     (s.target / 'notes').unlink()
     says(publish(s, 'notes', status=1), "another user's symlink")
-    eq(contents(shared), files)
+    eq(contents(common), files)
     relink(s.target / 'link', 'roots', USER)
     publish(s, 'roots', 'node', 'link')
-    eq((contents(shared), contents(own)), ({**files, 'list': '2'}, {'node': '2'}))
+    eq((contents(common), contents(own)), ({**files, 'list': '2'}, {'node': '2'}))
     eq([(s.app / name).lstat().st_uid for name in ('link', 'node')], [USER, 0])
 
 
