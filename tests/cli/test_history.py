@@ -271,7 +271,7 @@ def revert_is_one_operation_and_can_be_reverted(t):
     eq(difference(state(d.mnt), wanted), '')
     eq((top / 'sub/deep/file').stat().st_mtime_ns, 5)
     eq(said.splitlines()[-1],
-       'Reverted 5 paths. To undo: coterie revert \'%s\' --to %s' % (top, bad))
+       f"Reverted 5 paths. To undo: coterie --run-dir '{d.run_dir}' revert '{top}' --to {bad}")
     versions = listing(history(d, '--since', bad))['versions']
     eq([(v['position'], v['program']) for v in versions], [(now(d), 'coterie')] * 5)
     eq(d.coterie('revert', top, '--to', good).stdout, 'Nothing to revert.\n')

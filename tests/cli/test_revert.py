@@ -232,7 +232,8 @@ def the_command_to_undo_says_how_far_it_goes(t):
     sh(d, 'mv app oops; rm g')
     accident_at = now(d)
     said = d.coterie('revert', d.mnt, '--to', at).stderr
-    eq("first step: coterie revert '%s' --to %s" % (d.mnt, accident_at) in said, True, said)
+    eq(f"first step: coterie --run-dir '{d.run_dir}' revert '{d.mnt}' --to {accident_at}" in said,
+       True, said)
     sh(d, 'mv app oops; rm g')
     eq(interrupted(d, at, 1), True)
     said = d.coterie('revert', d.mnt, '--to', at).stdout

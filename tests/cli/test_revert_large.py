@@ -75,5 +75,6 @@ def removals_come_first_if_the_tree_is_full(t):
     shutil.rmtree(d.mnt / 'app')
     fill(d.mnt / 'other', 80)
     said = d.coterie('revert', d.mnt, '--to', at).stderr
-    eq("finish it with: coterie revert '%s' --to %s" % (d.mnt, at) in said, True, said)
+    eq(f"finish it with: coterie --run-dir '{d.run_dir}' revert '{d.mnt}' --to {at}" in said, True,
+       said)
     eq(difference(state(d.mnt), wanted), '')

@@ -442,7 +442,7 @@ static struct position undo_position(const struct listing *l, const struct row *
 }
 
 void list_undo_commands(const struct cli *cli, const char *argument) {
-        g_autofree char *error = NULL, *run_dir = shell_word(cli->run_dir);
+        g_autofree char *error = NULL;
         bool widened = false;
         struct cli quiet = *cli;
         SESSION(s, &quiet);
@@ -464,10 +464,8 @@ void list_undo_commands(const struct cli *cli, const char *argument) {
                 g_autofree char *undo = session_revert_line(&s, undo_position(&l, row));
                 cleanup_free char *path = session_shown(&s, row->path), *what = cli_shown(change);
                 char mark[MARK_TEXT];
-                (void)fprintf(stderr, "  %s %s %s\n    coterie%s%s%s\n",
-                              mark_text(row->version.at, mark), path, what,
-                              cli->run_dir_given ? " --run-dir " : "",
-                              cli->run_dir_given ? run_dir : "", strchr(undo, ' '));
+                (void)fprintf(stderr, "  %s %s %s\n    %s\n", mark_text(row->version.at, mark),
+                              path, what, undo);
         }
         if (widened)
                 (void)fputs(

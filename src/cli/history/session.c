@@ -55,23 +55,14 @@ char *session_shown(const struct session *s, const char *path) {
         return cli_shown(whole);
 }
 
-char *shell_word(const char *text) {
-        if (text_is_printable(text, strlen(text)))
-                return g_shell_quote(text);
-        g_autofree char *escaped = g_strescape(text, NULL);
-        g_autoptr(GString) word = g_string_new(escaped);
-        (void)g_string_replace(word, "'", "\\'", 0);
-        return g_strdup_printf("$'%s'", word->str);
-}
-
 char *session_revert_line(const struct session *s, struct position to) {
         g_autofree char *whole = g_strconcat(s->mountpoint, s->path[1] ? s->path : "", NULL);
-        g_autofree char *quoted = shell_word(whole);
         char position[POSITION_TEXT];
 
         position_text(to, position);
-        return g_strdup_printf("coterie revert %s --to %s%s", quoted, position,
-                               arg_given(&s->cli->args, "--no-follow") ? " --no-follow" : "");
+        return cli_command_line(s->cli, "revert", whole, "--to", position,
+                                arg_given(&s->cli->args, "--no-follow") ? "--no-follow" : NULL,
+                                NULL);
 }
 
 int session_when(const struct cli *cli, const char *option, char ret[WHEN_TEXT]) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "cli.h"
+#include "common/command_line.h"
 #include "core/feed.h"
 #include "ctl/history_protocol.h"
 #include "store/history.h"
@@ -88,7 +89,6 @@ bool session_may_be_directory(const struct session *s, GTree *changes);
 char *session_away_text(const struct history_gap *gap); /* g_free it */
 
 char *session_shown(const struct session *s, const char *path); /* with the mountpoint; free it */
-char *shell_word(const char *text); /* quoted and printable; g_free it */
 char *session_revert_line(const struct session *s, struct position to); /* g_free it */
 const char *mark_text(struct history_mark m, char buf[MARK_TEXT]);      /* "3.1042 (local time)" */
 const char *local_time_text(int64_t sec, char buf[32]);
