@@ -129,7 +129,7 @@ static char *change_text(const struct session *s, const struct row *row) {
         GString *text = g_string_new(kind_text(row));
         g_autofree char *other = other_path(row);
         const char *separator = ": ";
-        char time[32];
+        char time[TIME_TEXT];
 
         if (other)
                 g_string_append_printf(text, " %s%s", s->mountpoint, other);
@@ -150,7 +150,7 @@ static char *change_text(const struct session *s, const struct row *row) {
 static void add_row(const struct session *s, struct table *t, const struct row *row) {
         const struct history_version *v = &row->version;
         const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
-        char position[POSITION_TEXT], time[32], node[16], user[64];
+        char position[POSITION_TEXT], time[TIME_TEXT], node[16], user[64];
         g_autofree char *program = g_strndup(v->caller.program, LIMIT_PROGRAM);
         g_autofree char *path = g_strconcat(s->mountpoint, row->path[1] ? row->path : "", NULL);
         g_autofree char *change = change_text(s, row);

@@ -26,30 +26,6 @@ void session_done(struct session *s) {
 
 /* --- texts */
 
-const char *local_time_text(int64_t sec, char buf[32]) {
-        const time_t t = sec;
-        struct tm tm;
-
-        return localtime_r(&t, &tm) && strftime(buf, 32, "%Y-%m-%d %H:%M:%S", &tm) > 0 ? buf : "?";
-}
-
-const char *exact_time_text(struct timestamp t, char buf[WHEN_TEXT]) {
-        const time_t sec = t.sec;
-        struct tm tm;
-        size_t n = gmtime_r(&sec, &tm) ? strftime(buf, WHEN_TEXT, "%Y-%m-%dT%H:%M:%S", &tm) : 0;
-
-        (void)snprintf(buf + n, WHEN_TEXT - n, ".%09" PRIu32 "Z", t.nsec);
-        return buf;
-}
-
-const char *mark_text(struct history_mark m, char buf[MARK_TEXT]) {
-        char position[POSITION_TEXT], time[32];
-
-        position_text(m.pos, position);
-        (void)snprintf(buf, MARK_TEXT, "%s (%s)", position, local_time_text(m.time.sec, time));
-        return buf;
-}
-
 char *session_shown(const struct session *s, const char *path) {
         g_autofree char *whole = g_strconcat(s->mountpoint, path[1] ? path : "", NULL);
         return cli_shown(whole);

@@ -11,9 +11,6 @@
 
 #include <glib.h>
 
-#define WHEN_TEXT 64
-#define MARK_TEXT (POSITION_TEXT + 48)
-
 struct session {
         const struct cli *cli;
         int root, socket; /* the mount, and the connection to the daemon */
@@ -90,6 +87,3 @@ char *session_away_text(const struct history_gap *gap); /* g_free it */
 
 char *session_shown(const struct session *s, const char *path); /* with the mountpoint; free it */
 char *session_revert_line(const struct session *s, struct position to); /* g_free it */
-const char *mark_text(struct history_mark m, char buf[MARK_TEXT]);      /* "3.1042 (local time)" */
-const char *local_time_text(int64_t sec, char buf[32]);
-const char *exact_time_text(struct timestamp t, char buf[WHEN_TEXT]); /* UTC, with nanoseconds */
