@@ -5,6 +5,7 @@
 
 #include "cli.h"
 #include "common/command_line.h"
+#include "common/times.h"
 #include "core/feed.h"
 #include "ctl/history_protocol.h"
 #include "store/history.h"
