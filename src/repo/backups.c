@@ -189,7 +189,7 @@ static void explain_latest(struct repo *r, GArray *backups, const struct backup 
 }
 
 static errint_t check_rivals(struct repo *r, GArray *backups, struct backup *best) {
-        g_autoptr(GPtrArray) candidates = rivals_find(r, backups, best);
+        g_autoptr(GPtrArray) candidates = rivals_find(r, backups, best, NULL);
         g_autoptr(GString) list = g_string_new("");
         errint_t error = repo_check_interrupt(r);
         if (error < 0 || candidates->len == 0)

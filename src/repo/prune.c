@@ -4,6 +4,7 @@
 
 #include "repo/chunk_set.h"
 #include "repo/ranking.h"
+#include "rivals.h"
 #include "sweep.h"
 
 #include <time.h>
@@ -113,6 +114,23 @@ void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_R
         keep_forks(backups, whole, ret);
 }
 
+/* Keeps what tells "latest" that one tree took over from another. Each tree counts, because any of
+ * them becomes the latest when the backups of a trial restore are forgotten. */
+static void keep_evidence(struct repo *repo, const struct prune_result *p) {
+        g_autoptr(GHashTable) trees = g_hash_table_new(g_int64_hash, g_int64_equal);
+        cleanup_free size_t *places = backups_rank(p->backups);
+        cleanup_free bool *evidence = xcalloc(p->backups->len + 1, sizeof(bool));
+
+        for (guint rank = 0; rank < p->backups->len; rank++) {
+                struct backup *b = backup_at(p->backups, places[rank]);
+                if (p->whole[places[rank]] && g_hash_table_add(trees, &b->info.tree))
+                        g_ptr_array_unref(rivals_find(repo, p->backups, b, evidence));
+        }
+        for (guint i = 0; i < p->backups->len; i++)
+                if (evidence[i] && p->reasons[i] == 0)
+                        p->reasons[i] = KEEP_ANYWAY;
+}
+
 /* --- removing --- */
 
 static errint_t remove_indexes(struct repo *repo, bool dry_run, struct prune_result *p) {
@@ -209,6 +227,7 @@ errint_t prune(struct chunks *c, const uint64_t keep[KEEP_RULES], bool dry_run,
         if (r < 0)
                 return r;
         prune_decide(backups, result->whole, keep, result->reasons);
+        keep_evidence(repo, result);
 
         r = repo_check_interrupt(repo);
         if (r == 0)

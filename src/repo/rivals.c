@@ -76,25 +76,34 @@ static const struct backup *first_of(const struct backup *b, const struct backup
         return b;
 }
 
-/* Whether best's tree was restored from b's, which has had no good backup since. Nodes of 0.2.0
- * name no tree, and may back up beside newer ones. */
-static bool succeeds(struct chunks *c, const struct backup *all, const struct backup *best,
-                     const struct backup *b) {
-        const struct backup *first = first_of(best, all);
+/* The backup of b's tree, up to b, that `first` was restored from; else NULL. */
+static const struct backup *source_of(struct chunks *c, const struct backup *all,
+                                      const struct backup *first, const struct backup *b) {
         unsigned tried = 0;
-        if (b > first && b->marks == 0 && b->info.tree != 0 && best->info.tree != 0)
-                return false;
-        if (descends(c, best, b, b->info.inodes))
-                return true;
         for (size_t i = (size_t)(b - all) + 1; i-- > 0 && tried < SOURCES_MAX;) {
                 if (all[i].error < 0 || !backup_same_tree(&all[i], b) ||
                     all[i].info.pos.seq > first->info.pos.seq)
                         continue;
-                if (!backup_same_tree(b, best) && descends(c, first, &all[i], b->info.inodes))
-                        return true;
+                if (!backup_same_tree(b, first) && descends(c, first, &all[i], b->info.inodes))
+                        return &all[i];
                 tried++;
         }
-        return false;
+        return NULL;
+}
+
+/* Whether best's tree was restored from b's, which has had no good backup since. Nodes of 0.2.0
+ * name no tree, and may back up beside newer ones. */
+static bool succeeds(struct chunks *c, const struct backup *all, const struct backup *best,
+                     const struct backup *b, bool *evidence) {
+        const struct backup *first = first_of(best, all);
+        if (b > first && b->marks == 0 && b->info.tree != 0 && best->info.tree != 0)
+                return false;
+        const bool resembles = descends(c, best, b, b->info.inodes);
+        /* Later backups may not resemble b, so the evidence is needed even while best does. */
+        const struct backup *source = resembles && !evidence ? NULL : source_of(c, all, first, b);
+        if (source && evidence)
+                evidence[first - all] = evidence[source - all] = true;
+        return resembles || source;
 }
 
 /* Whether b's tree only ran between the loss of best's data, first saved in origin, and its return.
@@ -106,7 +115,8 @@ static bool was_interim(const struct backup *all, const struct backup *origin,
                (b < first_of(best, all) || strcmp(b->info.host, best->info.host) == 0);
 }
 
-GPtrArray *rivals_find(struct repo *r, GArray *backups, const struct backup *best) {
+GPtrArray *rivals_find(struct repo *r, GArray *backups, const struct backup *best,
+                       bool *evidence) {
         CLEANUP(chunks_freep) struct chunks *c = chunks_new(r, REPO_SYNC_NONE);
         cleanup_free size_t *places = backups_rank(backups);
         const unsigned doubts = (1u << MARK_STALE | 1u << MARK_FUTURE) & ~best->marks;
@@ -124,13 +134,17 @@ GPtrArray *rivals_find(struct repo *r, GArray *backups, const struct backup *bes
                 last = b;
                 const bool own = b->info.tree != 0 && backup_same_tree(b, best);
                 if (hash128_equal(b->info.digest, best->info.digest) ||
-                    (own ? is_misdated(c, b, best) : succeeds(c, all, best, b)))
+                    (own ? is_misdated(c, b, best) : succeeds(c, all, best, b, evidence)))
                         origin = b < origin ? b : origin;
                 else
                         g_ptr_array_add(rivals, b);
         }
-        for (guint i = rivals->len; i-- > 0;)
-                if (was_interim(all, origin, best, rivals->pdata[i]))
-                        g_ptr_array_remove_index(rivals, i);
+        for (guint i = rivals->len; i-- > 0;) {
+                if (!was_interim(all, origin, best, rivals->pdata[i]))
+                        continue;
+                g_ptr_array_remove_index(rivals, i);
+                if (evidence)
+                        evidence[origin - all] = true;
+        }
         return rivals;
 }

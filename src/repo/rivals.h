@@ -7,5 +7,6 @@
 
 #include "repo/backups.h"
 
-/* Returns pointers into `backups`, in order of rank. Unref the array. */
-GPtrArray *rivals_find(struct repo *r, GArray *backups, const struct backup *best);
+/* Returns pointers into `backups`, in order of rank. Unref the array. `evidence` is NULL, or has a
+ * flag for each backup; those are set without which another backup would become a rival. */
+GPtrArray *rivals_find(struct repo *r, GArray *backups, const struct backup *best, bool *evidence);

@@ -244,3 +244,52 @@ def a_backup_warns_of_a_damaged_index_that_stops_latest(t: Any) -> None:
     flip(index)
     os.utime(index, (0, index.stat().st_mtime + YEAR))
     says(r.run('backup'), 'will not be restored', 'damaged')
+
+
+@test
+def a_prune_keeps_what_shows_that_files_were_restored(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    for i in range(20):
+        (d.mnt / f'file{i}').write_text(str(i))
+    lost = r.backup()
+    replace_database(d, lambda: None)
+    r.run('restore', 'latest', '--to', d.mnt)
+    restored = r.backup()
+    for i in range(3):  # the first prune comes while the newest backup still has all old files
+        newest = save(r, str(i))
+        r.run('prune', '--keep-last', '1')
+        eq((latest(t, r)[0], r.ids()), (newest, [lost, restored, newest]))
+        for name in 2 * i, 2 * i + 1:
+            (d.mnt / f'file{name}').unlink()
+    r.run('forget', lost)
+    r.run('prune', '--keep-last', '1')
+    eq(r.ids(), [newest])
+
+
+@test
+def a_prune_keeps_the_older_backup_that_was_restored(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    good = save(r, 'good')
+    (d.mnt / 'conf').unlink()
+    save(r, 'bad')
+    replace_database(d, lambda: r.run('restore', good, '--db', d.db))
+    r.backup()
+    (d.mnt / 'conf').unlink()
+    newest = save(r, 'all new')
+    r.run('prune', '--keep-last', '1')
+    eq(latest(t, r)[0], newest)
+
+
+@test
+def a_prune_keeps_what_shows_that_another_tree_was_interim(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    (d.mnt / 'more').touch()
+    save(r, 'before')
+    save(Repository(r.path, t.daemon('interim'), init=False), 'interim')
+    newest = save(r, 'after')
+    eq(latest(t, r)[0], newest)
+    r.run('prune', '--keep-last', '1')
+    eq(latest(t, r)[0], newest)

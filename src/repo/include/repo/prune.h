@@ -12,7 +12,7 @@ enum keep_rule {
         KEEP_YEARLY,
         KEEP_RULES
 };
-#define KEEP_ANYWAY (1u << KEEP_RULES) /* no rule given, at a fork, or "latest" may mean it */
+#define KEEP_ANYWAY (1u << KEEP_RULES) /* no rule given, at a fork, or "latest" needs it */
 
 /* For each tree, host and set of marks by itself: the best whole backup (repo/ranking.h) in each of
  * keep[rule] periods, in local time. An incomplete backup is kept by the same rules, but takes no
