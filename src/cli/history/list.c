@@ -1,151 +1,19 @@
 /* list.c: `coterie history` and `coterie history forget`. */
 #include "list.h"
 #include "commands.h"
+#include "listing.h"
 
 #include "base/text.h"
 #include "mounted/mounted.h"
 #include "txn/submit.h"
 
-#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define PRUNED_SHOWN 5u
-#define UNDO_SHOWN   5u
 #define LIVE_SHOWN   20u
 
-struct row {
-        const char *path;
-        struct history_version version; /* of what is pruned or damaged: only `at` */
-        struct timestamp written;       /* by its node's clock, if that was skewed; else zeros */
-        bool temporary;
-        bool only_content; /* is damaged */
-};
-
-struct listing {
-        struct session *session;
-        GStringChunk *paths;
-        GArray *versions, *pruned, *damaged; /* struct row */
-        struct timestamp written;            /* of the next version */
-};
-
-static struct listing listing_of(struct session *s) {
-        return (struct listing){.session = s,
-                                .paths = g_string_chunk_new(64 * KIB),
-                                .versions = g_array_new(FALSE, FALSE, sizeof(struct row)),
-                                .pruned = g_array_new(FALSE, FALSE, sizeof(struct row)),
-                                .damaged = g_array_new(FALSE, FALSE, sizeof(struct row))};
-}
-
-static void listing_done(struct listing *l) {
-        g_string_chunk_free(l->paths);
-        g_array_unref(l->versions);
-        g_array_unref(l->pruned);
-        g_array_unref(l->damaged);
-}
-
-static void take_item(void *ctx, enum history_item kind, const char *path, struct dec *d) {
-        struct listing *l = ctx;
-        struct row row = {.path = g_string_chunk_insert_const(l->paths, path)};
-
-        if (kind == HISTORY_WRITER_TIME) {
-                l->written = history_mark_decode(d).time;
-                l->written.sec = MAX_OF(l->written.sec, 1);
-                return;
-        }
-        if (kind != HISTORY_VERSION) {
-                row.version.at = history_mark_decode(d);
-                row.only_content = kind == HISTORY_DAMAGED_CONTENT;
-                g_array_append_val(kind == HISTORY_PRUNED ? l->pruned : l->damaged, row);
-                return;
-        }
-        row.version = history_version_decode(d);
-        row.temporary = dec_u8(d) != 0;
-        row.written = l->written;
-        l->written = (struct timestamp){0};
-        g_array_append_val(l->versions, row);
-}
-
-static gint by_position(gconstpointer a, gconstpointer b) {
-        return position_cmp(((const struct row *)a)->version.at.pos,
-                            ((const struct row *)b)->version.at.pos);
-}
-
-static int fetch(struct listing *l, const char *since) {
-        const char *const words[] = {"list", l->session->path, since};
-        int exit = session_ask(l->session, words, 3, false, take_item, l);
-
-        g_array_sort(l->versions, by_position); /* stable */
-        return exit;
-}
-
-static struct position position_before(const struct history_version *v) {
-        return (struct position){v->at.pos.epoch, v->at.pos.seq - v->step_back - 1};
-}
-
-static const struct {
-        unsigned bit;
-        const char *name;
-} aspects[] = {{VERSION_CONTENT, "content"},
-               {VERSION_MODE, "mode"},
-               {VERSION_OWNER, "owner"},
-               {VERSION_XATTRS, "xattrs"},
-               {VERSION_TOO_DEEP, "long paths"}};
-
-static const char *kind_text(const struct row *row) {
-        unsigned what = row->version.what;
-
-        if (what & VERSION_MOVED_OUT)
-                return "renamed to";
-        if (what & VERSION_MOVED_IN && !row->temporary)
-                return "renamed from";
-        return what & VERSION_CREATED    ? "created"
-               : what & VERSION_DELETED  ? "deleted"
-               : what & VERSION_REPLACED ? "replaced"
-                                         : "changed";
-}
-
-static char *other_path(const struct row *row) {
-        const struct history_version *v = &row->version;
-        return v->other_len > 1 && !row->temporary ? g_strndup(v->other, v->other_len) : NULL;
-}
-
-static const char *user_text(uint32_t uid, char buf[64]) {
-        static uint32_t last_uid;
-        static char last[64];
-
-        if (!last[0] || uid != last_uid) {
-                const struct passwd *p = getpwuid(uid);
-                last_uid = uid;
-                if (!p || g_strlcpy(last, p->pw_name, sizeof(last)) >= sizeof(last))
-                        (void)snprintf(last, sizeof(last), "%u", uid);
-        }
-        return memcpy(buf, last, sizeof(last));
-}
-
 /* --- as a table */
-
-static char *change_text(const struct session *s, const struct row *row) {
-        GString *text = g_string_new(kind_text(row));
-        g_autofree char *other = other_path(row);
-        const char *separator = ": ";
-        char time[TIME_TEXT];
-
-        if (other)
-                g_string_append_printf(text, " %s%s", s->mountpoint, other);
-        for (size_t i = 0; !other && i < ARRAY_LEN(aspects); i++) {
-                if (!(row->version.what & aspects[i].bit))
-                        continue;
-                g_string_append_printf(text, "%s%s", separator, aspects[i].name);
-                separator = ", ";
-        }
-        if (row->version.what & VERSION_CAUGHT_UP)
-                g_string_append(text, " (while this node was offline)");
-        if (row->written.sec != 0)
-                g_string_append_printf(text, " (at %s by that node's clock)",
-                                       local_time_text(row->written.sec, time));
-        return g_string_free(text, FALSE);
-}
 
 static void add_row(const struct session *s, struct table *t, const struct row *row) {
         const struct history_version *v = &row->version;
@@ -153,7 +21,7 @@ static void add_row(const struct session *s, struct table *t, const struct row *
         char position[POSITION_TEXT], time[TIME_TEXT], node[16], user[64];
         g_autofree char *program = g_strndup(v->caller.program, LIMIT_PROGRAM);
         g_autofree char *path = g_strconcat(s->mountpoint, row->path[1] ? row->path : "", NULL);
-        g_autofree char *change = change_text(s, row);
+        g_autofree char *change = row_change_text(s, row);
 
         position_text(v->at.pos, position);
         (void)snprintf(node, sizeof(node), "%u", v->node);
@@ -277,15 +145,15 @@ static json_t *damaged_json(const struct row *row) {
 static json_t *version_json(const struct row *row) {
         const struct history_version *v = &row->version;
         const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
-        g_autofree char *other = other_path(row);
+        g_autofree char *other = row_other_path(row);
         json_t *o = pruned_json(row), *changed = json_array();
         char user[64], time[WHEN_TEXT];
 
-        set(o, "before", position_json(position_before(v)));
-        set(o, "change", json_string(kind_text(row)));
-        for (size_t i = 0; i < ARRAY_LEN(aspects); i++)
-                if (v->what & aspects[i].bit)
-                        (void)json_array_append_new(changed, json_string(aspects[i].name));
+        set(o, "before", position_json(version_before(v)));
+        set(o, "change", json_string(row_kind_text(row)));
+        for (size_t i = 0; i < ARRAY_LEN(row_aspects); i++)
+                if (v->what & row_aspects[i].bit)
+                        (void)json_array_append_new(changed, json_string(row_aspects[i].name));
         set(o, "changed", changed);
         if (other)
                 set_bytes(o, "other", other, strlen(other));
@@ -363,7 +231,7 @@ static void name_target(const struct session *of, const char *link, const char *
         if (!g_file_test(link, G_FILE_TEST_IS_SYMLINK))
                 return;
         (void)session_open_as(&s, followed, false); /* an ambiguous target is named too */
-        if (!s.path || history_path_within(s.path, of->path) || fetch(&l, since) != 0 ||
+        if (!s.path || history_path_within(s.path, of->path) || listing_fetch(&l, since) != 0 ||
             l.versions->len + l.pruned->len == 0)
                 return;
         cleanup_free char *shown = cli_shown(link), *target = session_shown(&s, s.path);
@@ -397,7 +265,7 @@ static bool is_retargeted(const struct session *of, const char *link, const char
         bool kept = false;
 
         quiet.error = &error;
-        if (session_open_as(&s, whole, true) != 0 || fetch(&l, since) != 0 ||
+        if (session_open_as(&s, whole, true) != 0 || listing_fetch(&l, since) != 0 ||
             l.versions->len + l.pruned->len + l.damaged->len == 0)
                 return false;
         return session_state(&s, link, since, &change) != 0 || !change.from.known ||
@@ -423,56 +291,6 @@ int list_check_links(const struct session *s, const char *since, int exit) {
                                 link, to);
         }
         return 0;
-}
-
-/* Just before a save, its temporary file is in the directory: go back to the previous change. */
-static struct position undo_position(const struct listing *l, const struct row *row) {
-        const struct position before = position_before(&row->version);
-        const GArray *const lists[] = {l->versions, l->pruned, l->damaged};
-        struct position last = l->session->span.begin.pos;
-
-        for (size_t k = 0; k < ARRAY_LEN(lists); k++)
-                for (guint i = 0; i < lists[k]->len; i++) {
-                        const struct position at =
-                                g_array_index(lists[k], struct row, i).version.at.pos;
-                        if (position_cmp(at, last) > 0 && position_cmp(at, before) <= 0)
-                                last = at;
-                }
-        return row->temporary && strcmp(row->path, l->session->path) != 0 ? last : before;
-}
-
-void list_undo_commands(const struct cli *cli, const char *argument) {
-        g_autofree char *error = NULL;
-        bool widened = false;
-        struct cli quiet = *cli;
-        SESSION(s, &quiet);
-        CLEANUP(listing_done) struct listing l = listing_of(&s);
-
-        quiet.error = &error;
-        if (session_open(&s, argument) != 0 || fetch(&l, "") != 0)
-                return;
-        if (l.versions->len > 0)
-                (void)fputs("The last changes; each command also undoes those above it:\n", stderr);
-        for (guint i = 1; !widened && i <= MIN_OF(l.versions->len, UNDO_SHOWN); i++) {
-                const struct row *row = &g_array_index(l.versions, struct row, l.versions->len - i);
-                g_autofree char *change = change_text(&s, row);
-                g_autofree char *from =
-                        row->version.what & VERSION_MOVED_IN ? other_path(row) : NULL;
-                /* Reverting only the new name would delete it, so the path must cover both. */
-                for (; from && s.path[1] && !history_path_within(from, s.path); widened = true)
-                        s.path[MAX_OF(strrchr(s.path, '/') - s.path, 1)] = '\0';
-                g_autofree char *undo = session_revert_line(&s, undo_position(&l, row));
-                cleanup_free char *path = session_shown(&s, row->path), *what = cli_shown(change);
-                char mark[MARK_TEXT];
-                (void)fprintf(stderr, "  %s %s %s\n    %s\n", mark_text(row->version.at, mark),
-                              path, what, undo);
-        }
-        if (widened)
-                (void)fputs(
-                        "That also undoes all later changes in that directory; try --dry-run.\n",
-                        stderr);
-        s.cli = cli;
-        list_changed_targets(&s, "", false);
 }
 
 /* --- the command */
@@ -532,7 +350,7 @@ static int forget(struct listing *l) {
                                 "nodes, or name a path in it",
                                 shown);
         s->quiet = true;
-        (void)fetch(l, "");
+        (void)listing_fetch(l, "");
         int exit = cli_ask(s->cli, 3, (const char *const[]){"history", "forget", s->path}, NULL);
         if (exit != 0)
                 return exit;
@@ -566,7 +384,7 @@ static int cli_history(struct cli *cli) {
                 exit = session_open(&s, path);
         if (exit != 0 || forgets)
                 return exit != 0 ? exit : forget(&l);
-        exit = fetch(&l, since);
+        exit = listing_fetch(&l, since);
         if (exit != 0)
                 return exit;
         (cli->json ? print_json : print_table)(&l);

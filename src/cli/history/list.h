@@ -7,7 +7,5 @@
 /* Names the target of the session's path, if that is a symlink and the target has changed after
  * `since` (a WHEN, or ""). With `entries`, does so for the symlinks in a directory too. */
 void list_changed_targets(const struct session *s, const char *since, bool entries);
-/* The last few changes of a path, each with the command that undoes it. */
-void list_undo_commands(const struct cli *cli, const char *argument);
 /* Names the first of s->links that led elsewhere at `since`, and then returns `exit`; else 0. */
 int list_check_links(const struct session *s, const char *since, int exit);

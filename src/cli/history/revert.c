@@ -12,6 +12,7 @@
  * what is left. After an interruption or a failure the hold stays, so that the versions do too. */
 #include "commands.h"
 #include "list.h"
+#include "recent.h"
 #include "restoration.h"
 
 #include "mounted/links.h"
@@ -385,7 +386,7 @@ static int cli_revert(struct cli *cli) {
 
         if (!arg_given(&cli->args, "--to")) {
                 int usage = cli_usage(cli, "--to WHEN is missing");
-                list_undo_commands(cli, cli->args.words[0]);
+                recent_print_commands(cli, cli->args.words[0]);
                 return usage;
         }
         int exit = session_when(cli, "--to", r.when);

@@ -1,0 +1,36 @@
+/* listing.h: the versions of the session's path and of everything below it, as the daemon lists
+ * them, and the words that describe one. The rows point into the session's pages. */
+#pragma once
+
+#include "session.h"
+
+struct row {
+        const char *path;
+        struct history_version version; /* of what is pruned or damaged: only `at` */
+        struct timestamp written;       /* by its node's clock, if that was skewed; else zeros */
+        bool temporary;
+        bool only_content; /* is damaged */
+};
+
+struct listing {
+        struct session *session;
+        GStringChunk *paths;
+        GArray *versions, *pruned, *damaged; /* struct row */
+        struct timestamp written;            /* of the next version */
+};
+
+struct listing listing_of(struct session *s);
+void listing_done(struct listing *l);
+/* Adds the versions after `since` (a WHEN, or ""), oldest first. Returns an exit status. */
+int listing_fetch(struct listing *l, const char *since);
+
+struct position version_before(const struct history_version *v); /* the first step of its save */
+
+extern const struct row_aspect {
+        unsigned bit; /* VERSION_* */
+        const char *name;
+} row_aspects[5];
+const char *row_kind_text(const struct row *row);
+char *row_other_path(const struct row *row); /* of a rename, else NULL; g_free it */
+char *row_change_text(const struct session *s, const struct row *row); /* g_free it */
+const char *user_text(uint32_t uid, char buf[64]);
