@@ -247,7 +247,7 @@ errint_t snapshot_find(const struct snapshot *s, const char *text, size_t *ret) 
                 log_quote(text, strlen(text), quoted, sizeof(quoted)),
                 s->incomplete ? " among the names that can be read; restore everything, "
                                 "and look in " SNAPSHOT_LOST
-                              : "; paths begin at the top of the tree, not with the mount point");
+                              : "");
 }
 
 void snapshot_each_chunk(const struct snapshot *s, size_t i,

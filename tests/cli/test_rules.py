@@ -423,14 +423,15 @@ def rules_are_stored_and_backed_up(t):
 
 
 @test
-def a_pattern_must_not_begin_with_the_mount_point(t):
+def a_pattern_may_begin_with_the_mount_point(t):
     d = begin(t)
     (t.dir / 'text').write_text('plain /free\nplain /a %s/b/*\n' % d.mnt)
-    for words, right in ((('mode', d.mnt / 'priv', 'file=0600'), '/priv'), (('plain', d.mnt), '/'),
-                         (('--file', t.dir / 'text'), '/b/*')):
-        message = refused(d, 2, 'add', 's', *words)
-        eq(message.endswith('root of the tree: write %s\n' % right), True, message)
-    eq(rules_of(d), {})
+    for words, stored in ((('mode', d.mnt / 'priv', 'file=0600'), 's  mode /priv file=0600\n'),
+                          (('plain', d.mnt), 's  plain /\n'),
+                          (('--file', t.dir / 'text'), 's  plain /free\ns  plain /a /b/*\n')):
+        d.coterie('rule', 'add', 's', *words)
+        eq(d.coterie('rule', 'list').stdout, stored)
+        d.coterie('rule', 'remove', 's')
     mount = str(d.mnt)
     d.coterie('rule', 'add', 's', 'plain', mount + 'x', '/[%s]%s' % (mount[1], mount[2:]))
 

@@ -4,11 +4,11 @@
 #include "owner_options.h"
 #include "tar.h"
 #include "tar_stream.h"
-#include "txn/plan.h"
 #include "txn/submit.h"
 
 #include "base/io.h"
 #include "repo/inode_writer.h"
+#include "txn/tree_path.h"
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -39,7 +39,7 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         char why[RESOLVE_WHY];
         cleanup_fd int root = -1;
 
-        if (!merge && plan_is_in_a_tree(into)) /* it has to be empty */
+        if (!merge && tree_mount_holds(into)) /* it has to be empty */
                 submit_try_catch_up(cli);
         if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);

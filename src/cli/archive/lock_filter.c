@@ -2,8 +2,8 @@
 #include "lock_filter.h"
 
 #include "core/rule_shape.h"
-#include "txn/plan.h"
 #include "txn/submit.h"
+#include "txn/tree_path.h"
 
 struct lock_filter {
         const struct cli *cli;
@@ -21,10 +21,10 @@ struct lock_filter *lock_filter_new(const struct cli *cli, const char *directory
         *f = (struct lock_filter){.cli = cli, .rules = rule_shaper_new()};
         quiet.error = &error;
         /* A restore to another filesystem must not wait for the daemon. */
-        if (!plan_is_in_a_tree(directory))
+        if (!tree_mount_holds(directory))
                 return NULL;
-        g_autofree char *followed = g_strconcat(directory, "/", NULL);
-        if (plan_locate_past(&quiet, followed, false, NULL, &root, &f->top) != 0 ||
+        const struct tree_path_options options = {.follow = true, .past = true};
+        if (tree_path_open(&quiet, directory, options, &root, &f->top) != 0 ||
             submit_load_rules(&quiet, f->rules) != 0 || !rule_shaper_has_locks(f->rules))
                 return NULL;
         return steal_pointer(&f);

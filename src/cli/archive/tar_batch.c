@@ -8,6 +8,7 @@
 #include "repo/inode_writer.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
+#include "txn/tree_path.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -78,7 +79,7 @@ struct tar_batch *tar_batch_new(const struct cli *cli, tar_open_fn open_path, vo
                 cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
         uint64_t level = cli_number(status, "feature_level");
         if (level < FEATURE_LEVEL_TXN ||
-            !plan_open_mount(cli_text(status, "mountpoint"), &mountpoint, &root))
+            !tree_mount_open(cli_text(status, "mountpoint"), &mountpoint, &root))
                 return NULL;
         const char *top = resolve_below(mountpoint, here);
         if (!top || !only_root_writes_above(root, top) || !stat_fd(root, &st) ||

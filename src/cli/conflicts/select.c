@@ -3,6 +3,7 @@
 
 #include "legacy.h"
 #include "mounted/mounted.h"
+#include "txn/tree_path.h"
 
 GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *legacy) {
         GPtrArray *rows = g_ptr_array_new_with_free_func(free);
@@ -81,19 +82,23 @@ static bool select_path(const GPtrArray *rows, const struct selection *s, const 
         return previous != NULL;
 }
 
-/* A setting, a path in the tree, or a path through the mount point. */
+struct search {
+        const GPtrArray *rows;
+        const struct selection *selection;
+        GPtrArray *found;
+};
+
+static bool take_path(void *search, const char *path) {
+        const struct search *x = search;
+
+        return select_path(x->rows, x->selection, path, x->found);
+}
+
+/* A setting or a path as the list prints it, or any other form of a path. */
 static bool select_name(const GPtrArray *rows, const struct selection *s, const char *word,
                         GPtrArray *found) {
-        g_autofree char *absolute = g_canonicalize_filename(word, NULL);
-        g_autofree char *in_tree = g_canonicalize_filename(word, "/");
-
-        if (select_path(rows, s, word, found))
-                return true;
-        if (strcmp(absolute, s->mount) == 0)
-                return select_path(rows, s, "/", found);
-        if (path_is_below(absolute, s->mount))
-                return select_path(rows, s, absolute + strlen(s->mount), found);
-        return strcmp(in_tree, "/") != 0 && select_path(rows, s, in_tree, found);
+        return select_path(rows, s, word, found) ||
+               tree_path_find(s->mount, word, take_path, &(struct search){rows, s, found});
 }
 
 int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s,
@@ -112,9 +117,9 @@ int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selec
                 if (found->len > before ||
                     (s->words[i][0] && select_name(rows, s, s->words[i], found)) || s->optional)
                         continue;
-                return cli_fail(cli, CTL_FAILED,
-                                "%s: no such record; see `coterie conflicts`, or add --kept",
-                                shown);
+                g_autofree char *hint = tree_path_hint(s->words[i]);
+                return cli_fail(cli, CTL_FAILED, "%s: no such record%s", shown,
+                                hint[0] ? hint : "; see `coterie conflicts`, or add --kept");
         }
         return 0;
 }

@@ -1,5 +1,6 @@
 /* settings.c: `coterie get` and `coterie set`. */
 #include "commands.h"
+#include "history/exclusions.h"
 
 #include "base/nearest.h"
 #include "base/units.h"
@@ -99,6 +100,9 @@ static int cli_get(struct cli *cli) {
         if (exit != 0)
                 return exit;
         warn_without_tree(cli, list);
+        for (size_t i = 0; i < json_array_size(list); i++)
+                if (strcmp(cli_text(json_array_get(list, i), "name"), "history_exclude") == 0)
+                        exclusions_warn(cli, cli_text(json_array_get(list, i), "value"));
         if (cli->json) {
                 cli_print_json(list);
         } else if (n == 1 && !verbose) {
@@ -181,27 +185,43 @@ static int read_values(const struct cli *cli, json_t *values) {
         return 0;
 }
 
-static int set_and_compare(const struct cli *cli) {
+static int set_and_compare(const struct cli *cli, char **assignments) {
         json_auto_t *before = json_array();
         json_auto_t *after = json_array();
-        int exit = read_values(cli, before) ?: set_all(cli, (int)cli->args.n, cli->args.words);
+        int exit = read_values(cli, before) ?: set_all(cli, (int)cli->args.n, assignments);
 
         return exit ?: read_values(cli, after) ?: cli_changed(cli, !json_equal(before, after));
 }
 
+static int root_exclusions(const struct cli *cli, char **assignment) {
+        static const char name[] = "history_exclude=";
+        json_auto_t *status = NULL;
+
+        if (!g_str_has_prefix(*assignment, name))
+                return 0;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        if (exit != 0)
+                return exit;
+        g_autofree char *given = *assignment, *value = exclusions_rooted(cli, status, given + strlen(name));
+        *assignment = g_strconcat(name, value, NULL);
+        return 0;
+}
+
 static int cli_set(struct cli *cli) {
         const int argc = (int)cli->args.n;
-        char **argv = cli->args.words;
+        g_auto(GStrv) argv = g_strdupv(cli->args.words);
 
         for (int i = 0; i < argc; i++)
                 if (!strchr(argv[i], '=') || argv[i][0] == '=')
                         return cli_usage(cli, argv[i][0] == '=' ? "NAME before \"=\" is missing" : "\"=VALUE\" after the name is missing");
         int exit = 0;
+        for (int i = 0; i < argc && exit == 0; i++)
+                exit = root_exclusions(cli, &argv[i]);
         for (int i = 0; i < argc && exit == 0 && (argc > 1 || cli->json); i++) /* a wrong one changes nothing */
                 exit = set_one(cli, argv[i], true);
         if (exit != 0)
                 return exit;
-        return cli->json ? set_and_compare(cli) : set_all(cli, argc, argv);
+        return cli->json ? set_and_compare(cli, argv) : set_all(cli, argc, argv);
 }
 
 const struct cli_command command_get = COMMAND(

@@ -8,6 +8,7 @@
 #include "service/roster.h"
 #include "service/selection.h"
 #include "service/target_commands.h"
+#include "txn/tree_path.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -162,7 +163,7 @@ static void advise_merge(struct doctor *d, const struct definition *x, const jso
                 is_chosen = is_chosen || x->targets[i].names_install;
         for (size_t i = 0; i < json_array_size(changes); i++) {
                 const char *path = cli_text(json_array_get(changes, i), "path"), *below = "";
-                const struct definition_target *t = selection_target(x, path, &below);
+                const struct definition_target *t = tree_path_target(x, path, &below);
                 if (!t || t->merges)
                         continue;
                 g_autofree char *remedy =

@@ -4,8 +4,10 @@
 #include "base/env.h"
 #include "base/text.h"
 #include "base/when.h"
+#include "exclusions.h"
 #include "mounted/mounted.h"
 #include "txn/plan.h"
+#include "txn/tree_path.h"
 
 #include <inttypes.h>
 #include <sys/stat.h>
@@ -104,15 +106,17 @@ int session_open_as(struct session *s, const char *argument, bool literal) {
         g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
 
         s->links = g_ptr_array_new_with_free_func(g_free);
-        int exit =
-                plan_locate_past(s->cli, argument, literal,
-                                 &(struct plan_followed){s->links, unfollowed}, &s->root, &s->path);
+        const struct tree_path_options options = {
+                .follow = argument && g_str_has_suffix(argument, "/"),
+                .past = true,
+                .literal = literal,
+                .unsure = !s->forgets,
+                .links = s->links,
+                .unfollowed = unfollowed};
+        int exit = tree_path_open(s->cli, argument, options, &s->root, &s->path);
         if (exit != 0)
                 return exit;
-        g_autofree char *link = g_strdup_printf("/proc/self/fd/%d", s->root);
-        s->mountpoint = g_file_read_link(link, NULL);
-        if (!s->mountpoint)
-                s->mountpoint = g_strdup("");
+        s->mountpoint = tree_mount_path(s->root);
         s->pages = g_ptr_array_new_with_free_func(free);
         s->damaged = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         for (guint i = 0; exit == 0 && i < unfollowed->len; i++)
@@ -158,6 +162,7 @@ void session_warn_if_behind(struct session *s) {
         if (reason)
                 (void)cli_fail(s->cli, 0,
                                "this node is read-only, so its history may be behind: %s", reason);
+        exclusions_warn(s->cli, s->exclude);
 }
 
 static void decode_header(struct session *s, struct dec *d, bool first) {

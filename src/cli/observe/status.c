@@ -2,6 +2,7 @@
 #include "commands.h"
 #include "cluster/conf_files.h"
 #include "common/patience.h"
+#include "history/exclusions.h"
 #include "overview.h"
 
 #include <inttypes.h>
@@ -219,7 +220,11 @@ static int await_writable(const struct cli *cli) {
 }
 
 static int cli_status(struct cli *cli) {
-        return arg_given(&cli->args, "--wait") ? await_writable(cli) : cli_report(cli, "status", print_status);
+        int exit = arg_given(&cli->args, "--wait") ? await_writable(cli) : cli_report(cli, "status", print_status);
+        g_autofree char *excluded = exit == 0 && !cli->json ? exclusions_ask(cli) : NULL;
+
+        exclusions_warn(cli, excluded ?: "");
+        return exit;
 }
 
 static int cli_metrics(struct cli *cli) {

@@ -3,9 +3,9 @@
 #include "commands.h"
 
 #include "base/child.h"
-#include "base/resolve.h"
 #include "core/feed.h"
 #include "common/interrupt.h"
+#include "txn/tree_path.h"
 #include <fcntl.h>
 #include <glib.h>
 #include <inttypes.h>
@@ -32,25 +32,7 @@ struct watch {
 static void watch_done(struct watch *w) {
         free(w->mountpoint);
         for (size_t i = 0; i < w->n_filters; i++)
-                free(w->filters[i]);
-}
-
-/* --- paths, as a person gives them */
-
-/* A path in the mounted tree, or one as the events have it. It is taken by its letters alone: what is watched need not exist. */
-static int add_filter(struct watch *w, const char *given) {
-        char here[PATH_MAX], quoted[256];
-        g_autofree char *tidy = g_canonicalize_filename(given, getcwd(here, sizeof(here)) ?: "/");
-        const char *path = tidy + (tidy[1] == '/'); /* glib keeps two leading slashes */
-        const char *of_tree = resolve_below(w->mountpoint, path);
-
-        if (!of_tree && given[0] != '/')
-                return cli_fail(w->cli, CTL_USAGE, "%s is not below the mountpoint %s",
-                                log_quote(given, strlen(given), quoted, sizeof(quoted)), w->mountpoint);
-        if (w->n_filters == FEED_FILTERS_MAX)
-                return cli_fail(w->cli, CTL_USAGE, "at most %u paths; watch a directory above them", FEED_FILTERS_MAX);
-        w->filters[w->n_filters++] = xstrdup(of_tree ? of_tree : path);
-        return 0;
+                g_free(w->filters[i]);
 }
 
 /* --- one event */
@@ -280,9 +262,13 @@ static int cli_watch(struct cli *cli) {
         if (w.since && position_parse(w.since, &since) < 0)
                 return cli_bad_value(cli, "--since", w.since, "EPOCH.SEQUENCE, as printed by watch");
         w.left = w.count = arg_number(&cli->args, "--count");
-        int exit = cli_mountpoint(cli, &w.mountpoint);
-        for (size_t i = 0; i < cli->args.n && exit == 0; i++)
-                exit = add_filter(&w, cli->args.words[i]);
+        if (cli->args.n > FEED_FILTERS_MAX)
+                return cli_fail(cli, CTL_USAGE, "at most %u paths; watch a directory above them", FEED_FILTERS_MAX);
+        json_auto_t *status = NULL;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        w.mountpoint = xstrdup(cli_text(status, "mountpoint"));
+        for (; w.n_filters < cli->args.n && exit == 0; w.n_filters++)
+                exit = tree_path_filter(cli, status, cli->args.words[w.n_filters], &w.filters[w.n_filters]);
         if (exit != 0)
                 return exit;
         interrupt_catch();

@@ -7,8 +7,8 @@
 #include "repo/extract.h"
 #include "repo/inode_writer.h"
 #include "repo/writer.h"
-#include "txn/plan.h"
 #include "txn/submit.h"
+#include "txn/tree_path.h"
 
 #include <time.h>
 
@@ -110,13 +110,19 @@ static void print_problem(void *ctx, const char *path, const char *what, errint_
 
 static int restore_files(struct repo_session *s, const struct backup *b,
                          struct snapshot *snapshot) {
-        if (plan_is_in_a_tree(arg_text(s->args, "--to")))
+        g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
+        for (size_t i = 2, at = 0; i < s->args->n; i++) {
+                if (session_find_path(s, snapshot, s->args->words[i], &at) != 0)
+                        return CTL_FAILED;
+                g_ptr_array_add(paths, snapshot_path_text(snapshot, at));
+        }
+        if (tree_mount_holds(arg_text(s->args, "--to")))
                 submit_try_catch_up(s->cli);
         CLEANUP(lock_filter_freep)
         struct lock_filter *locks = lock_filter_new(s->cli, arg_text(s->args, "--to"));
         struct extract_options options = {.directory = arg_text(s->args, "--to"),
-                                          .paths = (const char *const *)s->args->words + 2,
-                                          .n_paths = s->args->n - 2,
+                                          .paths = (const char *const *)paths->pdata,
+                                          .n_paths = paths->len,
                                           .overwrite = arg_given(s->args, "--overwrite"),
                                           .owner_names = arg_given(s->args, "--owner-names"),
                                           .skips = locks ? lock_filter_skips : NULL,

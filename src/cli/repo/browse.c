@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 
 /* Loads the backup that the second word names, and finds the path of the third. */
-static errint_t open_path(struct repo_session *s, struct snapshot **ret, size_t *ret_at) {
+static int open_path(struct repo_session *s, struct snapshot **ret, size_t *ret_at) {
         CLEANUP(chunks_freep) struct chunks *search = chunks_new(s->repo, REPO_SYNC_NONE);
         struct backup *b = NULL;
         errint_t r = session_list(s);
@@ -17,7 +17,8 @@ static errint_t open_path(struct repo_session *s, struct snapshot **ret, size_t 
                 r = backups_find(search, s->backups, s->args->words[1], &b);
         if (r == 0)
                 r = snapshot_load(s->chunks, b, ret);
-        return r < 0 ? r : snapshot_find(*ret, s->args->n > 2 ? s->args->words[2] : "/", ret_at);
+        return r < 0 ? session_fail(s)
+                     : session_find_path(s, *ret, s->args->n > 2 ? s->args->words[2] : "/", ret_at);
 }
 
 /* --- ls --- */
@@ -68,8 +69,9 @@ static int by_text(const void *a, const void *b, void *ctx) {
 int repo_command_ls(struct repo_session *s) {
         CLEANUP(snapshot_freep) struct snapshot *snapshot = NULL;
         size_t top = 0;
-        if (open_path(s, &snapshot, &top) != 0)
-                return session_fail(s);
+        int exit = open_path(s, &snapshot, &top);
+        if (exit != 0)
+                return exit;
         g_autoptr(GTree) sorted = g_tree_new_full(by_text, NULL, g_free, NULL);
         cleanup_free bool *below = xcalloc(snapshot_paths(snapshot), sizeof(bool));
         for (size_t i = top; i < snapshot_paths(snapshot); i++) {
@@ -82,7 +84,7 @@ int repo_command_ls(struct repo_session *s) {
         json_auto_t *list = s->cli->json ? json_array() : NULL;
         json_auto_t *result = json_pack("{s:O*}", "paths", list);
         g_tree_foreach(sorted, show_path, list);
-        int exit = session_report_damage(s, result);
+        exit = session_report_damage(s, result);
         if (list)
                 cli_dump_json(result, stdout, JSON_INDENT(2));
         return exit;
@@ -112,8 +114,9 @@ int repo_command_cat(struct repo_session *s) {
         size_t at = 0;
         if (s->cli->json)
                 return cli_usage(s->cli, "cat prints the file as it is; leave out --json");
-        if (open_path(s, &snapshot, &at) != 0)
-                return session_fail(s);
+        int exit = open_path(s, &snapshot, &at);
+        if (exit != 0)
+                return exit;
         const struct snapshot_inode *inode = snapshot_path(snapshot, at)->inode;
         cleanup_free char *shown = cli_shown(s->args->words[2]);
         if (inode && !S_ISREG(inode->image.attr.mode))

@@ -5,6 +5,7 @@
 #include "base/utc.h"
 #include "common/progress.h"
 #include "repo/damage.h"
+#include "txn/tree_path.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -124,4 +125,36 @@ int session_report_damage(struct repo_session *s, json_t *result) {
                 s->cli, CTL_FAILED,
                 "%s; `coterie repo backup` rewrites those that the tree still has, and `coterie repo import` those of an export",
                 counted(report->len, "bad chunk", "bad chunks").text);
+}
+
+struct lookup {
+        const struct snapshot *snapshot;
+        size_t at;
+};
+
+static bool has_path(void *lookup, const char *path) {
+        struct lookup *l = lookup;
+
+        return snapshot_find(l->snapshot, path, &l->at) == 0;
+}
+
+int session_find_path(const struct repo_session *s, const struct snapshot *snapshot,
+                      const char *argument, size_t *ret_at) {
+        struct lookup l = {.snapshot = snapshot};
+
+        if (!has_path(&l, argument)) { /* only then is the daemon worth waiting for */
+                g_autofree char *error = g_strdup(repo_error(s->repo));
+                g_autofree char *mountpoint = tree_mount_guess(s->cli);
+                if (!tree_path_find(mountpoint, argument, has_path, &l)) {
+                        g_autofree char *hint = tree_path_hint(argument);
+                        cleanup_free char *shown = cli_shown(mountpoint);
+                        progress_end();
+                        return cli_fail(s->cli, CTL_FAILED, "%s%s%s", error,
+                                        hint[0] ? hint
+                                                : "; paths begin at the root of the tree, or with ",
+                                        hint[0] ? "" : shown);
+                }
+        }
+        *ret_at = l.at;
+        return 0;
 }

@@ -5,6 +5,7 @@
 #include "cli.h"
 #include "repo/prune.h"
 #include "repo/ranking.h"
+#include "repo/snapshot.h"
 #include "repo/stream.h"
 #include "repo/verify.h"
 
@@ -18,6 +19,9 @@ struct repo_session {
 
 int session_fail(const struct repo_session *s); /* prints the repository's error */
 errint_t session_list(struct repo_session *s);
+/* Finds a path that the user gave. One that the backup has as it is written comes first. */
+int session_find_path(const struct repo_session *s, const struct snapshot *snapshot,
+                      const char *argument, size_t *ret_at);
 /* Names each chunk that could not be read, with its backups and paths: on standard error, and under
  * "damaged" in the result. Returns 0 if there is none. */
 int session_report_damage(struct repo_session *s, json_t *result);

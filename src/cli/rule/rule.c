@@ -6,6 +6,7 @@
 #include "base/resolve.h"
 #include "base/units.h"
 #include "core/rule.h"
+#include "txn/tree_path.h"
 
 #include <glib.h>
 #include <grp.h>
@@ -136,25 +137,32 @@ static int make_text(const struct cli *cli, GString *text) {
         return exit;
 }
 
-/* A pattern that begins with the mount point is valid, but would protect nothing. */
-static int check_patterns(const struct cli *cli, const char *text) {
+/* `word` is escaped, but the mount point in it has to be compared as it is. */
+static void append_rooted(const struct cli *cli, const json_t *status, GString *text,
+                          const char *word) {
         g_autoptr(GString) mount = g_string_new("");
-        g_auto(GStrv) words = g_strsplit_set(text, " \n", -1);
-        cleanup_free char *mountpoint = NULL;
-        int exit = cli_mountpoint(cli, &mountpoint);
 
-        if (exit != 0)
-                return exit;
-        append_escaped(mount, mountpoint);
-        for (char **word = words; mount->len > 1 && *word; word++) {
-                const char *rest = value_of(*word, mount->str);
-                if (rest && (!rest[0] || rest[0] == '/'))
-                        return cli_fail(cli, CTL_USAGE,
-                                        "%s begins with the mount point, but patterns start at the "
-                                        "root of the tree: write %s",
-                                        *word, rest[0] ? rest : "/");
+        append_escaped(mount, cli_text(status, "mountpoint"));
+        const char *rest = value_of(word, mount->str);
+        g_autofree char *given =
+                rest ? g_strconcat(cli_text(status, "mountpoint"), rest, NULL) : g_strdup(word);
+        g_autofree char *rooted = tree_path_pattern(cli, status, given);
+        append_escaped(text, rooted);
+}
+
+static int root_patterns(const struct cli *cli, GString *text) {
+        g_autofree char *given = g_strdup(text->str);
+        json_auto_t *status = NULL;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+
+        g_string_truncate(text, 0);
+        for (const char *p = given; exit == 0 && *p; p++) { /* the text ends with a newline */
+                g_autofree char *word = g_strndup(p, strcspn(p, " \n"));
+                append_rooted(cli, status, text, word);
+                p += strlen(word);
+                g_string_append_c(text, *p);
         }
-        return 0;
+        return exit;
 }
 
 /* The pmxcfs profile would add its rule again, and refuse writes meanwhile. It is recognized as
@@ -201,7 +209,7 @@ static int change(const struct cli *cli, bool adds) {
                 return cli_bad_value(cli, "NAME", name, "up to 64 letters, digits, '.', '_', '-'");
         int exit = adds ? make_text(cli, text) : check_removal(cli, name);
         if (exit == 0 && adds)
-                exit = check_patterns(cli, text->str);
+                exit = root_patterns(cli, text);
         if (exit != 0)
                 return exit;
         if (adds)
@@ -244,7 +252,7 @@ const struct cli_command command_rule = COMMAND(
                 "      matching directories are locks. Setting the mtime renews one, but only "
                 "on the node that created it; setting it to 0 breaks one that was not "
                 "renewed for TIME\n\n"
-                "A PATTERN is a path from the root of the mount. Its names may hold *, ?, "
+                "A PATTERN is a path, with or without the mount point. Its names may hold *, ?, "
                 "[a-z], {a,b}, <number>, <u32> and <label>.",
         .examples = "coterie rule add secrets mode /secrets owner=root file=0600 dir=0700 --fix\n"
                     "coterie rule add ids unique '/hosts/*/*.conf'\n"

@@ -14,6 +14,7 @@
 #include "rollout/paths.h"
 #include "rollout/target_disk.h"
 #include "target_commands.h"
+#include "txn/tree_path.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -58,7 +59,7 @@ char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt
         if (!definition_name_is_valid(name))
                 return g_strdup("that is not the name of a service");
         if (!ret->status ||
-            !plan_open_mount(cli_text(ret->status, "mountpoint"), &ret->mountpoint, &ret->root))
+            !tree_mount_open(cli_text(ret->status, "mountpoint"), &ret->mountpoint, &ret->root))
                 return g_strdup("the tree is not mounted; run `coterie doctor` on that node");
         if (cli_number(cluster, "node") != cli_number(request, "node") ||
             strcmp(cli_text(cluster, "name"), cli_text(request, "cluster")) != 0)

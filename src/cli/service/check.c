@@ -7,6 +7,7 @@
 #include "rollout/preview.h"
 #include "rollout/target.h"
 #include "txn/plan.h"
+#include "txn/tree_path.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -81,7 +82,7 @@ int check_services(const struct cli *cli, const struct txn_entry *entries, size_
         int exit = definitions->len > 0 ? cli_mountpoint(cli, &mountpoint) : 0;
         if (exit != 0 || !mountpoint)
                 return exit;
-        if (!plan_open_mount(mountpoint, &resolved, &root))
+        if (!tree_mount_open(mountpoint, &resolved, &root))
                 return cli_fail(cli, CTL_FAILED, "the daemon's tree is not mounted here");
         struct proposal p = {.mountpoint = resolved, .entries = entries, .n = n};
         for (guint i = 0; exit == 0 && i < definitions->len; i++)

@@ -13,6 +13,7 @@
 #include "service.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
+#include "txn/tree_path.h"
 
 #include <unistd.h>
 
@@ -64,7 +65,7 @@ static char *find_source(const struct publication *p, const struct target_change
         const struct target_file *wanted = g_tree_lookup(p->wanted, c->path);
         const char *below = "";
         const struct definition_target *t =
-                selection_target(p->selection->definition, c->path, &below);
+                tree_path_target(p->selection->definition, c->path, &below);
         bool foreign = false;
 
         if (!t)
@@ -114,7 +115,7 @@ static char *refuse_exposure(const struct publication *p, const char *path, cons
                              const struct txn_node *node, bool is_new) {
         const char *below = "";
         const char *top =
-                is_new ? "" : selection_target(p->selection->definition, path, &below)->local;
+                is_new ? "" : tree_path_target(p->selection->definition, path, &below)->local;
         g_autofree char *shared = g_strconcat(p->mountpoint, source, NULL);
 
         if (!S_ISREG(node->mode) || !(readers(p, shared, "", node) & ~readers(p, path, top, node)))
@@ -232,7 +233,7 @@ static int publish(const struct selection *s) {
                 .sources = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL)};
         cleanup_free char *top = NULL;
         char link[32];
-        int exit = submit_catch_up(s->cli) ?: plan_locate(s->cli, NULL, false, &p.root, &top);
+        int exit = submit_catch_up(s->cli) ?: tree_path_open(s->cli, NULL, (struct tree_path_options){0}, &p.root, &top);
 
         if (exit != 0)
                 return exit;

@@ -3,6 +3,7 @@
 
 #include "base/resolve.h"
 #include "rollout/target_disk.h"
+#include "txn/tree_path.h"
 
 static bool keeps_a_file(const struct selection *s, const char *root) {
         FOR_FILES (f, s->all.installed)
@@ -93,7 +94,7 @@ static void pass_link(void *trace, const char *link, const char *rest) {
         const char *below = "";
 
         (void)rest;
-        if (selection_target(t->selection->definition, link, &below) && below[0])
+        if (tree_path_target(t->selection->definition, link, &below) && below[0])
                 require(t, link);
 }
 
@@ -119,7 +120,7 @@ static char *refuse_lone_link(const struct selection *s, const char *mountpoint,
                 return NULL;
         cleanup_free char *shown = cli_shown(lacking);
         const char *remedy = "if they have it, make the link in the tree instead";
-        if (selection_target(s->definition, lacking, &below) &&
+        if (tree_path_target(s->definition, lacking, &below) &&
             g_tree_lookup(s->all.local, lacking) &&
             !target_file_same(g_tree_lookup(s->all.installed, lacking),
                               g_tree_lookup(s->all.local, lacking)))

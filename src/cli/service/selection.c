@@ -4,6 +4,7 @@
 #include "base/resolve.h"
 #include "draft.h"
 #include "rollout/target_disk.h"
+#include "txn/tree_path.h"
 
 int service_fail(const struct cli *cli, char *owned_problem) {
         g_autofree char *problem = owned_problem;
@@ -20,24 +21,10 @@ void selection_done(struct selection *s) {
         g_free(s->problem);
 }
 
-const struct definition_target *selection_target(const struct definition *d, const char *path,
-                                                 const char **ret_below) {
-        for (const struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++) {
-                cleanup_free char *root = realpath(t->local, NULL);
-                const char *below = resolve_below(t->local, path);
-                below = below || !root ? below : resolve_below(root, path);
-                if (below) {
-                        *ret_below = below[1] ? below : "";
-                        return t;
-                }
-        }
-        return NULL;
-}
-
 bool selection_is_excluded(const struct selection *s, const char *path) {
         const char *below = "";
 
-        return selection_target(s->definition, path, &below) && below[0] &&
+        return tree_path_target(s->definition, path, &below) && below[0] &&
                draft_excludes(s->excluded, below + 1);
 }
 
@@ -98,12 +85,12 @@ static bool is_known(const struct selection *s, const char *path) {
 
 static char *add_named(struct selection *s, const char *file) {
         const struct resolve_options options = {.missing = true, .keep_last = true};
-        char *resolved = NULL;
+        cleanup_free char *resolved = NULL;
         char why[RESOLVE_WHY];
 
         if (resolve_path(file, options, &resolved, why) < 0)
                 return disk_refusal(file, why);
-        g_ptr_array_add(s->named, resolved);
+        g_ptr_array_add(s->named, tree_path_installed(s->definition, resolved) ?: g_strdup(resolved));
         return NULL;
 }
 
@@ -148,7 +135,7 @@ int selection_run(const struct cli *cli, enum selection_new with_new,
         SELECTION(s);
 
         s.cli = cli;
-        s.named = g_ptr_array_new_with_free_func(free);
+        s.named = g_ptr_array_new_with_free_func(g_free);
         s.chosen = g_tree_new_with_data(path_compare, NULL);
         if (service_fail(cli, read_selection(&s, with_new)) != 0)
                 return CTL_FAILED;

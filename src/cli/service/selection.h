@@ -43,8 +43,4 @@ bool selection_is_excluded(const struct selection *s, const char *path);
 /* Mentions the new files that are neither chosen nor excluded, unless files were named. */
 void selection_note_new(const struct selection *s);
 
-/* The target of the definition that holds a local path, and *ret_below, the rest of it or "";
- * else NULL. */
-const struct definition_target *selection_target(const struct definition *d, const char *path,
-                                                 const char **ret_below);
 int service_fail(const struct cli *cli, char *owned_problem); /* 0 for NULL */

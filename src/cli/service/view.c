@@ -4,7 +4,7 @@
 #include "base/env.h"
 #include "mounted/mounted.h"
 #include "secret.h"
-#include "txn/plan.h"
+#include "txn/tree_path.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -225,7 +225,7 @@ const char *view_open(struct view *v) {
         v->members = view_ask_members(v);
         if (!v->members)
                 return "coteried does not know this node's id yet";
-        if (!plan_open_mount(cli_text(v->status, "mountpoint"), &v->mountpoint, &v->root))
+        if (!tree_mount_open(cli_text(v->status, "mountpoint"), &v->mountpoint, &v->root))
                 return "the daemon's tree is not mounted here";
         const json_t *cluster = json_object_get(v->status, "cluster");
         v->ring_ms = cli_number(cluster, "token_ms") + cli_number(cluster, "consensus_ms");

@@ -16,28 +16,6 @@
 
 #include <glib.h>
 
-/* Opens the mount, and resolves its path. False: no tree is mounted there. Prints nothing. */
-bool plan_open_mount(const char *mountpoint, char **ret_resolved, int *ret_root);
-/* Whether a directory, which may be missing, is in some tree. Asks no daemon's socket. */
-bool plan_is_in_a_tree(const char *directory);
-/* Opens the daemon's mount and translates a path as the shell has it; NULL means the root.
- * Symlinks in directories are followed, and with `follow` also the last component. The path need
- * not exist. The caller closes *ret_root and frees *ret_path. */
-int plan_locate(const struct cli *cli, const char *argument, bool follow, int *ret_root,
-                char **ret_path);
-/* The same without a message. False: it failed, or the path leads through a symlink in the tree. */
-bool plan_locate_direct(const struct cli *cli, const char *argument, bool follow, int *ret_root,
-                        char **ret_path);
-/* The symlinks in the tree that a path led through. Free the items with g_free. */
-struct plan_followed {
-        GPtrArray *links;
-        GPtrArray *unfollowed; /* what the path would be if one of them were a directory */
-};
-/* As plan_locate, for a path of the past, whose parents and working directory may be gone or
- * replaced. With `literal`, no symlink in the tree is followed. `followed` may be NULL. */
-int plan_locate_past(const struct cli *cli, const char *argument, bool literal,
-                     const struct plan_followed *followed, int *ret_root, char **ret_path);
-
 /* Replaces a file's content. A new file gets the caller's ids and umask. Add path and content. */
 struct txn_entry plan_put_entry(void);
 /* Like fs.protected_regular, for an entry that would keep the owner of a file that it replaces:

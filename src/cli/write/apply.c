@@ -6,6 +6,7 @@
 #include "service/check.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
+#include "txn/tree_path.h"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -143,7 +144,7 @@ static int cli_apply(struct cli *cli) {
         if (exit == 0 && !dry_run)
                 exit = submit_catch_up(cli);
         if (exit == 0)
-                exit = plan_locate(cli, a.to, true, &root, &target);
+                exit = tree_path_open(cli, a.to, (struct tree_path_options){.follow = true}, &root, &target);
         if (exit != 0 || !target)
                 return exit;
         if (resolve_open(a.source, O_PATH | O_DIRECTORY, 0, &source, why) < 0)

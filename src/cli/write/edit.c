@@ -3,10 +3,12 @@
 #include "base/child.h"
 #include "base/io.h"
 #include "commands.h"
+#include "common/command_line.h"
 #include "mounted/mounted.h"
 #include "service/check.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
+#include "txn/tree_path.h"
 
 #include <signal.h>
 #include <string.h>
@@ -18,12 +20,13 @@ struct edit {
         struct txn_entry entry; /* owns its content */
         char *original;         /* what the tree had */
         size_t original_len;
-        char *directory, *copy;
+        char *mountpoint, *directory, *copy;
 };
 
 static void edit_done(struct edit *e) {
         blob_unref(e->entry.node.content);
         free(e->original);
+        g_free(e->mountpoint);
         g_free(e->directory);
         g_free(e->copy);
 }
@@ -149,9 +152,9 @@ static int keep_copy(const struct edit *e, int exit) {
         if (exit != CTL_CONDITION ||
             io_replace(AT_FDCWD, base, e->original, e->original_len, (struct io_options){0}) < 0)
                 return cli_fail(e->cli, exit, "your version is kept in %s", copy);
-        g_autofree char *mine = g_shell_quote(copy), *older = g_shell_quote(base);
-        cleanup_free char *argument = cli_shown(e->argument);
-        g_autofree char *theirs = g_shell_quote(argument);
+        g_autofree char *whole = g_strconcat(e->mountpoint, e->entry.path, NULL);
+        g_autofree char *mine = shell_word(e->copy), *older = shell_word(base);
+        g_autofree char *theirs = shell_word(whole);
         return cli_fail(e->cli, exit,
                         "your version is kept in %s; this prints both edits merged: diff3 -m %s %s "
                         "%s",
@@ -203,10 +206,11 @@ static int cli_edit(struct cli *cli) {
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
         int exit = submit_take_attributes(cli, &e.entry)
-                           ?: submit_catch_up(cli) ?: plan_locate(cli, e.argument, true, &root, &path);
+                           ?: submit_catch_up(cli) ?: tree_path_open(cli, e.argument, (struct tree_path_options){.follow = true}, &root, &path);
 
         if (exit != 0 || !path)
                 return exit;
+        e.mountpoint = tree_mount_path(root);
         e.entry.path = path;
         exit = plan_protect(cli, root, &e.entry) ?: read_original(&e, root);
         exit = exit ?: send(&e, submit_txn, &(struct txn_entry){.path = "/", .action = TXN_CHECK});

@@ -5,6 +5,7 @@
 #include "service/check.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
+#include "txn/tree_path.h"
 
 #include <glib.h>
 #include <unistd.h>
@@ -97,8 +98,8 @@ static int cli_put(struct cli *cli) {
         const bool follow = e.condition != TXN_IF_ABSENT; /* like O_EXCL */
         /* The transaction fails at a symlink that this node has missed, but one that it follows may
          * be outdated. */
-        if (exit == 0 && !plan_locate_direct(cli, argument, follow, &root, &path))
-                exit = submit_catch_up(cli) ?: plan_locate(cli, argument, follow, &root, &path);
+        if (exit == 0 && !tree_path_open_direct(cli, argument, follow, &root, &path))
+                exit = submit_catch_up(cli) ?: tree_path_open(cli, argument, (struct tree_path_options){.follow = follow}, &root, &path);
         if (exit != 0 || !path)
                 return exit;
         if (!path[1] || g_str_has_suffix(argument, "/"))
