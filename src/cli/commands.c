@@ -6,7 +6,7 @@ const struct command_group command_groups[] = {
         {"Manage the cluster and the daemon",
          {&command_cluster, &command_get, &command_set, &command_rule, &command_sync, &command_scrub, &command_restart, &command_stop}},
         {"Change files and undo changes",
-         {&command_edit, &command_put, &command_apply, &command_history, &command_show, &command_diff, &command_revert, &command_conflicts}},
+         {&command_edit, &command_put, &command_apply, &command_history, &command_show, &command_diff, &command_undo, &command_revert, &command_conflicts}},
         {"Back up, restore and migrate",
          {&command_backup, &command_restore, &command_repo, &command_dump, &command_load, &command_import, &command_export,
           &command_check}},

@@ -51,17 +51,24 @@ bool path_set_overlaps(const struct path_set *paths, const char *path) {
         return paths_overlap(list, path);
 }
 
-bool paths_ignore_below(const char *relative, bool direct) {
-        static const char *const patterns[] = {".git", ".*.sw[a-px]", ".*.kate-swp",
-                                               ".#*",  "#*#",         "*~"};
+bool paths_is_swap(const char *name) {
+        static const char *const patterns[] = {".*.sw[a-px]", ".*.kate-swp", ".#*", "#*#"};
 
+        for (size_t i = 0; i < ARRAY_LEN(patterns); i++)
+                if (fnmatch(patterns[i], name, 0) == 0)
+                        return true;
+        return false;
+}
+
+bool paths_ignore_below(const char *relative, bool direct) {
         if (!strpbrk(relative, "#~") && relative[0] != '.' && !strstr(relative, "/."))
                 return false;
         g_auto(GStrv) names = g_strsplit(relative, "/", -1);
         for (char **name = names; *name; name++)
-                for (size_t i = 0; i < ARRAY_LEN(patterns); i++)
-                        if ((!direct || **name == '.') && fnmatch(patterns[i], *name, 0) == 0)
-                                return true;
+                if ((!direct || **name == '.') &&
+                    (strcmp(*name, ".git") == 0 || g_str_has_suffix(*name, "~") ||
+                     paths_is_swap(*name)))
+                        return true;
         return false;
 }
 

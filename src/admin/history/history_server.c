@@ -39,7 +39,7 @@ static const struct query_kind {
         {"state", 3, history_answer_state}, {"arrivals", 4, history_answer_arrivals},
         {"known", 2, history_answer_known}, {"content", 6, history_answer_content},
         {"hold", 2, answer_hold},           {"release", 2, answer_hold},
-        {"size", 1, answer_size},
+        {"size", 1, answer_size},           {"unfinished", 4, history_answer_unfinished},
 };
 
 static const struct query_kind *kind_of(const struct ctl_call *c) {

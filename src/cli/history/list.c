@@ -221,7 +221,7 @@ static void print_json(const struct listing *l) {
 
 /* --- hints */
 
-static void name_target(const struct session *of, const char *link, const char *since) {
+static bool name_target(const struct session *of, const char *link, const char *since) {
         g_autofree char *followed = g_strconcat(link, "/", NULL), *error = NULL;
         struct cli quiet = *of->cli;
         SESSION(s, &quiet);
@@ -229,28 +229,29 @@ static void name_target(const struct session *of, const char *link, const char *
 
         quiet.error = &error;
         if (!g_file_test(link, G_FILE_TEST_IS_SYMLINK))
-                return;
+                return false;
         (void)session_open_as(&s, followed, false); /* an ambiguous target is named too */
         if (!s.path || history_path_within(s.path, of->path) || listing_fetch(&l, since) != 0 ||
             l.versions->len + l.pruned->len == 0)
-                return;
+                return false;
         cleanup_free char *shown = cli_shown(link), *target = session_shown(&s, s.path);
         (void)cli_fail(of->cli, 0,
                        "%s is a symlink, and its target has changes; for those, give %s", shown,
                        target);
+        return true;
 }
 
-void list_changed_targets(const struct session *s, const char *since, bool entries) {
+bool list_changed_targets(const struct session *s, const char *since, bool entries) {
         g_autofree char *whole = g_strconcat(s->mountpoint, s->path, NULL);
         const uint32_t type = s->path[1] ? mounted_type(s->root, s->path) : 0;
         g_autoptr(GDir) dir = entries && S_ISDIR(type) ? g_dir_open(whole, 0, NULL) : NULL;
 
-        if (S_ISLNK(type))
-                name_target(s, whole, since);
+        bool named = S_ISLNK(type) && name_target(s, whole, since);
         for (const char *name; dir && (name = g_dir_read_name(dir));) {
                 g_autofree char *entry = g_build_filename(whole, name, NULL);
-                name_target(s, entry, since);
+                named = name_target(s, entry, since) || named;
         }
+        return named;
 }
 
 /* Whether the link has other text than it had at that time, or that cannot be ruled out. */

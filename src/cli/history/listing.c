@@ -53,6 +53,30 @@ int listing_fetch(struct listing *l, const char *since) {
         return exit;
 }
 
+int listing_add_results(struct listing *l) {
+        struct session *s = l->session;
+        g_autoptr(GHashTable) next = g_hash_table_new(g_str_hash, g_str_equal);
+        g_autoptr(GTree) states = NULL;
+        char begin[POSITION_TEXT], end[POSITION_TEXT];
+
+        position_text(s->span.begin.pos, begin);
+        position_text(s->span.end.pos, end);
+        s->aside = true;
+        int exit = session_compare(s, begin, end, &states);
+        s->aside = false;
+        for (guint i = l->versions->len; exit == 0 && i-- > 0;) {
+                struct row *row = &g_array_index(l->versions, struct row, i);
+                const struct row *later = g_hash_table_lookup(next, row->path);
+                const struct path_change *now = g_tree_lookup(states, row->path);
+                if (later)
+                        row->after = later->version.was;
+                else if (now && position_cmp(row->version.at.pos, s->span.end.pos) <= 0)
+                        row->after = now->to.state;
+                g_hash_table_insert(next, (char *)row->path, row);
+        }
+        return exit;
+}
+
 struct position version_before(const struct history_version *v) {
         return (struct position){v->at.pos.epoch, v->at.pos.seq - v->step_back - 1};
 }
@@ -79,6 +103,10 @@ const char *row_kind_text(const struct row *row) {
 char *row_other_path(const struct row *row) {
         const struct history_version *v = &row->version;
         return v->other_len > 1 && !row->temporary ? g_strndup(v->other, v->other_len) : NULL;
+}
+
+char *row_source(const struct row *row) {
+        return row->version.what & VERSION_MOVED_IN ? row_other_path(row) : NULL;
 }
 
 const char *user_text(uint32_t uid, char buf[64]) {

@@ -8,6 +8,7 @@ struct row {
         const char *path;
         struct history_version version; /* of what is pruned or damaged: only `at` */
         struct timestamp written;       /* by its node's clock, if that was skewed; else zeros */
+        struct path_state after;        /* only with listing_add_results; without xattrs */
         bool temporary;
         bool only_content; /* is damaged */
 };
@@ -23,6 +24,8 @@ struct listing listing_of(struct session *s);
 void listing_done(struct listing *l);
 /* Adds the versions after `since` (a WHEN, or ""), oldest first. Returns an exit status. */
 int listing_fetch(struct listing *l, const char *since);
+/* After listing_fetch of all versions: sets their `after`. */
+int listing_add_results(struct listing *l);
 
 struct position version_before(const struct history_version *v); /* the first step of its save */
 
@@ -32,5 +35,6 @@ extern const struct row_aspect {
 } row_aspects[5];
 const char *row_kind_text(const struct row *row);
 char *row_other_path(const struct row *row); /* of a rename, else NULL; g_free it */
+char *row_source(const struct row *row);     /* the same, only if it was renamed from there */
 char *row_change_text(const struct session *s, const struct row *row); /* g_free it */
 const char *user_text(uint32_t uid, char buf[64]);

@@ -1,24 +1,170 @@
 /* recent.c: see recent.h. */
 #include "recent.h"
 #include "list.h"
-#include "listing.h"
+#include "unfinished.h"
 
-#define UNDO_SHOWN 5u
+#include "common/nodes.h"
 
-/* Just before a save, its temporary file is in the directory: go back to the previous change. */
-static struct position undo_position(const struct listing *l, const struct row *row) {
-        const struct position before = version_before(&row->version);
-        const GArray *const lists[] = {l->versions, l->pruned, l->damaged};
-        struct position last = l->session->span.begin.pos;
+#define CHANGES_SHOWN 5u
 
-        for (size_t k = 0; k < ARRAY_LEN(lists); k++)
-                for (guint i = 0; i < lists[k]->len; i++) {
-                        const struct position at =
-                                g_array_index(lists[k], struct row, i).version.at.pos;
-                        if (position_cmp(at, last) > 0 && position_cmp(at, before) <= 0)
-                                last = at;
+static void forget_changes(struct recent *r) {
+        g_clear_pointer(&r->changes, g_ptr_array_unref);
+        g_clear_pointer(&r->rows, g_ptr_array_unref);
+        grouping_done(&r->grouping);
+}
+
+void recent_done(struct recent *r) {
+        forget_changes(r);
+        listing_done(&r->listing);
+        g_free(r->path);
+}
+
+static void widen(struct session *s, const char *path) {
+        while (!history_path_within(path, s->path))
+                s->path[MAX_OF(strrchr(s->path, '/') - s->path, 1)] = '\0';
+}
+
+bool recent_widen(struct recent *r, const struct user_change *c) {
+        GHashTableIter all;
+
+        g_hash_table_iter_init(&all, c->paths);
+        for (void *path; g_hash_table_iter_next(&all, &path, NULL);)
+                widen(r->listing.session, path);
+        return strcmp(r->listing.session->path, r->path) != 0;
+}
+
+static gboolean is_within(void *path, void *row, void *top) {
+        (void)row;
+        return history_path_within(path, top);
+}
+
+/* `others`: the names outside the user's path whose rows count too. */
+static void group(struct recent *r, GHashTable *others, unsigned n) {
+        forget_changes(r);
+        r->rows = g_ptr_array_new();
+        r->changes = g_ptr_array_new();
+        for (guint i = 0; i < r->listing.versions->len; i++) {
+                struct row *row = &g_array_index(r->listing.versions, struct row, i);
+                if (!history_excludes(r->listing.session->exclude, row->path) &&
+                    (history_path_within(row->path, r->path) ||
+                     g_hash_table_contains(others, row->path)))
+                        g_ptr_array_add(r->rows, row);
+        }
+        r->grouping = grouping_make(r->rows, r->path);
+        for (guint i = r->grouping.changes->len; r->changes->len < n && i-- > 0;) {
+                struct user_change *c = r->grouping.changes->pdata[i];
+                if (g_hash_table_find(c->paths, is_within, r->path))
+                        g_ptr_array_add(r->changes, c);
+        }
+}
+
+/* Undoing one end of a rename would lose the file or double it. False: all names were known. */
+static bool add_other_names(struct recent *r, GHashTable *others) {
+        const guint known = g_hash_table_size(others);
+
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
+                g_autofree char *other = row_other_path(row);
+                if (!other || history_path_within(other, r->path) ||
+                    !g_ptr_array_find(r->changes, g_hash_table_lookup(r->grouping.owners, row),
+                                      NULL))
+                        continue;
+                widen(r->listing.session, other);
+                g_hash_table_add(others, g_steal_pointer(&other));
+        }
+        return g_hash_table_size(others) > known;
+}
+
+int recent_read(struct recent *r, unsigned n) {
+        struct session *s = r->listing.session;
+        g_autoptr(GHashTable) others = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        size_t listed = 0; /* the length of the path that the listing is of */
+        int exit = 0;
+
+        r->path = g_strdup(s->path);
+        do {
+                if (strlen(s->path) != listed) {
+                        listed = strlen(s->path);
+                        listing_done(&r->listing);
+                        r->listing = listing_of(s);
+                        exit = listing_fetch(&r->listing, "") ?: listing_add_results(&r->listing);
                 }
-        return row->temporary && strcmp(row->path, l->session->path) != 0 ? last : before;
+                if (exit == 0)
+                        group(r, others, n);
+        } while (exit == 0 && add_other_names(r, others));
+        strcpy(s->path, r->path); /* it has only been shortened */
+        s->lost = (struct history_mark){0}; /* a comparison says again if that concerns it */
+        return exit;
+}
+
+/* --- texts */
+
+/* The row that says most about a change: that of the highest path, and of those the last. */
+static const struct row *main_row(const struct recent *r, const struct user_change *c) {
+        const struct row *best = NULL;
+        unsigned best_depth = UINT_MAX;
+
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
+                unsigned depth = 0;
+                if (g_hash_table_lookup(c->paths, row->path) != row ||
+                    !history_path_within(row->path, r->path))
+                        continue;
+                for (const char *p = row->path; (p = strchr(p, '/')); p++)
+                        depth++;
+                if (depth <= best_depth) {
+                        best = row;
+                        best_depth = depth;
+                }
+        }
+        return best;
+}
+
+char *recent_change_text(const struct recent *r, const struct user_change *c) {
+        const struct session *s = r->listing.session;
+        const struct row *row = main_row(r, c);
+        struct row shown = *row;
+        char mark[MARK_TEXT];
+
+        g_autofree char *other = row_other_path(row);
+        shown.temporary = row->temporary || (other && !g_hash_table_contains(c->paths, other));
+        g_autofree char *change = row_change_text(s, &shown);
+        cleanup_free char *path = session_shown(s, row->path), *what = cli_shown(change);
+        const unsigned more = g_hash_table_size(c->paths) - (other && !shown.temporary ? 2 : 1);
+        GString *text = g_string_new(NULL);
+        g_string_printf(text, "%s %s %s", mark_text(c->last->version.at, mark), path, what);
+        if (more > 0)
+                g_string_append_printf(text, ", and %u more path%s", more, more == 1 ? "" : "s");
+        return g_string_free(text, FALSE);
+}
+
+char *recent_author_text(const struct recent *r, const struct row *row) {
+        const struct history_version *v = &row->version;
+        g_autofree char *name = g_strndup(v->caller.program, LIMIT_PROGRAM);
+        char buf[64];
+        cleanup_free char *user = cli_shown(user_text(v->caller.uid, buf)),
+                          *program = cli_shown(name[0] ? name : "an unknown program");
+
+        if (v->what & VERSION_CAUGHT_UP)
+                return g_strdup("somebody while this node was offline");
+        return g_strdup_printf("%s on node %s with %s", user,
+                               node_name(r->listing.session->cli, v->node), program);
+}
+
+/* --- the list */
+
+/* The rows do not show a temporary file that was renamed over a file, but a revert restores it. */
+static struct position revert_position(const struct recent *r, const struct user_change *c) {
+        g_autoptr(GHashTable) saves = unfinished_at(r->listing.session, c->before);
+        struct position position = c->before;
+        GHashTableIter all;
+
+        g_hash_table_iter_init(&all, saves);
+        for (void *path, *before; g_hash_table_iter_next(&all, &path, &before);)
+                if (g_hash_table_contains(c->paths, path) &&
+                    position_cmp(*(struct position *)before, position) < 0)
+                        position = *(struct position *)before;
+        return position;
 }
 
 void recent_print_commands(const struct cli *cli, const char *argument) {
@@ -26,26 +172,22 @@ void recent_print_commands(const struct cli *cli, const char *argument) {
         bool widened = false;
         struct cli quiet = *cli;
         SESSION(s, &quiet);
-        CLEANUP(listing_done) struct listing l = listing_of(&s);
+        CLEANUP(recent_done) struct recent r = {.listing = listing_of(&s)};
 
         quiet.error = &error;
-        if (session_open(&s, argument) != 0 || listing_fetch(&l, "") != 0)
+        if (session_open(&s, argument) != 0 || recent_read(&r, CHANGES_SHOWN) != 0)
                 return;
-        if (l.versions->len > 0)
+        if (r.changes->len > 0)
                 (void)fputs("The last changes; each command also undoes those above it:\n", stderr);
-        for (guint i = 1; !widened && i <= MIN_OF(l.versions->len, UNDO_SHOWN); i++) {
-                const struct row *row = &g_array_index(l.versions, struct row, l.versions->len - i);
-                g_autofree char *change = row_change_text(&s, row);
-                g_autofree char *from =
-                        row->version.what & VERSION_MOVED_IN ? row_other_path(row) : NULL;
-                /* Reverting only the new name would delete it, so the path must cover both. */
-                for (; from && s.path[1] && !history_path_within(from, s.path); widened = true)
-                        s.path[MAX_OF(strrchr(s.path, '/') - s.path, 1)] = '\0';
-                g_autofree char *undo = session_revert_line(&s, undo_position(&l, row));
-                cleanup_free char *path = session_shown(&s, row->path), *what = cli_shown(change);
-                char mark[MARK_TEXT];
-                (void)fprintf(stderr, "  %s %s %s\n    %s\n", mark_text(row->version.at, mark),
-                              path, what, undo);
+        for (guint i = 0; !widened && i < r.changes->len; i++) {
+                const struct user_change *c = r.changes->pdata[i];
+                widened = recent_widen(&r, c);
+                g_autofree char *text = recent_change_text(&r, c);
+                g_autofree char *author = recent_author_text(&r, c->last);
+                g_autofree char *line = session_revert_line(&s, revert_position(&r, c));
+                const bool says_author = isatty(STDERR_FILENO);
+                (void)fprintf(stderr, "  %s%s%s\n    %s\n", text, says_author ? "\n    by " : "",
+                              says_author ? author : "", line);
         }
         if (widened)
                 (void)fputs(

@@ -1,7 +1,27 @@
-/* recent.h: the last changes of a path. */
+/* recent.h: the last changes of a path (grouping.h), for `coterie undo` and for the list that
+ * `coterie revert` prints without --to. */
 #pragma once
 
-#include "session.h"
+#include "grouping.h"
+
+struct recent {
+        struct listing listing; /* set it with listing_of; the rest begins as zeros */
+        char *path;             /* that the user has named */
+        GPtrArray *rows;        /* of that path, and of the other names in those changes' renames */
+        struct grouping grouping;
+        GPtrArray *changes; /* the last ones that concern the path, newest first */
+};
+void recent_done(struct recent *r);
+
+/* Reads up to `n` changes of the session's path. Returns an exit status, after printing one line
+ * if it is not 0. */
+int recent_read(struct recent *r, unsigned n);
+/* Gives the session the lowest path that holds both the user's and those of the change, unless it
+ * has a higher one already. False: it still has the user's. */
+bool recent_widen(struct recent *r, const struct user_change *c);
+/* "3.1042 (time) /etc/cluster.d/app deleted, and 12 more paths"; printable. g_free it. */
+char *recent_change_text(const struct recent *r, const struct user_change *c);
+char *recent_author_text(const struct recent *r, const struct row *row); /* likewise */
 
 /* Lists the last few on standard error, each with the command that undoes it. */
 void recent_print_commands(const struct cli *cli, const char *argument);

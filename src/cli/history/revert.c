@@ -10,10 +10,12 @@
  *
  * Each step is atomic, and a revert keeps no record of them: another run compares again and finds
  * what is left. After an interruption or a failure the hold stays, so that the versions do too. */
+#include "revert.h"
 #include "commands.h"
 #include "list.h"
 #include "recent.h"
 #include "restoration.h"
+#include "unfinished.h"
 
 #include "mounted/links.h"
 #include "txn/plan.h"
@@ -31,8 +33,10 @@ struct revert {
         struct rule_shaper *rules;
         struct restoration restoration;
         struct plan *plan;
-        char when[WHEN_TEXT];
+        const struct revert_request *request;
+        const char *when;
         bool dry_run, partial;
+        GHashTable *above;      /* for an undo: the directories above its paths */
         struct position before; /* of the first step */
         bool holds;             /* this run has suspended pruning, and no earlier one had */
         bool resumes;           /* an earlier one had, and was interrupted */
@@ -45,6 +49,7 @@ struct revert {
 static void revert_done(struct revert *r) {
         restoration_done(&r->restoration);
         g_clear_pointer(&r->restoration.changes, g_tree_unref);
+        g_clear_pointer(&r->above, g_hash_table_unref);
         plan_free(r->plan);
         g_free(r->incomplete);
 }
@@ -59,6 +64,70 @@ static const struct move *move_at(const struct revert *r, guint i) {
 
 static bool has_several_steps(const struct revert *r) {
         return count_moves(r) + (r->restoration.paths->len > 0) > 1;
+}
+
+/* --- the paths of an undo */
+
+static GHashTable *directories_above(const struct user_change *c) {
+        GHashTable *above = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        GHashTableIter all;
+
+        g_hash_table_iter_init(&all, c->paths);
+        for (void *path; g_hash_table_iter_next(&all, &path, NULL);)
+                for (char *dir = g_path_get_dirname(path); g_hash_table_add(above, dir);)
+                        dir = g_path_get_dirname(dir);
+        return above;
+}
+
+/* As session_compare with the present. An undo gets only its paths, and their deleted parents. */
+static int compare(const struct revert *r, const char *from, GTree **ret) {
+        g_autoptr(GPtrArray) others = g_ptr_array_new();
+        int exit = session_compare(r->session, from, "", ret);
+        GTreeNode *n = exit == 0 && r->request->only ? g_tree_node_first(*ret) : NULL;
+
+        for (; n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (!change_concerns(r->request->only, c->path) &&
+                    !(c->to.state.mode == 0 && g_hash_table_contains(r->above, c->path)))
+                        g_ptr_array_add(others, c->path);
+        }
+        for (guint i = 0; i < others->len; i++)
+                g_tree_remove(*ret, others->pdata[i]);
+        return exit;
+}
+
+static bool keeps(void *revert, const char *path, bool is_directory) {
+        return restoration_keeps(&((struct revert *)revert)->restoration, path, is_directory);
+}
+
+/* Whether somebody else may change the path while the revert runs. */
+static bool ignores(void *revert, const char *path, bool is_directory) {
+        const struct revert *r = revert;
+        const struct user_change *only = r->request->only;
+
+        return keeps(revert, path, is_directory) ||
+               (only && !change_concerns(only, path) && !g_hash_table_contains(r->above, path));
+}
+
+/* The user has agreed to undo one change, and not one that came while the question was open. */
+static int check_unchanged(const struct revert *r) {
+        g_autoptr(GTree) changes = NULL;
+        char seen[POSITION_TEXT];
+
+        if (!r->request->only || r->started)
+                return 0;
+        position_text(r->request->seen, seen);
+        r->session->aside = true;
+        int exit = compare(r, seen, &changes);
+        r->session->aside = false;
+        for (GTreeNode *n = exit == 0 ? g_tree_node_first(changes) : NULL; n;
+             n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (!path_state_equal(&c->from.state, &c->to.state))
+                        return submit_fail_path(r->cli, CTL_CONDITION, c->path,
+                                                "it was changed in the meantime");
+        }
+        return exit;
 }
 
 /* --- preparing */
@@ -90,7 +159,7 @@ static int prepare(struct revert *r) {
 
         restoration_done(x);
         g_clear_pointer(&x->changes, g_tree_unref);
-        int exit = session_compare(r->session, r->when, "", &x->changes);
+        int exit = compare(r, r->when, &x->changes);
         if (exit != 0)
                 return exit;
         if (!r->dry_run)
@@ -130,7 +199,7 @@ static bool fits_history(const struct revert *r, uint64_t limit) {
 }
 
 static int confirm(const struct revert *r) {
-        return cli_confirm("Revert anyway?")
+        return r->request->confirmed || cli_confirm("Revert anyway?")
                        ? 0
                        : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
 }
@@ -175,6 +244,12 @@ static int check_resumable(const struct revert *r) {
         return confirm(r);
 }
 
+static int check_whole_saves(const struct revert *r) {
+        if (r->request->only || !unfinished_warn(r->session, r->session->from.pos))
+                return 0;
+        return r->dry_run ? 0 : confirm(r);
+}
+
 /* --- changing the tree */
 
 static struct plan *new_plan(struct revert *r, bool is_step) {
@@ -182,8 +257,8 @@ static struct plan *new_plan(struct revert *r, bool is_step) {
                         (struct plan_options){.times = true,
                                               .split = true,
                                               .is_step = is_step,
-                                              .keeps = restoration_keeps,
-                                              .ctx = &r->restoration});
+                                              .keeps = keeps,
+                                              .ctx = r});
 }
 
 static void note_move(const struct revert *r, const struct move *m) {
@@ -261,6 +336,10 @@ static void say_how_to_finish(const struct revert *r) {
 
         (void)cli_fail(r->cli, 0, "this takes several steps; if it stops early, finish it with: %s",
                        again);
+        if (r->request->only)
+                (void)cli_fail(r->cli, 0,
+                               "that command also undoes what others have changed there since; "
+                               "try it with --dry-run first");
         if (!r->resumes)
                 (void)cli_fail(r->cli, 0, "to go back to the state before the first step: %s",
                                undo);
@@ -272,7 +351,7 @@ static int compare_again(struct revert *r) {
         CLEANUP(restoration_done)
         struct restoration rest = {
                 .session = s, .rules = r->rules, .when = r->when, .no_renames = true};
-        int exit = session_compare(s, r->when, "", &changes);
+        int exit = compare(r, r->when, &changes);
 
         r->started = true;
         if (exit == 0) {
@@ -290,10 +369,11 @@ static int compare_again(struct revert *r) {
 static int carry_out(struct revert *r) {
         const bool announced = has_several_steps(r);
 
-        if (announced)
+        int exit = count_moves(r) > 0 ? check_unchanged(r) : 0;
+        if (exit == 0 && announced)
                 say_how_to_finish(r);
-        int exit = make_moves(r);
-        if (exit != 0 || (exit = fill_plan(r)) != 0)
+        exit = exit ?: make_moves(r) ?: fill_plan(r) ?: check_unchanged(r);
+        if (exit != 0)
                 return exit;
         if (plan_may_split(r->plan)) {
                 r->started = true;
@@ -338,23 +418,27 @@ static void print_result(const struct revert *r) {
         g_autofree char *undo = session_revert_line(r->session, r->before);
         const size_t count = plan_count(r->plan);
 
-        plan_print(r->plan);
+        if (!r->request->listed)
+                plan_print(r->plan);
         if (r->cli->json || r->dry_run)
                 return;
-        if (count == 0)
+        if (count == 0) {
                 (void)puts(r->incomplete ? "Nothing was reverted." : "Nothing to revert.");
-        else
-                (void)printf("Reverted %zu path%s%s. To undo%s%s: %s\n", count,
-                             count == 1 ? "" : "s", r->incomplete ? ", but not all" : "",
-                             r->resumes ? " this run, but not the interrupted one before it" : "",
-                             r->undoable ? "" : " as far as the history allows", undo);
+                return;
+        }
+        if (r->request->widened)
+                (void)puts("The command below also undoes all later changes in its directory.");
+        (void)printf("Reverted %zu path%s%s. To %s%s%s: %s\n", count, count == 1 ? "" : "s",
+                     r->incomplete ? ", but not all" : "", r->request->only ? "redo" : "undo",
+                     r->resumes ? " this run, but not the interrupted one before it" : "",
+                     r->undoable ? "" : " as far as the history allows", undo);
 }
 
 static int run(struct revert *r) {
         r->plan = new_plan(r, false);
-        plan_cover(r->plan, r->session->path, restoration_keeps);
-        int exit = prepare(r);
-        if (exit != 0 || (exit = check_resumable(r)) != 0 || (exit = check_undoable(r)) != 0)
+        plan_cover(r->plan, r->session->path, ignores);
+        int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_undoable(r);
+        if (exit != 0)
                 return exit;
         r->before = r->session->span.end.pos;
         return r->dry_run ? dry_run(r) : carry_out(r);
@@ -373,36 +457,29 @@ static int refuse_foreign_links(const struct session *s) {
         return 0;
 }
 
-static int cli_revert(struct cli *cli) {
-        SESSION(s, cli);
+int revert_run(struct session *s, const struct revert_request *request) {
+        const struct cli *cli = s->cli;
         CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
         CLEANUP(revert_done)
         struct revert r = {.cli = cli,
-                           .session = &s,
+                           .session = s,
                            .rules = rules,
-                           .restoration = {.session = &s, .rules = rules, .when = r.when},
-                           .dry_run = arg_given(&cli->args, "--dry-run"),
-                           .partial = arg_given(&cli->args, "--partial")};
+                           .restoration = {.session = s, .rules = rules, .when = request->when},
+                           .request = request,
+                           .when = request->when,
+                           .dry_run = request->dry_run,
+                           .partial = request->partial,
+                           .above = request->only ? directories_above(request->only) : NULL};
 
-        if (!arg_given(&cli->args, "--to")) {
-                int usage = cli_usage(cli, "--to WHEN is missing");
-                recent_print_commands(cli, cli->args.words[0]);
-                return usage;
-        }
-        int exit = session_when(cli, "--to", r.when);
-        if (exit == 0 && !r.dry_run)
-                exit = submit_catch_up(cli);
-        if (exit == 0)
-                exit = session_open(&s, cli->args.words[0])
-                               ?: list_check_links(&s, r.when, CTL_USAGE);
-        exit = exit ?: refuse_foreign_links(&s) ?: submit_load_rules(cli, rules);
+        int exit = list_check_links(s, r.when, CTL_USAGE)
+                           ?: refuse_foreign_links(s) ?: submit_load_rules(cli, rules);
         if (exit != 0)
                 return exit;
         exit = run(&r);
         if (!r.dry_run && !may_leave_unfinished(&r) && (exit == 0 || (r.holds && !r.started)))
                 json_decref(ask_hold(&r, "release")); /* else it lapses */
         if (r.overtaken || (exit != 0 && r.started && count_moves(&r) > 0)) {
-                g_autofree char *again = session_revert_line(&s, s.from.pos);
+                g_autofree char *again = session_revert_line(s, s->from.pos);
                 return cli_fail(cli, exit, "incomplete: %s; finish it with: %s",
                                 r.overtaken ? "the other paths were reverted"
                                             : "some paths may have been renamed back",
@@ -411,11 +488,31 @@ static int cli_revert(struct cli *cli) {
         if (exit != 0)
                 return exit;
         print_result(&r);
-        print_notes(&r);
-        list_changed_targets(&s, r.when, plan_count(r.plan) == 0);
+        if (!request->listed || r.incomplete)
+                print_notes(&r);
+        if (!request->only)
+                list_changed_targets(s, r.when, plan_count(r.plan) == 0);
         if (r.dry_run)
-                session_warn_if_behind(&s);
+                session_warn_if_behind(s);
         return r.incomplete ? CTL_FAILED : 0;
+}
+
+static int cli_revert(struct cli *cli) {
+        SESSION(s, cli);
+        char when[WHEN_TEXT];
+        const struct revert_request request = {.when = when,
+                                               .dry_run = arg_given(&cli->args, "--dry-run"),
+                                               .partial = arg_given(&cli->args, "--partial")};
+
+        if (!arg_given(&cli->args, "--to")) {
+                int usage = cli_usage(cli, "--to WHEN is missing");
+                recent_print_commands(cli, cli->args.words[0]);
+                return usage;
+        }
+        int exit = session_when(cli, "--to", when);
+        if (exit == 0 && !request.dry_run)
+                exit = submit_catch_up(cli);
+        return exit ?: session_open(&s, cli->args.words[0]) ?: revert_run(&s, &request);
 }
 
 const struct cli_command command_revert = COMMAND(

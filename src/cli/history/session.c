@@ -218,7 +218,7 @@ int session_ask(struct session *s, const char *const *words, size_t n, bool sing
                 g_clear_pointer(&cursor, g_free);
                 dec_init(&d, page.body, page.len);
                 g_ptr_array_add(s->pages, steal_pointer(&page.body));
-                decode_header(s, &d, first);
+                decode_header(s, &d, first && !s->aside);
                 pin_durations(s, all + 1, n, true);
                 while (d.err == 0 && !cursor && dec_left(&d) > 0) {
                         enum history_item kind = dec_u8(&d);

@@ -124,6 +124,16 @@ struct path_state history_temp_states_next(const struct history_version *v, stru
         return history_state_decode(d, v->at.time.sec);
 }
 
+struct position history_temporary_before(const struct history_version *v) {
+        struct position first = v->at.pos;
+        struct dec d;
+
+        dec_init(&d, v->temp_states, v->temp_states_len);
+        if (v->temp_states_len > 0)
+                (void)history_temp_states_next(v, &d, &first);
+        return (struct position){first.epoch, first.seq - 1};
+}
+
 bool history_temporary_at(const struct history_version *v, struct position at,
                           struct path_state *ret) {
         struct dec d;

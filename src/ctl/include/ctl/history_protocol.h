@@ -6,6 +6,7 @@
  *                                 FROM for the moment before the last change up to TO
  *   state PATH AT                 as compare, for PATH alone
  *   arrivals PATH FROM CURSOR     what was renamed there from an excluded path since FROM
+ *   unfinished PATH AT CURSOR     the saves there that had begun but not ended at AT
  *   known PATH                    whether PATH or anything below it has a history
  *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on;
  *                                 none if it is gone, with HISTORY_DAMAGED_TEXT if by damage
@@ -13,7 +14,7 @@
  *   size                          {"bytes": NUMBER}, as history_size counts
  *   forget PATH
  *
- * The first five answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
+ * The first six answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
  * then items, each a u8 kind, bytes path, and what its kind says. */
 #pragma once
 
@@ -42,4 +43,5 @@ enum history_item {
         HISTORY_ARRIVAL = 19,        /* u64 inode number; the path is the excluded one */
         /* Before a version whose node had a skewed clock: its mark, with the time by that clock. */
         HISTORY_WRITER_TIME = 20,
+        HISTORY_UNFINISHED = 21, /* a mark with the position just before the save's first step */
 };

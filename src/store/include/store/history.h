@@ -78,6 +78,8 @@ void history_span_decode(struct dec *d, struct history_span *ret);
 /* False: the temporary file of this version did not exist at that position. */
 bool history_temporary_at(const struct history_version *v, struct position at,
                           struct path_state *ret);
+/* The position just before that file was created; without one, just before the version. */
+struct position history_temporary_before(const struct history_version *v);
 char *history_temporary_path(const struct history_version *v, const char *path); /* g_free it */
 bool history_excludes(const char *patterns, const char *path); /* as in history_exclude */
 bool history_path_within(const char *path, const char *top);   /* it is top, or below it */

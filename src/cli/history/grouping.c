@@ -1,0 +1,477 @@
+/* grouping.c: see grouping.h. */
+#include "grouping.h"
+
+#include "rollout/paths.h"
+#include "store/timeline.h"
+
+#include <sys/stat.h>
+
+/* The pauses that end a change. The short one is for a process that has only written files in
+ * place, which is all that a shell does itself. The long one outlasts the loss of a node. */
+#define SHORT_PAUSE_NS INT64_C(1000000000)
+#define LONG_PAUSE_NS  (30 * SHORT_PAUSE_NS)
+
+#define OF_NAME (VERSION_CREATED | VERSION_DELETED | VERSION_REPLACED)
+
+/* Consecutive rows of one process. */
+struct piece {
+        GPtrArray *rows;
+        GHashTable *first, *last; /* path -> its row */
+        GHashTable *saved;        /* the paths that have a content from this piece */
+        bool in_place;            /* all rows are */
+        bool in_git;              /* it has renamed a file in .git, as git does with its locks */
+        struct position floor;    /* where the process's previous piece ended; zeros: it has none */
+        struct user_change *change; /* NULL if it left nothing different */
+};
+
+struct grouper {
+        const char *top;
+        GPtrArray *pieces;
+        GHashTable *current; /* process -> piece */
+        GHashTable *swap;    /* path -> the row that created it */
+        GHashTable *passing; /* the rows of files that one process has both made and removed */
+};
+
+/* --- rows */
+
+static bool is_rename(const struct row *row) {
+        return row->version.what & (VERSION_MOVED_IN | VERSION_MOVED_OUT) && !row->temporary;
+}
+
+bool row_changes_nothing(const struct row *row) {
+        struct path_state was = row->version.was, after = row->after;
+
+        was.xattrs_len = after.xattrs_len = 0; /* a listing has none */
+        return !is_rename(row) && !(row->version.what & (VERSION_XATTRS | VERSION_TOO_DEEP)) &&
+               was.mode != 0 && (version_what(&was, &after) & ~(unsigned)VERSION_REPLACED) == 0;
+}
+
+static bool is_save(const struct row *row) {
+        const unsigned what = row->version.what;
+
+        return S_ISREG(row->after.mode) && !is_rename(row) &&
+               (what & VERSION_CREATED ? row->after.nlink <= 1
+                                       : what & (VERSION_CONTENT | VERSION_REPLACED));
+}
+
+static bool is_in_place(const struct row *row) {
+        return is_save(row) && !row->temporary;
+}
+
+static bool is_later(const struct row *a, const struct row *b) {
+        return !b || position_cmp(a->version.at.pos, b->version.at.pos) > 0;
+}
+
+static int64_t ns_between(const struct row *earlier, const struct row *later) {
+        return timeline_ns(later->version.at.time) - timeline_ns(earlier->version.at.time);
+}
+
+static guint program_hash(gconstpointer row) {
+        const struct history_version *v = &((const struct row *)row)->version;
+
+        return v->node * 31 + v->caller.uid * 7 + (uint8_t)v->caller.program[0];
+}
+
+static gboolean same_program(gconstpointer a, gconstpointer b) {
+        const struct history_version *x = &((const struct row *)a)->version,
+                                     *y = &((const struct row *)b)->version;
+
+        return x->node == y->node && x->caller.uid == y->caller.uid &&
+               strncmp(x->caller.program, y->caller.program, LIMIT_PROGRAM) == 0;
+}
+
+static int32_t pid_of(const struct row *row) {
+        return row->version.caller.pid;
+}
+
+static guint process_hash(gconstpointer row) {
+        return program_hash(row) + 131 * (guint)pid_of(row);
+}
+
+static gboolean same_process(gconstpointer a, gconstpointer b) {
+        return same_program(a, b) && pid_of(a) == pid_of(b);
+}
+
+/* The part of the path that the user has not named, with its first slash. */
+static const char *unnamed_part(const struct grouper *g, const char *path) {
+        return g->top[1] && history_path_within(path, g->top) ? path + strlen(g->top) : path;
+}
+
+static bool is_in_git(const struct grouper *g, const char *path) {
+        return strstr(unnamed_part(g, path), "/.git/") != NULL;
+}
+
+/* A swap file of the editor that has created it. Whoever else deletes one makes a change. */
+static bool is_own_swap(struct grouper *g, const struct row *row) {
+        const char *name = strrchr(unnamed_part(g, row->path), '/');
+
+        if (!name || !paths_is_swap(name + 1))
+                return false;
+        if (row->version.was.mode == 0)
+                g_hash_table_insert(g->swap, (char *)row->path, (struct row *)row);
+        const struct row *creation = g_hash_table_lookup(g->swap, row->path);
+        return creation && same_process(creation, row);
+}
+
+/* If a process uses a name again, the history takes the step that freed it for the first step of a
+ * save under that name. This makes the row a creation again. */
+static void separate_reuse(struct row *previous, struct row *row) {
+        struct history_version *v = &row->version;
+
+        if (v->step_back == 0 || v->was.mode == 0 || v->was.ino == row->after.ino || row->temporary)
+                return;
+        previous->after = v->was = (struct path_state){0};
+        v->what = VERSION_CREATED;
+        v->step_back--;
+}
+
+/* Finds the temporary files, lock files and backups: a process makes them, and removes them or
+ * renames them before anybody else changes them. */
+static void find_passing(struct grouper *g, const GPtrArray *rows) {
+        g_autoptr(GHashTable) lives = g_hash_table_new_full(g_str_hash, g_str_equal, NULL,
+                                                            (GDestroyNotify)g_ptr_array_unref);
+
+        for (guint i = 0; i < rows->len; i++) {
+                struct row *row = rows->pdata[i];
+                if (row->version.was.mode == 0 && strcmp(row->path, g->top) != 0)
+                        g_hash_table_insert(lives, (char *)row->path, g_ptr_array_new());
+                GPtrArray *life = g_hash_table_lookup(lives, row->path);
+                if (!life)
+                        continue;
+                g_ptr_array_add(life, row);
+                const bool own = same_process(life->pdata[0], row);
+                for (guint k = 0; own && row->after.mode == 0 && k < life->len; k++) {
+                        g_hash_table_add(g->passing, life->pdata[k]);
+                        if (k > 0 && k + 1 < life->len)
+                                separate_reuse(life->pdata[k - 1], life->pdata[k]);
+                }
+                if (!own || row->after.mode == 0)
+                        g_hash_table_remove(lives, row->path);
+        }
+}
+
+/* --- pieces */
+
+static const struct row *first_of(const struct piece *p) {
+        return p->rows->pdata[0];
+}
+
+static const struct row *last_of(const struct piece *p) {
+        return p->rows->pdata[p->rows->len - 1];
+}
+
+static struct piece *piece_new(struct grouper *g, struct position floor) {
+        struct piece *p = NEW(struct piece);
+
+        *p = (struct piece){.rows = g_ptr_array_new(),
+                            .first = g_hash_table_new(g_str_hash, g_str_equal),
+                            .last = g_hash_table_new(g_str_hash, g_str_equal),
+                            .saved = g_hash_table_new(g_str_hash, g_str_equal),
+                            .in_place = true,
+                            .floor = floor};
+        g_ptr_array_add(g->pieces, p);
+        return p;
+}
+
+static void piece_free(void *piece) {
+        struct piece *p = piece;
+
+        g_ptr_array_unref(p->rows);
+        g_hash_table_unref(p->first);
+        g_hash_table_unref(p->last);
+        g_hash_table_unref(p->saved);
+        free(p);
+}
+
+static bool has_created(const struct piece *p, const char *path) {
+        const struct row *first = g_hash_table_lookup(p->first, path);
+
+        return first && first->version.was.mode == 0;
+}
+
+static void piece_add(const struct grouper *g, struct piece *p, struct row *row) {
+        g_autofree char *source = row_source(row);
+
+        g_ptr_array_add(p->rows, row);
+        if (is_save(row) || (source && has_created(p, source)))
+                g_hash_table_add(p->saved, (char *)row->path);
+        if (!g_hash_table_contains(p->first, row->path))
+                g_hash_table_insert(p->first, (char *)row->path, row);
+        g_hash_table_insert(p->last, (char *)row->path, row);
+        p->in_place = p->in_place && is_in_place(row);
+        p->in_git = p->in_git || (is_in_git(g, row->path) && (row->temporary || is_rename(row)));
+}
+
+/* Moves the rows after that position to a new piece, and returns it. */
+static struct piece *piece_split(struct grouper *g, struct piece *p, struct position at) {
+        struct piece *rest = piece_new(g, at);
+
+        if (position_cmp(last_of(p)->version.at.pos, at) <= 0)
+                return rest;
+        g_autoptr(GPtrArray) rows = g_steal_pointer(&p->rows);
+        p->rows = g_ptr_array_new();
+        g_hash_table_remove_all(p->first);
+        g_hash_table_remove_all(p->last);
+        g_hash_table_remove_all(p->saved);
+        for (guint i = 0; i < rows->len; i++) {
+                struct row *row = rows->pdata[i];
+                piece_add(g, position_cmp(row->version.at.pos, at) <= 0 ? p : rest, row);
+        }
+        return rest;
+}
+
+/* Whether the row destroys a content that the piece has given to that path. */
+static bool destroys(const struct piece *p, const struct row *row) {
+        const struct history_version *v = &row->version;
+
+        return g_hash_table_contains(p->saved, row->path) && !p->in_git &&
+               v->what & (VERSION_CONTENT | VERSION_REPLACED | VERSION_DELETED) &&
+               !(v->what & VERSION_MOVED_OUT) && (v->was.size > 0 || !has_created(p, row->path));
+}
+
+static bool has_paused(const struct piece *p, const struct row *row) {
+        const struct row *last = last_of(p);
+        const bool like_a_shell = p->in_place && is_in_place(row);
+
+        return position_cmp(last->version.at.pos, row->version.at.pos) != 0 &&
+               (row->version.what & VERSION_CAUGHT_UP ||
+                ns_between(last, row) > (like_a_shell ? SHORT_PAUSE_NS : LONG_PAUSE_NS));
+}
+
+/* A save begins with its temporary file, or with the copy that an editor makes as a backup. */
+static struct position before_save(const struct grouper *g, const struct piece *p,
+                                   const struct row *row) {
+        g_autofree char *source = row_source(row);
+        const struct row *first = last_of(p);
+
+        for (guint i = source ? p->rows->len : 0; i-- > 0;) {
+                first = p->rows->pdata[i];
+                if (first->version.was.mode == 0 && strcmp(first->path, source) == 0)
+                        return version_before(&first->version);
+        }
+        const bool is_backup =
+                !source && first->after.mode != 0 && g_hash_table_contains(g->passing, first);
+        return version_before(is_backup ? &first->version : &row->version);
+}
+
+static void take_row(struct grouper *g, struct row *row) {
+        struct piece *p = g_hash_table_lookup(g->current, row);
+
+        if (row_changes_nothing(row) || is_own_swap(g, row))
+                return;
+        if (!p || has_paused(p, row))
+                p = piece_new(g, p ? last_of(p)->version.at.pos : (struct position){0});
+        else if (destroys(p, row) && !g_hash_table_contains(g->passing, row))
+                p = piece_split(g, p, before_save(g, p, row));
+        g_hash_table_insert(g->current, row, p);
+        piece_add(g, p, row);
+}
+
+/* Whether the piece leaves the row's path different, and this is its last row there. */
+static bool is_result(const struct piece *p, const struct row *row) {
+        return g_hash_table_lookup(p->last, row->path) == row &&
+               (row->after.mode != 0 || !has_created(p, row->path));
+}
+
+static bool has_result(const struct grouper *g, const struct piece *p) {
+        for (guint i = 0; i < p->rows->len; i++) {
+                const struct row *row = p->rows->pdata[i];
+                if (is_result(p, row) &&
+                    !g_str_has_suffix(unnamed_part(g, row->path), "/.git/index"))
+                        return true;
+        }
+        return false;
+}
+
+/* If a process has deleted all that it wrote, those were no temporary files for something else. */
+static void split_if_void(struct grouper *g, struct piece *p) {
+        const guint n = has_result(g, p) ? 0 : p->rows->len;
+
+        for (guint i = 0; i < n; i++) {
+                const struct row *row = p->rows->pdata[i];
+                if (row->after.mode == 0 && destroys(p, row)) {
+                        (void)piece_split(g, p, version_before(&row->version));
+                        return;
+                }
+        }
+}
+
+/* --- processes of one command */
+
+static bool saves_or_renames(const struct grouper *g, const struct piece *p) {
+        for (guint i = 0; i < p->rows->len; i++) {
+                const struct row *row = p->rows->pdata[i];
+                if ((is_save(row) || is_rename(row)) && !is_in_git(g, row->path))
+                        return true;
+        }
+        return false;
+}
+
+static bool overwrites(const struct piece *writer, const struct piece *helper) {
+        for (guint i = 0; i < helper->rows->len; i++) {
+                const char *path = ((const struct row *)helper->rows->pdata[i])->path;
+                if (g_hash_table_contains(writer->first, path) && !has_created(writer, path))
+                        return true;
+        }
+        return false;
+}
+
+/* 2: the writer has used a directory that the helper has made. 1: both have used one. */
+static unsigned closeness(const struct piece *writer, const struct piece *helper) {
+        g_autoptr(GHashTable) used = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        unsigned best = 0;
+
+        for (guint i = 0; i < writer->rows->len; i++)
+                g_hash_table_add(used, g_path_get_dirname(((struct row *)writer->rows->pdata[i])->path));
+        for (guint i = 0; i < helper->rows->len; i++) {
+                const struct row *row = helper->rows->pdata[i];
+                g_autofree char *directory = g_path_get_dirname(row->path);
+                if (row->version.was.mode == 0 && g_hash_table_contains(used, row->path))
+                        return 2;
+                best = MAX_OF(best, g_hash_table_contains(used, directory) ? 1u : 0u);
+        }
+        return best;
+}
+
+/* A command starts its processes in the order of their ids. */
+static bool may_follow(const struct piece *writer, const struct piece *helper) {
+        return pid_of(first_of(writer)) > pid_of(first_of(helper)) &&
+               ns_between(last_of(helper), first_of(writer)) <= LONG_PAUSE_NS &&
+               ns_between(last_of(writer), first_of(helper)) <= LONG_PAUSE_NS;
+}
+
+static bool overlap(const struct piece *a, const struct piece *b) {
+        return is_later(last_of(a), first_of(b)) && is_later(last_of(b), first_of(a));
+}
+
+/* Of commands that ran at once, only the directories can tell which one the helper belongs to. */
+static const struct piece *find_writer(const GPtrArray *writers, const struct piece *helper) {
+        const struct piece *next = NULL, *best = NULL;
+        unsigned most = 0;
+
+        for (guint i = 0; writers && i < writers->len; i++) {
+                const struct piece *w = writers->pdata[i];
+                if (may_follow(w, helper) && (!next || pid_of(first_of(w)) < pid_of(first_of(next))))
+                        next = w;
+        }
+        for (guint i = 0; next && i < writers->len; i++) {
+                const struct piece *w = writers->pdata[i];
+                if (w != next && !(may_follow(w, helper) && overlap(w, next)))
+                        continue;
+                const unsigned close = closeness(w, helper) + 1;
+                best = close > most ? w : close == most ? NULL : best;
+                most = MAX_OF(most, close);
+        }
+        return best && !overwrites(best, helper) ? best : NULL;
+}
+
+/* Our own commands run in one process. */
+static bool stands_alone(const struct piece *p) {
+        const struct history_version *v = &first_of(p)->version;
+
+        return v->what & VERSION_CAUGHT_UP || v->caller.pid == 0 ||
+               strncmp(v->caller.program, "coterie", LIMIT_PROGRAM) == 0;
+}
+
+/* --- changes */
+
+static void change_free(void *change) {
+        g_hash_table_unref(((struct user_change *)change)->paths);
+        free(change);
+}
+
+/* `c` is NULL for a change of its own. */
+static void assign(const struct grouper *g, struct grouping *ret, struct piece *p, struct user_change *c) {
+        if (!c) {
+                c = NEW(struct user_change);
+                *c = (struct user_change){.paths = g_hash_table_new(g_str_hash, g_str_equal),
+                                     .before = last_of(p)->version.at.pos};
+                g_ptr_array_add(ret->changes, c);
+        }
+        p->change = c;
+        c->processes++;
+        c->continues = c->continues || p->floor.seq != 0;
+        for (guint i = 0; i < p->rows->len; i++) {
+                struct row *row = p->rows->pdata[i];
+                struct position before = version_before(&row->version);
+                if (g_hash_table_contains(g->passing, row) && position_cmp(before, p->floor) < 0)
+                        before = p->floor; /* after separate_reuse, it is only a lower bound */
+                g_hash_table_insert(ret->owners, row, c);
+                if (position_cmp(before, c->before) < 0)
+                        c->before = before;
+                if (!is_result(p, row))
+                        continue;
+                if (is_later(row, g_hash_table_lookup(c->paths, row->path)))
+                        g_hash_table_insert(c->paths, (char *)row->path, row);
+                if (is_later(row, c->last))
+                        c->last = row;
+        }
+}
+
+static void make_changes(const struct grouper *g, struct grouping *ret) {
+        g_autoptr(GHashTable) writers = g_hash_table_new_full(program_hash, same_program, NULL,
+                                                              (GDestroyNotify)g_ptr_array_unref);
+        g_autoptr(GPtrArray) helpers = g_ptr_array_new();
+
+        for (guint i = 0; i < g->pieces->len; i++) {
+                struct piece *p = g->pieces->pdata[i];
+                if (!has_result(g, p))
+                        continue;
+                if (!stands_alone(p) && !saves_or_renames(g, p)) {
+                        g_ptr_array_add(helpers, p);
+                        continue;
+                }
+                assign(g, ret, p, NULL);
+                if (!g_hash_table_contains(writers, first_of(p)))
+                        g_hash_table_insert(writers, p->rows->pdata[0], g_ptr_array_new());
+                g_ptr_array_add(g_hash_table_lookup(writers, first_of(p)), p);
+        }
+        for (guint i = 0; i < helpers->len; i++) {
+                struct piece *p = helpers->pdata[i];
+                const struct piece *w = find_writer(g_hash_table_lookup(writers, first_of(p)), p);
+                assign(g, ret, p, w ? w->change : NULL);
+        }
+}
+
+static gint by_last_row(gconstpointer a, gconstpointer b) {
+        return position_cmp((*(struct user_change *const *)a)->last->version.at.pos,
+                            (*(struct user_change *const *)b)->last->version.at.pos);
+}
+
+struct grouping grouping_make(const GPtrArray *rows, const char *top) {
+        g_autoptr(GPtrArray) pieces = g_ptr_array_new_with_free_func(piece_free);
+        g_autoptr(GHashTable) current = g_hash_table_new(process_hash, same_process);
+        g_autoptr(GHashTable) swap = g_hash_table_new(g_str_hash, g_str_equal);
+        g_autoptr(GHashTable) passing = g_hash_table_new(NULL, NULL);
+        struct grouper g = {top, pieces, current, swap, passing};
+        struct grouping ret = {g_ptr_array_new_with_free_func(change_free),
+                               g_hash_table_new(NULL, NULL)};
+
+        find_passing(&g, rows);
+        for (guint i = 0; i < rows->len; i++)
+                take_row(&g, rows->pdata[i]);
+        for (guint i = 0, n = pieces->len; i < n; i++)
+                split_if_void(&g, pieces->pdata[i]);
+        make_changes(&g, &ret);
+        g_ptr_array_sort(ret.changes, by_last_row);
+        return ret;
+}
+
+void grouping_done(struct grouping *g) {
+        g_clear_pointer(&g->changes, g_ptr_array_unref);
+        g_clear_pointer(&g->owners, g_hash_table_unref);
+}
+
+bool change_concerns(const struct user_change *c, const char *path) {
+        g_autofree char *above = g_strdup(path);
+
+        if (g_hash_table_contains(c->paths, path))
+                return true;
+        for (char *slash; (slash = strrchr(above, '/')) > above;) {
+                *slash = '\0';
+                const struct row *row = g_hash_table_lookup(c->paths, above);
+                if (row && row->version.what & OF_NAME)
+                        return true;
+        }
+        return false;
+}

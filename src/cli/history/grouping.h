@@ -1,0 +1,38 @@
+/* grouping.h: which rows of the history make one change, as a person means it.
+ *
+ * A row has its process and its time, but nothing records where a command ends. These rules stand
+ * in for that. Whoever acts on the result has to show it, and ask.
+ *
+ * - The rows of one process are one change, until it pauses, or saves or deletes a file that it has
+ *   already saved. Removing its own temporary file or an editor's backup does not count as that.
+ * - A process that saves no file joins the next process of the same program that does. So rsync's
+ *   deletions belong to its transfers, and git's fetch to its merge.
+ * - A save that changed nothing, an editor's swap file and a refresh of git's index are no changes.
+ *
+ * The changes of two writers stay apart, also if their rows alternate. No I/O. */
+#pragma once
+
+#include "listing.h"
+
+struct user_change {
+        GHashTable *paths;      /* that it left different: path -> its last struct row */
+        const struct row *last; /* of those */
+        struct position before; /* its first step */
+        unsigned processes;
+        bool continues; /* its process had made an earlier change */
+};
+
+struct grouping {
+        GPtrArray *changes; /* struct user_change, by their last rows, oldest first */
+        GHashTable *owners; /* struct row -> its change; other rows are in none */
+};
+
+/* `rows`: struct row with `after` set, oldest first; they must outlive the result. `top` is the
+ * path that the user asks about. */
+struct grouping grouping_make(const GPtrArray *rows, const char *top);
+void grouping_done(struct grouping *g);
+
+bool row_changes_nothing(const struct row *row);
+/* Whether the change has made, removed or replaced the path or a directory above it, or has
+ * otherwise changed the path itself. */
+bool change_concerns(const struct user_change *c, const char *path);

@@ -1,0 +1,20 @@
+/* revert.h: a revert of the session's path, for `coterie revert` and `coterie undo`. */
+#pragma once
+
+#include "grouping.h"
+
+struct revert_request {
+        const char *when; /* as session_when gives it */
+        bool dry_run, partial;
+        bool confirmed; /* it asks nothing */
+        bool listed;    /* a dry run has printed the paths and the notes */
+        /* For an undo. It leaves alone what that change does not concern, and fails if the rest has
+         * changed since `seen`. */
+        const struct user_change *only;
+        struct position seen;
+        bool widened; /* the session's path lies above the user's */
+};
+
+/* Call submit_catch_up before the session is opened, except for a dry run. Prints the result, and
+ * returns the exit status. */
+int revert_run(struct session *s, const struct revert_request *request);

@@ -1,0 +1,45 @@
+/* unfinished.c: see unfinished.h. */
+#include "unfinished.h"
+
+#define SAVES_SHOWN 3u
+
+static void take_save(void *saves, enum history_item kind, const char *path, struct dec *d) {
+        const struct position before = history_mark_decode(d).pos;
+
+        if (kind != HISTORY_UNFINISHED)
+                dec_fail(d);
+        g_hash_table_insert(saves, g_strdup(path), g_memdup2(&before, sizeof(before)));
+}
+
+GHashTable *unfinished_at(struct session *s, struct position at) {
+        GHashTable *saves = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        char when[POSITION_TEXT];
+
+        position_text(at, when);
+        s->aside = s->quiet = true;
+        (void)session_ask(s, (const char *const[]){"unfinished", s->path, when}, 3, false,
+                          take_save, saves); /* the comparison meets the same errors */
+        s->aside = s->quiet = false;
+        return saves;
+}
+
+bool unfinished_warn(struct session *s, struct position at) {
+        g_autoptr(GHashTable) saves = unfinished_at(s, at);
+        g_autoptr(GList) paths = g_list_sort(g_hash_table_get_keys(saves), (GCompareFunc)strcmp);
+        g_autoptr(GHashTable) named = g_hash_table_new(g_int64_hash, g_int64_equal);
+        char position[POSITION_TEXT];
+
+        position_text(at, position);
+        for (const GList *l = paths; l && g_hash_table_size(named) < SAVES_SHOWN; l = l->next) {
+                struct position *before = g_hash_table_lookup(saves, l->data);
+                if (history_excludes(s->exclude, l->data) || !g_hash_table_add(named, &before->seq))
+                        continue;
+                cleanup_free char *shown = session_shown(s, l->data);
+                g_autofree char *line = session_revert_line(s, *before);
+                (void)cli_fail(s->cli, 0,
+                               "%s lies inside a save of %s, which this revert leaves half done; "
+                               "to go back to before that save: %s",
+                               position, shown, line);
+        }
+        return g_hash_table_size(named) > 0;
+}

@@ -1,0 +1,306 @@
+"""`coterie undo` takes back what a person calls one change, made by the real programs."""
+import json
+import os
+import pty
+import random
+import shlex
+import shutil
+import subprocess
+
+from daemon import BIN
+from harness import eq, group_options, test
+from saving import WAYS, save
+from test_history import now
+from versions import state
+
+group_options(__name__, labels=['asan-nightly'])
+
+ENV = dict(os.environ, PATH=f'{BIN}:{os.environ["PATH"]}', GIT_CONFIG_GLOBAL='/dev/null',
+           GIT_AUTHOR_NAME='a', GIT_AUTHOR_EMAIL='a@example.org', GIT_COMMITTER_NAME='a',
+           GIT_COMMITTER_EMAIL='a@example.org')
+
+
+def shell(d, script):
+    """In the tree; $T is a directory outside it."""
+    return subprocess.run(['bash', '-ec', script], cwd=d.mnt, check=True, text=True,
+                          env=dict(ENV, T=str(d.db.parent), COTERIE_RUN_DIR=str(d.run_dir)),
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE).stdout
+
+
+def paste(said, after):
+    line = next(line for line in said.splitlines() if after in line)
+    subprocess.run(['bash', '-c', line[line.index(': coterie ') + 2:]], env=ENV, check=True,
+                   stdin=subprocess.DEVNULL, capture_output=True)
+
+
+def offered(d, path):
+    said = d.coterie('revert', d.mnt / path, check=False).stderr
+    return [shlex.split(line)[3:] for line in said.splitlines() if line.startswith('    coterie')]
+
+
+def undoes(d, command, path, program):
+    """The undo, its redo and the first command of revert's list each give the right tree."""
+    before = state(d.mnt)
+    shell(d, command)
+    after, revert = state(d.mnt), offered(d, path)[0]
+    assert after != before, command
+    done = d.coterie('undo', d.mnt / path, '--yes')
+    assert f' with {program}' in done.stdout, (command, done.stdout)
+    eq(state(d.mnt), before, (command, done.stdout))
+    paste(done.stdout, 'To redo')
+    eq(state(d.mnt), after, command)
+    eq('inside a save' in d.coterie(*revert).stderr, False, command)
+    eq(state(d.mnt), before, (command, revert))
+
+
+def on_terminal(d, *words):
+    """Returns the process once it has asked, what it has printed, and the keyboard."""
+    keyboard, terminal = pty.openpty()
+    p = subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, *words], stdin=terminal,
+                         stdout=terminal, stderr=terminal)
+    os.close(terminal)
+    said = b''
+    while b'[y/N]' not in said:
+        said += os.read(keyboard, 4096)
+    return p, said.decode(), keyboard
+
+
+def answer(asked, text):
+    p, _, keyboard = asked
+    os.write(keyboard, text)
+    p.wait(100)
+    os.close(keyboard)
+    return p.returncode
+
+
+@test
+def one_save_of_each_program(t):
+    d = t.daemon()
+    for way in WAYS:
+        for name in f'{way}-file/conf', f'{way}-directory':
+            conf = d.mnt / name.split('/')[0] / 'conf'
+            shell(d, f'mkdir {conf.parent}; echo other >{conf.parent}/other; echo a >{conf}')
+            save(way, conf, 'b\n', t.dir)
+            before = state(conf.parent)
+            save(way, conf, 'a\n', t.dir)  # a value that it has had before
+            d.coterie('undo', d.mnt / name, '--yes')
+            if name.endswith('conf'):
+                eq(state(conf.parent)['conf'], before['conf'], name)
+            else:
+                eq(state(conf.parent), before, name)
+
+
+@test
+def one_command(t):
+    d = t.daemon()
+    shell(d, 'mkdir -p $T/v1/sub $T/v1/old; for i in $(seq 12); do echo 1 >$T/v1/f$i; done; '
+             'echo 1 | tee $T/v1/sub/a >$T/v1/old/b; cp -r $T/v1 $T/v2; rm -r $T/v2/old $T/v2/f1; '
+             'mkdir -p $T/v2/new/deep; seq 9 | tee $T/v2/new/deep/c $T/v2/f2 >$T/v2/f99; '
+             'ln -s f2 $T/v2/link; chmod 600 $T/v2/f3; cp -r $T/v1 app; mkdir other')
+    for command, path, program in (
+            ('rm -r app', 'app', 'rm'),
+            ('rm -r app', '.', 'rm'),
+            ('rm app/f1; cp $T/v1/f1 app; sed -i s/1/2/ app/f1 app/f2 app/sub/a', None, None),
+            ('sed -i s/1/3/ app/f3', 'app', 'sed'),
+            ('rsync -a --delete $T/v2/ app', 'app', 'rsync'),
+            ('rsync -a --delete-after --delay-updates $T/v2/ app', 'app', 'rsync'),
+            ('rsync -a $T/v2/f99 app', 'app/f99', 'rsync'),
+            ('rsync -a $T/v2/ app', None, None),
+            ('rsync -a --delete $T/v1/ app', 'app', 'rsync'),
+            ('tar -C $T/v1 -c . | tar -C other -x', 'other', 'tar'),
+            ('cp -r $T/v2 copy', 'copy', 'cp'),
+            ('chmod -R go-r app', 'app', 'chmod'),
+            ('rm app/f4', None, None),
+            ('rm app/f5', 'app', 'rm'),
+            ('echo x | coterie put app/put', None, None),
+            ('coterie apply $T/v1 --to app --delete', 'app', 'coterie'),
+            ('mv app oops', 'oops', 'mv'),
+            ('mv app oops', 'app', 'mv'),
+            ('mv app/f2 other/f2', 'other/f2', 'mv'),
+            ('mv app/f2 app/f3', 'app/f3', 'mv')):
+        if path:
+            undoes(d, command, path, program)
+        else:
+            shell(d, command)
+
+
+@test
+def git_pull(t):
+    d = t.daemon()
+    shell(d, 'git init -q $T/origin; cd $T/origin; echo 1 | tee a b >c; git add .; '
+             'git commit -qm 1; cd -; git clone -q $T/origin app')
+    for n, (local, pull) in enumerate((('true', '--ff-only'),
+                                       ('echo mine >>c; git commit -qam mine', '--rebase'),
+                                       ('true', '--no-rebase --no-edit'))):
+        shell(d, f'cd $T/origin; echo 1 >>a; git rm -qf --ignore-unmatch b; mkdir d{n}; '
+                 f'echo 1 >d{n}/e; git add .; git commit -qm 2; cd {d.mnt}/app; {local}')
+        look = 'cd app; git rev-parse HEAD; git status --short; git fsck --no-dangling; grep -r . *'
+        before = shell(d, look)
+        shell(d, f'cd app; git pull -q {pull}; touch a; git status')
+        assert shell(d, look) != before
+        done = d.coterie('undo', d.mnt / 'app', '--yes')
+        eq(shell(d, look), before, (pull, done.stdout))
+        shell(d, f'cd app; git pull -q {pull}')
+
+
+@test
+def an_editors_session(t):
+    d = t.daemon()
+    shell(d, 'mkdir app; echo 1 >app/conf')
+    vim = 'vim.tiny -u NONE -i NONE -N -es -c "set backupskip= updatecount=1" -c "e app/conf" '
+    shell(d, vim + '-c s/1/2/ -c preserve -c w -c s/2/3/ -c w -c preserve -c q')
+    shell(d, vim + '-c preserve -c w -c q')  # this changes nothing
+    assert '.conf.swp' in d.coterie('history', d.mnt / 'app').stdout
+    d.coterie('undo', d.mnt / 'app', '--yes')
+    eq((os.listdir(d.mnt / 'app'), (d.mnt / 'app/conf').read_text()), (['conf'], '2\n'))
+    shell(d, 'echo left | tee app/.conf.swp >app/conf~')
+    undoes(d, 'rm -r app', 'app', 'rm')
+
+
+@test
+def a_process_that_goes_on(t):
+    d = t.daemon()
+    shell(d, 'mkdir app; echo 1 >app/a; echo 1 >app/b; echo 2 >app/a; echo 1 >app/a')
+    d.coterie('undo', d.mnt / 'app', '--yes')
+    eq(shell(d, 'cat app/a app/b'), '2\n1\n')
+    shell(d, 'echo 3 >app/a; sleep 1.1; echo 3 >app/b')
+    d.coterie('undo', d.mnt / 'app', '--yes')
+    eq(shell(d, 'cat app/a app/b'), '3\n1\n')
+    for text in '456':  # the temporary file is elsewhere, so it has rows of its own
+        (d.mnt / 'next').write_text(text)
+        os.rename(d.mnt / 'next', d.mnt / 'app/a')
+    for path, text in ('.', '5'), ('.', '6'):
+        d.coterie('undo', d.mnt / path, '--yes')
+        eq((os.listdir(d.mnt), (d.mnt / 'app/a').read_text()), (['app'], text))
+    shutil.copytree(d.mnt / 'app', d.mnt / 'copy')
+    before = state(d.mnt)
+    shutil.rmtree(d.mnt / 'copy')
+    d.coterie('undo', d.mnt / 'copy', '--yes')
+    eq(state(d.mnt), before)
+
+
+@test
+def two_writers_at_once(t):
+    d = t.daemon()
+    shell(d, 'for s in a b; do mkdir -p $T/$s/$s; for i in $(seq 150); do echo 1 >$T/$s/$s$i; '
+             'done; echo 1 >$T/$s/$s/f; done; mkdir app')
+    for copy in 'rsync -r $T/%s/ app', 'cp -r $T/%s/. app':
+        shell(d, f'rm -rf app/*; {copy % "a"} & {copy % "b"}; wait')
+        d.coterie('undo', d.mnt / 'app', '--yes')
+        left = os.listdir(d.mnt / 'app')
+        eq((len(left), len({name[0] for name in left})), (151, 1), copy)
+
+
+def alternating(d, *steps):
+    """Steps (0 or 1, Python code) of two processes, in that order."""
+    writers = [subprocess.Popen(['python3', '-c', 'import os, sys\nfor line in sys.stdin:\n'
+                                 ' exec(line); print(flush=True)'], cwd=d.mnt, text=True,
+                                stdin=subprocess.PIPE, stdout=subprocess.PIPE) for _ in range(2)]
+    for who, code in steps:
+        print(code, file=writers[who].stdin, flush=True)
+        eq(writers[who].stdout.readline(), '\n', code)
+    for w in writers:
+        w.communicate()
+
+
+def write(name, text):
+    return f'f = open({name!r}, "w"); f.write({text!r}); f.close()'
+
+
+@test
+def the_other_writer_keeps_its_changes(t):
+    d = t.daemon()
+    for seed in range(8):
+        rng, top = random.Random(seed), f's{seed}'
+        shell(d, f'mkdir {top}; cd {top}; echo 1 | tee {{0,1}}-{{0..5}}')
+        steps = [(who, rng.choice((write(name, '2'), f'os.unlink({name!r})',
+                                   f'os.rename({name!r}, {name + "x"!r})',
+                                   f'os.chmod({name!r}, 0o600)')))
+                 for who in (0, 1) for name in (f'{top}/{who}-{i}' for i in range(6))]
+        rng.shuffle(steps)
+        before, last = state(d.mnt / top), str(steps[-1][0])
+        alternating(d, (0, f'os.mkdir("{top}/0-d")'), (1, f'os.mkdir("{top}/1-d")'), *steps)
+        wanted = {name: entry for name, entry in state(d.mnt / top).items() if name[:1] != last}
+        wanted |= {name: entry for name, entry in before.items() if name[:1] == last}
+        d.coterie('undo', d.mnt / top, '--yes')
+        eq(state(d.mnt / top), wanted, seed)
+
+
+@test
+def refuses_to_take_another_writers_change_along(t):
+    d = t.daemon()
+    for top, theirs in ('x', 'x/a'), ('y', 'y/new/b'):
+        shell(d, f'mkdir {top}')
+        empty = state(d.mnt)
+        alternating(d, (0, f'os.mkdir("{top}/new")'), (0, write(f'{top}/a', '1')),
+                    (1, write(theirs, '2')), (0, write(f'{top}/c', '1')))
+        before = state(d.mnt)
+        done = d.coterie('undo', d.mnt / top, '--yes', check=False)
+        eq((done.returncode, state(d.mnt)), (1, before), done)
+        assert f'{d.mnt / theirs} was also changed by' in done.stderr, done.stderr
+        paste(done.stderr, 'cannot be undone alone')
+        eq(state(d.mnt), empty)
+
+
+@test
+def asks_first(t):
+    d = t.daemon()
+    conf = d.mnt / "app/it's"
+    shell(d, 'mkdir app; echo 1 >"app/it\'s"; sed -i s/1/2/ app/it*')
+    for words, status in ((), 2), (('--dry-run',), 0):
+        done = d.coterie('undo', conf, *words, check=False)
+        eq((done.returncode, '--yes' in done.stderr, conf.read_text()), (status, status == 2, '2\n'))
+        assert 'with sed' in done.stdout and "replace /app/it's" in done.stdout, done.stdout
+    eq(json.loads(d.coterie('undo', conf, '--dry-run', '--json').stdout)['changed'], True)
+    asked = on_terminal(d, 'undo', conf)
+    assert 'with sed' in asked[1] and "replace /app/it's" in asked[1], asked[1]
+    eq((answer(asked, b'\n'), conf.read_text()), (1, '2\n'))
+
+    asked = on_terminal(d, 'undo', conf.parent)
+    shell(d, 'echo 1 >app/beside')
+    eq((answer(asked, b'y\n'), shell(d, 'cat app/*')), (0, '1\n1\n'))
+    asked = on_terminal(d, 'undo', conf)
+    conf.write_text('meanwhile')
+    eq((answer(asked, b'y\n'), conf.read_text()), (5, 'meanwhile'))
+
+
+@test
+def says_what_it_cannot_know(t):
+    d = t.daemon()
+    shell(d, 'mkdir app; echo 1 >app/a; ln -s a app/link; echo 2 >app/link')
+
+    def refused(path, status, words):
+        before = state(d.mnt)
+        done = d.coterie('undo', d.mnt / path, '--yes', check=False)
+        eq((done.returncode, words in done.stderr, state(d.mnt)), (status, True, before), done)
+    refused('app/link', 2, f'give {d.mnt}/app/a')
+    refused('none', 1, 'does not exist')
+    shell(d, 'echo secret | tee app/key; coterie history forget app/key')
+    refused('app', 1, 'pruned, forgotten')
+    refused('app/key', 1, 'nothing to undo')
+
+
+@test
+def a_position_inside_a_save_is_named(t):
+    d = t.daemon()
+    for way in WAYS.keys() - {'loop'}:  # which is a redirect with many more steps
+        conf = d.mnt / way / 'conf'
+        shell(d, f'mkdir {way}; echo old >{conf}')
+        begin, old = now(d), state(conf.parent)
+        save(way, conf, 'new\nlines\n', t.dir)
+        new, (epoch, end) = state(conf.parent), now(d).split('.')
+        for seq in range(int(begin.split('.')[1]), int(end) + 1):
+            for path in conf, conf.parent:
+                done = d.coterie('revert', path, '--to', f'{epoch}.{seq}')
+                if 'inside a save' in done.stderr:
+                    assert seq < int(end), (way, done.stderr)
+                    paste(done.stderr, 'inside a save')
+                    eq(state(conf.parent)['conf'], old['conf'], (way, seq, done.stderr))
+                else:
+                    assert state(conf.parent).get('conf') in (old['conf'], new['conf']), (way, seq)
+                    assert not [n for n in os.listdir(conf.parent) if n.startswith('sed')], seq
+    shell(d, 'echo old >f')
+    shell(d, 'echo new >$T/new; install $T/new f')
+    epoch, end = now(d).split('.')
+    asked = on_terminal(d, 'revert', d.mnt / 'f', '--to', f'{epoch}.{int(end) - 1}')
+    eq((answer(asked, b'n\n'), 'inside a save' in asked[1], shell(d, 'cat f')), (1, True, 'new\n'))
