@@ -35,6 +35,7 @@ from contenders import (FILESYSTEMS, Contender, Coterie, Etcd, Failure, Filesyst
                         Floor, Pmxcfs, cpu_seconds, enter, memory_mib, wait_for, wakeups)
 from rows import Phase, Result, Row  # noqa: E402
 
+PAGE = ROOT / 'docs/reference/performance.md'
 DISK_CONTENT_MIN = 2 << 20
 IDLE_SECONDS = 5
 LOCAL = '--acknowledge=local'
@@ -357,6 +358,7 @@ def build_clients(work: Path, etcd: bool) -> None:
 
 def main() -> None:
     options = parse_options()
+    zfs = report.zfs_figures(PAGE) if options.update_docs else {}
     load, began = os.getloadavg()[0], time.monotonic()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix='coterie-bench-') as directory:
@@ -368,11 +370,11 @@ def main() -> None:
             bench = Bench(options, work, cluster)
             phases = [bench.phase(nodes) for nodes in (1, 3) if options.nodes in (None, nodes)]
     texts = {'conditions': conditions(options, load, time.monotonic() - began),
-             **report.sections(phases), **({'wire': wire_table} if wire_table else {})}
+             **report.sections(phases, zfs), **({'wire': wire_table} if wire_table else {})}
     print('\n\n'.join(report.marked(name, text) for name, text in texts.items()))
     if options.update_docs:
-        for document in ('README.md', 'docs/reference/performance.md'):
-            report.update(ROOT / document, texts)
+        for document in (ROOT / 'README.md', PAGE):
+            report.update(document, texts)
 
 
 if __name__ == '__main__':

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 import rows
-from contenders import FILESYSTEMS
+from contenders import FILESYSTEMS, Failure
 from rows import Phase, Result, Row, Traffic
 
 COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
@@ -14,8 +14,9 @@ FLOOR, TEMP_FLOOR, LEVEL_FILE, MINUTE = 'floor', 'temp_floor', 'level_file', 'mi
 LOCAL, LOCAL_TEMP = 'local', 'local_temp'
 TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
 PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
-HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.FSYNC)
-ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT}
+HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.FSYNC, rows.FSYNC_8K)
+ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT, rows.FSYNC_8K: rows.PUT_8K}
+ZFS_HEADLINE = '1 KiB every 6 s'  # a row of tests/kernels/zfs_bytes.py
 FEW_SAMPLES = 200
 Cells = dict[str, str]  # one line of a table, by column
 
@@ -150,7 +151,8 @@ def floor_table(phase: Phase) -> str:
 
 
 def etcd_table(phase: Phase) -> str:
-    pairs = ((rows.PUT, rows.FSYNC, COTERIE), (rows.PUT, rows.OVERWRITE, COTERIE),
+    pairs = ((rows.PUT, rows.FSYNC, COTERIE), (rows.PUT_8K, rows.FSYNC_8K, COTERIE),
+             (rows.PUT, rows.OVERWRITE, COTERIE),
              (rows.PUT, rows.REPLACE, COTERIE), (rows.PUT, rows.REPLACE, TEMP),
              (rows.PUTS, rows.SPREAD, COTERIE), (rows.PUTS, rows.SPREAD, TEMP),
              (rows.GET, rows.READ, COTERIE), (rows.GET_LOCAL, rows.READ, COTERIE))
@@ -186,7 +188,16 @@ def idle_day_table(phase: Phase) -> str:
                   'pmxcfs': daily(phase, fs, PMXCFS)} for fs in FILESYSTEMS)
 
 
-def headline_table(phase: Phase) -> str:
+def zfs_figures(page: Path) -> dict[str, float]:
+    """KiB per replace by contender. ZFS is measured in a guest, so they come from the page."""
+    pattern = rf'^\| {ZFS_HEADLINE} \| ([\d.]+) \| ([\d.]+) \|'
+    match = re.search(pattern, page.read_text().partition('\n### ZFS\n')[2], re.MULTILINE)
+    if not match:
+        raise Failure(f'{page}: the section "ZFS" has no row "{ZFS_HEADLINE}" for the README')
+    return {COTERIE: float(match[1]), PMXCFS: float(match[2])}
+
+
+def headline_table(phase: Phase, zfs: dict[str, float]) -> str:
     """The best figure of each line is bold."""
     def line(label: str, values: Sequence[float | None], less_is_better: bool) -> Cells:
         known = [value for value in values if value is not None]
@@ -203,12 +214,15 @@ def headline_table(phase: Phase) -> str:
     days = [line(f'idle HA cluster on {fs}: MiB to disk per node and day',
                  [phase.idle_day.get((fs, name)) for name in PEERS], True)
             for fs in FILESYSTEMS]
-    return table(days + [line(f'{row.name}: per second', rates(row), False) for row in HEADLINES])
+    on_zfs = line(f'one node on ZFS, replace {ZFS_HEADLINE}: KiB to disk each time',
+                  [zfs.get(name) for name in PEERS], True)
+    speeds = [line(f'{row.name}: per second', rates(row), False) for row in HEADLINES]
+    return table([*days, on_zfs, *speeds])
 
 
-def sections(phases: Sequence[Phase]) -> dict[str, str]:
+def sections(phases: Sequence[Phase], zfs: dict[str, float]) -> dict[str, str]:
     """The tables by the names that mark their places in the documents."""
-    tables = {'headline': headline_table(phases[-1]), 'idle-day': idle_day_table(phases[-1])}
+    tables = {'headline': headline_table(phases[-1], zfs), 'idle-day': idle_day_table(phases[-1])}
     for phase in phases:
         prefix = 'one-node' if phase.nodes == 1 else 'three-nodes'
         tables[prefix] = speed_table(phase, COTERIE)

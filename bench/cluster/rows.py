@@ -33,6 +33,7 @@ CROWD = Row('replace 1 KiB, 8 clients, 1 directory', 'replace', 'crowd/file{n}',
 SPREAD = Row('replace 1 KiB, 8 clients, 8 directories', 'replace', 'spread{n}/file', clients=8)
 SHARED = Row('replace 1 KiB, 3 nodes, 1 directory', 'replace', 'shared/file{n}', nodes=3)
 FSYNC = Row('overwrite 1 KiB and fsync', 'fsync', 'fsync/file')
+FSYNC_8K = Row('overwrite 8 KiB and fsync', 'fsync', 'fsync8/file', 8 * KIB)
 
 
 def cached(row: Row) -> Row:
@@ -44,17 +45,18 @@ ALONE = (READ, Row('stat', 'stat', 'files'), Row('list 1,000 names', 'list', 'na
 CLUSTER = (*ALONE, SHARED,
            Row('replace 1 KiB, 3 nodes, 3 directories', 'replace', 'apart{n}/file', nodes=3),
            Row('replace 1 KiB, 3 nodes, 1 file', 'replace', 'same/file', nodes=3),
-           *map(cached, (REPLACE, OVERWRITE, CROWD, SPREAD, SHARED)), FSYNC)
+           *map(cached, (REPLACE, OVERWRITE, CROWD, SPREAD, SHARED)), FSYNC, FSYNC_8K)
 COSTS = (REPLACE, REPLACE_MEDIUM, REPLACE_LARGE)  # their processor time and disk writes count
 FLOORS = (REPLACE, CROWD, SPREAD, SHARED)
 IDLE_DAY = Row('idle day', 'replace')  # see idle_day.py
 WIRE = Row('on the wire', 'replace')  # see wire.py
 
 PUT = Row('put 1 KiB', 'put', 'key{n}')
+PUT_8K = Row('put 8 KiB', 'put', 'large{n}', 8 * KIB)
 PUTS = Row('put 1 KiB, 8 clients', 'put', 'key{n}', clients=8)
 GET = Row('get 1 KiB, linearizable', 'get', 'key{n}')
 GET_LOCAL = Row('get 1 KiB, serializable', 'local', 'key{n}')
-ETCD = (PUT, PUTS, GET, GET_LOCAL)
+ETCD = (PUT, PUT_8K, PUTS, GET, GET_LOCAL)
 
 PING = Row('ping of 1 KiB', 'ping')
 CPG = (PING, Row('ping of 128 KiB', 'ping', size=128 * KIB),
