@@ -142,7 +142,8 @@ static uint32_t below_ms(const char *text) {
         return nsec;
 }
 
-const char *when_parse(const char *given, int64_t now_sec, uint32_t now_nsec, struct when *ret) {
+static const char *parse_when(const char *given, int64_t now_sec, uint32_t now_nsec, bool earliest,
+                              struct when *ret) {
         const int64_t now_ms = now_sec * 1000 + now_nsec / NS_PER_MS;
         g_autofree char *text = with_date(given, now_ms);
         int64_t ms = 0, unused = 0;
@@ -150,9 +151,9 @@ const char *when_parse(const char *given, int64_t now_sec, uint32_t now_nsec, st
         if (parse_position(text, ret))
                 return NULL;
         errint_t r = parse_time(text, now_ms, &ms);
-        if (r == -EDOM)
+        if (r == -EDOM && !earliest)
                 return "this local time is ambiguous, as the clocks changed; add a zone (+01:00)";
-        if (r < 0)
+        if (r == -EINVAL)
                 return is_partial_date(text) ? "the date is ambiguous; write YYYY-MM-DD HH:MM"
                                              : "give a position such as 3.1042, or " TIME_SYNTAX
                                                "; today 09:00 and yesterday work too";
@@ -166,4 +167,13 @@ const char *when_parse(const char *given, int64_t now_sec, uint32_t now_nsec, st
                              .counted = counted,
                              .ago_ms = ago_ms};
         return NULL;
+}
+
+const char *when_parse(const char *text, int64_t now_sec, uint32_t now_nsec, struct when *ret) {
+        return parse_when(text, now_sec, now_nsec, false, ret);
+}
+
+const char *when_parse_earliest(const char *text, int64_t now_sec, uint32_t now_nsec,
+                                struct when *ret) {
+        return parse_when(text, now_sec, now_nsec, true, ret);
 }

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "common/color.h"
 #include "ctl/client.h"
 #include "options/arguments.h"
 
@@ -62,11 +63,14 @@ struct table;
 #define cli_shown(s) text_shown(s)
 struct table *table_new(size_t columns);
 void table_row(struct table *t, const char *const *cells); /* copied, as cli_shown */
+void table_color(struct table *t, size_t column, enum color color); /* in the last row; only for standard output */
 void table_print(struct table *t, FILE *f);
-/* The width of the terminal on standard output; 0 if there is none. */
+/* The width of the terminal on standard output, also behind the pager; 0 if there is none. */
 size_t cli_terminal_width(void);
 /* To standard output. On a terminal the last column is wrapped, or goes below its row if too little room is left. */
 void table_print_wrapped(struct table *t);
+/* Likewise, but if any row is too wide, the columns from `fold` on go below each row. No cell is broken. */
+void table_print_folded(struct table *t, size_t fold);
 void table_free(struct table *t);
 
 #define CLI_CRASH_FILE "trace.txt" /* in the run directory: guardian/crash.h */

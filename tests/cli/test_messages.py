@@ -73,7 +73,7 @@ def what_is_refused(t):
                         (['--tag', 'y' * 33, 'x'], 'tag'), (['\x01' * 257], '1024')):
         done = say(d, *words, check=False)
         eq((done.returncode, len(done.stderr.strip().split('\n')), word in done.stderr), (2, 1, True), done.stderr)
-    for words in (['--nonsense'], ['word'], ['--since', 'yesterday'], ['-n', '0'], ['--severity', 'loud'], ['--append', '-n', '3', 'x']):
+    for words in (['--nonsense'], ['word'], ['--since', 'soon'], ['-n', '0'], ['--severity', 'loud'], ['--append', '-n', '3', 'x']):
         eq(d.coterie('log', *words, check=False).returncode, 2)
     eq(len(entries(d, '--severity', 'error')), 0)
     say(d, 'two\nlines \x1b[31mand more\x7f')

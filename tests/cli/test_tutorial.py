@@ -84,7 +84,7 @@ def every_console_block_has_a_scenario(t):
 def masks_hide_only_what_varies(t):
     text = (ROOT / 'docs/guide/tutorial.md').read_text()
     for old, new in (('1 of 3 votes', '2 of 3 votes'), ('  synced', '  joining'),
-                     ('fault  ', 'advice '), ('2     root', '1     root'), ('PID', 'PROCESS'),
+                     ('fault  ', 'advice '), ('node2  root', 'node1  root'), ('PID', 'PROCESS'),
                      ('token 3650', 'token 3000'), (', on disk', ', flushed')):
         eq(comparable(text.replace(old, new)) == comparable(text), False, old)
     eq(comparable('advice  clock  wrong\n      remedy: set it\nok  daemon  pid 7\n'),

@@ -184,7 +184,7 @@ def no_daemon(t):
 @test
 def wrong_arguments(t):
     d = t.daemon()
-    for wrong in (['--since'], ['--since', '1'], ['--since', 'now'], ['--since', '1.x'], ['--count', '0'], ['--count'], ['--exec'], ['--exec', ''],
+    for wrong in (['--since'], ['--since', '1'], ['--since', 'soon'], ['--since', '1.x'], ['--count', '0'], ['--count'], ['--exec'], ['--exec', ''],
                   [''], ['--unknown'], ['relative'], ['/%d' % i for i in range(29)]):
         eq(d.coterie('watch', *wrong, check=False).returncode, 2, wrong)
     done = subprocess.run([str(BIN / 'coterie'), 'watch', '--help'], capture_output=True, text=True)

@@ -25,7 +25,8 @@ def on_terminal(d, columns, *argv):
     master, slave = pty.openpty()
     fcntl.ioctl(master, termios.TIOCSWINSZ, struct.pack('HHHH', 24, columns, 0, 0))
     seen = b''
-    with subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), *argv], stdout=slave):
+    with subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), *argv], stdout=slave,
+                          env={**os.environ, 'NO_COLOR': '1'}):
         os.close(slave)
         try:
             while chunk := os.read(master, 65536):

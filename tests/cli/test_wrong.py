@@ -95,7 +95,7 @@ def options_in_every_form(t):
     for words, says in (
             (['sync', '--chekpoint'], 'unknown option "--chekpoint"; did you mean "--checkpoint"?'), (['status', '--frobnicate'], 'see coterie status --help'),
             (['top', '--count', '0'], '--count: bad value "0"; valid: 1 or more'), (['top', '--interval=x'], '--interval: bad value "x"; valid: 100ms to 1h'),
-            (['watch', '--since', 'x'], '--since: bad value "x"; valid: EPOCH.SEQUENCE'), (['load', '--into'], '--into needs a value; usage: coterie load'),
+            (['watch', '--since', 'x'], '--since: bad value "x": give a position such as 3.1042'), (['load', '--into'], '--into needs a value; usage: coterie load'),
             (['help', 'statsu'], 'did you mean "status"?'), (['--timeout'], '--timeout needs a value'), (['--run-dir'], '--run-dir needs a value'),
             (['--run-dir=', 'status'], '--run-dir needs a value'), (['--run-dir', '', 'status'], '--run-dir needs a value'),
             (['--tim', '1'], 'unknown option "--tim"'), (['cluster', 'init', '--db', ''], '--db needs a value')):

@@ -1,7 +1,7 @@
 """Runs the `console` blocks of the documents on the tutorial's cluster, and compares their output.
 
 `root@nodeN:~# COMMAND` runs on that node, and `$ sudo COMMAND` in the checkout. The lines up to the
-next prompt are what it prints on a terminal of 100 columns. With COTERIE_WRITE_GOLDEN=1, the
+next prompt are what it prints on a terminal of 80 columns. With COTERIE_WRITE_GOLDEN=1, the
 pages get the output of this run instead.
 """
 import contextlib
@@ -24,7 +24,7 @@ HOST_FINDINGS = re.compile(r'^(ok|advice|unknown) +(clock|kernel|memory) .*\n( .
 SIZE = r'[\d.]+ (?:[KMG]i)?B'
 # What differs from run to run. Columns are one space apart by then.
 VARIABLE = [re.compile(pattern, re.M) for pattern in (
-    r'\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d',
+    r'\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d( UTC| [+-]\d{4})?',
     r'\b(\d+-\d+-)?[0-9a-f]{8,}\b',  # ids and digests
     r'(?<![\d.])\d+\.\d+(?!\.?\d)',  # positions, rings and measurements, but no versions
     *(rf'(?<={label})\d+' for label in ('pid ', 'epoch ', 'sequence ', 'committed: ', 'on disk: ',
@@ -44,7 +44,7 @@ def comparable(output):
 def on_terminal(argv):
     """Errors go to a file, since a terminal would also get the progress of a slow command."""
     master, slave = os.openpty()
-    termios.tcsetwinsize(slave, (50, 100))
+    termios.tcsetwinsize(slave, (50, 80))
     output = b''
     with tempfile.TemporaryFile() as errors:
         with subprocess.Popen(argv, cwd=ROOT, env={**os.environ, 'TERM': 'dumb'},

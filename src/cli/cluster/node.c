@@ -1,5 +1,6 @@
 /* node.c: `coterie node`: what this node says of itself, and what the others do. */
 #include "commands.h"
+#include "common/times.h"
 
 #include <string.h>
 
@@ -14,7 +15,7 @@ static void print_rows(struct table *t, const json_t *member) {
                 while (n > 0 && value[n - 1] == '\n')
                         n--;
                 (void)log_quote(value, n, quoted, sizeof(quoted));
-                table_row(t, (const char *const[]){cli_text(member, "name"), cli_text(x, "key"), cli_text(x, "time"), quoted});
+                table_row(t, (const char *const[]){cli_text(member, "name"), cli_text(x, "key"), reported_time(cli_text(x, "time"), (char[TIME_TEXT]){0}), quoted});
         }
 }
 

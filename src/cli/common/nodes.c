@@ -10,9 +10,7 @@ static const char *id_text(uint64_t id) {
         return g_intern_string(text);
 }
 
-static const char *ask_name(const struct cli *cli, uint64_t id) {
-        json_auto_t *status =
-                cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
+static const char *name_in(const json_t *status, uint64_t id) {
         const json_t *node = cli_node(json_object_get(status, "members"), id)
                                      ?: cli_node(json_object_get(status, "offline"), id);
         cleanup_free char *name = cli_shown(cli_text(node, "name"));
@@ -25,7 +23,9 @@ const char *node_name(const struct cli *cli, uint64_t id) {
         const char *name = g_datalist_get_data(&names, id_text(id));
 
         if (!name) {
-                name = ask_name(cli, id);
+                json_auto_t *status =
+                        cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
+                name = name_in(status, id);
                 g_datalist_set_data(&names, id_text(id), (void *)(uintptr_t)name);
         }
         return name;
@@ -33,4 +33,13 @@ const char *node_name(const struct cli *cli, uint64_t id) {
 
 const char *node_listed(const struct cli *cli, uint64_t id) {
         return cli_terminal_width() > 0 ? node_name(cli, id) : id_text(id);
+}
+
+const char *node_described(const json_t *status, uint64_t id) {
+        const char *name = name_in(status, id);
+
+        if (cli_terminal_width() == 0 || name == id_text(id))
+                return id_text(id);
+        g_autofree char *both = g_strdup_printf("%" PRIu64 " (%s)", id, name);
+        return g_intern_string(both);
 }

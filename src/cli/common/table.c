@@ -1,5 +1,6 @@
 /* table.c: columns that align. */
 #include "cli.h"
+#include "pager.h"
 
 #include "base/text.h"
 #include "base/wrap.h"
@@ -14,6 +15,7 @@
 struct table {
         size_t columns, rows;
         char **cells;
+        enum color *colors; /* of the cells */
 };
 
 struct table *table_new(size_t columns) {
@@ -24,42 +26,73 @@ struct table *table_new(size_t columns) {
 
 void table_row(struct table *t, const char *const *cells) {
         t->cells = xrealloc(t->cells, (t->rows + 1) * t->columns * sizeof(*t->cells));
-        for (size_t i = 0; i < t->columns; i++)
+        t->colors = xrealloc(t->colors, (t->rows + 1) * t->columns * sizeof(*t->colors));
+        for (size_t i = 0; i < t->columns; i++) {
                 t->cells[t->rows * t->columns + i] = cli_shown(cells[i]);
+                t->colors[t->rows * t->columns + i] = COLOR_NONE;
+        }
         t->rows++;
+}
+
+void table_color(struct table *t, size_t column, enum color color) {
+        PRE(t->rows > 0 && column < t->columns);
+        t->colors[(t->rows - 1) * t->columns + column] = color;
 }
 
 static size_t width(const char *s) {
         return wrap_columns(s, strlen(s));
 }
 
-static void print_last_cell(FILE *f, const char *cell, size_t column, size_t limit) {
-        cleanup_free char *wrapped = wrap_text(cell, column, limit);
-        (void)fprintf(f, "%s\n", wrapped);
+static void print_cell(FILE *f, const char *text, enum color color) {
+        (void)fprintf(f, "%s%s%s", color_on(color), text, color_off(color));
 }
 
-/* limit: SIZE_MAX keeps each row on one line. */
-static void print_within(struct table *t, FILE *f, size_t limit) {
-        cleanup_free size_t *widths = xcalloc(t->columns, sizeof(*widths));
+static size_t *column_widths(const struct table *t) {
+        size_t *widths = xcalloc(t->columns, sizeof(*widths));
 
         for (size_t i = 0; i < t->rows * t->columns; i++)
                 if (width(t->cells[i]) <= COLUMN_WIDTH_MAX)
                         widths[i % t->columns] = MAX_OF(widths[i % t->columns], width(t->cells[i]));
+        return widths;
+}
+
+/* Cells 0 to n - 1 of a row, without blanks after the last. */
+static void print_cells(const struct table *t, FILE *f, size_t row, const size_t *widths, size_t n) {
+        for (size_t i = 0, at = row * t->columns; i < n; i++, at++) {
+                print_cell(f, t->cells[at], t->colors[at]);
+                if (i + 1 < n)
+                        (void)fprintf(f, "%*s", (int)(widths[i] - MIN_OF(widths[i], width(t->cells[at])) + 2), "");
+        }
+}
+
+/* The column at which cell n of a row begins. */
+static size_t cell_begin(char *const *cells, const size_t *widths, size_t n) {
+        size_t column = 0;
+
+        for (size_t i = 0; i < n; i++)
+                column += MAX_OF(widths[i], width(cells[i])) + 2;
+        return column;
+}
+
+/* limit: SIZE_MAX keeps each row on one line. */
+static void print_within(struct table *t, FILE *f, size_t limit) {
+        cleanup_free size_t *widths = column_widths(t);
+
         for (size_t r = 0; r < t->rows; r++) {
                 char *const *cells = t->cells + r * t->columns;
-                size_t last = t->columns - 1, column = 0; /* no blanks at the end of a line */
+                size_t last = t->columns - 1; /* no blanks at the end of a line */
                 while (last > 0 && !cells[last][0])
                         last--;
-                for (size_t i = 0; i < last; i++)
-                        column += MAX_OF(widths[i], width(cells[i])) + 2;
+                const size_t column = cell_begin(cells, widths, last);
                 bool below = last > 0 && last == t->columns - 1 && column + WRAPPED_WIDTH_MIN > limit;
-                for (size_t i = 0; i < last; i++) {
-                        size_t pad = below && i + 1 == last ? 0 : widths[i] - MIN_OF(widths[i], width(cells[i])) + 2;
-                        (void)fprintf(f, "%s%*s", cells[i], (int)pad, "");
-                }
+                print_cells(t, f, r, widths, last);
                 if (below)
                         (void)fprintf(f, "\n%*s", BELOW_INDENT, "");
-                print_last_cell(f, cells[last], below ? BELOW_INDENT : column, limit);
+                else if (last > 0)
+                        (void)fprintf(f, "%*s", (int)(column - cell_begin(cells, widths, last - 1) - width(cells[last - 1])), "");
+                cleanup_free char *wrapped = wrap_text(cells[last], below ? BELOW_INDENT : column, limit);
+                print_cell(f, wrapped, t->colors[r * t->columns + last]);
+                (void)fputc('\n', f);
         }
 }
 
@@ -70,7 +103,7 @@ void table_print(struct table *t, FILE *f) {
 size_t cli_terminal_width(void) {
         struct winsize w;
 
-        if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &w) < 0)
+        if (ioctl(pager_destination(), TIOCGWINSZ, &w) < 0)
                 return 0;
         return w.ws_col > 0 ? w.ws_col : 80;
 }
@@ -80,9 +113,40 @@ void table_print_wrapped(struct table *t) {
         print_within(t, stdout, columns > 0 ? columns : SIZE_MAX);
 }
 
+void table_print_folded(struct table *t, size_t fold) {
+        cleanup_free size_t *widths = column_widths(t);
+        const size_t limit = cli_terminal_width();
+        bool fits = true;
+
+        for (size_t r = 0; limit > 0 && fits && r < t->rows; r++) {
+                char *const *cells = t->cells + r * t->columns;
+                fits = cell_begin(cells, widths, t->columns - 1) + width(cells[t->columns - 1]) <= limit;
+        }
+        if (fits) {
+                table_print(t, stdout);
+                return;
+        }
+        for (size_t r = 0; r < t->rows; r++) {
+                print_cells(t, stdout, r, widths, fold);
+                for (size_t i = fold, column = limit; i < t->columns; i++) {
+                        const char *cell = t->cells[r * t->columns + i];
+                        if (column + 2 + width(cell) > limit) {
+                                column = i == fold ? BELOW_INDENT : 2 * BELOW_INDENT;
+                                (void)printf("\n%*s", (int)column, "");
+                        } else {
+                                column += (size_t)printf("  ");
+                        }
+                        print_cell(stdout, cell, t->colors[r * t->columns + i]);
+                        column += width(cell);
+                }
+                (void)putchar('\n');
+        }
+}
+
 void table_free(struct table *t) {
         for (size_t i = 0; i < t->rows * t->columns; i++)
                 free(t->cells[i]);
         free(t->cells);
+        free(t->colors);
         free(t);
 }

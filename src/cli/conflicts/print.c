@@ -2,6 +2,8 @@
 #include "print.h"
 
 #include "base/utc.h"
+#include "common/nodes.h"
+#include "common/times.h"
 #include "common/unified.h"
 #include "legacy.h"
 #include "repo/inode_writer.h"
@@ -200,11 +202,12 @@ void print_list(const struct cli *cli, const GPtrArray *rows) {
         for (size_t i = 0; i < rows->len; i++) {
                 const struct row *row = rows->pdata[i];
                 g_autofree char *paths = paths_text(row), *what = marked_text(row);
-                char saved[UTC_TEXT], node[16] = "-";
-                if (row->record->item.node != 0)
-                        (void)snprintf(node, sizeof(node), "%u", row->record->item.node);
-                table_row(t, (const char *const[]){row->id, utc_text(row->record->saved.sec, saved),
-                                                   node, paths, what});
+                const uint32_t id = row->record->item.node;
+                const char *node = id != 0 ? node_listed(cli, id) : "-";
+                char saved[TIME_TEXT];
+                table_row(t,
+                          (const char *const[]){row->id, listed_time(row->record->saved.sec, saved),
+                                                node, paths, what});
         }
         table_print(t, stdout);
         table_free(t);
@@ -239,14 +242,14 @@ void print_row(const struct cli *cli, const struct row *row) {
         (void)printf("id         %s\nposition   epoch %" PRIu64 ", sequence %" PRIu64 "\n", row->id,
                      x->pos.epoch, x->pos.seq);
         (void)printf("kept       %s\npath       %s\noperation  %s\nstate      %s\n",
-                     utc_text(row->record->saved.sec, saved), paths, op_kind_text(x->operation),
+                     listed_time(row->record->saved.sec, saved), paths, op_kind_text(x->operation),
                      what);
         if (link)
                 (void)printf("hard link  %s\n", link);
         print_xattrs("xattr     ", x);
         if (x->has_caller)
-                (void)printf("by         uid %u, gid %u, pid %d on node %u\n", x->caller.uid,
-                             x->caller.gid, x->caller.pid, x->node);
+                (void)printf("by         uid %u, gid %u, pid %d on node %s\n", x->caller.uid,
+                             x->caller.gid, x->caller.pid, node_listed(cli, x->node));
 }
 
 void print_content(const struct discarded_item *item) {

@@ -1,5 +1,6 @@
 /* settings.c: `coterie get` and `coterie set`. */
 #include "commands.h"
+#include "common/times.h"
 #include "history/exclusions.h"
 
 #include "base/nearest.h"
@@ -64,7 +65,7 @@ static void verbose_row(struct table *t, const json_t *o) {
                 (void)snprintf(who, sizeof(who), "%llu %s", (unsigned long long)cli_number(c, "uid"), cli_text(c, "program"));
                 (void)snprintf(seq, sizeof(seq), "%llu", (unsigned long long)cli_number(c, "sequence"));
         }
-        table_row(t, (const char *const[]){cli_text(o, "name"), v, json_is_object(c) ? cli_text(c, "time") : "-", node, who, seq});
+        table_row(t, (const char *const[]){cli_text(o, "name"), v, json_is_object(c) ? reported_time(cli_text(c, "time"), (char[TIME_TEXT]){0}) : "-", node, who, seq});
 }
 
 /* Without a terminal each setting keeps to one line, which leaves no room for its description. */

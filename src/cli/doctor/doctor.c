@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 static const char *const level_texts[] = {"ok", "advice", "fault", "unseen"};
+static const enum color level_colors[] = {COLOR_GREEN, COLOR_YELLOW, COLOR_RED, COLOR_CYAN};
 
 void found(struct doctor *d, enum level level, const char *check, const char *remedy, const char *fmt, ...) {
         char *what = NULL; /* whole: a text that is cut within a character is none for JSON */
@@ -27,6 +28,7 @@ void found(struct doctor *d, enum level level, const char *check, const char *re
         if (finding)
                 (void)json_array_append_new(d->findings, finding); /* a new array and a new object */
         table_row(d->table, (const char *const[]){level == LEVEL_UNSEEN ? "unknown" : level_texts[level], check, what, remedy[0] ? remedy : "-"});
+        table_color(d->table, 0, level_colors[level]);
         if (remedy[0] && cli_terminal_width() > 0) { /* the table has no column for it there */
                 g_autofree char *line = g_strconcat("remedy: ", remedy, NULL);
                 table_row(d->table, (const char *const[]){"", "", line, ""});

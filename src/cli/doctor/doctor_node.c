@@ -1,5 +1,6 @@
 /* doctor_node.c: the daemon, its tree, and the machine. */
 #include "doctor.h"
+#include "common/times.h"
 #include "observe/overview.h"
 
 #include "ctl/client.h"
@@ -40,17 +41,14 @@ void check_daemon(struct doctor *d) {
 }
 
 void check_crash(struct doctor *d) {
-        char path[PATH_MAX], when[64] = "";
+        char path[PATH_MAX], when[TIME_TEXT];
         struct stat st;
-        struct tm tm;
 
         (void)snprintf(path, sizeof(path), "%s/" CLI_CRASH_FILE, d->cli->run_dir);
         if (stat(path, &st) < 0)
                 return;
-        if (localtime_r(&st.st_mtime, &tm))
-                (void)strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S", &tm);
         found(d, LEVEL_ADVICE, "crash", "`coterie trace --crash` shows the cause; then remove the file", "coteried crashed at %s: %s",
-              when, path);
+              (d->cli->json ? plain_time_text : local_time_text)(st.st_mtime, when), path);
 }
 
 void check_version(struct doctor *d) {

@@ -4,6 +4,8 @@
 #include "listing.h"
 
 #include "base/text.h"
+#include "common/nodes.h"
+#include "common/pager.h"
 #include "mounted/mounted.h"
 #include "txn/submit.h"
 
@@ -12,21 +14,21 @@
 
 #define PRUNED_SHOWN 5u
 #define LIVE_SHOWN   20u
+#define PATH_COLUMN  5u
 
 /* --- as a table */
 
 static void add_row(const struct session *s, struct table *t, const struct row *row) {
         const struct history_version *v = &row->version;
         const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
-        char position[POSITION_TEXT], time[TIME_TEXT], node[16], user[64];
+        char position[POSITION_TEXT], time[TIME_TEXT], user[64];
         g_autofree char *program = g_strndup(v->caller.program, LIMIT_PROGRAM);
         g_autofree char *path = g_strconcat(s->mountpoint, row->path[1] ? row->path : "", NULL);
         g_autofree char *change = row_change_text(s, row);
 
         position_text(v->at.pos, position);
-        (void)snprintf(node, sizeof(node), "%u", v->node);
         table_row(t, (const char *const[]){position, local_time_text(v->at.time.sec, time),
-                                           anonymous ? "-" : node,
+                                           anonymous ? "-" : node_listed(s->cli, v->node),
                                            anonymous ? "-" : user_text(v->caller.uid, user),
                                            program[0] ? program : "-", path, change});
 }
@@ -86,7 +88,7 @@ static void print_table(const struct listing *l) {
         for (guint i = 0; i < l->versions->len; i++)
                 add_row(l->session, t, &g_array_index(l->versions, struct row, i));
         if (l->versions->len > 0)
-                table_print(t, stdout);
+                table_print_folded(t, PATH_COLUMN);
         else
                 (void)puts("No changes.");
         table_free(t);
@@ -388,11 +390,16 @@ static int cli_history(struct cli *cli) {
         exit = listing_fetch(&l, since);
         if (exit != 0)
                 return exit;
+        const uint64_t count = arg_number(&cli->args, "-n");
+        if (count > 0 && count < l.versions->len)
+                g_array_remove_range(l.versions, 0, l.versions->len - (guint)count);
+        if (!cli->json)
+                pager_begin();
         (cli->json ? print_json : print_table)(&l);
         (void)list_check_links(&s, since, 0);
         list_changed_targets(&s, since, l.versions->len == 0);
         session_warn_if_behind(&s);
-        return 0;
+        return pager_end(cli, 0);
 }
 
 const struct cli_command command_history = COMMAND(
@@ -403,7 +410,8 @@ const struct cli_command command_history = COMMAND(
                 "root and the daemon's user can read the history.",
         .examples = "coterie history /etc/cluster.d/app --since '2h ago'\n"
                     "coterie history forget /etc/cluster.d/app/password",
-        .options = OPTIONS(OPTION("--since WHEN", "only later changes", .ago = true),
+        .options = OPTIONS(OPTION_SINCE("list only changes"),
+                           OPTION("-n N", "list only the newest N changes", POSITIVE_COUNT),
                            OPTION_NO_FOLLOW, OPTION_JSON),
         .subcommands = SUBCOMMANDS(COMMAND(
                 "forget", "PATH", cli_history,

@@ -1,9 +1,7 @@
 /* session.c: see session.h. */
 #include "session.h"
 
-#include "base/env.h"
 #include "base/text.h"
-#include "base/when.h"
 #include "exclusions.h"
 #include "mounted/mounted.h"
 #include "txn/plan.h"
@@ -45,18 +43,14 @@ char *session_revert_line(const struct session *s, struct position to) {
 
 int session_when(const struct cli *cli, const char *option, char ret[WHEN_TEXT]) {
         const char *value = arg_text(&cli->args, option);
-        struct timestamp now;
         struct when w;
-        char quoted[96];
 
         ret[0] = '\0';
         if (!value)
                 return 0;
-        env_system()->realtime(NULL, &now.sec, &now.nsec);
-        const char *fault = when_parse(value, now.sec, now.nsec, &w);
-        if (fault)
-                return cli_fail(cli, CTL_USAGE, "%s: bad value %s: %s", option,
-                                log_quote(value, strlen(value), quoted, sizeof(quoted)), fault);
+        const int exit = when_option(cli, option, &w);
+        if (exit != 0)
+                return exit;
         /* `history` prints times without a fraction. Such a time includes the changes that show it.
          */
         if (!w.counted && !strchr(value, '.') && strcmp(option, "--since") != 0)
@@ -106,13 +100,13 @@ int session_open_as(struct session *s, const char *argument, bool literal) {
         g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
 
         s->links = g_ptr_array_new_with_free_func(g_free);
-        const struct tree_path_options options = {
-                .follow = argument && g_str_has_suffix(argument, "/"),
-                .past = true,
-                .literal = literal,
-                .unsure = !s->forgets,
-                .links = s->links,
-                .unfollowed = unfollowed};
+        const struct tree_path_options options = {.follow = argument &&
+                                                            g_str_has_suffix(argument, "/"),
+                                                  .past = true,
+                                                  .literal = literal,
+                                                  .unsure = !s->forgets,
+                                                  .links = s->links,
+                                                  .unfollowed = unfollowed};
         int exit = tree_path_open(s->cli, argument, options, &s->root, &s->path);
         if (exit != 0)
                 return exit;

@@ -1,8 +1,11 @@
 /* show.c: `coterie show` and `coterie diff`. */
 #include "commands.h"
 #include "list.h"
+#include "renamed.h"
 
 #include "base/text.h"
+#include "common/color.h"
+#include "common/pager.h"
 #include "common/unified.h"
 
 #include <sys/stat.h>
@@ -101,6 +104,7 @@ static void print_attributes(const char *age, const struct path_state *state, bo
 
 struct differ {
         struct session *session;
+        const struct renamed *renamed; /* NULL: a renamed directory is deleted and created */
         int exit;
         bool incomplete, differs;
         GPtrArray *empty; /* struct path_change: empty files that were created or deleted */
@@ -145,49 +149,70 @@ static void print_empty_file(gpointer change, gpointer unused) {
                      created ? "0000000.." EMPTY_BLOB : EMPTY_BLOB "..0000000");
 }
 
-static int print_change(struct differ *d, struct path_change *c) {
-        const struct path_state *a = &c->from.state, *b = &c->to.state;
+/* Compares the old side of `was` with the new side of `is`. They differ only after a rename. */
+static int print_change(struct differ *d, struct path_change *was, struct path_change *is) {
+        const struct path_state *a = &was->from.state, *b = &is->to.state;
         CLEANUP(blob_unrefp) struct blob *old = NULL, *new = NULL;
         bool same_content = a->size == b->size && a->check == b->check;
-        bool has_old = c->from.known, has_new = c->to.known;
+        bool has_old = was->from.known, has_new = is->to.known;
         int exit = 0;
 
         if (has_old && has_new && !same_content &&
-            ((exit = session_content(d->session, c->path, &c->from, &old, &has_old)) != 0 ||
-             (exit = session_content(d->session, c->path, &c->to, &new, &has_new)) != 0))
+            ((exit = session_content(d->session, was->path, &was->from, &old, &has_old)) != 0 ||
+             (exit = session_content(d->session, is->path, &is->to, &new, &has_new)) != 0))
                 return exit;
         if (!has_old || !has_new) {
-                d->incomplete = say_unknown(d->session, c->path) != 0;
+                d->incomplete = say_unknown(d->session, (has_old ? is : was)->path) != 0;
                 return 0;
         }
         if (path_state_equal(a, b))
                 return 0;
-        g_autofree char *a_label = label('a', c->path, false),
-                        *b_label = label('b', c->path, false);
-        g_autofree char *a_header = header_label('a', c->path, a);
-        g_autofree char *b_header = header_label('b', c->path, b);
+        g_autofree char *a_label = label('a', was->path, false),
+                        *b_label = label('b', is->path, false);
+        g_autofree char *a_header = header_label('a', was->path, a);
+        g_autofree char *b_header = header_label('b', is->path, b);
         bool same_xattrs = a->xattrs_len == b->xattrs_len &&
                            (a->xattrs_len == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_len) == 0);
         d->differs = true;
-        (void)printf("diff %s %s\n", a_label, b_label);
+        (void)printf("%sdiff %s %s%s\n", color_on(COLOR_BOLD), a_label, b_label,
+                     color_off(COLOR_BOLD));
         if (a->mode != b->mode || a->uid != b->uid || a->gid != b->gid || !same_xattrs) {
                 print_attributes(b->mode != 0 ? "old" : "deleted", a, !same_xattrs);
                 print_attributes("new", b, !same_xattrs);
         }
         if ((is_empty_file(a) && !has_content(b)) || (is_empty_file(b) && !has_content(a)))
-                g_ptr_array_add(d->empty, c);
+                g_ptr_array_add(d->empty, is_empty_file(a) ? was : is);
         return same_content ? 0 : cli_unified_diff(d->session->cli, a_header, old, b_header, new);
+}
+
+/* A pair that the session's path covers twice is printed at its new path. */
+static int print_renamed(struct differ *d, struct path_change *c, struct path_change *partner) {
+        const struct session *s = d->session;
+        const bool gone = c->to.state.mode == 0;
+        struct path_change *was = gone ? c : partner, *is = gone ? partner : c;
+
+        if (gone && history_path_within(is->path, s->path))
+                return 0;
+        if (renamed_itself(d->renamed, was, is) || strcmp(c->path, s->path) == 0) {
+                cleanup_free char *from = session_shown(s, was->path),
+                                  *to = session_shown(s, is->path);
+                (void)printf("%s%s renamed to %s%s\n", color_on(COLOR_BOLD), from, to,
+                             color_off(COLOR_BOLD));
+                d->differs = true;
+        }
+        return print_change(d, was, is);
 }
 
 static gboolean visit(gpointer path, gpointer change, gpointer ctx) {
         struct differ *d = ctx;
+        struct path_change *partner = d->renamed ? renamed_partner(d->renamed, change) : NULL;
 
         (void)path;
-        d->exit = print_change(d, change);
-        return d->exit != 0;
+        d->exit = partner ? print_renamed(d, change, partner) : print_change(d, change, change);
+        return d->exit != 0 || pager_was_quit();
 }
 
-static int cli_diff(struct cli *cli) {
+static int print_diff(struct cli *cli) {
         SESSION(s, cli);
         g_autoptr(GTree) changes = NULL;
         char from[WHEN_TEXT] = "", to[WHEN_TEXT] = "", mark[MARK_TEXT];
@@ -206,11 +231,16 @@ static int cli_diff(struct cli *cli) {
         g_autofree char *away = gap ? session_away_text(gap) : NULL;
         if (away)
                 (void)cli_fail(cli, 0, "%s; the changes in between are shown combined", away);
+        CLEANUP(renamed_freep)
+        struct renamed *renamed = cli_terminal_width() > 0 ? renamed_find(&s, changes) : NULL;
+        d.renamed = renamed;
+        pager_begin();
         g_tree_foreach(changes, visit, &d);
         g_ptr_array_foreach(empty, print_empty_file, NULL);
         (void)list_check_links(&s, from[0] ? from : to, 0);
         list_changed_targets(&s, from, !d.differs);
-        if (d.exit == 0 && !from[0] && session_may_be_directory(&s, changes) && fflush(stdout) == 0)
+        if (d.exit == 0 && !from[0] && session_may_be_directory(&s, changes) &&
+            (fflush(stdout) == 0 || pager_was_quit()))
                 (void)cli_fail(cli, 0, "this is only the last change; --from WHEN shows more");
         if (d.exit == 0)
                 session_warn_if_behind(&s);
@@ -222,6 +252,10 @@ static int cli_diff(struct cli *cli) {
                 return cli_fail(cli, CTL_FAILED, "incomplete: until %s, %s was not recorded",
                                 mark_text(gap->to, mark), gap->patterns);
         return d.exit != 0 ? d.exit : d.incomplete ? CTL_FAILED : 0;
+}
+
+static int cli_diff(struct cli *cli) {
+        return pager_end(cli, print_diff(cli));
 }
 
 const struct cli_command command_show = COMMAND(

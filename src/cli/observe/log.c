@@ -1,13 +1,14 @@
 /* log.c: `coterie log`: the cluster log, read and added to. */
 #include "commands.h"
+#include "common/color.h"
 #include "common/interrupt.h"
+#include "common/pager.h"
+#include "common/times.h"
 
 #include "core/clusterlog.h"
-#include "base/when.h"
 
 #include <poll.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define FOLLOW_MS  500
@@ -16,18 +17,20 @@
 
 struct log_options {
         const char *severity, *tag;
-        uint64_t count, since; /* 0: all */
+        uint64_t count, since, after; /* 0: all. since is a time, after a sequence number */
 };
 
 /* --- options */
 
-static errint_t since_time(const char *text, uint64_t *ret) {
-        int64_t ms = 0;
+static int take_since(const struct cli *cli, struct log_options *o) {
+        struct when w;
+        int exit = when_option(cli, "--since", &w);
 
-        if (parse_time(text, (int64_t)time(NULL) * 1000, &ms) == -EINVAL) /* of two readings, the earlier one shows more */
-                return -EINVAL;
-        *ret = (uint64_t)MAX_OF(ms / 1000, 1);
-        return 0;
+        if (exit == 0 && w.kind == WHEN_POSITION)
+                o->after = w.seq;
+        else if (exit == 0)
+                o->since = (uint64_t)MAX_OF(w.sec, 1);
+        return exit;
 }
 
 static errint_t severity_number(const char *text, uint64_t *ret) {
@@ -75,38 +78,38 @@ static int append(const struct cli *cli, const struct log_options *o) {
 
 /* --- reading */
 
-static const char *colour_of(const char *severity) {
+static enum color color_of(const char *severity) {
         static const char *const red[] = {"emerg", "alert", "crit", "err"};
         for (size_t i = 0; i < ARRAY_LEN(red); i++)
                 if (strcmp(severity, red[i]) == 0)
-                        return "\033[31m";
-        return strcmp(severity, "warning") == 0 ? "\033[33m" : NULL;
+                        return COLOR_RED;
+        return strcmp(severity, "warning") == 0 ? COLOR_YELLOW : COLOR_NONE;
 }
 
-static void print_entry(const json_t *e, bool colours) {
-        const char *severity = cli_text(e, "severity"), *colour = colours ? colour_of(severity) : NULL;
+static void print_entry(const json_t *e) {
+        const char *severity = cli_text(e, "severity");
+        const enum color color = color_of(severity);
         uint64_t count = cli_number(e, "count");
-        (void)printf("%s%s %s %s %s: %s", colour ? colour : "", cli_text(e, "time"), cli_text(e, "name"), severity, cli_text(e, "tag"),
-                     cli_text(e, "text"));
+        char time[TIME_TEXT];
+        (void)printf("%s%s %s %s %s: %s", color_on(color), reported_time(cli_text(e, "time"), time), cli_text(e, "name"), severity,
+                     cli_text(e, "tag"), cli_text(e, "text"));
         if (count > 1)
                 (void)printf(" (%llu times)", (unsigned long long)count);
-        (void)printf("%s\n", colour ? "\033[0m" : "");
+        (void)printf("%s\n", color_off(color));
 }
 
 static void print_entries(const struct cli *cli, const json_t *list) {
-        const bool colours = isatty(STDOUT_FILENO) && !getenv("NO_COLOR");
-
         for (size_t i = 0; i < json_array_size(list); i++)
                 if (cli->json)
                         cli_dump_json(json_array_get(list, i), stdout, JSON_COMPACT);
                 else
-                        print_entry(json_array_get(list, i), colours);
+                        print_entry(json_array_get(list, i));
 }
 
-static int ask(const struct cli *cli, const struct log_options *o, uint64_t after, json_t **ret) {
+static int ask(const struct cli *cli, const struct log_options *o, uint64_t after, uint64_t count, json_t **ret) {
         char from[24], most[24], since[24];
         (void)snprintf(from, sizeof(from), "%llu", (unsigned long long)after);
-        (void)snprintf(most, sizeof(most), "%llu", (unsigned long long)(after ? 0 : o->count));
+        (void)snprintf(most, sizeof(most), "%llu", (unsigned long long)count);
         (void)snprintf(since, sizeof(since), "%llu", (unsigned long long)o->since);
         return cli_ask_json(cli, 6, (const char *const[]){"log", "read", from, most, o->severity ? o->severity : "debug", since}, ret);
 }
@@ -114,7 +117,7 @@ static int ask(const struct cli *cli, const struct log_options *o, uint64_t afte
 static int follow(const struct cli *cli, const struct log_options *o, uint64_t last) {
         while (!interrupted()) {
                 json_auto_t *root = NULL;
-                int exit = ask(cli, o, last, &root);
+                int exit = ask(cli, o, last, 0, &root);
                 if (exit != 0)
                         return interrupted() ? 0 : exit;
                 print_entries(cli, json_object_get(root, "entries"));
@@ -129,30 +132,32 @@ static int follow(const struct cli *cli, const struct log_options *o, uint64_t l
 }
 
 static int cli_log(struct cli *cli) {
-        struct log_options o = {
-                .tag = arg_text(&cli->args, "--tag"), .count = arg_number(&cli->args, "-n"), .since = arg_number(&cli->args, "--since")};
+        struct log_options o = {.tag = arg_text(&cli->args, "--tag"), .count = arg_number(&cli->args, "-n")};
         const bool appends = arg_given(&cli->args, "--append"), follows = arg_given(&cli->args, "--follow");
+        const bool since = arg_given(&cli->args, "--since");
         json_auto_t *root = NULL;
 
         if (arg_given(&cli->args, "--severity"))
                 o.severity = clusterlog_severity_text((uint8_t)arg_number(&cli->args, "--severity"));
-        if (appends ? follows || o.count || o.since : cli->args.n > 0 || o.tag)
+        if (appends ? follows || o.count || since : cli->args.n > 0 || o.tag)
                 return cli_usage(cli, appends ? "--append does not take --since, -n or --follow" : "a MESSAGE or --tag needs --append");
         if (appends)
                 return append(cli, &o);
         if (follows)
                 interrupt_catch();
-        int exit = ask(cli, &o, 0, &root);
+        int exit = (since ? take_since(cli, &o) : 0) ?: ask(cli, &o, o.after, o.count, &root);
         if (exit != 0)
                 return exit;
         json_t *list = json_object_get(root, "entries");
         uint64_t last = cli_number(root, "last");
+        if (!cli->json && !follows && json_array_size(list) > 0)
+                pager_begin();
         if (cli->json && !follows)
                 cli_print_json(list);
         else
                 print_entries(cli, list);
         if (!follows)
-                return 0;
+                return pager_end(cli, 0);
         (void)fflush(stdout); /* told by the next one */
         return follow(cli, &o, last);
 }
@@ -169,9 +174,7 @@ const struct cli_command command_log = COMMAND(
                            OPTION("--severity SEVERITY",
                                   "with --append, the message's severity (info); otherwise show only this one and worse: " SEVERITIES,
                                   .parse = severity_number, .valid = SEVERITIES),
-                           OPTION("--since TIME",
-                                  "show messages since TIME: 90s, 10m, 2h or 3d ago, 2026-11-30, '2026-11-30 18:05' (append Z for UTC)",
-                                  .parse = since_time, .valid = TIME_SYNTAX),
+                           OPTION_SINCE("show only messages"),
                            OPTION("-n N", "show the newest N", POSITIVE_COUNT),
                            OPTION("--follow", "keep printing new messages until interrupted", .alias = "-f"),
                            OPTION("--json", "print an array; with --follow one object per line")),

@@ -1,6 +1,8 @@
 /* overview.c: see overview.h. */
 #include "overview.h"
 
+#include "common/nodes.h"
+
 #include <glib.h>
 #include <inttypes.h>
 #include <string.h>
@@ -12,6 +14,7 @@
 struct rows {
         struct table *table;
         const char *label;
+        enum color color; /* of the label */
         size_t n;
 };
 
@@ -22,6 +25,8 @@ __attribute__((format(printf, 2, 3))) static void add(struct rows *rows, const c
         g_autofree char *text = g_strdup_vprintf(format, ap);
         va_end(ap);
         table_row(rows->table, (const char *const[]){rows->n++ == 0 ? rows->label : "", text});
+        if (rows->n == 1)
+                table_color(rows->table, 0, rows->color);
 }
 
 static char *node_label(const json_t *node) {
@@ -102,8 +107,9 @@ static void state_row(struct table *t, const json_t *s) {
             state[0] && reason[0] ? ": " : "", reason,
             hangs || cli_flag(json_object_get(s, "store"), "waiting") ? " (waiting for the disk)"
                                                                       : "");
+        table_color(t, 1, overview_is_writable(s) ? COLOR_GREEN : COLOR_RED);
         if (json_is_false(json_object_get(s, "has_tree")))
-                add(&(struct rows){.table = t, .label = "tree"},
+                add(&(struct rows){.table = t, .label = "tree", .color = COLOR_RED},
                     "none yet: listings and lookups fail until this node receives or founds one");
 }
 
@@ -111,6 +117,9 @@ static void quorum_rows(struct table *t, const json_t *cluster) {
         struct rows rows = {.table = t, .label = "quorum"};
         const char *weak = cli_text(cluster, "weak_quorum");
 
+        rows.color = !cli_flag(cluster, "quorate") ? COLOR_RED
+                     : weak[0]                     ? COLOR_YELLOW
+                                                   : COLOR_NONE;
         add(&rows, "%s: %" PRIu64 " of %s, %" PRIu64 " needed",
             cli_flag(cluster, "quorate") ? "yes" : "no", cli_number(cluster, "votes"),
             counted(cli_number(cluster, "votes_expected"), "vote", "votes").text,
@@ -122,7 +131,7 @@ static void quorum_rows(struct table *t, const json_t *cluster) {
 /* Returns the number of members that lag although there is a quorum, for no known cause. */
 static size_t missing_rows(struct table *t, const json_t *s) {
         const json_t *cluster = json_object_get(s, "cluster"), *node;
-        struct rows rows = {.table = t, .label = "missing"};
+        struct rows rows = {.table = t, .label = "missing", .color = COLOR_YELLOW};
         size_t i, lagging = 0;
 
         if (!cli_flag(cluster, "connected")) {
@@ -157,7 +166,7 @@ static size_t missing_rows(struct table *t, const json_t *s) {
                 lagging += !cli_node(json_object_get(s, "slow"), cli_number(node, "node"));
         }
         if (rows.n == 0)
-                add(&rows, "none");
+                add(&(struct rows){.table = t, .label = rows.label}, "none");
         quorum_rows(t, cluster);
         return lagging;
 }
@@ -283,22 +292,23 @@ static void advise_on_refused(struct rows *advice, const json_t *list, const cha
 
 void overview_print(const json_t *status) {
         struct table *t = table_new(2);
-        struct rows conflicts = {.table = t, .label = "conflicts"};
+        struct rows conflicts = {.table = t, .label = "conflicts", .color = COLOR_YELLOW};
         const json_t *slow = json_object_get(status, "slow");
-        struct rows slow_rows = {.table = t, .label = "slow"};
-        struct rows advice = {.table = t, .label = "advice"};
+        struct rows slow_rows = {.table = t, .label = "slow", .color = COLOR_YELLOW};
+        struct rows advice = {.table = t, .label = "advice", .color = COLOR_YELLOW};
 
         state_row(t, status);
         size_t lagging = json_object_get(status, "cluster") ? missing_rows(t, status) : 0;
         for (size_t i = 0; i < json_array_size(slow); i++)
                 add(&slow_rows, "%s", cli_text(json_array_get(slow, i), "finding"));
         conflict_rows(&conflicts, status);
-        refused_rows(&(struct rows){.table = t, .label = "fenced"}, status, "fenced_processes",
-                     "fenced_processes_total");
-        refused_rows(&(struct rows){.table = t, .label = "incomplete"}, status, "incomplete_files",
-                     "incomplete_files_total");
+        refused_rows(&(struct rows){.table = t, .label = "fenced", .color = COLOR_RED}, status,
+                     "fenced_processes", "fenced_processes_total");
+        refused_rows(&(struct rows){.table = t, .label = "incomplete", .color = COLOR_RED}, status,
+                     "incomplete_files", "incomplete_files_total");
         for (size_t i = 0; i < json_array_size(slow); i++)
-                add(&advice, "node %" PRIu64 ": %s", cli_number(json_array_get(slow, i), "node"),
+                add(&advice, "node %s: %s",
+                    node_described(status, cli_number(json_array_get(slow, i), "node")),
                     cli_text(json_array_get(slow, i), "remedy"));
         advise_on_nodes(&advice, status, lagging);
         if (overview_is_local_mode(status))
@@ -309,7 +319,7 @@ void overview_print(const json_t *status) {
         advise_on_refused(&advice, json_object_get(status, "incomplete_files"), "incomplete file");
         advise_on_tree(&advice, status);
         if (advice.n == 0)
-                add(&advice, "nothing to do");
+                add(&(struct rows){.table = t, .label = advice.label}, "nothing to do");
         table_print_wrapped(t);
         table_free(t);
 }

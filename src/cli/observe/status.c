@@ -1,7 +1,9 @@
 /* status.c: `coterie status`, `members` and `metrics`: the state of the daemon. */
 #include "commands.h"
 #include "cluster/conf_files.h"
+#include "common/nodes.h"
 #include "common/patience.h"
+#include "common/times.h"
 #include "history/exclusions.h"
 #include "overview.h"
 
@@ -46,8 +48,8 @@ static void written_line(struct table *t, const json_t *s) {
              counted(cli_number(counters, "checkpoints"), "checkpoint", "checkpoints").text);
 }
 
-static void cluster_lines(struct table *t, const json_t *c) {
-        const json_t *ring = json_object_get(c, "ring");
+static void cluster_lines(struct table *t, const json_t *s) {
+        const json_t *c = json_object_get(s, "cluster"), *ring = json_object_get(c, "ring");
 
         if (!c)
                 return;
@@ -55,35 +57,37 @@ static void cluster_lines(struct table *t, const json_t *c) {
                 line(t, "cluster", "%s", cli_flag(c, "stepped_out") ? "stepped out" : "not connected to corosync");
                 return;
         }
-        line(t, "cluster", "%s, node %" PRIu64 ", ring %" PRIu64 ".%" PRIu64, cli_text(c, "name"), cli_number(c, "node"),
+        line(t, "cluster", "%s, node %s, ring %" PRIu64 ".%" PRIu64, cli_text(c, "name"), node_described(s, cli_number(c, "node")),
              cli_number(ring, "node"), cli_number(ring, "sequence"));
         line(t, "timeouts", "token %" PRIu64 " ms, consensus %" PRIu64 " ms", cli_number(c, "token_ms"), cli_number(c, "consensus_ms"));
 }
 
-static void progress_line(struct table *t, const json_t *p) {
+static void progress_line(struct table *t, const json_t *s) {
+        const json_t *p = json_object_get(s, "catching_up");
         char received[32];
 
         if (!p)
                 return;
         cli_bytes(cli_number(p, "received_bytes"), received, sizeof(received));
         line(t, "catching up",
-             "with node %" PRIu64 " by %s, to sequence %" PRIu64 ": %s received, missing objects: %" PRIu64 "%s",
-             cli_number(p, "from_node"), cli_text(p, "by"), cli_number(p, "to_sequence"), received, cli_number(p, "missing_objects"),
+             "with node %s by %s, to sequence %" PRIu64 ": %s received, missing objects: %" PRIu64 "%s",
+             node_described(s, cli_number(p, "from_node")), cli_text(p, "by"), cli_number(p, "to_sequence"), received, cli_number(p, "missing_objects"),
              cli_flag(p, "writing") ? ", writing it" : "");
 }
 
 static void scrub_lines(struct table *t, const json_t *scrub) {
         const json_t *last = json_object_get(scrub, "last"), *repair;
         const char *running = cli_flag(scrub, "running") ? "; one is running" : "", *failure = cli_text(last, "failure");
+        char time[TIME_TEXT];
 
         if (json_is_object(last))
-                line(t, "last scrub", "%s: %s%s%s%s", cli_text(last, "time"), cli_text(last, "result"), failure[0] ? ": " : "", failure, running);
+                line(t, "last scrub", "%s: %s%s%s%s", reported_time(cli_text(last, "time"), time), cli_text(last, "result"), failure[0] ? ": " : "", failure, running);
         else if (scrub) /* an older daemon has none */
                 line(t, "last scrub", "none since the start%s", running);
         if (cli_number(last, "damaged_versions") > 0)
                 line(t, "history", "damaged old versions: %" PRIu64, cli_number(last, "damaged_versions"));
         for (size_t i = 0; (repair = json_array_get(json_object_get(scrub, "repairs"), i)); i++)
-                line(t, "repaired", "%s%s: %s%s", cli_text(repair, "time"),
+                line(t, "repaired", "%s%s: %s%s", reported_time(cli_text(repair, "time"), time),
                      strcmp(cli_text(repair, "source"), "peers") == 0 ? ", from peers" : "", cli_text(repair, "damage"),
                      cli_number(repair, "lost_versions") > 0 ? "; old versions were lost" : "");
 }
@@ -96,9 +100,9 @@ static void print_status(const json_t *s) {
         (void)putchar('\n');
         line(t, "mount", "%s (%s, pid %" PRIu64 ")", cli_text(s, "mountpoint"), cli_text(s, "mode"), cli_number(s, "pid"));
         line(t, "database", "%s", cli_text(s, "database"));
-        cluster_lines(t, json_object_get(s, "cluster"));
+        cluster_lines(t, s);
         line(t, "members", "%zu", json_array_size(json_object_get(s, "members")));
-        progress_line(t, json_object_get(s, "catching_up"));
+        progress_line(t, s);
         line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", committed: %" PRIu64 ", on disk: %" PRIu64,
              cli_number(s, "epoch"), cli_number(s, "sequence"), cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));
         if (cli_number(s, "feature_level") > 0) /* an older daemon has none */

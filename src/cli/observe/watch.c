@@ -5,6 +5,9 @@
 #include "base/child.h"
 #include "core/feed.h"
 #include "common/interrupt.h"
+#include "common/nodes.h"
+#include "common/times.h"
+#include "feed_time.h"
 #include "txn/tree_path.h"
 #include <fcntl.h>
 #include <glib.h>
@@ -15,11 +18,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RETRY_MS 200
+#define RETRY_MS        200
+#define NODE_NAME_WIDTH 8
+#define ONE_LINE_WIDTH  120u
 
 struct watch {
         struct cli *cli;
-        const char *since;    /* NULL: now */
+        char since[POSITION_TEXT]; /* or "now" */
         const char *exec;     /* NULL: nothing is run */
         uint64_t count, left; /* count 0: without an end */
         char *mountpoint;
@@ -115,27 +120,40 @@ static char *shown(const json_t *o, const char *key) {
         return cli_shown(bytes);
 }
 
+enum { TIME, POSITION, KIND, NODE, UID, PID, PROGRAM, SIZE, PATH, COLUMNS };
+
+/* On a narrow terminal, the last two columns go below the others. */
+static void print_cells(const char *const c[COLUMNS]) {
+        const size_t width = cli_terminal_width();
+
+        if (width > 0 && width < ONE_LINE_WIDTH)
+                (void)printf("%-14s  %-10s  %-8s  %-8s  %5s  %7s  %s\n%14s  %s\n", c[TIME], c[POSITION], c[KIND], c[NODE], c[UID], c[PID],
+                             c[PROGRAM], c[SIZE], c[PATH]);
+        else
+                (void)printf("%-15.15s  %-12s  %-8s  %*s  %10s  %7s  %-15s  %10s  %s\n", c[TIME], c[POSITION], c[KIND],
+                             width > 0 ? -NODE_NAME_WIDTH : 4, c[NODE], c[UID], c[PID], c[PROGRAM], c[SIZE], c[PATH]);
+}
+
 static void print_row(struct watch *w, const json_t *o) {
-        static const char format[] = "%-15.15s  %-12s  %-8s  %4s  %10s  %7s  %-15s  %10s  %s%s%s%s%s\n";
         cleanup_free char *path = shown(o, "path"), *from = shown(o, "from"), *program = shown(o, "program"), *name = shown(o, "name");
-        char node[24], uid[24], pid[24], size[24];
-        const char *kind = cli_text(o, "kind"), *time = strchr(cli_text(o, "time"), 'T');
+        char uid[24], pid[24], size[24], local[TIME_TEXT];
+        const char *kind = cli_text(o, "kind"), *time = strpbrk(reported_time(cli_text(o, "time"), local), "T ");
 
         if (!w->titled)
-                (void)printf(format, "TIME (UTC)", "POSITION", "KIND", "NODE", "UID", "PID", "PROGRAM", "SIZE", "PATH", "", "", "", "");
+                print_cells((const char *const[]){cli_terminal_width() > 0 ? "TIME" : "TIME (UTC)", "POSITION", "KIND", "NODE", "UID", "PID",
+                                                  "PROGRAM", "SIZE", "PATH"});
         w->titled = true;
         if (strcmp(kind, "gap") == 0) {
-                (void)printf(format, "", cli_text(o, "position"), kind, "", "", "", "", "", "the changes after ", cli_text(o, "after"),
-                             " are not known", "", "");
+                g_autofree char *text = g_strdup_printf("the changes after %s are not known", cli_text(o, "after"));
+                print_cells((const char *const[]){"", cli_text(o, "position"), kind, "", "", "", "", "", text});
                 return;
         }
-        (void)snprintf(node, sizeof(node), "%" PRIu64, cli_number(o, "node"));
         (void)snprintf(uid, sizeof(uid), "%" PRIu64, cli_number(o, "uid"));
         (void)snprintf(pid, sizeof(pid), "%" PRId64, (int64_t)cli_number(o, "pid"));
         (void)snprintf(size, sizeof(size), "%" PRIu64, cli_number(o, "size"));
-        (void)printf(format, time ? time + 1 : "", cli_text(o, "position"), kind, node, uid, pid, program,
-                     json_is_false(json_object_get(o, "directory")) ? size : "", from, from[0] ? " -> " : "", path,
-                     name[0] && path[0] ? "  " : "", name);
+        g_autofree char *paths = g_strconcat(from, from[0] ? " -> " : "", path, name[0] && path[0] ? "  " : "", name, NULL);
+        print_cells((const char *const[]){time ? time + 1 : "", cli_text(o, "position"), kind, node_listed(w->cli, cli_number(o, "node")), uid,
+                                          pid, program, json_is_false(json_object_get(o, "directory")) ? size : "", paths});
 }
 
 static int take_line(struct watch *w, const char *line, size_t len) {
@@ -203,7 +221,7 @@ static int follow(struct watch *w, int fd) {
 }
 
 static errint_t ask(struct watch *w, int *ret_fd, struct ctl_result *ret) {
-        const char *words[2 + FEED_FILTERS_MAX] = {"watch", w->position[0] ? w->position : w->since ? w->since : "now"};
+        const char *words[2 + FEED_FILTERS_MAX] = {"watch", w->position[0] ? w->position : w->since};
         cleanup_fd int fd = -1;
 
         for (size_t i = 0; i < w->n_filters; i++)
@@ -255,17 +273,30 @@ static int watch(struct watch *w) {
 
 /* --- the command line */
 
-static int cli_watch(struct cli *cli) {
-        CLEANUP(watch_done) struct watch w = {.cli = cli, .since = arg_text(&cli->args, "--since"), .exec = arg_text(&cli->args, "--exec")};
-        struct position since;
+static int take_since(struct watch *w) {
+        struct when when;
+        int exit = when_option(w->cli, "--since", &when);
 
-        if (w.since && position_parse(w.since, &since) < 0)
-                return cli_bad_value(cli, "--since", w.since, "EPOCH.SEQUENCE, as printed by watch");
+        if (exit != 0 || (when.counted && when.ago_ms == 0))
+                return exit;
+        if (when.kind == WHEN_POSITION) {
+                position_text((struct position){when.epoch, when.seq}, w->since);
+                return 0;
+        }
+        if (when.sec > g_get_real_time() / G_USEC_PER_SEC)
+                return cli_fail(w->cli, CTL_FAILED, "--since: that is in the future; leave it out to begin now");
+        return feed_position_at(w->cli, (struct timestamp){when.sec, when.nsec}, w->since);
+}
+
+static int cli_watch(struct cli *cli) {
+        CLEANUP(watch_done) struct watch w = {.cli = cli, .since = "now", .exec = arg_text(&cli->args, "--exec")};
+
         w.left = w.count = arg_number(&cli->args, "--count");
         if (cli->args.n > FEED_FILTERS_MAX)
                 return cli_fail(cli, CTL_USAGE, "at most %u paths; watch a directory above them", FEED_FILTERS_MAX);
         json_auto_t *status = NULL;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        int exit = (arg_given(&cli->args, "--since") ? take_since(&w) : 0)
+                           ?: cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
         w.mountpoint = xstrdup(cli_text(status, "mountpoint"));
         for (; w.n_filters < cli->args.n && exit == 0; w.n_filters++)
                 exit = tree_path_filter(cli, status, cli->args.words[w.n_filters], &w.filters[w.n_filters]);
@@ -284,7 +315,7 @@ const struct cli_command command_watch = COMMAND(
                     "coterie watch --since 3.1042 --json | jq -r .path\n"
                     "coterie watch /haproxy --exec 'systemctl reload haproxy'",
         .options = OPTIONS(
-                OPTION("--since POSITION", "begin after this position (EPOCH.SEQUENCE, from an earlier line) instead of now"),
+                OPTION_SINCE("first show the changes"),
                 OPTION("--exec COMMAND",
                        "run COMMAND in a shell for each line, one at a time, with COTERIE_PATH, COTERIE_KIND, COTERIE_POSITION and others set"),
                 OPTION("--count N", "exit after N lines", POSITIVE_COUNT), OPTION_JSON_LINES));

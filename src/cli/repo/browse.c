@@ -3,6 +3,7 @@
 
 #include "base/utc.h"
 #include "common/progress.h"
+#include "common/times.h"
 #include "repo/snapshot.h"
 
 #include <inttypes.h>
@@ -45,19 +46,19 @@ static gboolean show_path(void *path, void *attr, void *list) {
         char mode[8];
         char letter = 0;
         const char *type = type_of(a->mode, &letter);
-        (void)utc_text(a->mtime.sec, time);
         (void)snprintf(mode, sizeof(mode), "%04o", a->mode & ALLPERMS);
         if (list) {
                 (void)json_array_append_new(
                         list,
                         json_pack("{s:o, s:s, s:s, s:I, s:I, s:I, s:s}", "path", json_escaped(path),
                                   "type", type, "mode", mode, "uid", (json_int_t)a->uid, "gid",
-                                  (json_int_t)a->gid, "size", (json_int_t)a->size, "mtime", time));
+                                  (json_int_t)a->gid, "size", (json_int_t)a->size, "mtime",
+                                  utc_text(a->mtime.sec, time)));
                 return FALSE;
         }
         cleanup_free char *shown = cli_shown(path);
         (void)printf("%c%s %5u %5u %10" PRIu64 " %s %s\n", letter, mode, a->uid, a->gid, a->size,
-                     time, shown);
+                     listed_time(a->mtime.sec, time), shown);
         return FALSE;
 }
 

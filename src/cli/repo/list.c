@@ -1,8 +1,8 @@
 /* list.c: `coterie repo list`, `diff`, `prune` and `forget`: the commands that show backups. */
 #include "session.h"
 
-#include "base/utc.h"
 #include "common/progress.h"
+#include "common/times.h"
 #include "repo/diff.h"
 
 #include <inttypes.h>
@@ -19,10 +19,10 @@ static void add_row(struct table *t, const struct backup *b, const char *detail)
         for (enum backup_mark mark = 0; mark < BACKUP_MARKS; mark++)
                 if (b->marks & 1u << mark)
                         g_string_append_printf(marked, " (%s)", backup_mark_name(mark));
-        table_row(t,
-                  (const char *const[]){id, b->error < 0 ? "-" : utc_text(b->info.time.sec, time),
-                                        b->info.host, inodes, counted_bytes(b->info.bytes).text,
-                                        detail, marked->str});
+        table_row(t, (const char *const[]){id,
+                                           b->error < 0 ? "-" : listed_time(b->info.time.sec, time),
+                                           b->info.host, inodes, counted_bytes(b->info.bytes).text,
+                                           detail, marked->str});
 }
 
 static struct table *backup_table(const char *detail) {

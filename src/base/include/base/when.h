@@ -28,3 +28,6 @@ struct when {
 /* Takes EPOCH.SEQUENCE, or what parse_time takes, to the nanosecond. "today" or "yesterday" can
  * stand for that date of the local calendar. Returns NULL, or why the text is refused. */
 const char *when_parse(const char *text, int64_t now_sec, uint32_t now_nsec, struct when *ret);
+/* For the beginning of a listing: a local time that has two readings means the earlier one. */
+const char *when_parse_earliest(const char *text, int64_t now_sec, uint32_t now_nsec,
+                                struct when *ret);
