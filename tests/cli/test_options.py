@@ -1,7 +1,9 @@
 """The rules of the command line hold for every command and option that --help lists."""
 import json
+import os
 import re
 import subprocess
+from pathlib import Path
 
 from daemon import BIN
 from harness import eq, group_options, test
@@ -113,3 +115,65 @@ def unusual_released_lines_keep_their_meaning(t):
     d.coterie('rule', '--fix', 'add', 'modes', 'mode', '/file', 'file=0600')
     eq((d.mnt / 'file').stat().st_mode, 0o100600)
     eq(d.coterie('lock', '--wait=1s', '--wait', 'x', '--', 'echo', '', '-h').stdout, ' -h\n')
+
+
+# In this order, on one daemon. M is its mount point.
+JSON_WALK = '''status; members; nodes; doctor; usage; locks; cluster status; cluster upgrade; get
+    set inodes_max=1000; rule add r unique /u/*; rule list; rule remove r; sync; scrub; put M/put
+    edit M/put; apply source --to M/app; history; show M/put --at now; diff M/put; undo M/put --yes
+    revert M/app --to 1.1 --dry-run; history forget M/put; conflicts
+    conflicts list; conflicts show --all; conflicts diff --all; conflicts apply --all
+    conflicts drop --all; backup image; restore image --db restored.db; check restored.db
+    repo init r; repo backup r; repo list r; repo ls r latest; repo restore r latest --to out
+    put M/other; repo backup r; repo diff r; repo verify r; repo metrics r; repo export r stream
+    repo init copy; repo import copy stream; repo forget copy latest; repo prune r --keep-last 1
+    dump tar; load tar --into M/app --merge; export pmxcfs pmx.db --reset-modes
+    import pmxcfs pmx.db --db new.db; service status; service recover; lock name -- true
+    watch --since 1.1 --count 2; log --append text; log; node set key value; node get; node unset key
+    metrics; trace; top --count 2 --interval 0.1; bench write M --max-bytes 64K --size 4K
+    bench stream bench --max-bytes 1M; probe-sync . --seconds 1; version; restart; stop'''
+# These need a cluster or a service, and have their JSON tested there; or they print a file.
+NOT_WALKED = re.compile(r'cluster (?!status|upgrade)|conflicts forget|service (?!status|recover)'
+                        r'|completion|repo cat')
+
+
+@test(tier='full', timeout=240)
+def json_is_json_in_every_command(t):
+    d = t.daemon()
+    (t.dir / 'source').mkdir()
+    (t.dir / 'source/file').write_text('text\n')
+    page = (Path(__file__).parents[2] / 'docs/man/coterie.1.in').read_text().replace('\\-', '-')
+    promised = {name for names in re.findall(r'(?m)^\.It Ic (.*)', page.split('.Sh JSON')[1])
+                for name in names.split(' , ')}
+    commands, walked = tables(t), set()
+    env = {**os.environ, 'VISUAL': 'echo edited >', 'COTERIE_SERVICES_DIR': str(t.dir / 'none')}
+    for line in re.split(r'; |\n +', JSON_WALK):
+        name = max((c for c in commands if f'{line} '.startswith(c + ' ')), key=len)
+        argv = [re.sub(r'^M\b', str(d.mnt), word) for word in line.split()]
+        d.expect_alive = name != 'stop'
+        done = subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, '--json', *argv], env=env,
+                              cwd=t.dir, input='text\n', capture_output=True, text=True)
+        walked.add(name)
+        if name in ('show', 'diff'):
+            eq((done.returncode, done.stdout, 'no JSON' in done.stderr), (2, '', True))
+            continue
+        assert done.returncode == 0 or name == 'doctor', done
+        rest = done.stdout.strip()
+        assert rest or name not in promised or '--append' in line, done
+        while rest:
+            value, end = json.JSONDecoder().raw_decode(rest)
+            assert isinstance(value, (dict, list)), done
+            rest = rest[end:].strip()
+    groups = {name.rpartition(' ')[0] for name in commands}
+    eq([c for c in commands.keys() - walked - groups if not NOT_WALKED.match(c)], [])
+
+
+@test
+def a_trace_is_json_too(t):
+    d = t.daemon()
+    events = json.loads(d.coterie('trace', '--json').stdout)['events']
+    text = ''.join('%d.%09d %s\n' % (*divmod(e['monotonic_ns'], 10**9), e['event']) for e in events)
+    eq((len(events) > 0, d.coterie('trace').stdout[:len(text)]), (True, text))
+    (d.run_dir / 'trace.txt').write_bytes(b'signal 11 \xff\n1.000000002 last\n')
+    eq(json.loads(d.coterie('trace', '--crash', '--json').stdout),
+       {'report': ['signal 11 \ufffd'], 'events': [{'monotonic_ns': 1000000002, 'event': 'last'}]})

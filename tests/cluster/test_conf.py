@@ -179,6 +179,15 @@ def the_installed_file_is_read_once(c):
 
 
 @test(timeout=120)
+def json_is_not_mixed_with_text(c):
+    draft = installed(c)[1].replace('name: node3', 'name: third')
+    eq(run(c, draft, 'apply', DRAFT, '--dry-run', '--json').stdout.split(),
+       ['{', '"changed":', 'true', '}'])
+    done = run(c, installed(c)[1], 'put', DRAFT, '--json')
+    eq((done.returncode, done.stdout), (0, ''))
+
+
+@test(timeout=120)
 def applied_everywhere(c):
     before = installed(c)
     done = run(c, before[1].replace('name: node3', 'name: third'), 'apply', DRAFT, node=2)

@@ -28,8 +28,7 @@ static int put(const struct cli *cli, const struct where *w, const struct conf_c
         g_autofree char *mistake = conf_keys_mistake(running, &next->conf);
         if (mistake)
                 (void)cli_fail(cli, 0, "warning: %s", mistake);
-        (void)printf("%s%s has version %" PRIu64 " now; `coterie cluster conf apply` installs and reloads it\n", change, w->tree, next->conf.version);
-        return 0;
+        return cli_done(cli, "%s%s has version %" PRIu64 " now; `coterie cluster conf apply` installs and reloads it", change, w->tree, next->conf.version);
 }
 
 int cluster_conf_put(struct cli *cli) {

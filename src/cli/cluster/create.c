@@ -99,6 +99,11 @@ static char *await_founded(const struct host *h, const char *cluster) {
 }
 
 static void describe(const struct host *h, const char *conf, const char *key_path) {
+        if (h->cli->json) {
+                json_auto_t *o = json_pack("{s:o?}", "corosync_conf", json_string(conf));
+                cli_print_json(o);
+                return;
+        }
         (void)printf("would write %s:\n\n%s\n", COROSYNC_CONF, conf);
         (void)printf("would %s %s\n", access(key_path, F_OK) == 0 ? "keep" : "create", key_path);
         (void)printf("would %s %s\n",

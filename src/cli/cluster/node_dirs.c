@@ -67,10 +67,10 @@ static int move(const struct dirs *d, const char *from, const char *to) {
                         "cannot move %s/%s to %s/%s: %s; move it, and run the command again",
                         d->path, from, d->path, to, strerror(error));
         }
-        (void)printf("moved %s/%s to %s/%s; remove the symlink at the old name once the node uses "
-                     "the new one\n",
-                     d->path, from, d->path, to);
-        return 0;
+        return cli_done(d->cli,
+                        "moved %s/%s to %s/%s; remove the symlink at the old name once the node "
+                        "uses the new one",
+                        d->path, from, d->path, to);
 }
 
 /* What an earlier rename left must not give one node the files of another. */
