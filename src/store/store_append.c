@@ -65,13 +65,15 @@ static enum placement place_payload(struct sqlite_store *s, const struct store_r
         if (r->changes->n == 0 || (r->op->kind == OP_WRITE && !size_after(r->changes, r->op->write.ino, &size)))
                 return PLACE_INLINE;
         (void)pthread_mutex_lock(&s->lock);
-        bool bulk = s->level != LEVEL_FILE && burst_is_on(&s->burst, s->record_max); /* level file would flush twice */
+        bool bulk = s->level != LEVEL_FILE && burst_is_on(&s->burst, s->record_max, r->now_ms); /* level file would flush twice */
         (void)pthread_mutex_unlock(&s->lock);
-        return placement_of(size, p->raw_len, p->len, bulk);
+        return placement_on_append(size, p->raw_len, p->len, bulk);
 }
 
 static errint_t write_content(struct sqlite_store *s, const struct store_record *r, struct oplog_record *rec) {
         const enum placement place = place_payload(s, r);
+        if (place == PLACE_LATER && store_reserve_for_later(s, r->op->payload.len))
+                return 0;
         const struct content_request q = {CONTENT_STREAM_LOG, r->op->payload.data, r->op->payload.len, place == PLACE_EITHER};
         struct oplog_extent *extents = NULL;
         size_t n = 0;

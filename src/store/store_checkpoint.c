@@ -20,8 +20,9 @@ bool store_wants_checkpoint(const struct store *base) {
                 bool too_dead = dead > MAX_OF(64 * MIB, content_live_bytes(s->content) / 4);
                 too_dead |= versions.kept > 0 && dead > content_room_seen(s->content) / 2; /* only stored versions can be pruned */
                 bool short_of_space = !ballast_is_held(s->ballast);
-                bool frees_space = s->want_dead_freed ? dead > 0 || (short_of_space && dirty_any(&s->dirty))
-                                                      : dead > 0 && (short_of_space || s->tight) && !s->no_space;
+                bool may_free = dead > 0 || s->later > 0;
+                bool frees_space = s->want_dead_freed ? may_free || (short_of_space && dirty_any(&s->dirty))
+                                                      : may_free && (short_of_space || s->tight) && !s->no_space;
                 frees_space |= s->compaction.marked && !s->no_space;
                 wants = s->trouble < 0 || frees_space || ((log_full || too_dead || versions.due) && (!s->no_space || used >= s->retry_used));
         }
@@ -365,6 +366,7 @@ static errint_t commit_once(struct sqlite_store *s, struct capture *c) {
 static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
         uint64_t seq = 0;
         errint_t r = make_rewrites(s, c);
+        store_release_later(s, c->later);
         if (r == 0)
                 r = history_write_contents(s->history);
         if (r == 0)

@@ -1,4 +1,5 @@
 /* store_content.c: writes a content to the content file, for an append or a checkpoint. */
+#include "base/hold.h"
 #include "store_private.h"
 
 struct method {
@@ -57,4 +58,19 @@ errint_t store_write_content(struct sqlite_store *s, const struct content_reques
         s->content_new = true;
         (void)pthread_mutex_unlock(&s->lock);
         return 0;
+}
+
+bool store_reserve_for_later(struct sqlite_store *s, uint64_t len) {
+        const struct content_request q = {.stream = CONTENT_STREAM_LOG, .len = len};
+        if (!choose(s, &q).has_room || content_reserve(s->content, len) < 0)
+                return false;
+        HOLD(&s->lock);
+        s->later += len + content_rest_of_unit(len);
+        return true;
+}
+
+void store_release_later(struct sqlite_store *s, uint64_t bytes) {
+        HOLD(&s->lock);
+        content_release(s->content, bytes);
+        s->later -= bytes;
 }

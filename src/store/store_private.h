@@ -122,6 +122,7 @@ struct capture {
         uint64_t tick;   /* what is superseded up to here is not named by this home */
         bool maybe_committed;   /* the home may name the extents that this checkpoint wrote, even if it failed */
         uint64_t content_bytes; /* that it has tried to write to the content file, and that can go nowhere else */
+        uint64_t later;         /* how much of the store's `later` is for this checkpoint */
         bool compacts;          /* it moves packed contents, which would take more room in rows */
         bool bulk;              /* it writes so much anew that packing small contents pays */
         errint_t error; /* capturing failed */
@@ -214,6 +215,7 @@ struct sqlite_store {
         unsigned feature_level;
         struct burst burst;
         uint64_t diverted; /* bytes since the last capture that went to the content file and could have gone to the log */
+        uint64_t later;    /* bytes reserved in the content file for contents that are only in the log: PLACE_LATER */
         enum sync_level level;
         bool direct;
         bool content_new;         /* content was written since the last content flush began */
@@ -307,6 +309,9 @@ struct content_request {
 };
 /* *ret_extents is malloc'ed. An optional content that the file does not take is no error: *ret_n is 0 then. */
 errint_t store_write_content(struct sqlite_store *s, const struct content_request *q, struct oplog_extent **ret_extents, size_t *ret_n);
+/* Keeps room for a content that the next checkpoint will write. False: room is short, so write it now. */
+bool store_reserve_for_later(struct sqlite_store *s, uint64_t len);
+void store_release_later(struct sqlite_store *s, uint64_t bytes); /* of `later` */
 
 /* store_compact.c */
 void store_compact(struct sqlite_store *s); /* after a checkpoint, under home_lock; may make another one due */

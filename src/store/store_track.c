@@ -132,6 +132,9 @@ static void track_whole(struct sqlite_store *s, const struct store_record *r, ui
                 file_push(file_get(s, ino), &p);
                 return;
         }
+        const struct op_payload *payload = &r->op->payload;
+        if (placement_of(payload->raw_len, payload->raw_len, payload->len, false) != PLACE_INLINE)
+                return; /* too large for a row: the checkpoint writes it from memory */
         struct dirty_inode *in = dirty_mark(&s->dirty, ino, DIRTY_CONTENT);
         in->seq = r->pos.seq;
         in->log_offset = (uint32_t)placed->log_offset;

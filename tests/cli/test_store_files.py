@@ -219,3 +219,26 @@ def back_to_0_3_0_and_forward_again(t):
     wanted = tree(old)
     old.stop()
     goes_on(new, 'stop', wanted)
+
+
+@test(timeout=1800)
+def earlier_versions_replay_large_records(t):
+    """They put such contents into the content file, and never had them in a record."""
+    for version in ('0.3.0', '0.4.0'):
+        d = t.daemon()
+        ours, program = d.command, releases.programs(BIN.parent, version) / 'coteried'
+        flushes = d.counters()['content_flushes']
+        for size in (4096, 8193, 32768):
+            with open(d.mnt / str(size), 'wb', 0) as f:
+                f.write(os.urandom(size))
+                os.fsync(f.fileno())
+        eq(d.counters()['content_flushes'], flushes)
+        wanted = tree(d)
+        d.kill()
+        d.command = lambda: [program, *ours()[1:]]
+        eq(tree(d.start()), wanted)
+        d.stop()
+        eq(d.check().returncode, 0)
+        d.command = ours
+        eq(tree(d.start()), wanted)
+        d.stop()

@@ -1,4 +1,5 @@
 """What a write costs on a real ring, in operations and messages."""
+import itertools
 import mmap
 import os
 import time
@@ -18,17 +19,17 @@ def counters(c):
     return {n: c.status(n)['counters'] for n in ALL}
 
 
-def overwrite(path, sync=False):
+def overwrite(path, sync=False, size=1024):
     fd = os.open(path, os.O_WRONLY | os.O_CREAT)
-    os.write(fd, os.urandom(1024))
+    os.write(fd, os.urandom(size))
     if sync:
         os.fsync(fd)
     os.close(fd)
 
 
-def replace(path):
+def replace(path, **how):
     temporary = path.with_name(path.name + '.tmp.1')
-    overwrite(temporary)
+    overwrite(temporary, **how)
     os.rename(temporary, path)
 
 
@@ -81,6 +82,25 @@ def an_overwrite_with_fsync_is_one_round(c):
             at_least(count, COUNT, f'{name} of node {n}')
             at_most(count, COUNT + extra + 2 * BACKGROUND, f'{name} of node {n}')
     c.notes.append(f'{slow} of {COUNT} were slow')
+
+
+@test(timeout=90)
+def a_synced_save_is_one_flush_on_every_member(c):
+    c.wait_primary(ALL, 30, synced=3)
+    path, saves = c.mnt(1) / 'target', 20
+    for save, size in itertools.product((overwrite, replace), (8192, 32768)):
+        for n in ALL:  # ends the burst of an earlier test
+            c.coterie(n, 'sync', '--checkpoint')
+        before = counters(c)
+        for _ in range(saves):
+            save(path, sync=True, size=size)
+        after = counters(c)
+        for n in ALL:
+            log, content, home = (after[n][f'{file}_flushes'] - before[n][f'{file}_flushes']
+                                  for file in ('log', 'content', 'home'))
+            eq((content, home), (0, 0), f'{size} bytes, node {n}')
+            at_least(log, saves, f'{size} bytes, node {n}')
+            at_most(log, saves + BACKGROUND, f'{size} bytes, node {n}')
 
 
 @test(timeout=90)

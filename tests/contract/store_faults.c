@@ -12,8 +12,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LOG_SIZE (64 * KIB)
-
 struct variant {
         const char *name;
         unsigned kinds;
@@ -173,13 +171,13 @@ static int live(struct life *x, bool *ret_hit) {
         return come_back(x, x->nth % 3 == 0, durable, written, end);
 }
 
-static int all_lives(const struct variant *v, enum sync_level level, uint64_t stride) {
+static int all_lives(const struct variant *v, enum sync_level level, uint64_t log_size, uint64_t stride) {
         bool hit = true;
         for (uint64_t nth = 1; hit; nth += stride) {
                 struct life x = {.v = v, .nth = nth, .level = level};
                 x.disk = simdisk_new(&(struct simdisk_config){.seed = nth});
                 rig_init(&x.r, &(struct store_config){
-                                       .path = "d/db", .level = level, .log_size = LOG_SIZE, .boot_id = "1", .disk = simdisk_disk(x.disk)});
+                                       .path = "d/db", .level = level, .log_size = log_size, .boot_id = "1", .disk = simdisk_disk(x.disk)});
                 x.r.random = 77;
                 int bad = live(&x, &hit);
                 rig_done(&x.r);
@@ -296,8 +294,11 @@ int main(int argc, char **argv) {
         printf("full disks: done\n");
         for (size_t i = 0; i < ARRAY_LEN(variants); i++)
                 for (int level = LEVEL_NONE; level <= LEVEL_FILE; level++)
-                        if (all_lives(&variants[i], (enum sync_level)level, full ? 1 : 17) < 0)
+                        if (all_lives(&variants[i], (enum sync_level)level, RIG_SMALL_LOG, full ? 1 : 17) < 0)
                                 return EXIT_FAILURE;
+        for (size_t i = 0; i < ARRAY_LEN(variants); i++)
+                if (all_lives(&variants[i], LEVEL_FILESYSTEM, RIG_LARGE_LOG, full ? 1 : 17) < 0)
+                        return EXIT_FAILURE;
         printf("%" PRIu64 " lives, %" PRIu64 " refusals, %" PRIu64 " stores that failed for good, %" PRIu64 " that waited for room\n",
                lives, refused, failed_for_good, waits);
         return lives > 0 && refused > 0 && failed_for_good > 0 && waits > 0 ? EXIT_SUCCESS : EXIT_FAILURE;

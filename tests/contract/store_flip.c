@@ -311,7 +311,9 @@ static int replay_beside_damage(uint64_t seed) {
                                             .disk = simdisk_disk(disk), .feature_level = FEATURE_LEVEL_NEWEST});
         r.random = seed;
         rig_bytes(&r, bytes, sizeof(bytes));
-        POST(rig_open(&r) == 0 && rig_create(&r, "a", S_IFREG | 0644) == 0 && rig_replace(&r, "a", bytes, sizeof(bytes)) == 0);
+        POST(rig_open(&r) == 0 && rig_create(&r, "a", S_IFREG | 0644) == 0);
+        /* The first write begins a burst, so that the second goes to the content file. */
+        POST(rig_replace(&r, "a", bytes + (sizeof(bytes) / 2), sizeof(bytes) / 2) == 0 && rig_replace(&r, "a", bytes, sizeof(bytes)) == 0);
         if (seed % 5 < 2)
                 POST(rig_truncate(&r, "a", 3 * BLOB_CHUNK) == 0);
         if (seed % 7 < 3)

@@ -196,7 +196,7 @@ static int live(uint64_t seed) {
         int bad = 0;
         x.disk = simdisk_new(&(struct simdisk_config){.capacity = RIG_SMALL_DISK, .seed = seed, .sector = seed % 3 ? 512 : 4096});
         rig_init(&x.r, &(struct store_config){.path = "d/db",
-                                              .log_size = 64 * KIB,
+                                              .log_size = RIG_LOG_SIZE(seed),
                                               .feature_level = RIG_FEATURE_LEVEL(seed),
                                               .boot_id = x.boot_id,
                                               .disk = simdisk_disk(x.disk)});

@@ -16,8 +16,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LOG_SIZE (64 * KIB)
-
 /* What was told, and when: position in the disk's journal -> operation. */
 struct told {
         uint64_t at, durable, written, epoch_floor;
@@ -52,7 +50,7 @@ static void run_begin(struct run *x, enum sync_level level, uint64_t seed, const
         x->told = g_array_new(FALSE, FALSE, sizeof(struct told));
         rig_init(&x->r, &(struct store_config){.path = "d/db",
                                                .level = level,
-                                               .log_size = LOG_SIZE,
+                                               .log_size = RIG_LOG_SIZE(seed),
                                                .feature_level = RIG_FEATURE_LEVEL(seed),
                                                .history = true,
                                                .boot_id = "1",

@@ -10,6 +10,9 @@
 
 /* For disks that are copied by the thousand: never full, but the content file grows by an eighth of this, not by 4 MiB of zeros. */
 #define RIG_SMALL_DISK (2 * MIB)
+#define RIG_SMALL_LOG (64 * KIB)
+#define RIG_LARGE_LOG (256 * KIB) /* its records also take contents of 4 KiB or more */
+#define RIG_LOG_SIZE(seed) ((seed) % 7 >= 5 ? RIG_LARGE_LOG : RIG_SMALL_LOG)
 
 /* Half of the seeds run at the newest feature level, whose log has stamps. */
 #define RIG_FEATURE_LEVEL(seed) (((seed) + 1) / 2 % 2 ? FEATURE_LEVEL_NEWEST : 0)

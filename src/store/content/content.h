@@ -10,7 +10,7 @@
 #include "oplog/oplog.h"
 
 #define CONTENT_UNIT 4096u
-#define CONTENT_THRESHOLD 4096u /* stored size from which a content always goes here; placement.h has the rules */
+#define CONTENT_THRESHOLD 4096u /* stored size from which a checkpoint leaves a content here; placement.h has the rules */
 #define CONTENT_PACK_MAX (64 * KIB) /* above it, padding costs less than 7 % */
 
 static inline uint32_t content_rest_of_unit(uint64_t offset) { return (CONTENT_UNIT - offset % CONTENT_UNIT) % CONTENT_UNIT; }

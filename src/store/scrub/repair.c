@@ -165,7 +165,8 @@ static void take_files(struct sqlite_store *s, struct sqlite_store *n) {
         SWAP(s->log, n->log);
         SWAP(s->files, n->files);
         dirty_done(&s->dirty);
-        content_release(s->content, s->compaction.reserved);
+        content_release(s->content, s->compaction.reserved + s->later);
+        s->later = s->capture.later = 0;
         s->compaction = (struct compaction){0};
         s->half = n->half;
         s->tick = MAX_OF(s->tick, n->tick);

@@ -67,8 +67,79 @@ static void raise_level(struct rig *r) {
         ck_assert_uint_eq(state_feature_level(&r->state), 2);
 }
 
+/* What follows goes straight to the content file. */
+static void begin_burst(void) {
+        burst_add(&store()->burst, 64 * KIB, 0);
+}
+
+static void save(const char *name, size_t size) {
+        bed_file(&bed, name, size);
+        OK(rig_barrier(&bed.r));
+}
+
+static const size_t saved_sizes[] = {4 * KIB, (8 * KIB) + 1, 32 * KIB};
+
+/* Each size at the levels none, filesystem and file. */
+START_TEST(a_synced_save_stays_in_the_log) {
+        const size_t size = saved_sizes[_i / 3];
+        begin_at(2, (enum sync_level)(_i % 3));
+        save("large", (32 * KIB) + 1);
+        ck_assert_uint_eq(files_in_extents(), 1);
+        const uint64_t flushes = metric(METRIC_CONTENT_FLUSHES);
+        for (unsigned i = 0; i < 20; i++)
+                save(name_of(i % 10), size);
+        ck_assert_uint_eq(metric(METRIC_CONTENT_FLUSHES), flushes);
+        if (_i % 2)
+                bed_reopen(&bed);
+        OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
+        ck_assert_uint_eq(files_in_extents(), 11); /* none is in a row */
+        ck_assert_uint_eq(store()->later, 0);
+        bed_reopen(&bed);
+}
+END_TEST
+
+/* Whatever is accepted fits into the content file, although another program fills the disk. */
+START_TEST(a_save_in_the_log_keeps_its_room) {
+        begin_at((unsigned)_i, LEVEL_FILESYSTEM);
+        const struct store_ops *ops = bed.r.store->ops;
+        const size_t size = (4 * KIB) + 1;
+        simdisk_set_capacity(bed.disk, simdisk_used(bed.disk) + (2 * MIB));
+        save("first", size);
+        simdisk_set_capacity(bed.disk, simdisk_used(bed.disk));
+        const uint64_t room = content_file_size(store()->content);
+        unsigned n = 0;
+        for (; ops->reserve(bed.r.store, size, false) == 0; n++) {
+                ck_assert_uint_lt(n * size, room);
+                save(name_of(n), size);
+                ops->release(bed.r.store, size);
+        }
+        ck_assert_uint_gt(n, 10);
+        ck_assert(ops->wants_checkpoint(bed.r.store));
+        simdisk_set_capacity(bed.disk, simdisk_used(bed.disk) + (128 * KIB)); /* for the rows */
+        OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
+        ck_assert(ballast_is_whole(store()->ballast));
+        ck_assert_uint_eq(content_file_size(store()->content), room);
+        ck_assert_uint_eq(files_in_extents(), n + 1);
+        bed_reopen(&bed);
+}
+END_TEST
+
+START_TEST(a_pause_ends_a_burst) {
+        struct burst b = {0};
+        for (unsigned i = 0; i < 100; i++)
+                burst_add(&b, KIB, 1000);
+        ck_assert(burst_is_on(&b, OPLOG_RECORD_MAX, 2000));
+        ck_assert(!burst_is_on(&b, OPLOG_RECORD_MAX, 7000));
+        burst_add(&b, 0, 5000); /* the creation of the next file */
+        ck_assert(!burst_is_on(&b, OPLOG_RECORD_MAX, 7000));
+        burst_add(&b, KIB, 7000);
+        ck_assert(!burst_is_on(&b, OPLOG_RECORD_MAX, 7000));
+}
+END_TEST
+
 START_TEST(padding_is_written_once_per_barrier) {
         begin_at(2, LEVEL_FILESYSTEM);
+        begin_burst();
         uint64_t before = metric(METRIC_CONTENT_BYTES);
         write_files(100, 4097);
         ck_assert_uint_eq(metric(METRIC_CONTENT_BYTES) - before, 101 * (uint64_t)CONTENT_UNIT);
@@ -82,8 +153,8 @@ START_TEST(a_trickle_without_barriers_is_no_burst) {
                 burst_add(&slow, KIB, i * 1000);
                 burst_add(&fast, KIB, i * 100);
         }
-        ck_assert(!burst_is_on(&slow, OPLOG_RECORD_MAX));
-        ck_assert(burst_is_on(&fast, OPLOG_RECORD_MAX));
+        ck_assert(!burst_is_on(&slow, OPLOG_RECORD_MAX, 100000));
+        ck_assert(burst_is_on(&fast, OPLOG_RECORD_MAX, 10000));
 }
 END_TEST
 
@@ -186,6 +257,7 @@ START_TEST(a_takeover_packs_as_its_feature_level_allows) {
                                                 .disk = simdisk_disk(bed.disk)});
         OK(rig_open(&other));
         raise_level(&bed.r);
+        begin_burst();
         uint8_t data[5000];
         for (unsigned i = 0; i < 80; i++) {
                 size_t len = i < 40 ? sizeof(data) : SMALL;
@@ -213,6 +285,7 @@ END_TEST
 
 START_TEST(a_unit_is_free_when_its_last_content_is) {
         begin_at(2, LEVEL_FILESYSTEM);
+        begin_burst();
         write_files(8, 6144); /* two to three units */
         for (unsigned i = 0; i < 8; i += 2)
                 OK(rig_unlink(&bed.r, name_of(i)));
@@ -419,6 +492,7 @@ END_TEST
 /* A cut record's content may lie in a unit that an earlier record keeps in use. */
 START_TEST(the_copy_of_a_cut_has_the_shared_unit) {
         begin_at(2, LEVEL_FILESYSTEM);
+        begin_burst();
         write_files(2, 5000);
         uint8_t written[5000];
         uint8_t saved[sizeof(written)];
@@ -437,6 +511,9 @@ static Suite *suite_pack(void) {
         Suite *s = suite_create("pack");
         TCase *t = tcase_create("all");
         tcase_add_checked_fixture(t, NULL, end);
+        tcase_add_loop_test(t, a_synced_save_stays_in_the_log, 0, 9);
+        tcase_add_loop_test(t, a_save_in_the_log_keeps_its_room, 1, 3);
+        tcase_add_test(t, a_pause_ends_a_burst);
         tcase_add_test(t, padding_is_written_once_per_barrier);
         tcase_add_test(t, small_files_are_packed_only_in_a_burst);
         tcase_add_test(t, a_trickle_without_barriers_is_no_burst);
