@@ -144,6 +144,20 @@ def git_pull(t):
 
 
 @test
+def a_package_upgrade(t):
+    d = t.daemon()
+    dpkg = f'dpkg --force-all --log=/dev/null --admindir=$T/dpkg --instdir={d.mnt} -i '
+    for v in 1, 2:
+        shell(d, f'mkdir -p $T/dpkg $T/p{v}/DEBIAN $T/p{v}/app; cd $T/p{v}; touch ../dpkg/status; '
+                 f'echo {v} | tee app/conf app/plain >app/only{v}; echo 1 >app/same; '
+                 'printf "/app/conf\\n/app/same\\n" >DEBIAN/conffiles; '
+                 f'printf "Package: p\\nVersion: {v}\\nArchitecture: all\\nMaintainer: a\\n'
+                 f'Description: a\\n" >DEBIAN/control; dpkg-deb -Znone -b . ../p{v}.deb')
+    shell(d, dpkg + '$T/p1.deb')
+    undoes(d, dpkg + '$T/p2.deb', 'app', 'dpkg')
+
+
+@test
 def an_editors_session(t):
     d = t.daemon()
     shell(d, 'mkdir app; echo 1 >app/conf')

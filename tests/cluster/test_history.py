@@ -1,7 +1,9 @@
 """The history in a cluster: every node has its own, and says where it has gaps."""
+import os
 import shutil
 import subprocess
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import eq, test
@@ -46,6 +48,33 @@ def any_node_reverts_what_another_deleted(c):
     c.coterie(3, 'revert', '/mnt/app', '--to', good)
     for n in ALL:
         eq(difference(state(c.mnt(n) / 'app'), wanted), '', 'node %d' % n)
+
+
+@test(timeout=240)
+def undo_tells_two_nodes_that_write_at_once_apart(c):
+    (c.mnt(1) / 'both').mkdir()
+    script = ('mkdir -p /tmp/s/$0; for i in $(seq 40); do echo 1 | tee /tmp/s/$0/f$i >/tmp/s/$0$i; '
+              'done; rsync -r /tmp/s/$0* /mnt/both')
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda n: c.run(n, 'sh', '-ec', script, str(n)), (1, 2)))
+    said = c.coterie(3, 'undo', '/mnt/both', '--yes').stdout
+    left = os.listdir(c.mnt(1) / 'both')
+    eq((len(left), len({name[0] for name in left})), (41, 1), said)
+    assert f'on node node{3 - int(left[0][0])} with rsync' in said, said
+
+
+@test(timeout=240)
+def undo_says_that_it_cannot_see_the_process(c):
+    for n, script in enumerate(('rm -r sub', 'mv a a~; echo 2 >a; rm a~', 'sed -i s/1/2/ a')):
+        top = c.mnt(1) / f'unseen{n}'
+        (top / 'sub').mkdir(parents=True)
+        for name in 'sub/b', 'sub/c', 'a':
+            (top / name).write_text('1\n')
+        before = state(top)
+        subprocess.run(['sh', '-ec', script], cwd=top, check=True)
+        said = c.coterie(2, 'undo', f'/mnt/{top.name}', '--yes').stdout
+        assert 'could not see the process' in said, said
+        eq(state(top), before, script)
 
 
 @test(timeout=240)

@@ -7,7 +7,8 @@
 #include <sys/stat.h>
 
 /* The pauses that end a change. The short one is for a process that has only written files in
- * place, which is all that a shell does itself. The long one outlasts the loss of a node. */
+ * place, which is all that a shell does itself, and for processes that the daemon cannot see. The
+ * long one outlasts the loss of a node. */
 #define SHORT_PAUSE_NS INT64_C(1000000000)
 #define LONG_PAUSE_NS  (30 * SHORT_PAUSE_NS)
 
@@ -125,12 +126,25 @@ static void separate_reuse(struct row *previous, struct row *row) {
         v->step_back--;
 }
 
+/* `life`: the rows of a file from its creation to its end. Where the process is unknown, only the
+ * renames show that one command has made them. `ends`: path -> its last row. */
+static bool is_passing(const GPtrArray *life, GHashTable *ends) {
+        const struct row *first = life->pdata[0], *last = life->pdata[life->len - 1];
+
+        return last->after.mode == 0 &&
+               (pid_of(last) != 0 || is_rename(first) ||
+                (is_rename(last) && g_hash_table_lookup(ends, last->path) == last));
+}
+
 /* Finds the temporary files, lock files and backups: a process makes them, and removes them or
  * renames them before anybody else changes them. */
 static void find_passing(struct grouper *g, const GPtrArray *rows) {
         g_autoptr(GHashTable) lives = g_hash_table_new_full(g_str_hash, g_str_equal, NULL,
                                                             (GDestroyNotify)g_ptr_array_unref);
+        g_autoptr(GHashTable) ends = g_hash_table_new(g_str_hash, g_str_equal);
 
+        for (guint i = 0; i < rows->len; i++)
+                g_hash_table_insert(ends, (char *)((struct row *)rows->pdata[i])->path, rows->pdata[i]);
         for (guint i = 0; i < rows->len; i++) {
                 struct row *row = rows->pdata[i];
                 if (row->version.was.mode == 0 && strcmp(row->path, g->top) != 0)
@@ -140,9 +154,9 @@ static void find_passing(struct grouper *g, const GPtrArray *rows) {
                         continue;
                 g_ptr_array_add(life, row);
                 const bool own = same_process(life->pdata[0], row);
-                for (guint k = 0; own && row->after.mode == 0 && k < life->len; k++) {
+                for (guint k = 0, n = own && is_passing(life, ends) ? life->len : 0; k < n; k++) {
                         g_hash_table_add(g->passing, life->pdata[k]);
-                        if (k > 0 && k + 1 < life->len)
+                        if (k > 0 && k + 1 < n)
                                 separate_reuse(life->pdata[k - 1], life->pdata[k]);
                 }
                 if (!own || row->after.mode == 0)
@@ -226,16 +240,16 @@ static bool destroys(const struct piece *p, const struct row *row) {
 
         return g_hash_table_contains(p->saved, row->path) && !p->in_git &&
                v->what & (VERSION_CONTENT | VERSION_REPLACED | VERSION_DELETED) &&
-               !(v->what & VERSION_MOVED_OUT) && (v->was.size > 0 || !has_created(p, row->path));
+               (!(v->what & VERSION_MOVED_OUT) || pid_of(row) == 0) && (v->was.size > 0 || !has_created(p, row->path));
 }
 
 static bool has_paused(const struct piece *p, const struct row *row) {
         const struct row *last = last_of(p);
-        const bool like_a_shell = p->in_place && is_in_place(row);
+        const bool is_short = (p->in_place && is_in_place(row)) || pid_of(row) == 0;
 
         return position_cmp(last->version.at.pos, row->version.at.pos) != 0 &&
                (row->version.what & VERSION_CAUGHT_UP ||
-                ns_between(last, row) > (like_a_shell ? SHORT_PAUSE_NS : LONG_PAUSE_NS));
+                ns_between(last, row) > (is_short ? SHORT_PAUSE_NS : LONG_PAUSE_NS));
 }
 
 /* A save begins with its temporary file, or with the copy that an editor makes as a backup. */

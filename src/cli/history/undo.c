@@ -81,6 +81,9 @@ static void describe(const struct recent *r, const struct user_change *c) {
         if (c->processes > 1)
                 (void)fprintf(out, " (%u processes)", c->processes);
         (void)fputs(".\n", out);
+        if (c->last->version.caller.pid == 0)
+                (void)fputs("The daemon could not see the process, so commands that followed each "
+                            "other within a second may count as one.\n", out);
         if (row_changes_nothing(newest) && position_cmp(newest->version.at.pos, c->last->version.at.pos) > 0)
                 (void)fputs("Later saves have changed nothing.\n", out);
         if (g_hash_table_size(c->paths) > 1 && (c->continues || follows_pruned(r, c)))
