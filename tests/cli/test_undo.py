@@ -263,7 +263,8 @@ def asks_first(t):
     shell(d, 'mkdir app; echo 1 >"app/it\'s"; sed -i s/1/2/ app/it*')
     for words, status in ((), 2), (('--dry-run',), 0):
         done = d.coterie('undo', conf, *words, check=False)
-        eq((done.returncode, '--yes' in done.stderr, conf.read_text()), (status, status == 2, '2\n'))
+        eq((done.returncode, '--yes' in done.stderr), (status, status == 2))
+        eq(conf.read_text(), '2\n')
         assert 'with sed' in done.stdout and "replace /app/it's" in done.stdout, done.stdout
     eq(json.loads(d.coterie('undo', conf, '--dry-run', '--json').stdout)['changed'], True)
     asked = on_terminal(d, 'undo', conf)
@@ -288,6 +289,8 @@ def says_what_it_cannot_know(t):
         done = d.coterie('undo', d.mnt / path, '--yes', check=False)
         eq((done.returncode, words in done.stderr, state(d.mnt)), (status, True, before), done)
     refused('app/link', 2, f'give {d.mnt}/app/a')
+    shell(d, 'mkdir old; mv old new; echo 1 >new/later')
+    refused('old', 1, 'new/later was also changed')
     refused('none', 1, 'does not exist')
     shell(d, 'echo secret | tee app/key; coterie history forget app/key')
     refused('app', 1, 'pruned, forgotten')

@@ -56,7 +56,7 @@ def undo_tells_two_nodes_that_write_at_once_apart(c):
     script = ('mkdir -p /tmp/s/$0; for i in $(seq 40); do echo 1 | tee /tmp/s/$0/f$i >/tmp/s/$0$i; '
               'done; rsync -r /tmp/s/$0* /mnt/both')
     with ThreadPoolExecutor() as pool:
-        list(pool.map(lambda n: c.run(n, 'sh', '-ec', script, str(n)), (1, 2)))
+        list(pool.map(lambda n: c.inside(n, 'sh', '-ec', script, str(n)), (1, 2)))
     said = c.coterie(3, 'undo', '/mnt/both', '--yes').stdout
     left = os.listdir(c.mnt(1) / 'both')
     eq((len(left), len({name[0] for name in left})), (41, 1), said)
@@ -108,6 +108,7 @@ def a_node_that_was_away_says_so(c):
     eq([(v['change'], v['away']) for v in found['versions']], [('deleted', True)])
     eq(len(found['gaps']), 1)
     eq('this node was offline' in c.coterie(3, 'history', '/mnt/away').stdout, True)
+    refused(c.coterie(3, 'undo', '/mnt/away', '--yes', check=False), 1, 'this node was offline')
     for words in (['show', '/mnt/away/conf', '--at'], ['diff', '/mnt/away', '--from'],
                   ['revert', '/mnt/away', '--to']):
         refused(c.coterie(3, *words, between, check=False), 1, 'this node was offline')

@@ -43,7 +43,8 @@ static void put_unfinished(struct query *q, const struct history_path *p) {
                 if (history_temporary_before(&p->versions[i]).seq < before.seq)
                         before = history_temporary_before(&p->versions[i]);
         if (before.seq < at.seq)
-                query_put_mark(q, HISTORY_UNFINISHED, p->path, (struct history_mark){.pos = before});
+                query_put_mark(q, HISTORY_UNFINISHED, p->path,
+                               (struct history_mark){.pos = before});
 }
 
 void history_answer_unfinished(const struct history_sources *s, struct ctl_call *c) {

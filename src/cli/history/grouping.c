@@ -144,7 +144,8 @@ static void find_passing(struct grouper *g, const GPtrArray *rows) {
         g_autoptr(GHashTable) ends = g_hash_table_new(g_str_hash, g_str_equal);
 
         for (guint i = 0; i < rows->len; i++)
-                g_hash_table_insert(ends, (char *)((struct row *)rows->pdata[i])->path, rows->pdata[i]);
+                g_hash_table_insert(ends, (char *)((struct row *)rows->pdata[i])->path,
+                                    rows->pdata[i]);
         for (guint i = 0; i < rows->len; i++) {
                 struct row *row = rows->pdata[i];
                 if (row->version.was.mode == 0 && strcmp(row->path, g->top) != 0)
@@ -240,7 +241,8 @@ static bool destroys(const struct piece *p, const struct row *row) {
 
         return g_hash_table_contains(p->saved, row->path) && !p->in_git &&
                v->what & (VERSION_CONTENT | VERSION_REPLACED | VERSION_DELETED) &&
-               (!(v->what & VERSION_MOVED_OUT) || pid_of(row) == 0) && (v->was.size > 0 || !has_created(p, row->path));
+               (!(v->what & VERSION_MOVED_OUT) || pid_of(row) == 0) &&
+               (v->was.size > 0 || !has_created(p, row->path));
 }
 
 static bool has_paused(const struct piece *p, const struct row *row) {
@@ -336,7 +338,8 @@ static unsigned closeness(const struct piece *writer, const struct piece *helper
         unsigned best = 0;
 
         for (guint i = 0; i < writer->rows->len; i++)
-                g_hash_table_add(used, g_path_get_dirname(((struct row *)writer->rows->pdata[i])->path));
+                g_hash_table_add(used,
+                                 g_path_get_dirname(((struct row *)writer->rows->pdata[i])->path));
         for (guint i = 0; i < helper->rows->len; i++) {
                 const struct row *row = helper->rows->pdata[i];
                 g_autofree char *directory = g_path_get_dirname(row->path);
@@ -365,7 +368,8 @@ static const struct piece *find_writer(const GPtrArray *writers, const struct pi
 
         for (guint i = 0; writers && i < writers->len; i++) {
                 const struct piece *w = writers->pdata[i];
-                if (may_follow(w, helper) && (!next || pid_of(first_of(w)) < pid_of(first_of(next))))
+                if (may_follow(w, helper) &&
+                    (!next || pid_of(first_of(w)) < pid_of(first_of(next))))
                         next = w;
         }
         for (guint i = 0; next && i < writers->len; i++) {
@@ -384,7 +388,7 @@ static bool stands_alone(const struct piece *p) {
         const struct history_version *v = &first_of(p)->version;
 
         return v->what & VERSION_CAUGHT_UP || v->caller.pid == 0 ||
-               strncmp(v->caller.program, "coterie", LIMIT_PROGRAM) == 0;
+               memcmp(v->caller.program, "coterie", sizeof("coterie")) == 0;
 }
 
 /* --- changes */
@@ -395,11 +399,12 @@ static void change_free(void *change) {
 }
 
 /* `c` is NULL for a change of its own. */
-static void assign(const struct grouper *g, struct grouping *ret, struct piece *p, struct user_change *c) {
+static void assign(const struct grouper *g, struct grouping *ret, struct piece *p,
+                   struct user_change *c) {
         if (!c) {
                 c = NEW(struct user_change);
                 *c = (struct user_change){.paths = g_hash_table_new(g_str_hash, g_str_equal),
-                                     .before = last_of(p)->version.at.pos};
+                                          .before = last_of(p)->version.at.pos};
                 g_ptr_array_add(ret->changes, c);
         }
         p->change = c;

@@ -38,7 +38,15 @@ static gboolean is_within(void *path, void *row, void *top) {
         return history_path_within(path, top);
 }
 
-/* `others`: the names outside the user's path whose rows count too. */
+static bool is_within_any(const char *path, GHashTable *tops) {
+        g_autofree char *above = g_strdup(path);
+
+        while (above[0] && !g_hash_table_contains(tops, above))
+                *strrchr(above, '/') = '\0';
+        return above[0] != '\0';
+}
+
+/* `others`: the paths outside the user's whose rows count too. */
 static void group(struct recent *r, GHashTable *others, unsigned n) {
         forget_changes(r);
         r->rows = g_ptr_array_new();
@@ -46,8 +54,7 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
         for (guint i = 0; i < r->listing.versions->len; i++) {
                 struct row *row = &g_array_index(r->listing.versions, struct row, i);
                 if (!history_excludes(r->listing.session->exclude, row->path) &&
-                    (history_path_within(row->path, r->path) ||
-                     g_hash_table_contains(others, row->path)))
+                    (history_path_within(row->path, r->path) || is_within_any(row->path, others)))
                         g_ptr_array_add(r->rows, row);
         }
         r->grouping = grouping_make(r->rows, r->path);
@@ -92,7 +99,7 @@ int recent_read(struct recent *r, unsigned n) {
                 if (exit == 0)
                         group(r, others, n);
         } while (exit == 0 && add_other_names(r, others));
-        strcpy(s->path, r->path); /* it has only been shortened */
+        memcpy(s->path, r->path, strlen(r->path) + 1); /* it has only been shortened */
         s->lost = (struct history_mark){0}; /* a comparison says again if that concerns it */
         return exit;
 }
@@ -120,6 +127,19 @@ static const struct row *main_row(const struct recent *r, const struct user_chan
         return best;
 }
 
+/* A rename counts once. */
+static unsigned count_paths(const struct user_change *c) {
+        unsigned n = 0;
+        GHashTableIter all;
+
+        g_hash_table_iter_init(&all, c->paths);
+        for (void *row; g_hash_table_iter_next(&all, NULL, &row);) {
+                g_autofree char *source = row_source(row);
+                n += !source || !g_hash_table_contains(c->paths, source);
+        }
+        return MAX_OF(n, 1u);
+}
+
 char *recent_change_text(const struct recent *r, const struct user_change *c) {
         const struct session *s = r->listing.session;
         const struct row *row = main_row(r, c);
@@ -130,7 +150,7 @@ char *recent_change_text(const struct recent *r, const struct user_change *c) {
         shown.temporary = row->temporary || (other && !g_hash_table_contains(c->paths, other));
         g_autofree char *change = row_change_text(s, &shown);
         cleanup_free char *path = session_shown(s, row->path), *what = cli_shown(change);
-        const unsigned more = g_hash_table_size(c->paths) - (other && !shown.temporary ? 2 : 1);
+        const unsigned more = count_paths(c) - 1;
         GString *text = g_string_new(NULL);
         g_string_printf(text, "%s %s %s", mark_text(c->last->version.at, mark), path, what);
         if (more > 0)

@@ -83,8 +83,10 @@ static void describe(const struct recent *r, const struct user_change *c) {
         (void)fputs(".\n", out);
         if (c->last->version.caller.pid == 0)
                 (void)fputs("The daemon could not see the process, so commands that followed each "
-                            "other within a second may count as one.\n", out);
-        if (row_changes_nothing(newest) && position_cmp(newest->version.at.pos, c->last->version.at.pos) > 0)
+                            "other within a second may count as one.\n",
+                            out);
+        if (row_changes_nothing(newest) &&
+            position_cmp(newest->version.at.pos, c->last->version.at.pos) > 0)
                 (void)fputs("Later saves have changed nothing.\n", out);
         if (g_hash_table_size(c->paths) > 1 && (c->continues || follows_pruned(r, c)))
                 (void)fprintf(out, "It may be the end of a larger change; for earlier ones: %s\n",
