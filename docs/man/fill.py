@@ -8,6 +8,8 @@ import re
 import subprocess
 import sys
 
+EXAMPLE_WIDTH = 62
+
 
 def ask(bin_dir, program, *argv):
     return subprocess.run(['%s/%s' % (bin_dir, program), *argv], check=True, capture_output=True, text=True).stdout
@@ -22,12 +24,35 @@ def guard(line):
     return '\\&' + line if line[:1] in ('.', "'") else line
 
 
-def literal(lines):
-    return ['.Bd -literal -compact', *(guard(escape(line[2:])) for line in lines), '.Ed']
+def examples(lines: list[str]) -> list[str]:
+    """Commands stay as they are, except that backslashes break them to fit a page of 80 columns."""
+    out = ['.Bd -literal']
+    for line in lines:
+        parts: list[str] = []
+        for word in re.findall(r"""(?:'[^']*'|"[^"]*"|\S)+""", line):
+            if parts and len(parts[-1]) + len(word) < EXAMPLE_WIDTH:
+                parts[-1] += ' ' + word
+            else:
+                parts.append('    ' + word if parts else word)
+        out += [guard(escape(part)) for part in ' \\\n'.join(parts).split('\n')]
+    return out + ['.Ed']
+
+
+def table(lines: list[str]) -> list[str]:
+    """The rows of options and subcommands as a list, which man wraps to its width."""
+    out = ['.Bl -tag -width 20n -compact']
+    for line in lines:
+        row = re.fullmatch(r'  (  )?(\S+(?: \S+)*)(?:  +(.*))?', line)
+        if row:
+            out.append('.It No "%s\\&%s"' % ('\\ \\ ' if row[1] else '', escape(row[2])))
+        text = row[3] if row else line.strip()
+        if text:
+            out.append(guard(escape(text)))
+    return out + ['.El']
 
 
 def blocks(text):
-    """Indented lines stay as they are; the others are text."""
+    """Indented lines are a table; the others are text."""
     out, held = [], []
     for line in text.rstrip('\n').split('\n') + ['']:
         if line.startswith('  '):
@@ -36,7 +61,7 @@ def blocks(text):
             held.append(line)
             continue
         if held:
-            out += literal(held) + (['.Pp'] if line else [])
+            out += table(held) + (['.Pp'] if line else [])
             held = []
         if line:
             out.append(guard(escape(line)))
@@ -58,9 +83,10 @@ def commands(bin_dir):
         usage, summary = re.sub(r'\n +', ' ', head).split('\n')
         arguments = usage.split(' ', 3)[3] if usage.count(' ') > 2 else ''
         out += ['.It Ic %s%s' % (name, ' No ' + escape(arguments) if arguments.strip() else ''), escape(summary[:1].upper() + summary[1:]) + '.']
-        more = blocks(text.strip('\n'))
-        if more:
-            out += ([] if more[0] == '.Pp' else ['.Pp']) + more
+        text, _, commands = text.strip('\n').rpartition('\n\n')
+        if text:
+            out += ['.Pp', *blocks(text)]
+        out += examples(commands.split('\n'))
     return out + ['.El']
 
 

@@ -18,17 +18,26 @@ const struct command_group command_groups[] = {
 
 const struct cli_command command_coterie = {
         .operands = "[COMMAND…]",
-        .help = "In every command, -- ends the options.\n\n"
-                "exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum, 5 condition failed,\n"
+        .help = "These options, except --version, may also follow the command. In every command, -- ends the options.\n\n"
+                "exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum, 5 condition failed, "
                 "6 dump of a damaged database",
-        .options = OPTIONS(OPTION("--run-dir DIRECTORY", "the daemon's run directory ($COTERIE_RUN_DIR, your own, or /run/coterie)"),
+        .options = OPTIONS(OPTION("--run-dir DIRECTORY", "the daemon's run directory ($COTERIE_RUN_DIR, your own, or /run/coterie)",
+                                  .inherited = true),
                            OPTION("--timeout DURATION", "how long to wait for the daemon to respond", .fallback = "10s",
-                                  DURATION(1000, 86400000, "1s to 24h")),
+                                  DURATION(1000, 86400000, "1s to 24h"), .inherited = true),
                            OPTION_JSON,
-                           OPTION("--help", "show this help; after a command, its arguments and examples", .alias = "-h"),
+                           OPTION("--help", "show this help; after a command, its arguments and examples", .alias = "-h",
+                                  .inherited = true),
                            OPTION("--version", "print the version")),
         .syntax = SYNTAX_WRAPPER | SYNTAX_EMPTY,
 };
+
+const struct cli_command *command_find(const char *name) {
+        FOR_COMMANDS (c)
+                if (strcmp(c->name, name) == 0)
+                        return c;
+        return NULL;
+}
 
 static int version(struct cli *cli) {
         if (cli->json)

@@ -24,10 +24,12 @@ extern const struct command_group command_groups[]; /* ended by one without a ti
                 for (const struct cli_command *const *next = group->commands, *c = *next; (c);     \
                      (c) = *++next)
 
+const struct cli_command *command_find(const char *name); /* NULL if there is none */
+
 int cluster_status(struct cli *cli); /* observe/status.c */
 /* What `cluster enroll` runs for `service adopt`; see service/adopt_node.h. */
 char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *reply);
 
 /* help/help.c */
 void help_print_overview(FILE *f);
-void help_print_command(const struct cli_command *c);
+void help_print_command(const struct arguments *a); /* the page of its subcommand */

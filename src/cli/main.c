@@ -11,13 +11,6 @@
 #include <string.h>
 #include <unistd.h>
 
-static const struct cli_command *find(const char *name) {
-        FOR_COMMANDS (c)
-                if (strcmp(c->name, name) == 0)
-                        return c;
-        return NULL;
-}
-
 static int unknown_command(const struct cli *cli, const char *name) {
         struct nearest near;
         char quoted[96];
@@ -40,28 +33,6 @@ static int finish(const struct cli *cli, int exit) {
         return why && exit == 0 ? cli_fail(cli, CTL_FAILED, "standard output: %s", why) : exit;
 }
 
-static int run(struct cli *cli, const char *name, char **argv) {
-        const struct cli_command *command = find(name);
-        int exit = 0;
-
-        if (!command)
-                return unknown_command(cli, name);
-        g_autofree char *error = arguments_parse(command, argv, &cli->args);
-        cli->command = command->name;
-        cli->json = cli->json || cli->args.json;
-        if (error && command == &command_restore && cli->args.n > 0 && g_file_test(cli->args.words[0], G_FILE_TEST_IS_DIR))
-                exit = cli_fail(cli, CTL_USAGE, "%s; for a repository, use `coterie repo restore`", error);
-        else if (error)
-                exit = cli_fail(cli, CTL_USAGE, "%s", error);
-        else if (cli->args.help)
-                help_print_command(command);
-        else
-                exit = cli->args.command->run(cli);
-        progress_end(); /* where it came to an early one */
-        arguments_done(&cli->args);
-        return finish(cli, exit);
-}
-
 /* The number of one that is closed would go to the next file that is opened, and what we print into that. */
 static void open_standard_files(void) {
         for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
@@ -82,27 +53,61 @@ static const char *default_run_dir(char own[RUN_DIR_MAX + 1]) {
         return access(socket_path, F_OK) == 0 || access(RUN_DIR_SYSTEM, F_OK) < 0 ? own : RUN_DIR_SYSTEM;
 }
 
+static int run_parsed(struct cli *cli, const struct arguments *global) {
+        static char own_run_dir[RUN_DIR_MAX + 1];
+        char why[RESOLVE_WHY];
+
+        cli->run_dir = arg_text(global, "--run-dir") ?: default_run_dir(own_run_dir);
+        cli->run_dir_given = arg_given(global, "--run-dir");
+        cli->timeout_ms = arg_number(global, "--timeout");
+        cli->json = cli->json || cli->args.json;
+        if (resolve_refuses(cli->run_dir, why))
+                return cli_fail(cli, CTL_FAILED, "%s", why);
+        return cli->args.command->run(cli);
+}
+
+/* argv is the command's name and what follows it. */
+static int run(struct cli *cli, struct arguments *global, char **argv) {
+        const struct cli_command *command = command_find(argv[0]);
+        int exit = 0;
+
+        if (!command)
+                return unknown_command(cli, argv[0]);
+        g_autofree char *error = arguments_parse(command, argv + 1, global, &cli->args);
+        cli->command = command->name;
+        if (error && command == &command_restore && cli->args.n > 0 && g_file_test(cli->args.words[0], G_FILE_TEST_IS_DIR))
+                exit = cli_fail(cli, CTL_USAGE, "%s; for a repository, use `coterie repo restore`", error);
+        else if (error)
+                exit = cli_fail(cli, CTL_USAGE, "%s", error);
+        else if (cli->args.help)
+                help_print_command(&cli->args);
+        else
+                exit = run_parsed(cli, global);
+        progress_end(); /* where it came to an early one */
+        arguments_done(&cli->args);
+        return finish(cli, exit);
+}
+
 int main(int argc, char **argv) {
-        char own_run_dir[RUN_DIR_MAX + 1], why[RESOLVE_WHY];
         CLEANUP(arguments_done) struct arguments a = {0};
         struct cli cli = {0};
+        char help_option[] = "--help";
 
         child_init();
         open_standard_files();
-        g_autofree char *error = arguments_parse(&command_coterie, argv + (argc > 0), &a);
+        g_autofree char *error = arguments_parse(&command_coterie, argv + (argc > 0), NULL, &a);
         if (error)
                 return cli_fail(&cli, CTL_USAGE, "%s", error);
-        cli.run_dir = arg_text(&a, "--run-dir") ?: default_run_dir(own_run_dir);
-        cli.run_dir_given = arg_given(&a, "--run-dir");
-        cli.timeout_ms = arg_number(&a, "--timeout");
         cli.json = a.json;
         if (arg_given(&a, "--version"))
                 return finish(&cli, command_version.run(&cli));
         bool help = a.n > 0 && strcmp(a.words[0], "help") == 0;
-        if (help && a.n > 1)
-                return run(&cli, a.words[1], (char *[]){(char[]){"--help"}, NULL});
-        if (a.n > 0 && !help)
-                return resolve_refuses(cli.run_dir, why) ? cli_fail(&cli, CTL_FAILED, "%s", why) : run(&cli, a.words[0], a.words + 1);
+        if (help && a.n > 1) { /* "help cluster add" is "cluster --help add" */
+                a.words[0] = a.words[1];
+                a.words[1] = help_option;
+        }
+        if (a.n > (help ? 1 : 0))
+                return run(&cli, &a, a.words);
         help = help || a.help;
         help_print_overview(help ? stdout : stderr);
         return finish(&cli, help ? 0 : CTL_USAGE);

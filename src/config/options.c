@@ -131,7 +131,7 @@ void options_valid(const struct option_info *info, char *buf, size_t size) {
         case OPTION_DURATION:
                 format_duration(info->min, low, sizeof(low));
                 format_duration(info->max, high, sizeof(high));
-                (void)snprintf(buf, size, "%s to %s", low, high);
+                (void)snprintf(buf, size, info->max == DURATION_NEVER ? "at least %s, or %s" : "%s to %s", low, high);
                 break;
         case OPTION_GROUP:
                 (void)snprintf(buf, size, "a group name or number on this system, or empty");
@@ -450,26 +450,33 @@ errint_t options_reload(const struct options *from, struct options *ret, char re
         return error < 0 ? error : set_all_late(ret, from, reason);
 }
 
-#define HELP_INDENT 19u /* the column of the descriptions */
+static void print_row(int fd, const char *head, const char *text) {
+        cleanup_free char *row = wrap_beside(head, text, wrap_help_width(fd));
+
+        dprintf(fd, "%s\n", row);
+}
 
 void options_usage(int fd) {
-        dprintf(fd, "usage: coteried [--standalone] --db FILE [OPTIONS] MOUNTPOINT\n"
-                    "Mount a Coterie tree; returns when it is ready. Stop it with SIGTERM or `coterie stop`.\n\n"
-                    "  -f, --foreground     stay in the foreground, log to standard error\n"
-                    "      --config FILE    read options from FILE (name = value); the command line overrides them\n"
-                    "      --check-config   only check the options and the file; by itself, the installed file\n"
-                    "      --keep-network   for the unit files: pass the network namespace to the service manager\n"
-                    "      --restart DIR    for package scripts: the same as `coterie --run-dir DIR restart`\n"
-                    "  -o NAME=VALUE,…      options as for mount(8)\n"
-                    "  -h, --help           show this help\n"
-                    "  -V, --version        print the version\n\n"
-                    "Options, as --name-of-option=VALUE, in -o or in the file:\n");
+        print_row(fd, "usage: coteried ", "[--standalone] --db FILE [OPTIONS] MOUNTPOINT");
+        print_row(fd, "", "Mount a Coterie tree; returns when it is ready. Stop it with SIGTERM or `coterie stop`.\n");
+        print_row(fd, "  -f, --foreground     ", "stay in the foreground, log to standard error");
+        print_row(fd, "      --config FILE    ", "read options from FILE (name = value); the command line overrides them");
+        print_row(fd, "      --check-config   ", "only check the options and the file; by itself, the installed file");
+        print_row(fd, "      --keep-network   ", "for the unit files: pass the network namespace to the service manager");
+        print_row(fd, "      --restart DIR    ", "for package scripts: the same as `coterie --run-dir DIR restart`");
+        print_row(fd, "  -o NAME=VALUE,…      ", "options as for mount(8)");
+        print_row(fd, "  -h, --help           ", "show this help");
+        print_row(fd, "  -V, --version        ", "print the version\n");
+        print_row(fd, "", "Options, as --name-of-option=VALUE, in -o or in the file:");
         for (size_t i = 0; i < ARRAY_LEN(table); i++) {
-                char valid[160];
+                char valid[160], head[64], values[256];
                 options_valid(&table[i], valid, sizeof(valid));
-                cleanup_free char *help = wrap_text(table[i].help, HELP_INDENT, HELP_WIDTH);
-                dprintf(fd, "  %-16s %s\n  %-16s (%s%s%s)\n", table[i].name, help, "", valid, table[i].def[0] ? "; default " : "",
-                        table[i].def);
+                (void)snprintf(head, sizeof(head), "  %-16s ", table[i].name);
+                print_row(fd, head, table[i].help);
+                (void)snprintf(head, sizeof(head), "  %-16s ", "");
+                (void)snprintf(values, sizeof(values), "(%s%s%s)", valid, table[i].def[0] ? "; default " : "", table[i].def);
+                print_row(fd, head, values);
         }
-        dprintf(fd, "\nexample:\n  coteried --standalone --db /var/lib/coterie/tree.db /etc/cluster.d\n");
+        cleanup_free char *example = wrap_command("coteried --standalone --db /var/lib/coterie/tree.db /etc/cluster.d", wrap_help_width(fd));
+        dprintf(fd, "\nexample:\n%s\n", example);
 }

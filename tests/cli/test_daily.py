@@ -22,31 +22,11 @@ def script(shell):
 
 
 @test(needs_fuse=False)
-def bash_completes(t):
-    def complete(*words):
-        line = script('bash') + 'COMP_WORDS=(coterie %s); COMP_CWORD=%d; _coterie; printf "%%s\\n" "${COMPREPLY[@]}"' % (
-            ' '.join(w or "''" for w in words), len(words))
-        return subprocess.run(['bash', '-c', line], check=True, capture_output=True, text=True, cwd=t.dir).stdout.split()
-    eq(complete('stat'), ['status'])
-    eq(complete('--run-dir', '/x', 'conf'), ['conflicts'])
-    eq('conflicts' in complete(''), True)
-    eq(complete('conflicts', 'ap'), ['apply'])
-    eq(complete('backup', '--r'), ['--replace'])
-    eq(complete('sync', '--c'), ['--checkpoint'])
-    eq(complete('cluster', '--'), ['--address', '--name', '--dry-run', '--existing-ring', '--ssh', '--yes', '--force',
-                                   '--keep-corosync', '--json', '--if-needed', '--wait', '--db',
-                                   '--help'])  # not what the help names of other programs
-    eq(complete('lock', 'x', '--'), ['--ttl', '--wait', '--help'])
-    (t.dir / 'some-file').write_text('')
-    eq(complete('check', 'some'), ['some-file'])
-
-
-@test(needs_fuse=False)
 def shells_read_their_scripts(t):
     need_program('zsh', 'fish')
     for shell in ('bash', 'zsh', 'fish'):
         text = script(shell)
-        eq(text.count('conflicts') > 0, True)
+        eq(text.count('completion candidates') > 0, True)
         (t.dir / shell).write_text(text)
         done = subprocess.run([shell, '-n', str(t.dir / shell)], capture_output=True, text=True)
         eq((shell, done.returncode, done.stderr), (shell, 0, ''))
@@ -64,8 +44,8 @@ def zsh_and_fish_complete(t):
         done = subprocess.run(['zsh', '-fc', begin + how + 'echo $_comps[coterie]'], capture_output=True, text=True, stdin=subprocess.DEVNULL)
         eq((done.returncode, done.stdout, done.stderr), (0, '_coterie\n', ''), how)
     (t.dir / 'coterie.fish').write_text(script('fish'))
-    done = subprocess.run(['fish', '-c', 'source %s; complete -C "coterie statu"; complete -C "coterie backup --r"' % (t.dir / 'coterie.fish')], capture_output=True,
-                          text=True, stdin=subprocess.DEVNULL, cwd=t.dir, env={**os.environ, 'HOME': str(t.dir)})
+    done = subprocess.run(['fish', '-c', 'source %s; complete -C "coterie statu"; complete -C "coterie backup --re"' % (t.dir / 'coterie.fish')], capture_output=True,
+                          text=True, stdin=subprocess.DEVNULL, cwd=t.dir, env={**os.environ, 'HOME': str(t.dir), 'PATH': '%s:%s' % (BIN, os.environ['PATH'])})
     eq([line.split('\t')[0] for line in done.stdout.splitlines()], ['status', '--replace'], done.stderr)
 
 

@@ -198,7 +198,7 @@ def all_shown():
             found.setdefault(command, path.name)
     for name in PAGES:
         literal = re.findall(r'^\.Bd -literal.*?\n(.*?)^\.Ed', page(name).read_text().replace('\\-', '-').replace('\\e', '\\'), re.M | re.S)
-        for command in shown('\n'.join(literal).split('\n')):
+        for command in shown(re.sub(r'\\\n +', '', '\n'.join(literal)).split('\n')):
             found.setdefault(command, name)
     return found
 

@@ -11,6 +11,7 @@ from harness import eq, group_options, test
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
 # These would configure the machine or run for long, if their arguments were accepted.
+GLOBAL = ('--run-dir', '--timeout')
 NOT_RUN = {'cluster create', 'bench stream', 'service run'}
 REQUIRED = {'restore': ['--db', 'new.db'], 'import pmxcfs': ['--db', 'new.db'],
             'cluster join': ['--db', 'new.db'], 'show': ['--at', '1.1'], 'revert': ['--to', '1.1'],
@@ -74,16 +75,57 @@ def an_option_is_no_value(t):
 
 @test(needs_fuse=False)
 def completion_and_manual_have_every_option(t):
-    fish = coterie(t, 'completion', 'fish').stdout
-    bash = coterie(t, 'completion', 'bash').stdout
+    def offered(line):
+        answer = coterie(t, 'completion', 'candidates', '--', 'coterie ' + line).stdout
+        return {row.split('\t')[0] for row in answer.splitlines()[2:]}
     page = (BIN.parent / 'man/coterie.1').read_text().replace('\\-', '-')
     for name, (_, options) in tables(t).items():
         command = name.split()[0]
-        offered = re.search(r" %s\) words='(.*)'" % command, bash)[1].split()
-        section = re.search(r'(?s)\n\.It Ic %s[ \n].*?\n\.(It|El)' % command, page)[0]
+        parents, _, last = name.rpartition(' ')
+        eq((name, last in offered(parents + ' ')), (name, True))
+        eq((name, {*options, *GLOBAL, '--json', '--help'} - offered(name + ' -')), (name, set()))
+        section = re.search(r'(?s)\n\.It Ic %s[ \n].*?\n\.Ed' % command, page)[0]
         for word in [*name.split()[1:], *options]:
-            eq((name, word, word in offered, word in section), (name, word, True, True))
-            eq(bool(re.search(r"from %s' -. %s\n" % (command, word.lstrip('-')), fish)), True, word)
+            eq((name, word, word in section), (name, word, True))
+
+
+@test(needs_fuse=False, timeout=240)
+def global_options_follow_every_command(t):
+    """A wrong value shows that the option was read, and keeps the command from running."""
+    for name, (_, options) in tables(t).items():
+        if name.startswith('node '):  # there, it is text
+            continue
+        words = name.split()
+        for at in range(1, len(words) + 1):
+            done = coterie(t, *words[:at], '--run-dir=', *words[at:])
+            eq((name, done.returncode, '--run-dir needs a value' in done.stderr), (name, 2, True))
+        done = coterie(t, *words, '--timeout', '0')
+        valid = 'valid: 1ms to 24h' if '--timeout' in options else 'valid: 1s to 24h'
+        eq((name, done.returncode, valid in done.stderr), (name, 2, True))
+
+
+@test
+def global_options_reach_the_daemon(t):
+    d = t.daemon()
+    there = ['--run-dir', str(d.run_dir)]  # the last one counts
+
+    def output(*argv):
+        done = coterie(t, *argv)
+        eq((argv, done.returncode), (argv, 0), done.stderr)
+        return done.stdout
+
+    eq(json.loads(output('status', *there, '--timeout=5s', '--json'))['run_dir'], str(d.run_dir))
+    output('node', *there, 'set', 'a', '1')
+    output('node', 'set', *there, 'b', '2')
+    output('node', 'set', 'c', '3', *there)
+    eq([output('node', 'get', 'self', key, *there) for key in 'abc'], ['1\n', '2\n', '3\n'])
+    eq(output('lock', 'x', *there, '--', 'echo', '--run-dir', 'y', '--timeout'),
+       '--run-dir y --timeout\n')
+    (d.mnt / 'secret').write_text('x')
+    eq('forgotten' in output('history', *there, 'forget', str(d.mnt / 'secret'), '--json'), True)
+    eq('valid: 1ms to 24h' in coterie(t, 'service', '--timeout', '0', 'wait', 'x').stderr, True)
+    eq('--run-dir needs a value' in coterie(t, 'status', '--run-dir', '--timeout=5').stderr, True)
+    eq('did you mean "--run-dir"' in coterie(t, 'status', '--rundir', 'x').stderr, True)
 
 
 @test
@@ -101,12 +143,15 @@ def an_unset_variable_changes_nothing(t):
 @test
 def unusual_released_lines_keep_their_meaning(t):
     d = t.daemon()
-    for value in '-5', '--other', '--', '-', '':
+    for value in '-5', '--other', '--', '-', '', '--timeout', '--run-dir=/x':
         d.coterie('node', 'set', 'key', value)
         eq(d.coterie('node', 'get', '', 'key').stdout, value + '\n')
     d.coterie('log', '--append', '--tag', '-t', 'run', '-n', '3', '--json', '--', '--help')
     entry = json.loads(d.coterie('log', '-n=1', '--json').stdout)[0]
     eq((entry['tag'], entry['text']), ('-t', 'run -n 3 -- --help'))
+    d.coterie('log', '--append', '--tag', '--timeout', 'took', '--timeout', '5')
+    entry = json.loads(d.coterie('log', '-n=1', '--json').stdout)[0]
+    eq((entry['tag'], entry['text']), ('--timeout', 'took --timeout 5'))
     d.coterie('put', d.mnt / 'file', '--owner', '12', '--owner', ':34', '--mode=0', '--mode', '640')
     st = (d.mnt / 'file').stat()
     eq((st.st_uid, st.st_gid, st.st_mode), (12, 34, 0o100640))

@@ -45,7 +45,8 @@ def too_wide(text, columns):
 def help_is_narrow_and_plain(t):
     overview = output('coterie', '--help')
     names = re.findall(r'^  ([a-z][a-z-]*)', overview, re.M)
-    eq(sorted(names), sorted(re.findall(r'-a (\S+) -d', output('coterie', 'completion', 'fish'))))
+    offered = output('coterie', 'completion', 'candidates', 'coterie ')
+    eq([*names, 'help'], re.findall(r'(?m)^(\S+)\t', offered))
     eq(overview.split('Other:\n')[1].split('\n\n')[0].count('\n'), 1, 'a command has no group')
     for text in (overview, output('coteried', '--help'),
                  *(output('coterie', name, '--help') for name in names)):

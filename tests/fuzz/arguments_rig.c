@@ -74,21 +74,51 @@ static char **rewrite(const struct arguments *a, const GPtrArray *options) {
         return g_strv_builder_end(b);
 }
 
+static const struct cli_command program = {
+        .options = OPTIONS(OPTION("--global VALUE", "", .inherited = true),
+                           OPTION("--to VALUE", "", .inherited = true))};
+
+/* Any line can be completed. */
+static void check_as_partial(char **argv) {
+        CLEANUP(arguments_done) struct arguments a = {0};
+        g_autoptr(GPtrArray) options = g_ptr_array_new();
+
+        if (!arguments_parse_partial(&rig_command, argv, NULL, &a) || a.help)
+                return;
+        g_autofree char *operand = arguments_next_operand(&a);
+        arguments_next_options(&a, options);
+        POST((!operand || a.command->operands) && (!a.ended || options->len == 0));
+}
+
+/* A line that is valid without global options stays valid with them. */
+static void check_with_globals(char **argv, const struct arguments *without) {
+        CLEANUP(arguments_done) struct arguments outer = {0};
+        CLEANUP(arguments_done) struct arguments a = {0};
+        g_autofree char *outer_error = arguments_parse(&program, (char *[]){NULL}, NULL, &outer);
+        g_autofree char *error = arguments_parse(&rig_command, argv, &outer, &a);
+
+        POST(!outer_error && !error && a.command == without->command && outer.given->len == 0);
+        POST(g_strv_equal((const char *const *)a.words, (const char *const *)without->words));
+}
+
 bool rig_check(char **argv) {
         CLEANUP(arguments_done) struct arguments a = {0};
         CLEANUP(arguments_done) struct arguments again = {0};
         g_autoptr(GPtrArray) options = g_ptr_array_new();
         g_auto(GStrv) before = g_strdupv(argv);
-        g_autofree char *error = arguments_parse(&rig_command, argv, &a);
+        g_autofree char *error = arguments_parse(&rig_command, argv, NULL, &a);
 
         POST(g_strv_equal((const char *const *)argv, (const char *const *)before));
         POST(!error || is_plain_line(error));
+        check_as_partial(argv);
+        if (!error && !a.help)
+                check_with_globals(argv, &a);
         if (error || a.help)
                 return false;
         POST(a.command->run && g_strv_length(a.words) == a.n && arg_number(&a, "-n") <= 9);
         command_options(&rig_command, options);
         g_auto(GStrv) canonical = rewrite(&a, options);
-        g_autofree char *second_error = arguments_parse(&rig_command, canonical, &again);
+        g_autofree char *second_error = arguments_parse(&rig_command, canonical, NULL, &again);
         POST(!second_error && !again.help && again.command == a.command);
         g_auto(GStrv) second = rewrite(&again, options);
         POST(g_strv_equal((const char *const *)canonical, (const char *const *)second));

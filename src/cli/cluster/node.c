@@ -66,6 +66,6 @@ const struct cli_command command_node = COMMAND(
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
                 COMMAND("set", "KEY VALUE", change, "publish a value on this node"),
-                COMMAND("unset", "KEY", change, "remove it"),
-                COMMAND("get", "[NODE [KEY]]", get, "show the values of all nodes, or of one")),
+                COMMAND("unset", "KEY", change, "remove a value of this node"),
+                COMMAND("get", "[NODE [KEY]]", get, "show the values of all nodes, or of one", .hint = {"NODE", OFFER_NODES, "self"})),
         .syntax = SYNTAX_DASH_WORDS | SYNTAX_EMPTY);

@@ -407,10 +407,11 @@ const struct cli_command command_conflicts = COMMAND(
         .subcommands = SUBCOMMANDS(
                 COMMAND("list", NULL, cli_conflicts,
                         "the open records of this node, and other nodes that hold some (the default)"),
-                COMMAND("show", "[RECORD…]", cli_conflicts, "details of the saved version",
+                COMMAND("show", "[RECORD…]", cli_conflicts, "show the details of the saved version",
                         .options = OPTIONS(OPTION("--content", "print its content instead")),
                         .id = SHOW),
-                COMMAND("diff", "[RECORD…]", cli_conflicts, "what apply would change", .id = DIFF),
+                COMMAND("diff", "[RECORD…]", cli_conflicts, "show what apply would change",
+                        .id = DIFF),
                 COMMAND("apply", "[RECORD…]", cli_conflicts,
                         "restore the saved version, keep the replaced one, and drop the record",
                         .options = OPTIONS(OPTION("--keep", "keep the record")), .id = APPLY),
@@ -418,4 +419,5 @@ const struct cli_command command_conflicts = COMMAND(
                 COMMAND("forget", "NODE", cli_conflicts,
                         "end the alarm about a node that is gone for good; NODE is its id",
                         .id = FORGET)),
+        .hint = {"NODE", OFFER_NODE_IDS},
         .syntax = SYNTAX_EMPTY /* an empty word matches no record */);

@@ -231,6 +231,7 @@ const struct cli_command command_get = COMMAND(
         .examples = "coterie get\n"
                     "coterie get sync_level\n"
                     "coterie get --verbose",
+        .hint = {"NAME", OFFER_SETTINGS},
         .options = OPTIONS(OPTION("--verbose", "show who last changed each cluster setting, and when"),
                            OPTION("--json", "print JSON, which includes all of this")));
 
@@ -242,4 +243,5 @@ const struct cli_command command_set = COMMAND(
         .examples = "coterie set sync_level=file\n"
                     "coterie set file_size_max=32M\n"
                     "coterie set temp_names=common",
+        .hint = {"NAME=VALUE", OFFER_ASSIGNMENTS},
         .options = OPTIONS(OPTION_CHANGED));

@@ -1,132 +1,90 @@
-/* completion.c: `coterie completion SHELL`: a script for the shell, made from the table of commands. */
+/* completion.c: `coterie completion SHELL`. The scripts know no command: they ask candidates.h, and evaluate nothing of its answer. */
+#include "candidates.h"
 #include "commands.h"
 
-#include <string.h>
+enum { BASH, ZSH, FISH };
 
-static void add(GPtrArray *words, char *word) {
-        if (g_ptr_array_find_with_equal_func(words, word, g_str_equal, NULL))
-                g_free(word);
-        else
-                g_ptr_array_add(words, word);
-}
+static const char *const scripts[] = {
+        [BASH] = "# bash completion of coterie\n"
+                 "_coterie() {\n"
+                 "        local program=$1 word=$2 line before\n"
+                 "        local -a answer\n"
+                 "        type -P -- \"$program\" >/dev/null || program=coterie\n"
+                 "        mapfile -t answer < <(command \"$program\" completion candidates -- \\\n"
+                 "                \"${COMP_LINE:0:COMP_POINT}\" 2>/dev/null)\n"
+                 "        before=${answer[1]-} # readline replaces only what follows an =\n"
+                 "        [[ $before == *\"$word\" ]] && before=${before%\"$word\"} || before=\n"
+                 "        COMPREPLY=()\n"
+                 "        for line in \"${answer[@]:2}\"; do\n"
+                 "                line=${line%%$'\\t'*}\n"
+                 "                COMPREPLY+=(\"${line#\"$before\"}\")\n"
+                 "        done\n"
+                 "        [[ ${COMPREPLY[0]-} != *= ]] || compopt -o nospace\n"
+                 "        case ${answer[0]-}:${#COMPREPLY[@]} in\n"
+                 "        files:0) compopt -o default ;;\n"
+                 "        directories:*) compopt -o dirnames ;;\n"
+                 "        files:*)\n"
+                 "                mapfile -t -O ${#COMPREPLY[@]} COMPREPLY < <(compgen -f -- \"$word\")\n"
+                 "                compopt -o filenames ;;\n"
+                 "        programs:*)\n"
+                 "                mapfile -t COMPREPLY < <(compgen -c -- \"$word\")\n"
+                 "                compopt -o filenames ;;\n"
+                 "        hosts:*) mapfile -t COMPREPLY < <(compgen -A hostname -- \"$word\") ;;\n"
+                 "        esac\n"
+                 "} 2>/dev/null\n"
+                 "complete -F _coterie coterie\n",
+        [ZSH] = "#compdef coterie\n"
+                "_coterie() {\n"
+                "        local program=${(Q)words[1]} line ret=1\n"
+                "        local -a answer whole open\n"
+                "        whence -p -- $program >/dev/null || program=coterie\n"
+                "        answer=(\"${(@f)$(command $program completion candidates -- \\\n"
+                "                \"${words[1,CURRENT-1]} $QIPREFIX$PREFIX\" 2>/dev/null)}\")\n"
+                "        for line in ${answer[3,-1]}; do\n"
+                "                line=${${line/$'\\t'/:}%:}\n"
+                "                if [[ ${line%%:*} == *= ]]; then open+=($line); else whole+=($line); fi\n"
+                "        done\n"
+                "        _describe argument whole -- open -S '' && ret=0\n"
+                "        [[ $PREFIX == --*=* ]] && compset -P 1 '*='\n"
+                "        case $answer[1] in\n"
+                "        files) _files && ret=0 ;;\n"
+                "        directories) _files -/ && ret=0 ;;\n"
+                "        programs) _command_names -e && ret=0 ;;\n"
+                "        hosts) _hosts && ret=0 ;;\n"
+                "        esac\n"
+                "        return ret\n"
+                "}\n"
+                "if [[ $funcstack[1] == _coterie ]]; then # a file that compinit found\n"
+                "        _coterie \"$@\"\n"
+                "else # source <(coterie completion zsh)\n"
+                "        compdef _coterie coterie\n"
+                "fi\n",
+        [FISH] = "# fish completion of coterie\n"
+                 "function __coterie_complete\n"
+                 "        set -l words (commandline -opc)\n"
+                 "        set -l word (commandline -ct)\n"
+                 "        set -l program $words[1]\n"
+                 "        command -q -- $program; or set program coterie\n"
+                 "        command -q -- $program; or return\n"
+                 "        set words (string escape -- $words)\n"
+                 "        set -l answer (command $program completion candidates -- \"$words $word\" 2>/dev/null)\n"
+                 "        string join \\n -- $answer[3..]\n"
+                 "        switch \"$answer[1]\"\n"
+                 "        case files\n"
+                 "                complete -C \"__coterie_files $word\"\n"
+                 "        case directories\n"
+                 "                complete -C \"__coterie_files $word\" | string match -r '^[^\\t]*/(?=\\t|$)'\n"
+                 "        case programs\n"
+                 "                complete -C \"$word\"\n"
+                 "        case hosts\n"
+                 "                __fish_print_hostnames\n"
+                 "        end\n"
+                 "end\n"
+                 "complete -c coterie -f -a '(__coterie_complete)'\n",
+};
 
-static void add_words(GPtrArray *words, const struct cli_command *c) {
-        FOR_OPTIONS (o, c)
-                add(words, option_name(o));
-        FOR_SUBCOMMANDS (s, c) {
-                if (s->summary)
-                        add(words, g_strdup(s->name));
-                add_words(words, s);
-        }
-}
-
-/* The options and subcommands of a command, at any depth. */
-static GPtrArray *words_of(const struct cli_command *c) {
-        GPtrArray *words = g_ptr_array_new_with_free_func(g_free);
-
-        add_words(words, c);
-        add(words, g_strdup("--help"));
-        return words;
-}
-
-static void print_words(const struct cli_command *c) {
-        g_autoptr(GPtrArray) words = words_of(c);
-
-        for (size_t i = 0; i < words->len; i++)
-                (void)printf("%s%s", i ? " " : "", (char *)words->pdata[i]);
-}
-
-static int bash(struct cli *cli) {
-        (void)cli;
-        (void)printf("# bash completion of coterie\n"
-                     "_coterie() {\n"
-                     "        local current=${COMP_WORDS[COMP_CWORD]} command= i words\n"
-                     "        for ((i = 1; i < COMP_CWORD; i++)); do\n"
-                     "                case ${COMP_WORDS[i]} in\n"
-                     "                --run-dir | --timeout) i=$((i + 1)) ;;\n"
-                     "                -*) ;;\n"
-                     "                *) command=${COMP_WORDS[i]}; break ;;\n"
-                     "                esac\n"
-                     "        done\n"
-                     "        case $command in\n"
-                     "        '') words='");
-        FOR_COMMANDS (c)
-                (void)printf("%s ", c->name);
-        print_words(&command_coterie);
-        (void)printf("' ;;\n");
-        FOR_COMMANDS (c) {
-                (void)printf("        %s) words='", c->name);
-                print_words(c);
-                (void)printf("' ;;\n");
-        }
-        (void)printf("        *) words= ;;\n"
-                     "        esac\n"
-                     "        case $command in\n"
-                     "        get | set) words+=\" $(coterie --timeout 1 get 2>/dev/null | sed -e 1d -e 's/ .*//')\" ;;\n"
-                     "        esac\n"
-                     "        mapfile -t COMPREPLY < <(compgen -W \"$words\" -- \"$current\")\n"
-                     "        [ ${#COMPREPLY[@]} -gt 0 ] || mapfile -t COMPREPLY < <(compgen -f -- \"$current\")\n"
-                     "}\n"
-                     "complete -o filenames -F _coterie coterie\n");
-        return 0;
-}
-
-static int zsh(struct cli *cli) {
-        (void)cli;
-        (void)printf("#compdef coterie\n"
-                     "_coterie() {\n"
-                     "        local -a commands\n"
-                     "        commands=(\n");
-        FOR_COMMANDS (c) {
-                g_autofree char *summary = g_shell_quote(c->summary);
-                (void)printf("                %s:%s\n", c->name, summary);
-        }
-        (void)printf("        )\n"
-                     "        if ((CURRENT == 2)); then\n"
-                     "                _describe command commands\n"
-                     "                return\n"
-                     "        fi\n"
-                     "        case $words[2] in\n");
-        FOR_COMMANDS (c) {
-                (void)printf("        %s) compadd -- ", c->name);
-                print_words(c);
-                (void)printf(" ;;\n");
-        }
-        (void)printf("        esac\n"
-                     "        case $words[2] in\n"
-                     "        get | set) compadd -- ${(f)\"$(coterie --timeout 1 get 2>/dev/null | sed -e 1d -e 's/ .*//')\"} ;;\n"
-                     "        esac\n"
-                     "        _files\n"
-                     "}\n"
-                     "if [[ $funcstack[1] == _coterie ]]; then # a file that compinit found\n"
-                     "        _coterie \"$@\"\n"
-                     "else # source <(coterie completion zsh)\n"
-                     "        compdef _coterie coterie\n"
-                     "fi\n");
-        return 0;
-}
-
-static int fish(struct cli *cli) {
-        (void)cli;
-        (void)printf("# fish completion of coterie\n");
-        FOR_OPTIONS (o, &command_coterie) {
-                g_autofree char *name = option_name(o);
-                g_autofree char *help = g_shell_quote(o->help);
-                (void)printf("complete -c coterie -n __fish_use_subcommand -l %s%s -d %s\n", name + 2, strchr(o->spec, ' ') ? " -r" : "", help);
-        }
-        FOR_COMMANDS (c) {
-                g_autoptr(GPtrArray) words = words_of(c);
-                g_autofree char *summary = g_shell_quote(c->summary);
-                (void)printf("complete -c coterie -n __fish_use_subcommand -a %s -d %s\n", c->name, summary);
-                for (size_t i = 0; i < words->len; i++) {
-                        const char *word = words->pdata[i];
-                        size_t dashes = strspn(word, "-");
-                        (void)printf("complete -c coterie -n '__fish_seen_subcommand_from %s' -%c %s\n", c->name, "asl"[dashes],
-                                     word + dashes);
-                }
-        }
-        (void)printf(
-                "complete -c coterie -n '__fish_seen_subcommand_from get set' -a \"(coterie --timeout 1 get 2>/dev/null | sed -e 1d -e 's/ .*//')\"\n");
+static int print_script(struct cli *cli) {
+        (void)fputs(scripts[cli->args.command->id], stdout);
         return 0;
 }
 
@@ -135,6 +93,7 @@ const struct cli_command command_completion = COMMAND(
         .examples = "source <(coterie completion bash)\n"
                     "coterie completion fish > coterie.fish",
         .subcommands = SUBCOMMANDS(
-                COMMAND("bash", NULL, bash, "for bash"),
-                COMMAND("zsh", NULL, zsh, "for zsh"),
-                COMMAND("fish", NULL, fish, "for fish")));
+                COMMAND("bash", NULL, print_script, "print the script for bash", .id = BASH),
+                COMMAND("zsh", NULL, print_script, "print the script for zsh", .id = ZSH),
+                COMMAND("fish", NULL, print_script, "print the script for fish", .id = FISH),
+                {.name = "candidates", .operands = "LINE", .run = candidates_print}));

@@ -1,4 +1,4 @@
-/* help.c: `coterie --help` and `coterie COMMAND --help`, from the tables, wrapped to HELP_WIDTH. */
+/* help.c: `coterie --help` and the pages of commands and subcommands, from the tables. */
 #include "commands.h"
 
 #include "base/wrap.h"
@@ -8,22 +8,23 @@ struct row {
 };
 
 static void print_wrapped(FILE *f, const char *head, const char *text) {
-        cleanup_free char *wrapped = wrap_text(text, wrap_columns(head, strlen(head)), HELP_WIDTH);
+        cleanup_free char *wrapped = wrap_beside(head, text, wrap_help_width(fileno(f)));
 
-        (void)fprintf(f, "%s%s\n", head, wrapped);
+        (void)fprintf(f, "%s\n", wrapped);
 }
 
-/* Each subcommand is followed by its options. `prefix` is the indentation and the parents' names.
- */
+static void add_option(GArray *rows, const struct cli_option *o, int indent) {
+        struct row row = {g_strdup_printf("%*s%s%s%s", indent, "", o->alias ?: "",
+                                          o->alias ? ", " : "", o->spec),
+                          o->fallback ? g_strdup_printf("%s (%s)", o->help, o->fallback)
+                                      : g_strdup(o->help)};
+
+        g_array_append_val(rows, row);
+}
+
+/* Each is followed by its options. `prefix` is the indentation and the parents' names. */
 // NOLINTNEXTLINE(misc-no-recursion): at most COMMAND_DEPTH_MAX deep
-static void add_rows(GArray *rows, const struct cli_command *c, const char *prefix, int indent) {
-        FOR_OPTIONS (o, c) {
-                struct row row = {g_strdup_printf("%*s%s%s%s", indent, "", o->alias ?: "",
-                                                  o->alias ? ", " : "", o->spec),
-                                  o->fallback ? g_strdup_printf("%s (%s)", o->help, o->fallback)
-                                              : g_strdup(o->help)};
-                g_array_append_val(rows, row);
-        }
+static void add_subcommands(GArray *rows, const struct cli_command *c, const char *prefix) {
         FOR_SUBCOMMANDS (s, c) {
                 g_autofree char *name = g_strconcat(prefix, s->name, " ", NULL);
                 if (s->summary && s->run) {
@@ -31,15 +32,24 @@ static void add_rows(GArray *rows, const struct cli_command *c, const char *pref
                                           g_strdup(s->summary)};
                         g_array_append_val(rows, row);
                 }
-                add_rows(rows, s, name, 4);
+                FOR_OPTIONS (o, s)
+                        add_option(rows, o, 4);
+                add_subcommands(rows, s, name);
         }
 }
 
-static void print_table(FILE *f, const struct cli_command *c) {
+/* The options and subcommands, if there are any. */
+static void print_table(FILE *f, const struct arguments *a, const char *title) {
         g_autoptr(GArray) rows = g_array_new(FALSE, FALSE, sizeof(struct row));
+        g_autoptr(GPtrArray) options = g_ptr_array_new();
         size_t width = 0;
 
-        add_rows(rows, c, "  ", 2);
+        arguments_own_options(a, options);
+        for (size_t i = 0; i < options->len; i++)
+                add_option(rows, options->pdata[i], 2);
+        add_subcommands(rows, a->command, "  ");
+        if (rows->len > 0)
+                (void)fprintf(f, "\n%s", title);
         for (size_t i = 0; i < rows->len; i++) {
                 const char *head = g_array_index(rows, struct row, i).head;
                 width = MAX_OF(width, wrap_columns(head, strlen(head)));
@@ -55,44 +65,66 @@ static void print_table(FILE *f, const struct cli_command *c) {
 
 /* A line is a paragraph. In an indented one, what follows the last double space is wrapped under
  * itself. */
-static void print_text(const char *text) {
+static void print_text(FILE *f, const char *text) {
         g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
 
+        (void)fputc('\n', f);
         for (char **line = lines; *line; line++) {
                 const char *gap = (*line)[0] == ' ' ? g_strrstr(*line, "  ") : NULL;
                 g_autofree char *head = g_strndup(*line, gap ? (size_t)(gap + 2 - *line) : 0);
-                print_wrapped(stdout, head, *line + strlen(head));
+                print_wrapped(f, head, *line + strlen(head));
         }
-        (void)putchar('\n');
 }
 
-void help_print_command(const struct cli_command *c) {
-        g_autofree char *synopsis = command_synopsis(c);
-        g_autofree char *usage =
-                g_strconcat("usage: coterie ", c->name, synopsis[0] ? " " : "", NULL);
+/* Those of the command's examples that run `name`; all if that is NULL. */
+static void print_examples(const struct cli_command *c, const char *name) {
         g_auto(GStrv) examples = g_strsplit(c->examples, "\n", -1);
+        g_autofree char *pattern = g_strdup_printf("%s([ )]|$)", name ?: "");
+        const char *before = "\n";
+
+        for (char **line = examples; *line; line++) {
+                if (!g_regex_match_simple(pattern, *line, 0, 0))
+                        continue;
+                cleanup_free char *wrapped = wrap_command(*line, wrap_help_width(fileno(stdout)));
+                (void)printf("%s%s\n", before, wrapped);
+                before = "";
+        }
+}
+
+void help_print_command(const struct arguments *a) {
+        struct arguments page = *a;
+
+        if (!page.command->summary) /* hidden */
+                page.command = page.path[--page.depth - 1];
+        g_autofree char *name = arguments_command(&page);
+        g_autofree char *synopsis = command_synopsis(page.command);
+        g_autofree char *usage = g_strconcat("usage: ", name, synopsis[0] ? " " : "", NULL);
 
         print_wrapped(stdout, usage, synopsis);
-        (void)printf("%s\n\n", c->summary);
-        if (c->help)
-                print_text(c->help);
-        print_table(stdout, c);
-        if (c->options || c->subcommands)
-                (void)putchar('\n');
-        for (char **line = examples; *line; line++)
-                (void)printf("  %s\n", *line);
+        print_wrapped(stdout, "", page.command->summary);
+        for (size_t i = 0; i < page.depth; i++) {
+                const struct cli_command *c = page.path[i];
+                /* The text of a parent with operands is about what it does without a subcommand. */
+                if (c->help && (c == page.command || !c->operands))
+                        print_text(stdout, c->help);
+        }
+        print_table(stdout, &page, "");
+        print_examples(page.path[0], page.depth > 1 ? name : NULL);
 }
 
 void help_print_overview(FILE *f) {
+        const struct arguments a = {
+                .path = {&command_coterie}, .depth = 1, .command = &command_coterie};
         g_autofree char *synopsis = command_synopsis(&command_coterie);
 
         print_wrapped(f, "usage: coterie ", synopsis);
         for (const struct command_group *g = command_groups; g->title; g++) {
                 (void)fprintf(f, "\n%s:\n", g->title);
-                for (const struct cli_command *const *c = g->commands; *c; c++)
-                        (void)fprintf(f, "  %-10s  %s\n", (*c)->name, (*c)->summary);
+                for (const struct cli_command *const *c = g->commands; *c; c++) {
+                        g_autofree char *head = g_strdup_printf("  %-10s  ", (*c)->name);
+                        print_wrapped(f, head, (*c)->summary);
+                }
         }
-        (void)fprintf(f, "\nOptions:\n");
-        print_table(f, &command_coterie);
-        (void)fprintf(f, "\n%s\n", command_coterie.help);
+        print_table(f, &a, "Options:\n");
+        print_text(f, command_coterie.help);
 }

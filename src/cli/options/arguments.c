@@ -41,6 +41,23 @@ static const struct cli_option *find_own(const struct arguments *a, const char *
         return NULL;
 }
 
+static const struct cli_option *find_global(const struct arguments *a, const char *word) {
+        if (a->outer)
+                FOR_OPTIONS (o, a->outer->command)
+                        if (o->inherited && names(word, o))
+                                return o;
+        return NULL;
+}
+
+void arguments_own_options(const struct arguments *a, GPtrArray *into) {
+        for (size_t i = a->depth; i-- > 0;)
+                FOR_OPTIONS (o, a->path[i]) {
+                        g_autofree char *name = option_name(o);
+                        if (find_own(a, name) == o)
+                                g_ptr_array_add(into, (void *)(uintptr_t)o);
+                }
+}
+
 // NOLINTNEXTLINE(misc-no-recursion): at most COMMAND_DEPTH_MAX deep
 void command_options(const struct cli_command *c, GPtrArray *into) {
         FOR_OPTIONS (o, c)
@@ -89,11 +106,19 @@ char *command_synopsis(const struct cli_command *c) {
         return g_strchug(g_string_free(text, FALSE));
 }
 
+char *arguments_command(const struct arguments *a) {
+        GString *text = g_string_new("coterie");
+
+        for (size_t i = 0; i < a->depth && a->path[i]->name; i++)
+                g_string_append_printf(text, " %s", a->path[i]->name);
+        return g_string_free(text, FALSE);
+}
+
 /* --- errors */
 
 char *usage_error(const struct arguments *a, const char *format, ...) {
         g_autofree char *synopsis = command_synopsis(a->command);
-        const char *name = a->path[0]->name;
+        g_autofree char *command = arguments_command(a);
         GString *text = g_string_new("");
         va_list ap;
 
@@ -101,11 +126,8 @@ char *usage_error(const struct arguments *a, const char *format, ...) {
         g_string_append_vprintf(text, format, ap);
         va_end(ap);
         g_string_append(text, g_str_has_suffix(text->str, "?") ? " Usage:" : "; usage:");
-        g_string_append(text, " coterie");
-        for (size_t i = 0; i < a->depth && name; i++)
-                g_string_append_printf(text, " %s", a->path[i]->name);
-        g_string_append_printf(text, "%s%s; see coterie %s%s--help", synopsis[0] ? " " : "",
-                               synopsis, name ?: "", name ? " " : "");
+        g_string_append_printf(text, " %s%s%s; see %s --help", command, synopsis[0] ? " " : "",
+                               synopsis, command);
         return g_string_free(text, FALSE);
 }
 
@@ -130,9 +152,9 @@ static char *unknown_option(const struct arguments *a, const char *word) {
         if (find_any(a, word))
                 return usage_error(a, "%s does not take %s", a->command->name, given);
         command_options(a->path[0], all);
+        arguments_next_options(a, all);
         for (size_t i = 0; i < all->len; i++)
                 g_ptr_array_add(known, option_name(all->pdata[i]));
-        g_ptr_array_add(known, g_strdup("--help"));
         nearest_begin(&near, given);
         for (size_t i = 0; i < known->len; i++)
                 nearest_offer(&near, given, known->pdata[i]);
@@ -158,6 +180,16 @@ static bool to_number(const struct cli_option *o, const char *value, uint64_t *r
         return false;
 }
 
+char **option_choices(const struct cli_option *o) {
+        g_auto(GStrv) choices = g_strsplit(o->valid ?: "", ", ", -1);
+        uint64_t number = 0;
+
+        for (char **choice = choices; *choice; choice++)
+                if (!to_number(o, *choice, &number))
+                        return NULL;
+        return choices[0] ? steal_pointer(&choices) : NULL;
+}
+
 static bool can_be_value(const struct arguments *a, const char *word) {
         return word && !is(word, "--") && !is(word, "--json") && !is_help(word) &&
                !find_any(a, word) &&
@@ -172,7 +204,7 @@ static bool continues_time(const char *value, const char *word) {
 
 /* Takes the option at **at with its value, and leaves *at on the last word that it used. */
 static char *take_option(struct arguments *a, char ***at) {
-        const struct cli_option *o = find_own(a, **at);
+        const struct cli_option *own = find_own(a, **at), *o = own ?: find_global(a, **at);
         const char *joined = strchr(**at, '='), *value = joined ? joined + 1 : "";
         uint64_t number = 0;
 
@@ -182,7 +214,10 @@ static char *take_option(struct arguments *a, char ***at) {
         const char after_name = o->spec[strlen(name)];
         if (joined && !after_name)
                 return usage_error(a, "%s takes no value", name);
-        if (!joined && after_name == ' ' && can_be_value(a, (*at)[1]))
+        if (!joined && after_name == ' ' && !(*at)[1])
+                a->awaited = o;
+        else if (!joined && after_name == ' ' && can_be_value(a, (*at)[1]) &&
+                 (own || !find_global(a, (*at)[1])))
                 value = *++*at;
         if (!value[0] && (joined || after_name == ' '))
                 return usage_error(a, "%s needs a value", name);
@@ -190,33 +225,36 @@ static char *take_option(struct arguments *a, char ***at) {
                 return bad_value_error(name, value, o->valid);
         const char *rest = o->ago && continues_time(value, (*at)[1]) ? *++*at : NULL;
         struct given given = {o, g_strjoin(" ", value, rest, NULL)};
-        g_array_append_val(a->given, given);
+        g_array_append_val(own ? a->given : a->outer->given, given);
         return NULL;
 }
 
 /* --- the command line */
 
-/* The first word that is neither a known option nor its value; NULL if there is none. */
-static char **first_operand(const struct arguments *a, char **at) {
-        for (; *at && (is(*at, "--json") || find_any(a, *at)); at++) {
-                const struct cli_option *o = find_any(a, *at);
+/* Where the name of a subcommand would be: after the known options and their values. If an operand
+ * may have that name, only global options may precede it. */
+static char **subcommand_place(const struct arguments *a, char **at) {
+        const bool ambiguous = a->command->operands != NULL;
+
+        for (; *at; at++) {
+                const struct cli_option *o =
+                        (ambiguous ? NULL : find_any(a, *at)) ?: find_global(a, *at);
+                if (!o && !is(*at, "--json") && !is_help(*at))
+                        break;
                 if (o && strchr(o->spec, ' ') && !strchr(*at, '=') && can_be_value(a, at[1]))
                         at++;
         }
-        at += is(*at, "--");
-        return *at ? at : NULL;
+        return at + (!ambiguous && is(*at, "--"));
 }
 
 /* Descends to the subcommand, and removes its names from argv. */
 static char *select_subcommand(struct arguments *a, char **argv) {
         while (a->command->subcommands) {
                 const struct cli_command *parent = a->command;
-                char **word = parent->operands ? argv : first_operand(a, argv);
+                char **word = subcommand_place(a, argv);
                 struct nearest near;
 
-                while (parent->operands && is(*word, "--json")) /* an operand may have its name */
-                        word++;
-                if (!word || !*word)
+                if (!*word)
                         return NULL;
                 nearest_begin(&near, *word);
                 FOR_SUBCOMMANDS (s, parent) {
@@ -241,7 +279,7 @@ static bool is_option(const struct arguments *a, const char *word) {
         if (word[0] != '-' || (a->n > 0 && has_syntax(a, SYNTAX_OPTIONS_FIRST)))
                 return false;
         if (has_syntax(a, SYNTAX_DASH_WORDS))
-                return word[1] == '-' && a->command->options;
+                return word[1] == '-' && (a->command->options || find_global(a, word));
         return word[1] || !has_syntax(a, SYNTAX_DASH);
 }
 
@@ -289,16 +327,23 @@ static bool keeps_dashes(const struct arguments *a, size_t n) {
                (missing && has_syntax(a, SYNTAX_DASH_WORDS) && !a->command->options);
 }
 
-char *arguments_parse(const struct cli_command *command, char **argv, struct arguments *ret) {
-        struct arguments *a = ret;
-        const bool wrapper = command->syntax & SYNTAX_WRAPPER;
+static void given_clear(void *given) {
+        g_free(((struct given *)given)->value);
+}
 
-        *a = (struct arguments){.path = {command}, .depth = 1, .command = command};
+/* *a has the command, `outer` and `partial`. */
+static char *parse(struct arguments *a, char **argv) {
+        const bool wrapper = a->command->syntax & SYNTAX_WRAPPER;
+
+        a->path[a->depth++] = a->command;
         a->given = g_array_new(FALSE, FALSE, sizeof(struct given));
+        g_array_set_clear_func(a->given, given_clear);
         a->words = g_memdup2(argv, (g_strv_length(argv) + 1) * sizeof(*argv));
         for (char **word = argv; !wrapper && *word && !is(*word, "--"); word++)
                 a->help = a->help || is_help(*word);
-        char *error = a->help ? NULL : select_subcommand(a, a->words);
+        char *error = select_subcommand(a, a->words);
+        if (a->help) /* that of the last subcommand that is known */
+                g_clear_pointer(&error, g_free);
 
         char **at = a->words; /* the operands move to the front, behind this cursor */
         for (; !error && !a->help && *at && !is(*at, "--"); at++) {
@@ -312,24 +357,88 @@ char *arguments_parse(const struct cli_command *command, char **argv, struct arg
                         break;
                 else
                         a->words[a->n++] = *at;
+                if (a->partial)
+                        g_clear_pointer(&error, g_free);
         }
         if (error || a->help)
                 return error;
-        at += is(*at, "--") && !keeps_dashes(a, g_strv_length(at + 1));
+        a->ended = is(*at, "--");
+        at += a->ended && !keeps_dashes(a, g_strv_length(at + 1));
         while (*at && !a->command->rest)
                 a->words[a->n++] = *at++;
         a->rest = at;
         a->words[a->n] = NULL;
-        return check_complete(a);
+        return a->partial ? NULL : check_complete(a);
+}
+
+char *arguments_parse(const struct cli_command *command, char **argv, struct arguments *outer,
+                      struct arguments *ret) {
+        CLEANUP(arguments_done) struct arguments as_text = {.command = command};
+        const guint n_outer = outer ? outer->given->len : 0;
+
+        *ret = (struct arguments){.command = command, .outer = outer};
+        g_autofree char *error = parse(ret, argv);
+        /* In `node set KEY --timeout`, the word is no option but the value. An operand that may be
+         * left out takes such a word only if the line would be wrong otherwise. */
+        if (!outer || ret->help || (!error && strchr(ret->command->operands ?: "", '[')))
+                return steal_pointer(&error);
+        g_autofree char *error_as_text = parse(&as_text, argv);
+        if (error_as_text)
+                return steal_pointer(&error);
+        g_array_set_size(outer->given, n_outer);
+        arguments_done(ret);
+        *ret = as_text;
+        as_text = (struct arguments){0};
+        return NULL;
+}
+
+bool arguments_parse_partial(const struct cli_command *command, char **argv,
+                             struct arguments *outer, struct arguments *ret) {
+        *ret = (struct arguments){.command = command, .outer = outer, .partial = true};
+        g_autofree char *error = parse(ret, argv);
+        return !error;
 }
 
 void arguments_done(struct arguments *a) {
-        for (size_t i = 0; a->given && i < a->given->len; i++)
-                g_free(g_array_index(a->given, struct given, i).value);
         if (a->given)
                 g_array_unref(a->given);
         g_free(a->words);
         *a = (struct arguments){0};
+}
+
+/* --- what may come next */
+
+bool arguments_expect_subcommand(const struct arguments *a) {
+        return a->command->subcommands && a->n == 0 &&
+               !(a->command->operands && (a->ended || a->given->len > 0));
+}
+
+char *arguments_next_operand(const struct arguments *a) {
+        g_auto(GStrv) names = g_strsplit(a->command->operands ?: "", " ", -1);
+
+        for (size_t i = 0; names[i]; i++) {
+                const char *name = names[i] + strspn(names[i], "[");
+                if (i == a->n || strstr(name, "…"))
+                        return g_strndup(name, strcspn(name, "]…"));
+        }
+        return NULL;
+}
+
+void arguments_next_options(const struct arguments *a, GPtrArray *into) {
+        g_autoptr(GPtrArray) all = g_ptr_array_new();
+
+        arguments_own_options(a, all);
+        if (a->outer)
+                FOR_OPTIONS (o, a->outer->command) {
+                        g_autofree char *name = option_name(o);
+                        if (o->inherited && !find_own(a, name))
+                                g_ptr_array_add(all, (void *)(uintptr_t)o);
+                }
+        for (size_t i = 0; i < all->len && !a->ended; i++) {
+                g_autofree char *name = option_name(all->pdata[i]);
+                if (is(name, "--json") || is_help(name) || is_option(a, name))
+                        g_ptr_array_add(into, all->pdata[i]);
+        }
 }
 
 /* --- results */

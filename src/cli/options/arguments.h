@@ -4,7 +4,10 @@
  * Options may stand anywhere before "--", as "--name VALUE" or "--name=VALUE". If one is repeated,
  * the last counts. Every command takes --json, --help and -h. An unset shell variable must not
  * change what a command does, so an empty value or operand is an error, and so is a value that is
- * one of the command's options; "--name=--other" passes such a value on purpose. */
+ * one of the command's own options; "--name=--other" passes such a value on purpose.
+ *
+ * The global options are the inherited ones of the table that precedes the command. They may follow
+ * the command too, unless it has an option of that name or needs the word as text. */
 #pragma once
 
 #include "base/units.h"
@@ -47,6 +50,28 @@ enum syntax {
         SYNTAX_NO_DASH_VALUES = 1 << 5, /* no separate value begins with "--" */
 };
 
+/* What completion offers for an operand or a value. */
+enum offer {
+        OFFER_NOTHING,
+        OFFER_FILES,
+        OFFER_DIRECTORIES,
+        OFFER_PROGRAMS,
+        OFFER_HOSTS,
+        OFFER_NODES,
+        OFFER_NODE_IDS,
+        OFFER_SERVICES,
+        OFFER_ADOPTABLE, /* the services, and those that have an example */
+        OFFER_SETTINGS,
+        OFFER_ASSIGNMENTS, /* SETTING=VALUE */
+};
+
+/* Explains a placeholder to completion, which knows the usual ones, such as FILE and NODE. */
+struct cli_hint {
+        const char *placeholder;
+        enum offer offer;
+        const char *words; /* further ones, separated by spaces; or NULL */
+};
+
 struct cli_command {
         const char *name;
         const char *operands; /* as in "FILE [NAME…]", which also gives their number; or NULL */
@@ -55,6 +80,7 @@ struct cli_command {
         const char *help, *examples;
         const struct cli_option *options;
         const struct cli_command *subcommands;
+        struct cli_hint hint; /* holds for the subcommands too */
         unsigned syntax;
         int id;                      /* tells apart subcommands that share `run` */
         int (*run)(struct cli *cli); /* returns the exit code; NULL: a subcommand is required */
@@ -77,12 +103,31 @@ struct arguments {
         char **rest; /* ended by NULL */
         GArray *given;
         bool json, help;
+        struct arguments *outer; /* what precedes the command, or NULL */
+
+        bool partial;                     /* the line is still being typed */
+        bool ended;                       /* it has the "--" */
+        const struct cli_option *awaited; /* it ends before the value of this option */
 };
 
 /* argv is what follows the command's name, ended by NULL; the result points into it. Returns NULL,
- * or a usage error to g_free. Call arguments_done in either case. */
-char *arguments_parse(const struct cli_command *command, char **argv, struct arguments *ret);
+ * or a usage error to g_free. Call arguments_done in either case. Global options are added to
+ * `outer`, which may be NULL. */
+char *arguments_parse(const struct cli_command *command, char **argv, struct arguments *outer,
+                      struct arguments *ret);
+/* The same for the beginning of a line. It skips wrong options, and fails only for an unknown
+ * subcommand. */
+bool arguments_parse_partial(const struct cli_command *command, char **argv,
+                             struct arguments *outer, struct arguments *ret);
 void arguments_done(struct arguments *a);
+
+/* What may come next on a partial line. */
+bool arguments_expect_subcommand(const struct arguments *a);
+char *arguments_next_operand(const struct arguments *a); /* its placeholder, or NULL; g_free it */
+void arguments_next_options(const struct arguments *a, GPtrArray *into);
+
+/* Appends the options of the selected subcommand, then those that it inherits. */
+void arguments_own_options(const struct arguments *a, GPtrArray *into);
 
 /* `name` must be an option of the command or of one of its subcommands. */
 size_t arg_count(const struct arguments *a, const char *name); /* how often it was given */
@@ -94,11 +139,13 @@ uint64_t arg_number(const struct arguments *a, const char *name);  /* else the d
 
 errint_t parse_count(const char *text, uint64_t *ret); /* decimal digits */
 char *option_name(const struct cli_option *o);         /* g_free it */
+char **option_choices(const struct cli_option *o);     /* NULL unless `valid` lists them */
 /* Appends the options of a command and of all its subcommands. */
 void command_options(const struct cli_command *c, GPtrArray *into);
 
 /* All of these return text to g_free. */
 char *command_synopsis(const struct cli_command *c); /* what follows its name */
+char *arguments_command(const struct arguments *a);  /* "coterie cluster add" */
 /* "PROBLEM; usage: ...; see coterie COMMAND --help" */
 char *usage_error(const struct arguments *a, const char *format, ...)
         __attribute__((format(printf, 2, 3)));

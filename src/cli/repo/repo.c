@@ -156,6 +156,6 @@ const struct cli_command command_repo = COMMAND(
                         .options = OPTIONS(OPTION_COMMIT_BYTES, OPTION_OVERWRITE_DEVICE),
                         .id = EXPORT),
                 COMMAND("import", "DIR SOURCE", cli_repo,
-                        "add the complete backups of such a stream, even if it is truncated",
+                        "add the complete backups of an exported stream, even if it is truncated",
                         .options = OPTIONS(SYNC_LEVEL), .id = IMPORT)),
-        .syntax = SYNTAX_DASH | SYNTAX_NO_DASH_VALUES);
+        .hint = {"ID", .words = "latest"}, .syntax = SYNTAX_DASH | SYNTAX_NO_DASH_VALUES);

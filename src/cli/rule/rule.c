@@ -262,6 +262,7 @@ const struct cli_command command_rule = COMMAND(
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
                 COMMAND("add", "NAME [KIND PATTERN…]", add, "add a rule",
+                        .hint = {"KIND", .words = "mode plain unique lock"},
                         .options = OPTIONS(
                                 OPTION("--file FILE",
                                        "read the rule's lines from FILE (- for standard input); they take effect together"),

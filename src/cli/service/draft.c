@@ -30,6 +30,10 @@ void draft_done(struct draft *d) {
         definition_free(d->definition);
 }
 
+const char *draft_example_name(size_t i) {
+        return i < ARRAY_LEN(examples) ? examples[i].name : NULL;
+}
+
 static const char *example_of(const char *name) {
         for (size_t i = 0; i < ARRAY_LEN(examples); i++)
                 if (strcmp(examples[i].name, name) == 0)

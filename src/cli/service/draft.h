@@ -35,6 +35,8 @@ struct draft_request {
 char *draft_make(const struct draft_request *r, const char *mountpoint, struct draft *ret);
 void draft_done(struct draft *d);
 
+const char *draft_example_name(size_t i); /* NULL after the last */
+
 /* The patterns in the lines "# adopt excludes:" of a service's definition and of its example. */
 char **draft_patterns(const char *name);
 /* Whether one matches a path relative to the target, its name, or a directory above it. */

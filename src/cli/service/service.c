@@ -15,10 +15,11 @@ const struct cli_command command_service = COMMAND(
         .examples = "coterie service adopt nginx --all\n"
                     "coterie service status\n"
                     "coterie service wait nginx --timeout 5min",
-        .options = OPTIONS(OPTION_JSON),
+        .options = OPTIONS(OPTION_JSON), .hint = {"NAME", OFFER_SERVICES},
         .subcommands = SUBCOMMANDS(
                 COMMAND("adopt", "NAME [DIRECTORY]", service_adopt,
                         "put a service's files into the tree, and run it from a checked copy",
+                        .hint = {"NAME", OFFER_ADOPTABLE},
                         .options = OPTIONS(
                                 OPTION("--all", "on every member, over ssh"),
                                 OPTION("--dry-run", "only show the differences and the steps"),

@@ -7,7 +7,7 @@
 static void expect(const char *line, const char *wanted) {
         g_auto(GStrv) argv = g_strsplit(line, " ", -1);
         CLEANUP(arguments_done) struct arguments a = {0};
-        g_autofree char *error = arguments_parse(&rig_command, argv, &a);
+        g_autofree char *error = arguments_parse(&rig_command, argv, NULL, &a);
 
         if (error) {
                 error[strcspn(error, ";")] = '\0';
@@ -65,7 +65,7 @@ END_TEST
 START_TEST(random_lines_keep_the_invariants) {
         g_auto(GStrv) words = g_strsplit(
                 "copy,lock,set,log,outer,inner,a,b,3,5s,ago,,-,--,--,-x,--x\n,--to,--to=a,--to=,-d,"
-                "--dry-run,--since,--order,--wait,--wait=5s,--tag,--tag=t,-n,-n=3,--json,-h",
+                "--dry-run,--since,--order,--wait,--wait=5s,--tag,--tag=t,-n,-n=3,--json,-h,--global",
                 ",", -1);
         const size_t choices = g_strv_length(words);
         uint64_t seed = 1;
