@@ -438,7 +438,7 @@ def a_check_that_is_none_has_one_line(t):
     d = t.daemon()
     (t.dir / 'text').write_text('no database' * 1000)
     (t.dir / 'dir').mkdir()
-    for path, words in ((d.db, 'stop it first'), (t.dir / 'none', 'no such database'), (t.dir / 'dir', str(t.dir / 'dir'))):
+    for path, words in ((d.db, '`coterie scrub`, or stop it first'), (t.dir / 'none', 'no such database'), (t.dir / 'dir', str(t.dir / 'dir'))):
         for json_too in ((), ('--json',)):
             done = run('check', path, *json_too, text=True)
             eq((done.returncode, done.stdout, done.stderr.count('\n'), words in done.stderr), (1, '', 1, True), done.stderr + done.stdout)

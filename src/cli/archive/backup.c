@@ -220,7 +220,7 @@ static int cli_restore(struct cli *cli) {
 
 const struct cli_command command_backup = COMMAND(
         "backup", "FILE", cli_backup, "save a snapshot of the running tree to one file",
-        .help = "Saves a consistent snapshot of the tree, the settings and the results of requests. The file has mode 0600 and "
+        .help = "Saves a consistent snapshot of the tree and the cluster's settings. The file has mode 0600 and "
                 "appears under its name only after it has been verified.",
         .examples = "coterie backup /var/backups/coterie.backup\n"
                     "coterie backup /var/backups/coterie.backup --replace",

@@ -102,7 +102,7 @@ static int cli_check(struct cli *cli) {
         if (error == -ENOENT)
                 return cli_fail(cli, CTL_FAILED, "%s: no such database", db);
         if (error == -EBUSY)
-                return cli_fail(cli, CTL_FAILED, "%s is in use by a running coteried; stop it first", db);
+                return cli_fail(cli, CTL_FAILED, "%s is in use by a running coteried; verify it with `coterie scrub`, or stop it first", db);
         if (error < 0)
                 return cli_fail(cli, CTL_FAILED, "%s", r.reason); /* it names the file */
         return r.faults == 0 ? 0 : CTL_FAILED;

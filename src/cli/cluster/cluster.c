@@ -57,9 +57,9 @@ static const struct cli_command conf_subcommands[] = {
                    .options = OPTIONS(OPTION("--dry-run", "only check, on all members"),
                                       OPTION("--force", "despite an older or unchanged file, unknown or unreloadable keys, or a lost quorum"),
                                       OPTION_CHANGED)),
-        COMMAND("put", "FILE", cluster_conf_put, "the same step by step: put it into the tree, then"),
-        COMMAND("install", NULL, cluster_conf_install, "install it, on each node, then"),
-        COMMAND("reload", NULL, cluster_conf_reload, "reload it, on one"),
+        COMMAND("put", "FILE", cluster_conf_put, "step 1 of a manual conf apply: put FILE into the tree"),
+        COMMAND("install", NULL, cluster_conf_install, "step 2, on every node: install the tree's corosync.conf"),
+        COMMAND("reload", NULL, cluster_conf_reload, "step 3, on one node: make all nodes reload corosync.conf"),
         {0},
 };
 

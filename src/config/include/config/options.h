@@ -55,15 +55,15 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(posix_locks, OPTION_CHOICE, "posix_locks", "auto", 0, 2, "auto cluster local", "whether flock(2) and fcntl(2) locks apply to the whole cluster or only to this node; auto: local if standalone") \
         X(acknowledge, OPTION_CHOICE, "acknowledge", "all", 0, 1, "all local", "whether an ordinary change waits for all nodes, or only until it is ordered and this node has it") \
         X(ack_timeout, OPTION_DURATION, "ack_timeout", "5s", 100, 300000, NULL, "expel a member that makes no progress for this long") \
-        X(forgetful_wait, OPTION_DURATION, "forgetful_wait", "60s", 1, DURATION_NEVER, NULL, "how long to wait for offline nodes if the quorum relies on a node that may have lost writes; or never") \
+        X(forgetful_wait, OPTION_DURATION, "forgetful_wait", "60s", 1, DURATION_NEVER, NULL, "how long to wait for offline nodes if the quorum relies on a node that may have lost writes") \
         X(heal, OPTION_BOOL, "heal", "yes", 0, 1, NULL, "in a cluster, replace a damaged database by the tree of the other members") \
         X(heal_pause, OPTION_DURATION, "heal_pause", "10s", 0, 3600000, NULL, "wait this long before the sixth healing in a row, and twice as long before each further one, up to an hour") \
         X(read_only_grace, OPTION_DURATION, "read_only_grace", "5s", 1, 300000, NULL, "how long a request waits for the quorum to return") \
         X(stall_timeout, OPTION_DURATION, "stall_timeout", "25s", 1000, 3600000, NULL, "fail calls when the corosync ring makes no progress for this long; the default grows with corosync's time-outs") \
         X(send_window, OPTION_BYTES, "send_window", "8M", 128 * KIB, 8 * MIB, NULL, "limit on bytes sent but not yet acknowledged by all members")        \
-        X(scrub_interval, OPTION_DURATION, "scrub_interval", "7d", 1000, DURATION_NEVER, NULL, "how often to verify the database on disk and repair it from memory; or never") \
-        X(hang_report, OPTION_DURATION, "hang_report", "10s", 200, DURATION_NEVER, NULL, "log an error if the daemon makes no progress for this long; or never") \
-        X(hang_kill, OPTION_DURATION, "hang_kill", "never", 1000, DURATION_NEVER, NULL, "kill the daemon if it hangs for this long; or never. Unless it is set, a systemd service takes WatchdogSec plus 5s")                  \
+        X(scrub_interval, OPTION_DURATION, "scrub_interval", "7d", 1000, DURATION_NEVER, NULL, "how often to verify the database on disk and repair it from memory") \
+        X(hang_report, OPTION_DURATION, "hang_report", "10s", 200, DURATION_NEVER, NULL, "log an error if the daemon makes no progress for this long") \
+        X(hang_kill, OPTION_DURATION, "hang_kill", "never", 1000, DURATION_NEVER, NULL, "kill the daemon if it hangs for this long. Unless it is set, a systemd service takes WatchdogSec plus 5s")                  \
         X(dead_mount, OPTION_CHOICE, "dead_mount", "keep", 0, 1, "keep detach", "what happens to the mount if the daemon dies and no other takes over: keep it, with every call failing, or detach it") \
         X(dead_mount_delay, OPTION_DURATION, "dead_mount_delay", "10s", 0, 3600000, NULL, "if the daemon dies, calls wait this long for the next one to take over the mount; 0: they fail at once") \
         X(corosync_conf, OPTION_TEXT, "corosync_conf", COROSYNC_CONF, 0, OPTION_TEXT_MAX, NULL, "the file that `coterie cluster conf apply` on any member replaces; empty: refuse that") \
