@@ -5,7 +5,6 @@
 #include "base/text.h"
 #include "base/wrap.h"
 #include <string.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #define COLUMN_WIDTH_MAX 60u /* a wider cell shifts the rest of its own row only */
@@ -101,11 +100,7 @@ void table_print(struct table *t, FILE *f) {
 }
 
 size_t cli_terminal_width(void) {
-        struct winsize w;
-
-        if (ioctl(pager_destination(), TIOCGWINSZ, &w) < 0)
-                return 0;
-        return w.ws_col > 0 ? w.ws_col : 80;
+        return wrap_terminal_width(pager_destination());
 }
 
 void table_print_wrapped(struct table *t) {
