@@ -132,7 +132,7 @@ def colors_are_optional_and_content_is_escaped(t):
     eq(shown(d, 'diff', file, NO_COLOR=1).splitlines()[-1], '-' + escaped[1:])
     d.coterie('log', '--append', '--severity', 'err', 'bad')
     for argv, colored in ((['diff', file], '\x1b[31m-same'), (['status'], '\x1b[32mwritable'),
-                           (['doctor'], '\x1b[32mok\x1b[0m   '), (['log'], 'bad\x1b[0m')):
+                          (['doctor'], '\x1b[32mok\x1b[0m   '), (['log'], 'bad\x1b[0m')):
         text = Terminal(d, *argv).end()[1]
         eq(colored in text, True, text)
         for env in {'NO_COLOR': 1}, {'TERM': 'dumb'}:
@@ -206,7 +206,8 @@ def since_is_the_same_everywhere(t):
     eq(len(json.loads(d.coterie('log', '--json', '--since', '0.1', '-n', 1).stdout)), 1)
     d.stop()
     d.start()
-    eq(json.loads(d.coterie('watch', '--json', '--since', '1h', '--count', 1).stdout)['kind'], 'gap')
+    first = d.coterie('watch', '--json', '--since', '1h', '--count', 1)
+    eq(json.loads(first.stdout)['kind'], 'gap')
 
 
 @test

@@ -54,6 +54,6 @@ int feed_position_at(const struct cli *cli, struct timestamp time, char ret[POSI
         }
         if (error < 0)
                 return cli_fail_asking(cli, error);
-        (void)strcpy(ret, s.position);
+        (void)g_strlcpy(ret, s.position, POSITION_TEXT);
         return 0;
 }
