@@ -57,7 +57,7 @@ def wrong_arguments(t):
             done = d.coterie(name, *words, check=False)
             eq((name, words, done.returncode, done.stdout), (name, words, 2, ''), done.stderr)
             eq((done.stderr.count('\n'), done.stderr.startswith('coterie %s: ' % name)), (1, True), done.stderr)
-            eq(bool(re.search(r'--help|valid: |lists them|below the mountpoint|invalid key|takes a number from|not \S+ as well', done.stderr)), True, done.stderr)
+            eq(bool(re.search(r'--help|valid: |give a position|lists them|below the mountpoint|invalid key|takes a number from|not \S+ as well', done.stderr)), True, done.stderr)
     eq('inodes_max: bad value "5x"; valid: 16 to' in d.coterie('set', 'inodes_max=5x', check=False).stderr, True)
     for words, near in ((['statsu'], 'status'), (['set', 'inode_max=5'], 'inodes_max'), (['get', 'sync-levl'], 'sync_level')):
         eq('did you mean "%s"?' % near in d.coterie(*words, check=False).stderr, True, words)
