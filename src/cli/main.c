@@ -61,6 +61,8 @@ static int run_parsed(struct cli *cli, const struct arguments *global) {
         cli->run_dir_given = arg_given(global, "--run-dir");
         cli->timeout_ms = arg_number(global, "--timeout");
         cli->json = cli->json || cli->args.json;
+        if (cli->json && (cli->args.command->syntax & SYNTAX_NO_JSON))
+                return cli_usage(cli, "there is no JSON output");
         if (resolve_refuses(cli->run_dir, why))
                 return cli_fail(cli, CTL_FAILED, "%s", why);
         return cli->args.command->run(cli);

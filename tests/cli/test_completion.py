@@ -87,7 +87,7 @@ def only_valid_words_are_offered(t):
         'edit --run-dir ': ['<directories>'], 'top --count "$N" --i': ['--interval'],
         'put <in ': ['<files>'], 'status 2> ': ['<files>'], 'status 2>&1 --j': ['--json'],
         'history ': ['forget', '<files>'], 'history --since 1.1 ': ['<files>'],
-        'log --append text -': ['--json', '--help'],
+        'diff x --j': [], 'log --append text -': ['--json', '--help'],
         'lock x ': ['--ttl', '--wait', *GLOBAL, '--'], 'lock x -- ': ['<programs>'],
         'lock x -- ls --t': ['<files>'],
         'service wait ': ['db', 'web'], 'service wait web --t': ['--timeout'],

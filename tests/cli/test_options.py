@@ -83,7 +83,7 @@ def completion_and_manual_have_every_option(t):
         command = name.split()[0]
         parents, _, last = name.rpartition(' ')
         eq((name, last in offered(parents + ' ')), (name, True))
-        eq((name, {*options, *GLOBAL, '--json', '--help'} - offered(name + ' -')), (name, set()))
+        eq((name, {*options, *GLOBAL, '--help'} - offered(name + ' -')), (name, set()))
         section = re.search(r'(?s)\n\.It Ic %s[ \n].*?\n\.Ed' % command, page)[0]
         for word in [*name.split()[1:], *options]:
             eq((name, word, word in section), (name, word, True))

@@ -42,8 +42,7 @@ static int cli_show(struct cli *cli) {
 
         int exit = session_when(cli, "--at", at);
         if (exit == 0)
-                exit = !cli->json ? session_open(&s, cli->args.words[0])
-                                  : cli_usage(cli, "there is no JSON output");
+                exit = session_open(&s, cli->args.words[0]);
         if (exit != 0 || (exit = session_state(&s, s.path, at, &change)) != 0 ||
             (exit = refuse_away(&s, s.from)) != 0 ||
             (exit = session_content(&s, s.path, &change.from, &content, &kept)) != 0)
@@ -221,8 +220,7 @@ static int print_diff(struct cli *cli) {
 
         int exit = session_when(cli, "--from", from) ?: session_when(cli, "--to", to);
         if (exit == 0)
-                exit = !cli->json ? session_open(&s, cli->args.words[0])
-                                  : cli_usage(cli, "there is no JSON output");
+                exit = session_open(&s, cli->args.words[0]);
         if (exit != 0 || (exit = session_compare(&s, from, to, &changes)) != 0 ||
             (from[0] && (exit = refuse_away(&s, s.from)) != 0) ||
             (exit = refuse_away(&s, s.to)) != 0)
@@ -266,7 +264,8 @@ const struct cli_command command_show = COMMAND(
         .options =
                 OPTIONS(OPTION("--at WHEN", "the point in time; a position includes its own change",
                                .ago = true, .required = true),
-                        OPTION_NO_FOLLOW));
+                        OPTION_NO_FOLLOW),
+        .syntax = SYNTAX_NO_JSON);
 
 const struct cli_command command_diff = COMMAND(
         "diff", "PATH", cli_diff, "show how a file or directory changed",
@@ -276,4 +275,5 @@ const struct cli_command command_diff = COMMAND(
                     "coterie diff /etc/cluster.d/app --from '1d ago'",
         .options = OPTIONS(
                 OPTION("--from WHEN", "the old state (just before the last change)", .ago = true),
-                OPTION("--to WHEN", "the new state (now)", .ago = true), OPTION_NO_FOLLOW));
+                OPTION("--to WHEN", "the new state (now)", .ago = true), OPTION_NO_FOLLOW),
+        .syntax = SYNTAX_NO_JSON);

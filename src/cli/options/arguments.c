@@ -436,7 +436,8 @@ void arguments_next_options(const struct arguments *a, GPtrArray *into) {
                 }
         for (size_t i = 0; i < all->len && !a->ended; i++) {
                 g_autofree char *name = option_name(all->pdata[i]);
-                if (is(name, "--json") || is_help(name) || is_option(a, name))
+                if (is(name, "--json") ? !has_syntax(a, SYNTAX_NO_JSON)
+                                       : is_help(name) || is_option(a, name))
                         g_ptr_array_add(into, all->pdata[i]);
         }
 }

@@ -48,6 +48,7 @@ enum syntax {
         SYNTAX_OPTIONS_FIRST = 1 << 3,  /* only --json and --help may follow an operand */
         SYNTAX_WRAPPER = 1 << 4,        /* the first operand ends the options, as "--" does */
         SYNTAX_NO_DASH_VALUES = 1 << 5, /* no separate value begins with "--" */
+        SYNTAX_NO_JSON = 1 << 6,        /* --json is refused, also before the command */
 };
 
 /* What completion offers for an operand or a value. */
