@@ -136,7 +136,7 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--verbose", "name each chunk on standard error")),
                         .id = VERIFY),
                 COMMAND("prune", "DIR", cli_repo,
-                        "remove unused chunks, and the backups of each tree and host that none of these rules keeps, if any is given:",
+                        "remove unused chunks, and the backups of each tree and host that no --keep option keeps, if any is given",
                         .options = OPTIONS(
                                 KEEP("last", "the newest N"),
                                 KEEP("hourly",
