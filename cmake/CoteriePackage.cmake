@@ -66,7 +66,15 @@ foreach(pair daemon=coteried cli=coterie pmxcfs=coterie-pmxcfs doc=coterie-doc)
   install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/copyright DESTINATION share/doc/${package} COMPONENT ${component})
 endforeach()
 file(GLOB documents ${CMAKE_SOURCE_DIR}/docs/*.md)
-install(FILES ${documents} ${CMAKE_SOURCE_DIR}/README.md ${CMAKE_SOURCE_DIR}/NEWS.md DESTINATION share/doc/coterie-doc COMPONENT doc)
+# The package has the contents of docs beside these two, so their links lose that directory.
+foreach(name README.md NEWS.md)
+  file(READ ${CMAKE_SOURCE_DIR}/${name} text)
+  string(REPLACE "](docs/" "](" text "${text}")
+  file(WRITE ${CMAKE_BINARY_DIR}/package/${name} "${text}")
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${name})
+  list(APPEND documents ${CMAKE_BINARY_DIR}/package/${name})
+endforeach()
+install(FILES ${documents} DESTINATION share/doc/coterie-doc COMPONENT doc)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs/guide ${CMAKE_SOURCE_DIR}/docs/reference ${CMAKE_SOURCE_DIR}/docs/internals
   ${CMAKE_SOURCE_DIR}/docs/monitoring ${CMAKE_SOURCE_DIR}/docs/ansible DESTINATION share/doc/coterie-doc COMPONENT doc)
 # A configuration that is there already stays.

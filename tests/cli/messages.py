@@ -6,6 +6,8 @@ ROOT = Path(__file__).resolve().parents[2]
 # Whose text is shown to people, and in which files. `fail` and `snprintf` have other uses elsewhere.
 SPEAKERS = ((r'log_(?:error|warning|notice|info|debug)', '**/*.c'), (r'fault_set', 'daemon/**/*.c'), (r'fail', 'fuse/mount.c'),
             (r'repl_log|repl_fail|repl_move|repl_move_text|minority', 'repl/**/*.c'), (r'snprintf\((?:ret_reason|x->out->reason)', 'store/**/*.c'))
+REMEDIES = ('check', 'chmod', 'choose', 'create', 'detach', 'finish', 'fix', 'free', 'install', 'load', 'name', 'raise', 'remove', 'replace',
+            'restart', 'resume', 'run', 'start', 'stop', 'synchronize', 'try', 'upgrade', 'use', 'write')
 LITERAL = re.compile(r'"((?:[^"\\]|\\.)*)"')
 ANY = re.compile(r'%[-+ #0]*(?:\d+|\*)?(?:\.(?:\d+|\*))?(?:hh|h|ll|l|z|j|t)?[diouxXcsfgeEG]')
 
@@ -60,6 +62,11 @@ def documented():
         if line.startswith('| `'):
             found += re.findall(r'`((?:[^`]|`[\w .-]+`(?! \|))+?)`(?=, `| \|)', line.split(' | ')[0][2:] + ' |')
     return found
+
+
+def has_remedy(message):
+    """It goes on to say what to do, so it needs no entry."""
+    return bool(re.search(r'[;:(] ?(then )?(%s) ' % '|'.join(REMEDIES), message))
 
 
 def appears(entry, strings):
