@@ -19,6 +19,7 @@ quoted() { # WORD: as a shell reads it back
 sudo=''
 ! type -P sudo >/dev/null || sudo='sudo '
 self=$sudo$(quoted "$here/tools/quickstart.sh")
+coterie="$sudo$(quoted "$bin/coterie") --run-dir $run" # as the user has to type it
 usage() {
         sed -n '2,5s/^# //p' "$0"
 }
@@ -75,7 +76,7 @@ check_mounting() {
 case ${1:-} in
 "") ;;
 --stop)
-        [ "$(id -u)" -eq 0 ] || die "needs root: sudo tools/quickstart.sh --stop"
+        [ "$(id -u)" -eq 0 ] || die "needs root: $self --stop"
         if daemon_pid >/dev/null; then
                 stop
                 echo "stopped; the tree is in $var and comes back with: $self"
@@ -94,7 +95,7 @@ case ${1:-} in
         ;;
 esac
 
-[ "$(id -u)" -eq 0 ] || die "needs root, for packages and to mount: sudo tools/quickstart.sh"
+[ "$(id -u)" -eq 0 ] || die "needs root, for packages and to mount: $self"
 check_mounting
 
 echo "installing what is missing …"
@@ -142,10 +143,11 @@ again=$(now)
 echo "verified again after a restart of the daemon"
 
 position=$("$bin/coterie" --run-dir "$run" status --json | python3 -c 'import json, sys; print("%(epoch)d.%(sequence)d" % json.load(sys.stdin))')
-echo "deleting the copy:  rm -rf $(quoted "$mnt/etc")"
+echo "deleting the copy:  ${sudo}rm -rf $(quoted "$mnt/etc")"
 rm -rf "${mnt:?}/etc"
-echo "bringing it back:   coterie revert $(quoted "$mnt/etc") --to $position"
-"$bin/coterie" --run-dir "$run" revert "$mnt/etc" --to "$position" | tail -n 1
+echo "bringing it back:   $coterie revert $(quoted "$mnt/etc") --to $position"
+reverted=$("$bin/coterie" --run-dir "$run" revert "$mnt/etc" --to "$position" | tail -n 1)
+echo "${reverted/"coterie --run-dir '$run'"/"$coterie"}" # coterie is not in the PATH
 [ "$(verify --reverted)" = "$counts" ] || die "the copy has other counts after the revert"
 echo "verified again after the revert"
 
@@ -161,8 +163,8 @@ cat <<END
 
 It is mounted at $mnt. Look at it:
   ${sudo}ls -l $(quoted "$mnt/etc")
-  $sudo$(quoted "$bin/coterie") --run-dir $run status
-  $sudo$(quoted "$bin/coterie") --run-dir $run history $(quoted "$mnt/etc/passwd")
+  $coterie status
+  $coterie history $(quoted "$mnt/etc/passwd")
 Stop it:
   $self --stop
 END

@@ -31,12 +31,20 @@ size_t wrap_columns(const char *text, size_t n) {
         return columns;
 }
 
+/* A command between backticks counts as one word, so that it can be pasted. */
+static size_t word_length(const char *word) {
+        const char *end = word[0] == '`' ? strchr(word + 1, '`') : NULL;
+
+        end = end ? end : word;
+        return (size_t)(end - word) + strcspn(end, " ");
+}
+
 char *wrap_text(const char *text, size_t indent, size_t width) {
         size_t len = strlen(text), column = indent, at = 0;
         char *out = xmalloc(len + (len / 2 + 1) * indent + 1); /* at most one break per word */
 
         while (*text) {
-                size_t gap = strspn(text, " "), n = gap + strcspn(text + gap, " ");
+                size_t gap = strspn(text, " "), n = gap + word_length(text + gap);
                 if (at > 0 && n > gap && column + wrap_columns(text, n) > width) {
                         out[at++] = '\n';
                         memset(out + at, ' ', indent);

@@ -17,6 +17,7 @@ struct cli {
         uint64_t timeout_ms; /* for a sign of life from the daemon */
         bool json, run_dir_given;
         const char *command;
+        const char *repository; /* of `coterie repo`; else NULL */
         struct arguments args;
         void (*before_message)(void); /* NULL; else leaves a screen on which the line would be lost */
         char **error; /* if set, cli_fail prints nothing, and returns the first failure here; g_free it */

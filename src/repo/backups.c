@@ -40,7 +40,7 @@ static errint_t fail(struct repo *r, const struct backup *b, errint_t error) {
         if (error == -EBADMSG && !b->confirmed)
                 return repo_fail(
                         r, error,
-                        "the index of backup %.8s was never synced and is damaged; `coterie repo prune` removes it",
+                        "the index of backup %.8s was never synced and is damaged; `coterie repo prune DIR` removes it",
                         b->name);
         if (error == -EBADMSG || error == -EFBIG)
                 return repo_fail(
@@ -51,10 +51,11 @@ static errint_t fail(struct repo *r, const struct backup *b, errint_t error) {
 }
 
 void backup_warn_skipped(struct repo *r, const struct backup *b) {
-        g_autofree char *text = g_strdup_printf(
-                "backup %.8s is incomplete and was skipped; %s", b->name,
-                b->error < 0 ? "`coterie repo prune` removes it"
-                             : "`coterie repo restore` with that id saves what is left of it");
+        g_autofree char *restore = g_strdup_printf(
+                "`coterie repo restore DIR %.8s --to DIRECTORY` saves what is left of it", b->name);
+        g_autofree char *text =
+                g_strdup_printf("backup %.8s is incomplete and was skipped; %s", b->name,
+                                b->error < 0 ? "`coterie repo prune DIR` removes it" : restore);
         repo_warn(r, text);
 }
 
@@ -183,7 +184,7 @@ static void explain_latest(struct repo *r, GArray *backups, const struct backup 
         if (!newer && !other_trees)
                 return;
         g_autofree char *text = g_strdup_printf(
-                "%staking %.8s as the latest backup; `coterie repo list` shows the others",
+                "%staking %.8s as the latest backup; `coterie repo list DIR` shows the others",
                 other_trees ? "the repository holds several trees; " : "", best->name);
         repo_warn(r, text);
 }
@@ -216,8 +217,8 @@ static void warn_of_takeover(struct repo *r, const struct backup *made, const st
                 return;
         g_autofree char *text = g_strdup_printf(
                 "backup %.8s of a restored tree replaces %.8s as `latest`, and differs from it; if "
-                "the restore was a trial, remove the new backup with `coterie repo forget`",
-                made->name, next->name);
+                "the restore was a trial, remove the new backup with `coterie repo forget DIR %.8s`",
+                made->name, next->name, made->name);
         repo_warn(r, text);
 }
 
@@ -245,7 +246,7 @@ void backup_review(struct chunks *c, struct backup *made) {
                 return;
         g_autofree char *text = g_strdup_printf(
                 "backup %.8s will not be restored as `latest`: %s", made->name,
-                asks ? repo_error(r) : "another one ranks higher; see `coterie repo list`");
+                asks ? repo_error(r) : "another one ranks higher; see `coterie repo list DIR`");
         repo_warn(r, text);
 }
 
@@ -269,7 +270,7 @@ static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **r
                 return error;
         if (!best)
                 return repo_fail(r, -ENOENT,
-                                 "the repository has no %sbackup; `coterie repo backup` makes one",
+                                 "the repository has no %sbackup; `coterie repo backup DIR` makes one",
                                  backups->len > 0 ? "whole " : "");
         explain_latest(r, backups, best);
         *ret = best;
@@ -295,7 +296,7 @@ errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struc
         }
         if (!found)
                 return repo_fail(r, -ENOENT,
-                                 "there is no backup %s; `coterie repo list` shows the ids",
+                                 "there is no backup %s; `coterie repo list DIR` shows the ids",
                                  quoted);
         *ret = found;
         return 0;

@@ -117,7 +117,7 @@ errint_t repo_fail_at(struct repo *r, errint_t error, const char *verb, const ch
         bool link = r->nofollow && (error == -ELOOP || error == -ENOTDIR);
         return repo_fail(
                 r, error, "cannot %s %s in %s: %s%s", verb, name, r->shown, strerror(-error),
-                full   ? "; free some space, for example with `coterie repo prune`"
+                full   ? "; free some space, for example with `coterie repo prune DIR`"
                 : link ? "; symlinks are not followed in a repository that others may write"
                        : "");
 }

@@ -98,7 +98,7 @@ static char *go_back(struct installer *x) {
                 g_autofree char *lost =
                         s->lost_turn ? disk_refusal(s->directory,
                                                     "the record of an interrupted installation is "
-                                                    "damaged; see `coterie service diff`")
+                                                    "damaged; see `coterie service diff NAME`")
                                      : NULL;
                 return target_state_abandon(s) ?: g_steal_pointer(&lost);
         }
@@ -221,8 +221,9 @@ char *target_discard(const char *service, const char *only, char **ret_note) {
         char *problem = installer_open(&x, service);
 
         if (!problem && x.state.is_running)
-                return g_strdup("a rollout is in progress on this node; try again after `coterie "
-                                "service wait`");
+                return g_strdup_printf("a rollout is in progress on this node; try again after "
+                                       "`coterie service wait %s`",
+                                       service);
         problem = problem ?: go_back(&x) ?: g_strdup(x.state.damage);
         if (problem)
                 return problem;

@@ -147,7 +147,8 @@ def replaced_versions_can_be_restored(t):
     for name in ('', '.', '/maybe'):
         refused(d, 'no such record', 'apply', name)
     eq(d.coterie('conflicts', 'apply', '/d').stdout,
-       'applied 2 paths, kept 2 replaced versions; see `coterie conflicts --kept`\n')
+       'applied 2 paths, kept 2 replaced versions; '
+       f"see `coterie --run-dir '{d.run_dir}' conflicts --kept`\n")
     eq(paths(d), ['/f'])
     eq(d.coterie('conflicts', 'apply', '--all', '--keep', '--json').stdout, '')
     for applied in ('1 path', '0 paths'):
@@ -193,7 +194,7 @@ def failures_destroy_nothing(t):
                item('sync_level', kind=SETTING)]
     save(d, *failing, item('/link/x', kind=REMOVAL), item('/www', mode=DIRECTORY, ino=6))
     refused(d, 'renamed to', 'apply', '/old')
-    refused(d, 'coterie cluster upgrade', 'apply', '--all')
+    refused(d, ' cluster upgrade`', 'apply', '--all')
     kept = listed(d, '--kept')
     refused(d, 'not empty', 'apply', '--all')
     eq(listed(d, '--kept'), kept)

@@ -236,7 +236,7 @@ static int check_answer(const struct removal *r, const struct leaver *l) {
                         l->label, l->missed);
         return cli_fail(r->cli, CTL_FAILED,
                         "%s is still a member, and cannot be retired over ssh: %s; give --ssh "
-                        "COMMAND, or run `coterie cluster leave` and `coterie cluster retire` "
+                        "COMMAND, or run `coterie cluster leave && coterie cluster retire` "
                         "there, then this again",
                         l->label, l->missed);
 }
@@ -346,7 +346,7 @@ static int apply(struct removal *r) {
                 return cli_done(
                         r->cli,
                         "changed only %s, because a member runs version 0.1.0; to finish, "
-                        "run `coterie cluster conf install` on each and `conf reload` on one",
+                        "run `coterie cluster conf install` on each and `coterie cluster conf reload` on one",
                         r->where.tree);
         int exit = conf_apply(r->cli, &r->where, &r->copies, r->copies.newest,
                               (struct apply_options){.quiet = true});

@@ -1,4 +1,5 @@
 /* ask.c: talking to the daemon, and how failures look. */
+#include "command_line.h"
 #include "progress.h"
 
 #include "base/text.h"
@@ -19,11 +20,12 @@ int cli_fail(const struct cli *cli, int exit, const char *fmt, ...) {
                 *cli->error = steal_pointer(&text);
         if (cli->error)
                 return exit;
+        g_autofree char *completed = cli_complete_commands(cli, text);
         if (cli->before_message)
                 cli->before_message();
         progress_pause();
         (void)fflush(stdout);
-        (void)fprintf(stderr, "coterie%s%s: %s\n", cli->command ? " " : "", cli->command ? cli->command : "", text);
+        (void)fprintf(stderr, "coterie%s%s: %s\n", cli->command ? " " : "", cli->command ? cli->command : "", completed);
         progress_resume();
         return exit;
 }
@@ -40,9 +42,10 @@ int cli_done(const struct cli *cli, const char *fmt, ...) {
                 return 0;
         progress_pause();
         va_start(ap, fmt);
-        (void)vprintf(fmt, ap);
+        g_autofree char *text = g_strdup_vprintf(fmt, ap);
         va_end(ap);
-        (void)putchar('\n');
+        g_autofree char *completed = cli_complete_commands(cli, text);
+        (void)puts(completed);
         (void)fflush(stdout);
         progress_resume();
         return 0;

@@ -40,3 +40,30 @@ char *cli_command_line(const struct cli *cli, ...) {
         va_end(words);
         return g_string_free(line, false);
 }
+
+/* Groups: a verb of `repo` if DIR follows it, and the other words. */
+#define NAMED_COMMAND "(?<![^ (\n])`coterie(?! --run-dir )(?:( repo [a-z]+) DIR)?( [^`]*|)`"
+
+static gboolean complete(const GMatchInfo *match, GString *out, void *ctx) {
+        const struct cli *cli = ctx;
+        g_autofree char *verb = g_match_info_fetch(match, 1), *rest = g_match_info_fetch(match, 2);
+        g_autofree char *here = cli_command_line(cli, NULL);
+        int end = 0;
+
+        (void)g_match_info_fetch_pos(match, 0, NULL, &end); /* it has matched */
+        const char *after = g_match_info_get_string(match) + end;
+        const bool elsewhere = g_str_has_prefix(after, " there") || g_str_has_prefix(after, " on ");
+        g_string_append_printf(out, "`%s%s", elsewhere ? "coterie" : here, verb);
+        if (verb[0])
+                append_word(out, cli->repository ?: "DIR");
+        g_string_append_printf(out, "%s`", rest);
+        return false;
+}
+
+char *cli_complete_commands(const struct cli *cli, const char *text) {
+        if (!strchr(text, '`'))
+                return g_strdup(text);
+        g_autoptr(GRegex) named = g_regex_new(NAMED_COMMAND, G_REGEX_RAW, 0, NULL);
+        return g_regex_replace_eval(named, text, -1, 0, 0, complete, (void *)(uintptr_t)cli, NULL)
+                       ?: g_strdup(text);
+}

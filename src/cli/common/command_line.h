@@ -1,6 +1,6 @@
 /* command_line.h: commands that are printed for the user to paste into a shell.
  *
- * Each result is printable, so it needs no cli_shown(). g_free it. */
+ * The commands are printable, so they need no cli_shown(). g_free the results. */
 #pragma once
 
 #include "cli.h"
@@ -10,3 +10,9 @@ char *shell_word(const char *text);
 
 /* "coterie", then --run-dir if the user gave it, then the words up to the first NULL. */
 char *cli_command_line(const struct cli *cli, ...) __attribute__((sentinel));
+
+/* Completes the commands that a message names as `coterie ...`, whether it comes from here, from a
+ * library or from the daemon. They get --run-dir, unless "there" or "on" follows them: those are for
+ * another node. In `coterie repo VERB DIR`, DIR becomes the repository that is in use.
+ * cli_fail and cli_done call it. The rest of the text stays as it is. */
+char *cli_complete_commands(const struct cli *cli, const char *text);

@@ -1,6 +1,7 @@
 /* conflicts.c: `coterie conflicts`: the command line and its subcommands. */
 #include "apply.h"
 #include "commands.h"
+#include "common/command_line.h"
 #include "common/interrupt.h"
 #include "common/progress.h"
 #include "later.h"
@@ -174,8 +175,9 @@ static int list(const struct command *c) {
         if (printed)
                 print_list(c->cli, c->selected);
         if (!c->selection.kept && cli_flag(c->status, "conflicts_save_failed")) {
-                (void)fputs("this node cannot save its discarded changes; see `coterie status`\n",
-                            notes);
+                g_autofree char *status = cli_command_line(c->cli, "status", NULL);
+                (void)fprintf(notes, "this node cannot save its discarded changes; see `%s`\n",
+                              status);
                 printed = true;
         }
         if (!c->selection.kept && print_other_holders(c, notes))
@@ -316,8 +318,8 @@ static int drop(const struct command *c) {
         return exit;
 }
 
-static void print_summary(const struct apply_summary *s) {
-        (void)printf("applied %u path%s, kept %u replaced version%s%s\n", s->applied,
+static void print_summary(const struct cli *cli, const struct apply_summary *s) {
+        (void)cli_done(cli, "applied %u path%s, kept %u replaced version%s%s", s->applied,
                      s->applied == 1 ? "" : "s", s->replaced, s->replaced == 1 ? "" : "s",
                      s->replaced > 0 ? "; see `coterie conflicts --kept`" : "");
 }
@@ -333,7 +335,7 @@ static int change(struct command *c) {
         if (r < 0)
                 return directory_failed(c, r);
         if (c->verb == APPLY && exit == 0 && !c->cli->json)
-                print_summary(&c->summary);
+                print_summary(c->cli, &c->summary);
         if (c->verb == DROP && exit == 0)
                 (void)cli_done(c->cli, "dropped %s",
                                counted(c->selected->len, "record", "records").text);

@@ -6,6 +6,7 @@
 
 #include "base/keyfile.h"
 #include "base/resolve.h"
+#include "common/command_line.h"
 #include "config/corosync_check.h"
 #include "config/options.h"
 #include <glib.h>
@@ -15,7 +16,11 @@
 static const char *const level_texts[] = {"ok", "advice", "fault", "unseen"};
 static const enum color level_colors[] = {COLOR_GREEN, COLOR_YELLOW, COLOR_RED, COLOR_CYAN};
 
-void found(struct doctor *d, enum level level, const char *check, const char *remedy, const char *fmt, ...) {
+void found(struct doctor *d, enum level level, const char *check, const char *advice, const char *fmt, ...) {
+        g_autofree char *marked = cli_complete_commands(d->cli, advice);
+        /* A remedy that is one command has its backticks only on a terminal, where they keep it on one line. */
+        const bool is_command = marked[0] == '`' && g_str_has_suffix(marked + 1, "`");
+        g_autofree char *remedy = is_command ? g_strndup(marked + 1, strlen(marked) - 2) : g_strdup(marked);
         char *what = NULL; /* whole: a text that is cut within a character is none for JSON */
         va_list ap;
 
@@ -30,7 +35,7 @@ void found(struct doctor *d, enum level level, const char *check, const char *re
         table_row(d->table, (const char *const[]){level == LEVEL_UNSEEN ? "unknown" : level_texts[level], check, what, remedy[0] ? remedy : "-"});
         table_color(d->table, 0, level_colors[level]);
         if (remedy[0] && cli_terminal_width() > 0) { /* the table has no column for it there */
-                g_autofree char *line = g_strconcat("remedy: ", remedy, NULL);
+                g_autofree char *line = g_strconcat("remedy: ", marked, NULL);
                 table_row(d->table, (const char *const[]){"", "", line, ""});
         }
         free(what);

@@ -27,7 +27,7 @@ struct doctor {
         struct table *table;
         unsigned faults;
 };
-void found(struct doctor *d, enum level level, const char *check, const char *remedy, const char *fmt, ...)
+void found(struct doctor *d, enum level level, const char *check, const char *advice, const char *fmt, ...)
         __attribute__((format(printf, 5, 6)));
 static inline const json_t *cluster_of(const struct doctor *d) { return json_object_get(d->status, "cluster"); } /* NULL: none, or standalone */
 /* Sends these words to the daemon; see cli_ask_quietly. */

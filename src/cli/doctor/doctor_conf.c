@@ -2,6 +2,7 @@
  * exits when it joins nodes that have a higher config_version. */
 #include "cluster/conf_files.h"
 #include "cluster/running_conf.h"
+#include "common/command_line.h"
 #include "config/options.h"
 #include "doctor.h"
 
@@ -81,9 +82,9 @@ static void check_absent(struct doctor *d, const json_t *running, const char *co
                 g_autofree char *address = conf_span_text(&d->conf, node->address[0]);
                 const bool plain = g_hostname_is_ip_address(address) || conf_name_is_plain(address);
                 const char *host = plain && address[0] != '-' ? address : "HOST";
-                g_autofree char *file = g_shell_quote(d->corosync);
-                g_autofree char *remedy = g_strdup_printf("ssh %s 'cat >" COROSYNC_CONF
-                                                          " && systemctl restart corosync' <%s",
+                g_autofree char *file = shell_word(d->corosync);
+                g_autofree char *remedy = g_strdup_printf("`ssh %s 'cat >" COROSYNC_CONF
+                                                          " && systemctl restart corosync' <%s`",
                                                           host, file);
                 found(d, LEVEL_ADVICE, "corosync", remedy,
                       "node %" PRIu64 " (%s) has missed config_version %" PRIu64

@@ -3,6 +3,7 @@
 #include "doctor.h"
 
 #include "base/thread.h"
+#include "common/command_line.h"
 
 #include <dirent.h>
 #include <glib.h>
@@ -68,7 +69,7 @@ void check_hidden(struct doctor *d) {
         (void)closedir(dir); /* only read */
         if (n == 0)
                 return;
-        g_autofree char *quoted = g_shell_quote(d->mountpoint);
+        g_autofree char *quoted = shell_word(d->mountpoint);
         g_autofree char *remedy = g_strdup_printf(
                 "they were written while the tree was not mounted; to reach them, run `unshare -m "
                 "sh`, and in that shell `umount -l %s`; then move them elsewhere",

@@ -142,7 +142,7 @@ void check_usage(struct doctor *d) {
                 char remedy[128];
                 if (max == 0 || used / (max / 100 + 1) < FULL_PERCENT)
                         continue;
-                (void)snprintf(remedy, sizeof(remedy), "remove files, or run coterie set %s=...", keys[i][2]);
+                (void)snprintf(remedy, sizeof(remedy), "remove files, or run `coterie set %s=VALUE`", keys[i][2]);
                 found(d, LEVEL_ADVICE, "tree", remedy, "%" PRIu64 " of %" PRIu64 " %s are used", used, max, keys[i][3]);
                 fine = false;
         }
@@ -152,7 +152,7 @@ void check_usage(struct doctor *d) {
 
 void check_level(struct doctor *d) {
         if (strcmp(cli_text(d->status, "sync_level"), "none") == 0)
-                found(d, LEVEL_ADVICE, "sync level", "run coterie set sync_level=filesystem, and set it in the configuration file",
+                found(d, LEVEL_ADVICE, "sync level", "run `coterie set sync_level=filesystem`, and set it in the configuration file",
                       "level none: a power cut may lose everything since the last checkpoint");
 }
 
@@ -160,7 +160,7 @@ void check_conflicts(struct doctor *d) {
         const json_t *c = json_object_get(d->status, "conflicts");
 
         if (cli_number(c, "waiting") > 0)
-                found(d, LEVEL_FAULT, "conflicts", "run coterie conflicts drop or free some space, then coterie stop",
+                found(d, LEVEL_FAULT, "conflicts", "free some space or drop records of `coterie conflicts`, then run `coterie stop`",
                       "conflict records that could not be written and are only in memory: %" PRIu64, cli_number(c, "waiting"));
         if (cli_number(c, "records") > 0)
                 found(d, LEVEL_ADVICE, "conflicts", "run `coterie conflicts`, then apply or drop them",

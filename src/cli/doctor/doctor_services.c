@@ -1,6 +1,7 @@
 /* doctor_services.c: the services of this node, and nodes that no longer follow theirs. */
 #include "doctor.h"
 
+#include "common/command_line.h"
 #include "mounted/mounted.h"
 #include "rollout/definition_digest.h"
 #include "rollout/target.h"
@@ -18,6 +19,7 @@
 static void check_report(struct doctor *d, struct view *v, const struct node_report *self) {
         const struct report *report = &self->report;
         g_autofree char *failure = failure_text(&report->failure);
+        g_autofree char *wait = g_strdup_printf("run `coterie service wait %s`", v->service);
         g_autofree char *problem = report_problem_text(report);
         g_autoptr(GPtrArray) missing = view_missing_paths(v, report);
 
@@ -35,8 +37,8 @@ static void check_report(struct doctor *d, struct view *v, const struct node_rep
                       "repair that on this node; the runner tries again by itself, or " RESTART,
                       "%s: %s", v->service, problem ?: "");
         else if (self->behind)
-                found(d, LEVEL_ADVICE, "service", "run `coterie service wait` for it",
-                      "%s does not run the current state yet", v->service);
+                found(d, LEVEL_ADVICE, "service", wait, "%s does not run the current state yet",
+                      v->service);
         else if (missing->len > 0)
                 found(d, LEVEL_ADVICE, "service", "create it, or correct `path` and " RESTART,
                       "%s: %s does not exist", v->service, (const char *)missing->pdata[0]);
@@ -108,12 +110,12 @@ static void check_link(struct doctor *d, const char *service, const char *target
 
         if (!relative)
                 return;
-        g_autofree char *from = g_shell_quote(relative), *to = g_shell_quote(link);
+        g_autofree char *from = shell_word(relative), *to = shell_word(link);
         g_autofree char *remedy = g_strdup_printf("run `ln -sfn -- %s %s`", from, to);
         cleanup_free char *shown = cli_shown(link);
         cleanup_free char *end = cli_shown(text);
         found(d, LEVEL_ADVICE, "service",
-              g_utf8_validate(remedy, -1, NULL) ? remedy : "make the symlink relative",
+              remedy,
               "%s: %s leads to the local %s, so an edit through it misses the tree", service, shown,
               end);
 }

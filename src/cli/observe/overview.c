@@ -1,6 +1,7 @@
 /* overview.c: see overview.h. */
 #include "overview.h"
 
+#include "common/command_line.h"
 #include "common/nodes.h"
 
 #include <glib.h>
@@ -12,6 +13,7 @@
 
 /* Rows that share one label. */
 struct rows {
+        const struct cli *cli;
         struct table *table;
         const char *label;
         enum color color; /* of the label */
@@ -22,8 +24,9 @@ __attribute__((format(printf, 2, 3))) static void add(struct rows *rows, const c
         va_list ap;
 
         va_start(ap, format);
-        g_autofree char *text = g_strdup_vprintf(format, ap);
+        g_autofree char *plain = g_strdup_vprintf(format, ap);
         va_end(ap);
+        g_autofree char *text = cli_complete_commands(rows->cli, plain);
         table_row(rows->table, (const char *const[]){rows->n++ == 0 ? rows->label : "", text});
         if (rows->n == 1)
                 table_color(rows->table, 0, rows->color);
@@ -92,7 +95,7 @@ char *overview_other_trees_remedy(const json_t *status) {
                 cli_text(status, "database"));
 }
 
-static void state_row(struct table *t, const json_t *s) {
+static void state_row(const struct cli *cli, struct table *t, const json_t *s) {
         const char *reason = cli_text(s, "reason");
         const char *state = cli_flag(s, "primary") ? "writable" : "waiting";
         bool hangs = overview_disk_hangs(s);
@@ -103,18 +106,18 @@ static void state_row(struct table *t, const json_t *s) {
                 state = "read-only";
         else if (hangs)
                 state = "blocked";
-        add(&(struct rows){.table = t, .label = "state"}, "%s%s%s%s", state,
+        add(&(struct rows){.cli = cli, .table = t, .label = "state"}, "%s%s%s%s", state,
             state[0] && reason[0] ? ": " : "", reason,
             hangs || cli_flag(json_object_get(s, "store"), "waiting") ? " (waiting for the disk)"
                                                                       : "");
         table_color(t, 1, overview_is_writable(s) ? COLOR_GREEN : COLOR_RED);
         if (json_is_false(json_object_get(s, "has_tree")))
-                add(&(struct rows){.table = t, .label = "tree", .color = COLOR_RED},
+                add(&(struct rows){.cli = cli, .table = t, .label = "tree", .color = COLOR_RED},
                     "none yet: listings and lookups fail until this node receives or founds one");
 }
 
-static void quorum_rows(struct table *t, const json_t *cluster) {
-        struct rows rows = {.table = t, .label = "quorum"};
+static void quorum_rows(const struct cli *cli, struct table *t, const json_t *cluster) {
+        struct rows rows = {.cli = cli, .table = t, .label = "quorum"};
         const char *weak = cli_text(cluster, "weak_quorum");
 
         rows.color = !cli_flag(cluster, "quorate") ? COLOR_RED
@@ -129,9 +132,9 @@ static void quorum_rows(struct table *t, const json_t *cluster) {
 }
 
 /* Returns the number of members that lag although there is a quorum, for no known cause. */
-static size_t missing_rows(struct table *t, const json_t *s) {
+static size_t missing_rows(const struct cli *cli, struct table *t, const json_t *s) {
         const json_t *cluster = json_object_get(s, "cluster"), *node;
-        struct rows rows = {.table = t, .label = "missing", .color = COLOR_YELLOW};
+        struct rows rows = {.cli = cli, .table = t, .label = "missing", .color = COLOR_YELLOW};
         size_t i, lagging = 0;
 
         if (!cli_flag(cluster, "connected")) {
@@ -166,8 +169,8 @@ static size_t missing_rows(struct table *t, const json_t *s) {
                 lagging += !cli_node(json_object_get(s, "slow"), cli_number(node, "node"));
         }
         if (rows.n == 0)
-                add(&(struct rows){.table = t, .label = rows.label}, "none");
-        quorum_rows(t, cluster);
+                add(&(struct rows){.cli = cli, .table = t, .label = rows.label}, "none");
+        quorum_rows(cli, t, cluster);
         return lagging;
 }
 
@@ -290,21 +293,21 @@ static void advise_on_refused(struct rows *advice, const json_t *list, const cha
                     cli_text(json_array_get(list, 0), "remedy"));
 }
 
-void overview_print(const json_t *status) {
+void overview_print(const struct cli *cli, const json_t *status) {
         struct table *t = table_new(2);
-        struct rows conflicts = {.table = t, .label = "conflicts", .color = COLOR_YELLOW};
+        struct rows conflicts = {.cli = cli, .table = t, .label = "conflicts", .color = COLOR_YELLOW};
         const json_t *slow = json_object_get(status, "slow");
-        struct rows slow_rows = {.table = t, .label = "slow", .color = COLOR_YELLOW};
-        struct rows advice = {.table = t, .label = "advice", .color = COLOR_YELLOW};
+        struct rows slow_rows = {.cli = cli, .table = t, .label = "slow", .color = COLOR_YELLOW};
+        struct rows advice = {.cli = cli, .table = t, .label = "advice", .color = COLOR_YELLOW};
 
-        state_row(t, status);
-        size_t lagging = json_object_get(status, "cluster") ? missing_rows(t, status) : 0;
+        state_row(cli, t, status);
+        size_t lagging = json_object_get(status, "cluster") ? missing_rows(cli, t, status) : 0;
         for (size_t i = 0; i < json_array_size(slow); i++)
                 add(&slow_rows, "%s", cli_text(json_array_get(slow, i), "finding"));
         conflict_rows(&conflicts, status);
-        refused_rows(&(struct rows){.table = t, .label = "fenced", .color = COLOR_RED}, status,
+        refused_rows(&(struct rows){.cli = cli, .table = t, .label = "fenced", .color = COLOR_RED}, status,
                      "fenced_processes", "fenced_processes_total");
-        refused_rows(&(struct rows){.table = t, .label = "incomplete", .color = COLOR_RED}, status,
+        refused_rows(&(struct rows){.cli = cli, .table = t, .label = "incomplete", .color = COLOR_RED}, status,
                      "incomplete_files", "incomplete_files_total");
         for (size_t i = 0; i < json_array_size(slow); i++)
                 add(&advice, "node %s: %s",
@@ -319,7 +322,7 @@ void overview_print(const json_t *status) {
         advise_on_refused(&advice, json_object_get(status, "incomplete_files"), "incomplete file");
         advise_on_tree(&advice, status);
         if (advice.n == 0)
-                add(&(struct rows){.table = t, .label = advice.label}, "nothing to do");
+                add(&(struct rows){.cli = cli, .table = t, .label = advice.label}, "nothing to do");
         table_print_wrapped(t);
         table_free(t);
 }

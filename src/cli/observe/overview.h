@@ -5,7 +5,7 @@
 
 #include "cli.h"
 
-void overview_print(const json_t *status);
+void overview_print(const struct cli *cli, const json_t *status);
 /* `member` is from the report's "members", or has "online": false. */
 const char *overview_member_state(const json_t *member, bool quorate);
 /* If so, what the report says about the members may be out of date. */

@@ -1,6 +1,7 @@
 /* status.c: `coterie status`, `members` and `metrics`: the state of the daemon. */
 #include "commands.h"
 #include "cluster/conf_files.h"
+#include "common/command_line.h"
 #include "common/nodes.h"
 #include "common/patience.h"
 #include "common/times.h"
@@ -92,11 +93,11 @@ static void scrub_lines(struct table *t, const json_t *scrub) {
                      cli_number(repair, "lost_versions") > 0 ? "; old versions were lost" : "");
 }
 
-static void print_status(const json_t *s) {
+static void print_status(const struct cli *cli, const json_t *s) {
         struct table *t = table_new(2);
         const json_t *store = json_object_get(s, "store");
 
-        overview_print(s);
+        overview_print(cli, s);
         (void)putchar('\n');
         line(t, "mount", "%s (%s, pid %" PRIu64 ")", cli_text(s, "mountpoint"), cli_text(s, "mode"), cli_number(s, "pid"));
         line(t, "database", "%s", cli_text(s, "database"));
@@ -105,9 +106,10 @@ static void print_status(const json_t *s) {
         progress_line(t, s);
         line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", committed: %" PRIu64 ", on disk: %" PRIu64,
              cli_number(s, "epoch"), cli_number(s, "sequence"), cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));
+        g_autofree char *upgrade = cli_complete_commands(cli, "; `coterie cluster upgrade` raises it");
         if (cli_number(s, "feature_level") > 0) /* an older daemon has none */
                 line(t, "features", "level %" PRIu64 "%s", cli_number(s, "feature_level"),
-                     cli_number(s, "feature_level") < cli_number(s, "feature_level_max") ? "; `coterie cluster upgrade` raises it" : "");
+                     cli_number(s, "feature_level") < cli_number(s, "feature_level_max") ? upgrade : "");
         line(t, "digest", "%s", cli_text(s, "digest"));
         line(t, "sync level", "%s (%s, at least every %s or %s)", cli_text(s, "sync_level"), cli_text(s, "sync_method"),
              cli_text(s, "commit_interval"), cli_text(s, "commit_bytes"));
@@ -199,7 +201,7 @@ int cluster_status(struct cli *cli) {
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
         if (exit != 0)
                 return exit;
-        overview_print(s);
+        overview_print(cli, s);
         (void)putchar('\n');
         if (!json_object_get(s, "cluster"))
                 return cli_done(cli, "this node is standalone; `coterie cluster create NAME` makes a cluster of it");
@@ -219,16 +221,24 @@ static int await_writable(const struct cli *cli) {
         if (s && cli->json)
                 cli_print_json(s);
         else if (s)
-                print_status(s);
+                print_status(cli, s);
         return p.exit == 0 ? 0 : cli_fail(cli, p.exit, "this node is not writable: %s", p.reason);
 }
 
 static int cli_status(struct cli *cli) {
-        int exit = arg_given(&cli->args, "--wait") ? await_writable(cli) : cli_report(cli, "status", print_status);
-        g_autofree char *excluded = exit == 0 && !cli->json ? exclusions_ask(cli) : NULL;
+        json_auto_t *s = NULL;
 
-        exclusions_warn(cli, excluded ?: "");
-        return exit;
+        if (arg_given(&cli->args, "--wait"))
+                return await_writable(cli);
+        if (cli->json)
+                return cli_report(cli, "status", NULL);
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &s);
+        if (exit != 0)
+                return exit;
+        print_status(cli, s);
+        g_autofree char *excluded = exclusions_ask(cli);
+        exclusions_warn(cli, excluded);
+        return 0;
 }
 
 static int cli_metrics(struct cli *cli) {

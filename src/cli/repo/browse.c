@@ -2,6 +2,7 @@
 #include "session.h"
 
 #include "base/utc.h"
+#include "common/command_line.h"
 #include "common/progress.h"
 #include "common/times.h"
 #include "repo/snapshot.h"
@@ -120,10 +121,14 @@ int repo_command_cat(struct repo_session *s) {
                 return exit;
         const struct snapshot_inode *inode = snapshot_path(snapshot, at)->inode;
         cleanup_free char *shown = cli_shown(s->args->words[2]);
-        if (inode && !S_ISREG(inode->image.attr.mode))
+        if (inode && !S_ISREG(inode->image.attr.mode)) {
+                char **words = s->args->words;
+                g_autofree char *ls =
+                        cli_command_line(s->cli, "repo", "ls", words[0], words[1], words[2], NULL);
                 return cli_fail(s->cli, CTL_FAILED,
-                                "%s is not a regular file; use `coterie repo ls` or `restore`",
-                                shown);
+                                "%s is not a regular file; restore it, or list it with `%s`", shown,
+                                ls);
+        }
         struct printing out = {.repo = s->repo};
         errint_t r = inode ? snapshot_read(snapshot, inode, print_data, &out) : -ENODATA;
         if (r == 0)

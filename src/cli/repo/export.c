@@ -198,7 +198,7 @@ int repo_command_import(struct repo_session *s) {
                                 ? counted(c.incomplete, "backup is incomplete or lost",
                                           "backups are incomplete or lost")
                                           .text
-                                : "check with `coterie repo list` that no backup is missing");
+                                : "check with `coterie repo list DIR` that no backup is missing");
         if (c.cut_short)
                 return cli_fail(
                         s->cli, CTL_FAILED,

@@ -208,6 +208,6 @@ int repo_command_forget(struct repo_session *s) {
             prune_backup(s->repo, b) < 0)
                 return session_fail(s);
         session_print(s, stdout, json_pack("{s:s}", "id", b->name),
-                      "removed backup %.8s; `coterie repo prune` frees its chunks", b->name);
+                      "removed backup %.8s; `coterie repo prune DIR` frees its chunks", b->name);
         return 0;
 }

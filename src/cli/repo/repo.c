@@ -87,6 +87,7 @@ static int cli_repo(struct cli *cli) {
         for (size_t i = a->command->id == METRICS; i < ARRAY_LEN(paths); i++)
                 if (output_check_local(cli, paths[i], OUTPUT_REPOSITORY) != 0)
                         return CTL_FAILED;
+        cli->repository = a->words[0];
         return run(&(struct repo_session){.cli = cli, .args = a}, commands[a->command->id]);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "base/utc.h"
+#include "common/command_line.h"
 #include "common/progress.h"
 #include "repo/damage.h"
 #include "txn/tree_path.h"
@@ -23,11 +24,13 @@ void session_print(const struct repo_session *s, FILE *f, json_t *result, const 
         va_list ap;
         progress_end();
         va_start(ap, format);
+        g_autofree char *text = g_strdup_vprintf(format, ap);
+        va_end(ap);
+        g_autofree char *completed = cli_complete_commands(s->cli, text);
         if (s->cli->json)
                 cli_dump_json(result, f, JSON_INDENT(2));
-        else if (vfprintf(f, format, ap) >= 0) /* main checks the stream */
-                (void)fputc('\n', f);
-        va_end(ap);
+        else
+                (void)fprintf(f, "%s\n", completed); /* main checks the stream */
         json_decref(result);
 }
 
@@ -123,7 +126,7 @@ int session_report_damage(struct repo_session *s, json_t *result) {
                 (void)json_array_append_new(list, report_chunk(s, g_ptr_array_index(report, i)));
         return cli_fail(
                 s->cli, CTL_FAILED,
-                "%s; `coterie repo backup` rewrites those that the tree still has, and `coterie repo import` those of an export",
+                "%s; `coterie repo backup DIR` rewrites those that the tree still has, and `coterie repo import DIR SOURCE` those of an export",
                 counted(report->len, "bad chunk", "bad chunks").text);
 }
 

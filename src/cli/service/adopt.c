@@ -10,6 +10,7 @@
 #include "adopt_trial.h"
 #include "cluster/conf_files.h"
 #include "cluster/remote.h"
+#include "common/command_line.h"
 #include "common/unified.h"
 #include "config/options.h"
 #include "mounted/mounted.h"
@@ -151,10 +152,11 @@ static char *refuse_exposure(const struct adopt_node *n) {
                         continue;
                 const bool group = open & S_IRWXG && own.st_gid != getegid() &&
                                    !(above.st_mode & S_IXGRP && above.st_gid == own.st_gid);
+                g_autofree char *local = shell_word(n->draft.local);
                 if (group || open & S_IRWXO)
                         return g_strdup_printf(
                                 "only %s keeps users out, and the copy in the tree would not; first run `chmod %s= %s`, and see that the service can still read it",
-                                at, group ? "go" : "o", n->draft.local);
+                                at, group ? "go" : "o", local);
         }
         return NULL;
 }

@@ -59,7 +59,7 @@ GPtrArray *findings_lines(const char *service, const struct findings *f) {
         if (f->added.count > 0)
                 g_ptr_array_add(
                         lines, g_strdup_printf("%s %s only on this node; see `coterie service "
-                                               "diff %s`, and `publish --new`",
-                                               added, f->added.count == 1 ? "is" : "are", service));
+                                               "diff %s`, and `coterie service publish %s --new`",
+                                               added, f->added.count == 1 ? "is" : "are", service, service));
         return lines;
 }

@@ -26,13 +26,14 @@ static bool loses_a_file(const struct selection *s, const char *root) {
 /* After a purge, publishing would delete the configuration of all nodes. */
 static char *refuse_emptying(const struct selection *s) {
         g_autoptr(GPtrArray) roots = target_files_roots(s->all.installed);
+        g_autofree char *why = g_strdup_printf(
+                "all its files were removed, which is not published; remove them in the tree, or "
+                "put them back with `coterie service discard %s`",
+                s->definition->name);
 
         for (guint i = 0; i < roots->len; i++)
                 if (loses_a_file(s, roots->pdata[i]) && !keeps_a_file(s, roots->pdata[i]))
-                        return disk_refusal(roots->pdata[i],
-                                            "all its files were removed, which is not published; "
-                                            "remove them in the tree, or put them back with "
-                                            "`coterie service discard`");
+                        return disk_refusal(roots->pdata[i], why);
         return NULL;
 }
 

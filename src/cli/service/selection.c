@@ -112,7 +112,7 @@ static char *read_selection(struct selection *s, enum selection_new with_new) {
                                         ? "Coterie has installed nothing there; remove a new file "
                                           "yourself"
                                         : "it is no file of this service's target; name it as "
-                                          "`coterie service diff` does");
+                                          "`coterie service diff NAME` does");
         return NULL;
 }
 

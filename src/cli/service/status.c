@@ -1,5 +1,6 @@
 /* status.c: `coterie service status` and `coterie service wait`. */
 #include "base/env.h"
+#include "common/command_line.h"
 #include "common/progress.h"
 #include "core/feed.h"
 #include "findings.h"
@@ -147,9 +148,10 @@ static json_t *describe(struct view *v) {
 static void print_remark(FILE *f, const struct view *v, const struct node_report *n,
                          const char *text) {
         cleanup_free char *shown = cli_shown(text ?: "");
+        g_autofree char *here = cli_complete_commands(v->cli, shown);
 
         if (text)
-                (void)fprintf(f, "%s on %s: %s\n", v->service, n->name, shown);
+                (void)fprintf(f, "%s on %s: %s\n", v->service, n->name, n->self ? here : shown);
 }
 
 static void add_node(const struct view *v, const struct node_report *n, struct table *t,

@@ -2,6 +2,7 @@
  * `discard` and `recover`. */
 #include "target_commands.h"
 
+#include "common/command_line.h"
 #include "common/unified.h"
 #include "rollout/target_disk.h"
 #include "selection.h"
@@ -82,14 +83,14 @@ static int diff(const struct selection *s) {
         }
         if (has_changed || has_new)
                 (void)putchar('\n');
+        g_autofree char *publish = cli_command_line(s->cli, "service", "publish", name, NULL);
+        g_autofree char *discard = cli_command_line(s->cli, "service", "discard", name, NULL);
         if (has_changed)
-                (void)printf(
-                        "To publish the local changes to all nodes: coterie service publish %s\n"
-                        "To discard them: coterie service discard %s\n",
-                        name, name);
+                (void)printf("To publish the local changes to all nodes: %s\nTo discard them: %s\n",
+                             publish, discard);
         if (has_new)
-                (void)printf("To publish the new files%s: coterie service publish %s --new\n",
-                             has_changed ? " too" : "", name);
+                (void)printf("To publish the new files%s: %s --new\n", has_changed ? " too" : "",
+                             publish);
         return exit;
 }
 

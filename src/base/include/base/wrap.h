@@ -11,8 +11,8 @@ size_t wrap_help_width(int fd); /* the same, but 100 for a file or pipe */
 size_t wrap_columns(const char *text, size_t n);
 
 /* Breaks one line of text, which starts at column `indent`, at spaces, so that it ends by column
- * `width`; the following lines are indented to `indent`. A word that is too long is left whole.
- * The result is malloc'ed and has no final newline. */
+ * `width`; the following lines are indented to `indent`. A word that is too long is left whole,
+ * and so is a `command in backticks`. The result is malloc'ed and has no final newline. */
 char *wrap_text(const char *text, size_t indent, size_t width);
 
 /* `head`, and beside it `text`, wrapped under itself. The text goes below the head if that leaves
