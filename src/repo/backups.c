@@ -269,9 +269,10 @@ static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **r
         if (error < 0)
                 return error;
         if (!best)
-                return repo_fail(r, -ENOENT,
-                                 "the repository has no %sbackup; `coterie repo backup DIR` makes one",
-                                 backups->len > 0 ? "whole " : "");
+                return repo_fail(
+                        r, -ENOENT,
+                        "the repository has no %sbackup; `coterie repo backup DIR` makes one",
+                        backups->len > 0 ? "whole " : "");
         explain_latest(r, backups, best);
         *ret = best;
         return 0;

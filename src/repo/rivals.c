@@ -115,8 +115,7 @@ static bool was_interim(const struct backup *all, const struct backup *origin,
                (b < first_of(best, all) || strcmp(b->info.host, best->info.host) == 0);
 }
 
-GPtrArray *rivals_find(struct repo *r, GArray *backups, const struct backup *best,
-                       bool *evidence) {
+GPtrArray *rivals_find(struct repo *r, GArray *backups, const struct backup *best, bool *evidence) {
         CLEANUP(chunks_freep) struct chunks *c = chunks_new(r, REPO_SYNC_NONE);
         cleanup_free size_t *places = backups_rank(backups);
         const unsigned doubts = (1u << MARK_STALE | 1u << MARK_FUTURE) & ~best->marks;

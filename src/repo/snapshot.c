@@ -242,12 +242,11 @@ errint_t snapshot_find(const struct snapshot *s, const char *text, size_t *ret) 
                 *ret = at;
                 return 0;
         }
-        return repo_fail(
-                chunks_repo(s->chunks), -ENOENT, "the backup has no %s%s",
-                log_quote(text, strlen(text), quoted, sizeof(quoted)),
-                s->incomplete ? " among the names that can be read; restore everything, "
-                                "and look in " SNAPSHOT_LOST
-                              : "");
+        return repo_fail(chunks_repo(s->chunks), -ENOENT, "the backup has no %s%s",
+                         log_quote(text, strlen(text), quoted, sizeof(quoted)),
+                         s->incomplete ? " among the names that can be read; restore everything, "
+                                         "and look in " SNAPSHOT_LOST
+                                       : "");
 }
 
 void snapshot_each_chunk(const struct snapshot *s, size_t i,

@@ -320,8 +320,8 @@ static int drop(const struct command *c) {
 
 static void print_summary(const struct cli *cli, const struct apply_summary *s) {
         (void)cli_done(cli, "applied %u path%s, kept %u replaced version%s%s", s->applied,
-                     s->applied == 1 ? "" : "s", s->replaced, s->replaced == 1 ? "" : "s",
-                     s->replaced > 0 ? "; see `coterie conflicts --kept`" : "");
+                       s->applied == 1 ? "" : "s", s->replaced, s->replaced == 1 ? "" : "s",
+                       s->replaced > 0 ? "; see `coterie conflicts --kept`" : "");
 }
 
 static int change(struct command *c) {

@@ -33,7 +33,8 @@ void check_backup(struct doctor *d) {
         g_autofree char *not_failed = SYSTEMCTL("is-failed", "--quiet", SERVICE);
 
         if ((!inactive || !not_failed) && lacks_repository())
-                found(d, LEVEL_ADVICE, "backup", "mount it, or create it with `coterie repo init DIR`",
+                found(d, LEVEL_ADVICE, "backup",
+                      "mount it, or create it with `coterie repo init DIR`",
                       "no backups are made: the REPOSITORY of " SERVICE " does not exist");
         else if (!not_failed)
                 found(d, LEVEL_ADVICE, "backup", "see `journalctl -u coterie-backup`",

@@ -17,7 +17,8 @@ void check_exclusions(struct doctor *d) {
         for (char **p = patterns; *p; p++) {
                 g_autofree char *doubt = tree_path_doubt(d->status, *p);
                 if (doubt)
-                        found(d, LEVEL_ADVICE, "history", "correct it with `coterie set history_exclude=PATTERNS`",
+                        found(d, LEVEL_ADVICE, "history",
+                              "correct it with `coterie set history_exclude=PATTERNS`",
                               "history_exclude: %s", doubt);
         }
 }

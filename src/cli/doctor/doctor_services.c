@@ -114,8 +114,7 @@ static void check_link(struct doctor *d, const char *service, const char *target
         g_autofree char *remedy = g_strdup_printf("run `ln -sfn -- %s %s`", from, to);
         cleanup_free char *shown = cli_shown(link);
         cleanup_free char *end = cli_shown(text);
-        found(d, LEVEL_ADVICE, "service",
-              remedy,
+        found(d, LEVEL_ADVICE, "service", remedy,
               "%s: %s leads to the local %s, so an edit through it misses the tree", service, shown,
               end);
 }

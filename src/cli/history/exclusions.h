@@ -1,8 +1,9 @@
 /* exclusions.h: the setting history_exclude, whose patterns are stored from the root of the tree.
  *
- * The command of 0.4.0 and earlier stores a pattern with the mount point as it is, and that excludes
- * nothing. The daemon cannot reinterpret it, because all nodes must exclude the same paths, whatever
- * their versions and mount points. So the user is told. `status` is the daemon's; g_free results. */
+ * The command of 0.4.0 and earlier stores a pattern with the mount point as it is, and that
+ * excludes nothing. The daemon cannot reinterpret it, because all nodes must exclude the same
+ * paths, whatever their versions and mount points. So the user is told. `status` is the daemon's;
+ * g_free results. */
 #pragma once
 
 #include "cli.h"
@@ -11,7 +12,8 @@
 char *exclusions_rooted(const struct cli *cli, const json_t *status, const char *value);
 /* The stored value; "" if the daemon does not tell it. */
 char *exclusions_ask(const struct cli *cli);
-/* If the stored value has patterns with the mount point, says so, and sets the remedy; else NULL. */
+/* If the stored value has patterns with the mount point, says so, and sets the remedy; else NULL.
+ */
 char *exclusions_fault(const struct cli *cli, const json_t *status, const char *value,
                        char **ret_remedy);
 void exclusions_warn(const struct cli *cli, const char *value); /* prints those two */

@@ -295,7 +295,8 @@ static void advise_on_refused(struct rows *advice, const json_t *list, const cha
 
 void overview_print(const struct cli *cli, const json_t *status) {
         struct table *t = table_new(2);
-        struct rows conflicts = {.cli = cli, .table = t, .label = "conflicts", .color = COLOR_YELLOW};
+        struct rows conflicts = {
+                .cli = cli, .table = t, .label = "conflicts", .color = COLOR_YELLOW};
         const json_t *slow = json_object_get(status, "slow");
         struct rows slow_rows = {.cli = cli, .table = t, .label = "slow", .color = COLOR_YELLOW};
         struct rows advice = {.cli = cli, .table = t, .label = "advice", .color = COLOR_YELLOW};
@@ -305,10 +306,11 @@ void overview_print(const struct cli *cli, const json_t *status) {
         for (size_t i = 0; i < json_array_size(slow); i++)
                 add(&slow_rows, "%s", cli_text(json_array_get(slow, i), "finding"));
         conflict_rows(&conflicts, status);
-        refused_rows(&(struct rows){.cli = cli, .table = t, .label = "fenced", .color = COLOR_RED}, status,
-                     "fenced_processes", "fenced_processes_total");
-        refused_rows(&(struct rows){.cli = cli, .table = t, .label = "incomplete", .color = COLOR_RED}, status,
-                     "incomplete_files", "incomplete_files_total");
+        refused_rows(&(struct rows){.cli = cli, .table = t, .label = "fenced", .color = COLOR_RED},
+                     status, "fenced_processes", "fenced_processes_total");
+        refused_rows(
+                &(struct rows){.cli = cli, .table = t, .label = "incomplete", .color = COLOR_RED},
+                status, "incomplete_files", "incomplete_files_total");
         for (size_t i = 0; i < json_array_size(slow); i++)
                 add(&advice, "node %s: %s",
                     node_described(status, cli_number(json_array_get(slow, i), "node")),

@@ -57,9 +57,10 @@ GPtrArray *findings_lines(const char *service, const struct findings *f) {
                                                                    ? f->changed.path
                                                                    : "only root can see which"));
         if (f->added.count > 0)
-                g_ptr_array_add(
-                        lines, g_strdup_printf("%s %s only on this node; see `coterie service "
-                                               "diff %s`, and `coterie service publish %s --new`",
-                                               added, f->added.count == 1 ? "is" : "are", service, service));
+                g_ptr_array_add(lines,
+                                g_strdup_printf("%s %s only on this node; see `coterie service "
+                                                "diff %s`, and `coterie service publish %s --new`",
+                                                added, f->added.count == 1 ? "is" : "are", service,
+                                                service));
         return lines;
 }

@@ -233,7 +233,9 @@ static int publish(const struct selection *s) {
                 .sources = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL)};
         cleanup_free char *top = NULL;
         char link[32];
-        int exit = submit_catch_up(s->cli) ?: tree_path_open(s->cli, NULL, (struct tree_path_options){0}, &p.root, &top);
+        int exit = submit_catch_up(s->cli)
+                           ?: tree_path_open(s->cli, NULL, (struct tree_path_options){0}, &p.root,
+                                             &top);
 
         if (exit != 0)
                 return exit;

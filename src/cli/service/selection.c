@@ -90,7 +90,8 @@ static char *add_named(struct selection *s, const char *file) {
 
         if (resolve_path(file, options, &resolved, why) < 0)
                 return disk_refusal(file, why);
-        g_ptr_array_add(s->named, tree_path_installed(s->definition, resolved) ?: g_strdup(resolved));
+        g_ptr_array_add(s->named,
+                        tree_path_installed(s->definition, resolved) ?: g_strdup(resolved));
         return NULL;
 }
 

@@ -208,9 +208,10 @@ static int refuse_outside(const struct cli *cli, const struct opening *o, const 
                 return submit_fail_path(cli, CTL_USAGE, argument, text);
         }
         g_autofree char *hint = outside_hint(o, argument);
-        g_autofree char *text = whole ? g_strdup_printf("outside the tree, which is mounted at %s%s",
-                                                        o->mountpoint, hint)
-                                      : g_strconcat(why, hint, NULL);
+        g_autofree char *text =
+                whole ? g_strdup_printf("outside the tree, which is mounted at %s%s", o->mountpoint,
+                                        hint)
+                      : g_strconcat(why, hint, NULL);
         return submit_fail_path(cli, whole ? CTL_USAGE : CTL_FAILED, argument, text);
 }
 

@@ -3,7 +3,8 @@
  *
  * An argument has two readings. The *mounted* one is the shell's: /etc/cluster.d/app/conf, a path
  * relative to the working directory, or one through a symlink into the tree. The *rooted* one
- * begins at the root of the tree: /app/conf. Each function says which it takes if both are possible.
+ * begins at the root of the tree: /app/conf. Each function says which it takes if both are
+ * possible.
  *
  * Functions that return int return an exit status, after printing one line if it is not 0.
  * Main thread. */
@@ -53,9 +54,9 @@ bool tree_path_find(const char *mountpoint, const char *argument,
 
 /* For watch. Below the mount point, it takes the mounted reading; else as tree_path_pattern. */
 int tree_path_filter(const struct cli *cli, const json_t *status, const char *argument, char **ret);
-/* For rules and history_exclude, which all nodes share, and which are therefore stored in the rooted
- * form. It takes the mounted reading, unless the tree itself has a directory with the mount's path.
- * It warns then, and of a pattern that probably matches nothing. */
+/* For rules and history_exclude, which all nodes share, and which are therefore stored in the
+ * rooted form. It takes the mounted reading, unless the tree itself has a directory with the
+ * mount's path. It warns then, and of a pattern that probably matches nothing. */
 char *tree_path_pattern(const struct cli *cli, const json_t *status, const char *pattern);
 /* For a stored pattern: the mounted reading that tree_path_pattern would take; else NULL. */
 char *tree_path_correction(const json_t *status, const char *pattern);

@@ -144,7 +144,8 @@ static int cli_apply(struct cli *cli) {
         if (exit == 0 && !dry_run)
                 exit = submit_catch_up(cli);
         if (exit == 0)
-                exit = tree_path_open(cli, a.to, (struct tree_path_options){.follow = true}, &root, &target);
+                exit = tree_path_open(cli, a.to, (struct tree_path_options){.follow = true}, &root,
+                                      &target);
         if (exit != 0 || !target)
                 return exit;
         if (resolve_open(a.source, O_PATH | O_DIRECTORY, 0, &source, why) < 0)

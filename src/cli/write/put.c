@@ -99,7 +99,10 @@ static int cli_put(struct cli *cli) {
         /* The transaction fails at a symlink that this node has missed, but one that it follows may
          * be outdated. */
         if (exit == 0 && !tree_path_open_direct(cli, argument, follow, &root, &path))
-                exit = submit_catch_up(cli) ?: tree_path_open(cli, argument, (struct tree_path_options){.follow = follow}, &root, &path);
+                exit = submit_catch_up(cli)
+                               ?: tree_path_open(cli, argument,
+                                                 (struct tree_path_options){.follow = follow},
+                                                 &root, &path);
         if (exit != 0 || !path)
                 return exit;
         if (!path[1] || g_str_has_suffix(argument, "/"))
