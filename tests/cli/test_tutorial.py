@@ -30,6 +30,7 @@ def use_directory(t):
 
 
 def change_a_file():
+    on(1, 'cd /etc/cluster.d; mkdir site; echo hello >site/index.html')
     on(1, 'cd /etc/cluster.d; mkdir app; printf "workers = 4\\nport = 80\\n" >app/app.conf')
     on(3, 'chmod 640 /etc/cluster.d/app/app.conf')
     on(2, 'echo "debug = yes" >>/etc/cluster.d/app/app.conf')

@@ -60,7 +60,7 @@ def undo_tells_two_nodes_that_write_at_once_apart(c):
     said = c.coterie(3, 'undo', '/mnt/both', '--yes').stdout
     left = os.listdir(c.mnt(1) / 'both')
     eq((len(left), len({name[0] for name in left})), (41, 1), said)
-    assert f'on node node{3 - int(left[0][0])} with rsync' in said, said
+    assert f'on node{3 - int(left[0][0])} with rsync' in said, said
 
 
 @test(timeout=240)

@@ -167,8 +167,9 @@ char *recent_author_text(const struct recent *r, const struct row *row) {
 
         if (v->what & VERSION_CAUGHT_UP)
                 return g_strdup("somebody while this node was offline");
-        return g_strdup_printf("%s on node %s with %s", user,
-                               node_name(r->listing.session->cli, v->node), program);
+        const char *node = node_name(r->listing.session->cli, v->node);
+        return g_strdup_printf("%s on %s%s with %s", user, g_ascii_isdigit(node[0]) ? "node " : "",
+                               node, program);
 }
 
 /* --- the list */
