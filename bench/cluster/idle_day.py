@@ -3,9 +3,11 @@
 Every 5 s, each node replaces its status file and renews its lock. The manager on the first node
 does the same every 10 s. Every node stores all of that, so each gets another filesystem."""
 import os
+import sys
 import time
 from collections.abc import Sequence
 
+import writeback
 from contenders import FILESYSTEMS, Filesystem
 from rows import KIB
 
@@ -47,10 +49,12 @@ def measure(contenders: Sequence[Filesystem], minutes: int) -> dict[tuple[str, s
 
     for contender in contenders:
         contender.checkpoint()
-    run(contenders, WARM_UP)
-    before = [(written(c), c.checkpoints_due()) for c in contenders]
-    run(contenders, minutes * 60)
-    after = [(written(c), c.checkpoints_due()) for c in contenders]
+    print(f'idle day: {writeback.statement()}', file=sys.stderr)
+    with writeback.as_by_default([box.root / 'var/lib' for c in contenders for box in c.boxes]):
+        run(contenders, WARM_UP)
+        before = [(written(c), c.checkpoints_due()) for c in contenders]
+        run(contenders, minutes * 60)
+        after = [(written(c), c.checkpoints_due()) for c in contenders]
     result = {}
     for contender, (first, due_first), (last, due_last) in zip(contenders, before, after):
         contender.checkpoint()

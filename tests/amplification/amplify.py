@@ -22,6 +22,7 @@ sys.path[:0] = [str(HERE), str(HERE.parent / 'lib')]
 import daemon  # noqa: E402
 import harness  # noqa: E402
 import machine  # noqa: E402
+import writeback  # noqa: E402
 
 
 def parse():
@@ -39,6 +40,7 @@ def parse():
     parser.add_argument('--named', action='store_true')
     parser.add_argument('--short', action='store_true')
     parser.add_argument('--real', action='store_true')
+    parser.add_argument('--pmxcfs', type=os.path.abspath, metavar='PROGRAM', help='with --real: measure and draw this pmxcfs too')
     parser.add_argument('--only', action='append', default=[], help='with --short, --named or --real: only this one')
     parser.add_argument('--list', action='store_true', help='print the names that --only takes')
     parser.add_argument('--out', default=str(HERE.parents[1] / 'build' / 'amplification'))
@@ -63,7 +65,7 @@ def matrix(options, directory, told):
 
 def cases(options):
     import bounds
-    return bounds.real_sweep(options.fs) if options.real else bounds.cases(options.fs, options.named)
+    return bounds.real_sweep(options.fs, options.pmxcfs) if options.real else bounds.cases(options.fs, options.named)
 
 
 def run(options, directory):
@@ -71,6 +73,7 @@ def run(options, directory):
     import plot
     import report
     print(report.LEGEND)
+    print(writeback.statement())
     print(report.header(), flush=True)
 
     def told(entry):

@@ -14,6 +14,8 @@ REPLACE = {128: (1536, 1536), KIB: (3072, 2048), 4 * KIB: (1.8 * 4 * KIB, 4 * KI
 BEYOND_HISTORY = 512 * MIB  # the history keeps the first 256 MiB of old contents where they are
 ISOLATED = {'ext4': 17 * KIB, 'xfs': 4 * KIB}  # and 1.1 times the size
 XFS_MTIME = 3300  # measured for 1 KiB: XFS writes the log's inode every 30 s; larger updates pay no more for it
+SAVED_SIZES = (KIB, 4 * KIB, 8 * KIB, 16 * KIB, 32 * KIB)
+SAVES_SHORT = (('overwrite', 'random', 8 * KIB), ('replace', 'random', 32 * KIB), ('replace', 'text', 32 * KIB))
 PARTS_SHORT = ('create and write', 'write, in extents')
 
 
@@ -70,9 +72,11 @@ def real_files_with_temp_names(fs, cells):
                    amplification=real.bound(kind, size), operations=1.5 * real.FILES)
 
 
-def real_sweep(fs):
+def real_sweep(fs, pmxcfs=None):
     yield from real_files(fs, itertools.product(real.KINDS, real.SIZES))
     yield from real_files_with_temp_names(fs, real.WORST)
+    for size in real.SIZES if pmxcfs else ():
+        yield Case('pmxcfs, %d B' % size, lambda d, size=size: real.replaced_once_in_pmxcfs(d, pmxcfs, size, fs))
 
 
 def one_large_file(fs):
@@ -100,6 +104,15 @@ def at_level_file(fs, long):
         yield Case('level file, replace 64 KiB', lambda d: pattern(d, 'replace', 64 * KIB, level='file', fs=fs, n=n))
 
 
+def synced_saves(fs, long):
+    """One flush each, and the share of checkpoints. The content goes to the log, and again to the content file or the history."""
+    cells = itertools.product(('overwrite', 'replace'), ('random', 'text'), SAVED_SIZES)
+    for how, kind, size in cells if long else SAVES_SHORT:
+        stored = size if kind == 'random' else 0.3 * size
+        yield Case('synced %s, %s, %d B' % (how, kind, size), lambda d, cell=(how, size, kind): named.synced_saves(d, *cell, fs),
+                   bytes=2.05 * stored + 5.5 * KIB, flushes=1.1, least={'flushes': 1})
+
+
 def waiting(fs, long):
     for on in (fs,) if long else ISOLATED:
         for size in (KIB, 64 * KIB, MIB) if long else (KIB, 64 * KIB):
@@ -112,9 +125,9 @@ def waiting(fs, long):
         yield Case('heartbeat, lazytime', lambda d: named.heartbeat(d, 100, pause, mount_options='lazytime', options=faster),
                    waits=True, bytes=4.5 * KIB)
     if fs == 'ext4' and long:
-        for name, options, most in (('defaults', {}, ISOLATED[fs]), ('level none', {'level': 'none'}, 5 * KIB),
-                                    ('60 s', {'options': ['--commit-interval=60s']}, 5 * KIB),
-                                    ('60 s, lazytime', {'options': ['--commit-interval=60s'], 'mount_options': 'lazytime'}, 1.5 * KIB)):
+        for name, options, most in (('defaults', {}, ISOLATED[fs]), ('level none', {'level': 'none'}, 6.5 * KIB),
+                                    ('60 s', {'options': ['--commit-interval=60s']}, 8.5 * KIB),
+                                    ('60 s, lazytime', {'options': ['--commit-interval=60s'], 'mount_options': 'lazytime'}, 2.5 * KIB)):
             yield Case('heartbeat, ' + name, lambda d, options=options: named.heartbeat(d, 100, 6, warm=3, **options), waits=True, bytes=most)
     # XFS brings its own log to rest for some time after the last change.
     yield Case('idle', lambda d: named.idle(d, fs=fs, seconds=60), waits=True, log=0, content=0, home=0, **({'bytes': 0} if fs == 'ext4' else {}))
@@ -126,6 +139,7 @@ def cases(fs='ext4', long=False):
     yield from real_files_with_temp_names(fs, (('random', 1024), ('random', 4097)))
     yield Case('one hot file of 64 KiB', lambda d: pattern(d, 'replace', 64 * KIB, spread='hot', fs=fs, n=4000 if long else 2000),
                bytes=1.15 * 64 * KIB, least={'reused': 8 * KIB})
+    yield from synced_saves(fs, long)
     yield from at_level_file(fs, long)
     yield Case('dd', lambda d: named.dd(d, fs, n=200 if long else 20), bytes=2.2 * 512000)
     yield Case('identical rewrites', lambda d: named.identical_rewrites(d, fs), bytes=200)

@@ -5,11 +5,13 @@ Bytes are the sectors written at the block device times 512, from a settled stat
 """
 import base64
 import functools
+import itertools
 import os
 import random
 import time
 from pathlib import Path
 
+import writeback
 from daemon import Daemon
 from machine import Image, syncfs
 
@@ -61,33 +63,67 @@ class Result(dict):
     """name, n, size, bytes (per update), amplification, flushes (per update), log/content/home/rest (per update), …"""
 
 
-def measure(place, name, n, size, update, prepare=None, last_n=None, **facts):
-    """update(i) is called n times; size: bytes of content that one update carries (0: amplification makes no sense).
-
-    last_n: the final checkpoint costs the same after few updates as after many of the same files; it is charged as if so many updates
-    shared it. Only for updates that take so long that few must do."""
-    if prepare:
-        prepare()
-    place.settle()
-    readings, content_size = [place.reading()], place.content_size()
-    began = time.monotonic()
-    for i in range(n):
-        update(i)
-    seconds = time.monotonic() - began
-    if last_n:
-        readings.append(place.reading())
+def checkpoint(place):
+    """Returns the daemon's counters after it."""
     place.daemon.sync(checkpoint=True)
     syncfs(place.image.directory)
     counted = place.daemon.counters()
     place.image.settle()
-    readings.append(place.reading())
-    shares = [n, last_n] if last_n else [n]
+    return counted
+
+
+def fill_cycle(place, size, update, first):
+    """Leaves the daemon shortly before a checkpoint of its own, and returns the updates since the last one. They have a barrier each. One
+    whole cycle of the log comes first: it shows how many updates a cycle has."""
+    numbers, step = itertools.count(first), max(1, min(32, MIB // size))
+
+    def checkpoints_after(count):
+        for i in itertools.islice(numbers, count):
+            update(i)
+            os.fsync(place.fd)
+        return place.daemon.counters()['checkpoints']
+
+    length, before = step, checkpoint(place)['checkpoints']
+    while checkpoints_after(step) == before:
+        length += step
+    while True:  # the daemon's checkpoint was counted some updates after it had begun
+        length, before = length * 9 // 10, checkpoint(place)['checkpoints']
+        if checkpoints_after(length) == before:
+            place.image.settle()
+            return length
+
+
+def measure(place, name, n, size, update, prepare=None, pause=0, **facts):
+    """update(i) is called n times; size: bytes of content that one update carries (0: amplification makes no sense).
+
+    pause: seconds after each update. A whole cycle of the log would take hours at that pace, so its checkpoint is measured apart, after
+    the same updates without pauses, and shared by those."""
+    if prepare:
+        prepare()
+    place.settle()
+    first, content_size = place.reading(), place.content_size()
+    began = time.monotonic()
+    with writeback.as_by_default([Path(place.image.directory)]):
+        for i in range(n):
+            update(i)
+            if pause:
+                time.sleep(pause)
+    seconds = time.monotonic() - began
+    if pause:
+        counted, grown = place.reading(), place.content_size() - content_size
+        facts['cycle'] = fill_cycle(place, size, update, n)
+        filled = place.reading()
+        checkpoint(place)
+        spans = [(first, counted, n), (filled, place.reading(), facts['cycle'])]
+    else:
+        counted, grown = checkpoint(place), place.content_size() - content_size
+        spans = [(first, place.reading(), n)]
 
     def per_update(what):
-        return sum((after[what] - before[what]) / share for before, after, share in zip(readings, readings[1:], shares))
+        return sum((after[what] - before[what]) / share for before, after, share in spans)
     result = Result(name=name, n=n, size=size, seconds=seconds, **facts)
     for what in ('operations', 'barriers', 'checkpoints'):
-        result[what] = counted[what] - readings[0][what]
+        result[what] = counted[what] - first[what]
     result.update(bytes=per_update('device') + per_update('journal'), flushes=per_update('flushes'))
     result['amplification'] = result['bytes'] / size if size else None
     if place.image.journal:
@@ -96,7 +132,7 @@ def measure(place, name, n, size, update, prepare=None, last_n=None, **facts):
         result[part] = per_update(part + '_bytes')
     result['rest'] = result['bytes'] - sum(result[part] for part in PARTS)
     # Content written to extents that were in use before, not to the end of the file.
-    result['reused'] = max(0, result['content'] * n - max(0, place.content_size() - content_size)) / n
+    result['reused'] = max(0, result['content'] * n - max(0, grown)) / n
     return result
 
 
@@ -142,7 +178,7 @@ class Contents:
 
 # --- how a file is updated
 
-def write_file(place, name, data, flags, piece=None):
+def write_file(place, name, data, flags, piece=None, synced=False):
     fd = os.open(name, os.O_WRONLY | flags, 0o644, dir_fd=place.fd)
     try:
         if piece:
@@ -150,17 +186,19 @@ def write_file(place, name, data, flags, piece=None):
                 os.write(fd, data[at:at + piece])
         else:
             os.write(fd, data)
+        if synced:
+            os.fsync(fd)
     finally:
         os.close(fd)
 
 
-def replace(place, name, data):
-    write_file(place, 'tmp.' + name, data, os.O_CREAT | os.O_EXCL)
+def replace(place, name, data, synced=False):
+    write_file(place, 'tmp.' + name, data, os.O_CREAT | os.O_EXCL, synced=synced)
     os.rename('tmp.' + name, name, src_dir_fd=place.fd, dst_dir_fd=place.fd)
 
 
-def overwrite(place, name, data):
-    write_file(place, name, data, 0)
+def overwrite(place, name, data, synced=False):
+    write_file(place, name, data, 0, synced=synced)
 
 
 def trunc4k(place, name, data):

@@ -4,7 +4,7 @@ import random
 import subprocess
 import time
 
-from measure import KIB, MIB, Contents, Place, measure, write_file
+from measure import KIB, MIB, PATTERNS, Contents, Place, measure, write_file
 
 
 def large_files(place, count, contents):
@@ -64,6 +64,17 @@ def creates(directory, fs='ext4', n=10000, size=100):
                        prepare, fs=fs, files=n)
 
 
+def synced_saves(directory, how, size, kind, fs='ext4', n=400, files=100):
+    """An overwrite with fsync, or a temporary file, fsync and rename."""
+    contents = Contents(kind, size)
+    with Place(directory, fs=fs, size=512 * MIB) as place:
+        def prepare():
+            for i in range(files):
+                write_file(place, 'file%d' % i, contents[10**6 + i], os.O_CREAT)
+        return measure(place, 'synced ' + how, n, size, lambda i: PATTERNS[how](place, 'file%d' % (i % files), contents[i], synced=True),
+                       prepare, kind=kind, fs=fs, files=files)
+
+
 def idle(directory, fs='ext4', seconds=60):
     with Place(directory, fs=fs) as place:
         return measure(place, 'idle for %d s' % seconds, 1, 0, lambda i: time.sleep(seconds), lambda: write_file(place, 'f', b'x', os.O_CREAT),
@@ -75,9 +86,8 @@ XFS_RESTS = 35  # seconds; every 30 s XFS writes the inodes that were changed
 
 
 def isolated(directory, fs='ext4', size=KIB, n=15, pause=6, files=10):
-    """Updates so far apart that they share neither a barrier nor a commit of the filesystem's journal. They wait, so they may be few. The final
-    checkpoint is charged then as if 200 shared it. XFS is given the time to write what the preparation changed of its inodes: 16 or 32 KiB,
-    that a few updates would seem to cost."""
+    """Updates so far apart that they share neither a barrier nor a commit of the filesystem's journal. They wait, so they may be few. XFS is
+    given the time to write what the preparation changed of its inodes: 16 or 32 KiB, that a few updates would seem to cost."""
     contents = Contents('random', size)
     with Place(directory, fs=fs) as place:
         def prepare():
@@ -91,25 +101,22 @@ def isolated(directory, fs='ext4', size=KIB, n=15, pause=6, files=10):
             fd = os.open('file%d' % (i % files), os.O_WRONLY, dir_fd=place.fd)
             os.write(fd, contents[100 + i])
             os.close(fd)
-            time.sleep(pause)
-        return measure(place, 'isolated update on %s, one per %g s' % (fs, pause), n, size, update, prepare, last_n=max(n, MANY_ISOLATED), fs=fs,
-                       files=files)
+        return measure(place, 'isolated update on %s, one per %g s' % (fs, pause), n, size, update, prepare, pause, fs=fs, files=files)
 
 
 def heartbeat(directory, n, pause, warm=0, **place_options):
-    """One file of 1 KiB is replaced every few seconds, as a cluster manager does it. `warm` updates come before the measurement.
-    The final checkpoint is shared by as many updates as fill half of the log with a page each."""
+    """One file of 1 KiB is replaced every few seconds, as a cluster manager does it. `warm` updates come before the measurement."""
     contents = Contents('random', KIB)
     with Place(directory, **place_options) as place:
         def update(i):
             write_file(place, 'status.new', contents[i], os.O_CREAT)
             os.rename('status.new', 'status', src_dir_fd=place.fd, dst_dir_fd=place.fd)
-            time.sleep(pause)
 
         def prepare():
             for i in range(warm):
-                update(n + i)
-        return measure(place, 'heartbeat, one per %g s' % pause, n, KIB, update, prepare, last_n=8 * MIB // (4 * KIB), fs='ext4')
+                update(10**6 + i)
+                time.sleep(pause)
+        return measure(place, 'heartbeat, one per %g s' % pause, n, KIB, update, prepare, pause, fs='ext4')
 
 
 def dd(directory, fs='ext4', n=20):

@@ -7,6 +7,7 @@ import random
 import stat
 from pathlib import Path
 
+import peer
 from measure import KIB, MIB, Place, measure, replace
 
 FILES = 500
@@ -56,19 +57,31 @@ def content(kind, size, generator):
     return data[start:start + size]
 
 
-def replaced_once(directory, kind, size, fs='ext4', temp_names=False):
+def workload(kind, size):
+    """prepare(place) and update(place, i)."""
     generator = random.Random(size)
     old, new = ([content(kind, size, generator) for _ in range(FILES)] for _ in range(2))
     order = generator.sample(range(FILES), FILES)
-    with Place(directory, fs=fs, size=512 * MIB) as place:
-        def prepare():
-            if temp_names:
-                place.daemon.coterie('set', 'temp_names=tmp.*')
-            for i, data in enumerate(old):
-                replace(place, f'file{i}', data)
 
-        def update(i):
-            replace(place, f'file{order[i]}', new[i])
-        return measure(place, f'{kind}, replaced once', FILES, size, update, prepare,
+    def prepare(place):
+        for i, data in enumerate(old):
+            replace(place, f'file{i}', data)
+    return prepare, lambda place, i: replace(place, f'file{order[i]}', new[i])
+
+
+def replaced_once(directory, kind, size, fs='ext4', temp_names=False):
+    prepare, update = workload(kind, size)
+    with Place(directory, fs=fs, size=512 * MIB) as place:
+        if temp_names:
+            place.daemon.coterie('set', 'temp_names=tmp.*')
+        prepare(place)
+        return measure(place, f'{kind}, replaced once', FILES, size, lambda i: update(place, i),
                        pattern='once, temp_names' if temp_names else 'once',
                        kind=kind, fs=fs, files=FILES)
+
+
+def replaced_once_in_pmxcfs(directory, program, size, fs='ext4'):
+    """It does not compress, so one kind of content stands for all."""
+    prepare, update = workload('random', size)
+    return peer.measure(program, directory, fs, FILES, size, update, prepare,
+                        pattern='once', kind='pmxcfs', files=FILES)

@@ -7,6 +7,8 @@ import shutil
 import subprocess
 import time
 
+import writeback
+
 
 def number(value, digits=0):
     return '-' if value is None else '{:,.{}f}'.format(value, digits)
@@ -41,6 +43,7 @@ LEGEND = ('per update: bytes and flushes at the block device, final checkpoint c
 def write_files(directory, results, fs, level):
     os.makedirs(directory, exist_ok=True)
     meta = {'kernel': platform.release(), 'machine': platform.machine(), 'date': time.strftime('%Y-%m-%dT%H:%M:%S%z'), 'filesystem': fs, 'level': level,
+            'writeback': writeback.statement(),
             'method': 'sectors written x 512 at the loop device, from settled to after sync --checkpoint and syncfs'}
     with open(os.path.join(directory, 'amplification.json'), 'w') as f:
         json.dump({'meta': meta, 'results': results}, f, indent=1)

@@ -7,7 +7,6 @@ the timers of ZFS and Coterie are off, and all contenders get commits at the sam
 import argparse
 import os
 import random
-import subprocess
 import sys
 import tempfile
 import time
@@ -19,21 +18,12 @@ sys.dont_write_bytecode = True
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / d) for d in ('lib', 'amplification')]
 
 import daemon  # noqa: E402
+import peer  # noqa: E402
 from measure import KIB, MIB, replace, text  # noqa: E402
 from pool import Pool, commit_timer  # noqa: E402
 
 LOG_HALF = 8 * MIB
 BEATS, BEAT_SECONDS = 64, 6  # two records of the log
-PMXCFS = """
-mount --bind "$1" /var/lib
-for directory in /run /dev/shm; do mount -t tmpfs tmpfs $directory; done
-mkdir -p /run/etc/pve
-cp -L /etc/passwd /etc/group /etc/nsswitch.conf /etc/ld.so.cache /run/etc
-hostname node1
-echo '10.77.0.1 node1' >/run/etc/hosts
-mount --bind /run/etc /etc
-exec "$0" -f -l
-"""
 
 
 class Contender:
@@ -87,16 +77,12 @@ class Coterie(Contender):
 
 class Pmxcfs(Contender):
     def __init__(self, pool: Pool, program: Path) -> None:
-        self.process = subprocess.Popen(
-            ['unshare', '-mnu', 'sh', '-ec', PMXCFS, program, pool.directory])
-        mount = Path(f'/proc/{self.process.pid}/root/etc/pve')
-        daemon.wait_until((mount / '.version').exists, 100, 'the mount of pmxcfs')
-        super().__init__(pool, mount)
+        self.peer = peer.Pmxcfs(program, pool.directory)
+        super().__init__(pool, self.peer.mount)
 
     def close(self) -> None:
         super().close()
-        self.process.kill()
-        self.process.wait()
+        self.peer.close()
 
 
 @contextmanager
