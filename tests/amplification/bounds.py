@@ -13,7 +13,7 @@ REPLACE = {128: (1536, 1536), KIB: (3072, 2048), 4 * KIB: (1.8 * 4 * KIB, 4 * KI
            64 * KIB: (1.15 * 64 * KIB, 0.45 * 64 * KIB), MIB: (1.15 * MIB, 0.4 * MIB)}
 BEYOND_HISTORY = 512 * MIB  # the history keeps the first 256 MiB of old contents where they are
 ISOLATED = {'ext4': 17 * KIB, 'xfs': 4 * KIB}  # and 1.1 times the size
-XFS_MTIME = 3300  # measured for 1 KiB: XFS writes the log's inode every 30 s; larger updates pay no more for it
+XFS_MTIME = 3300  # measured for 1 KiB, against 0.4.0: XFS writes the log's inode every 30 s; larger updates pay no more for it
 SAVED_SIZES = (KIB, 4 * KIB, 8 * KIB, 16 * KIB, 32 * KIB)
 SAVES_SHORT = (('overwrite', 'random', 8 * KIB), ('replace', 'random', 32 * KIB), ('replace', 'text', 32 * KIB))
 PARTS_SHORT = ('create and write', 'write, in extents')
