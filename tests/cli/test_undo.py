@@ -116,12 +116,29 @@ def one_command(t):
             ('coterie apply $T/v1 --to app --delete', 'app', 'coterie'),
             ('mv app oops', 'oops', 'mv'),
             ('mv app oops', 'app', 'mv'),
+            ('mv app oops', 'oops/sub/a', 'mv'),
             ('mv app/f2 other/f2', 'other/f2', 'mv'),
             ('mv app/f2 app/f3', 'app/f3', 'mv')):
         if path:
             undoes(d, command, path, program)
         else:
             shell(d, command)
+
+
+@test
+def commands_that_only_look_like_one(t):
+    d = t.daemon()
+    shell(d, 'mkdir $T/from app; echo 1 | tee $T/from/a app/gone >app/a; '
+             'rsync -rc --delete $T/from/ app; echo A >a; echo B >b; sleep 2.1')
+    undoes(d, 'echo 2 >$T/from/a; rsync -rc $T/from/ app', 'app', 'rsync')
+    for path in '.', 'b':  # the history takes `a` for a temporary file
+        before = state(d.mnt)
+        shell(d, 'mv a b')
+        d.coterie(*(offered(d, path)[0] if path == '.' else ('undo', d.mnt / path, '--yes')))
+        eq(state(d.mnt), before, path)
+        shell(d, 'rm a; echo A >a; touch -d yesterday a')
+    shell(d, 'echo 3 >b.tmp; mv b.tmp b; coterie undo b --yes')
+    eq((sorted(os.listdir(d.mnt)), shell(d, 'cat b')), (['a', 'app', 'b'], 'B\n'))
 
 
 @test

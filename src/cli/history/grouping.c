@@ -47,6 +47,15 @@ bool row_changes_nothing(const struct row *row) {
                was.mode != 0 && (version_what(&was, &after) & ~(unsigned)VERSION_REPLACED) == 0;
 }
 
+bool row_hides_rename(const struct row *row) {
+        const struct history_version *v = &row->version;
+
+        return row->temporary && v->other_len > 0 &&
+               memcmp(v->caller.program, "mv", sizeof("mv")) == 0 &&
+               (timeline_ns(v->at.time) - timeline_ns(row->after.mtime) > SHORT_PAUSE_NS ||
+                timestamp_cmp(row->after.mtime, v->was.mtime) < 0);
+}
+
 static bool is_save(const struct row *row) {
         const unsigned what = row->version.what;
 
@@ -332,10 +341,11 @@ static bool overwrites(const struct piece *writer, const struct piece *helper) {
         return false;
 }
 
-/* 2: the writer has used a directory that the helper has made. 1: both have used one. */
-static unsigned closeness(const struct piece *writer, const struct piece *helper) {
+enum closeness { UNRELATED, SHARES_A_DIRECTORY, USES_ITS_DIRECTORY /* that the helper has made */ };
+
+static enum closeness closeness(const struct piece *writer, const struct piece *helper) {
         g_autoptr(GHashTable) used = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-        unsigned best = 0;
+        enum closeness best = UNRELATED;
 
         for (guint i = 0; i < writer->rows->len; i++)
                 g_hash_table_add(used,
@@ -344,8 +354,9 @@ static unsigned closeness(const struct piece *writer, const struct piece *helper
                 const struct row *row = helper->rows->pdata[i];
                 g_autofree char *directory = g_path_get_dirname(row->path);
                 if (row->version.was.mode == 0 && g_hash_table_contains(used, row->path))
-                        return 2;
-                best = MAX_OF(best, g_hash_table_contains(used, directory) ? 1u : 0u);
+                        return USES_ITS_DIRECTORY;
+                if (g_hash_table_contains(used, directory))
+                        best = SHARES_A_DIRECTORY;
         }
         return best;
 }
@@ -380,7 +391,10 @@ static const struct piece *find_writer(const GPtrArray *writers, const struct pi
                 best = close > most ? w : close == most ? NULL : best;
                 most = MAX_OF(most, close);
         }
-        return best && !overwrites(best, helper) ? best : NULL;
+        if (!best || overwrites(best, helper))
+                return NULL;
+        const bool at_once = ns_between(last_of(helper), first_of(best)) <= SHORT_PAUSE_NS * 2;
+        return at_once || closeness(best, helper) == USES_ITS_DIRECTORY ? best : NULL;
 }
 
 /* Our own commands run in one process. */

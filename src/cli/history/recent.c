@@ -68,9 +68,10 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
 /* Undoing one end of a rename would lose the file or double it. False: all names were known. */
 static bool add_other_names(struct recent *r, GHashTable *others) {
         const guint known = g_hash_table_size(others);
+        g_autoptr(GHashTable) renames = g_hash_table_new(g_int64_hash, g_int64_equal);
 
         for (guint i = 0; i < r->rows->len; i++) {
-                const struct row *row = r->rows->pdata[i];
+                struct row *row = r->rows->pdata[i];
                 g_autofree char *other = row_other_path(row);
                 if (!other || history_path_within(other, r->path) ||
                     !g_ptr_array_find(r->changes, g_hash_table_lookup(r->grouping.owners, row),
@@ -78,8 +79,35 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
                         continue;
                 widen(r->listing.session, other);
                 g_hash_table_add(others, g_steal_pointer(&other));
+                g_hash_table_add(renames, &row->version.at.pos.seq);
+        }
+        /* The rename may have been that of a directory above the path. */
+        for (guint i = 0; i < r->listing.versions->len; i++) {
+                const struct row *row = &g_array_index(r->listing.versions, struct row, i);
+                if (g_hash_table_contains(renames, &row->version.at.pos.seq))
+                        g_hash_table_add(others, g_strdup(row->path));
         }
         return g_hash_table_size(others) > known;
+}
+
+/* Gives such a rename the row of its old name. */
+static void show_hidden_renames(struct listing *l) {
+        for (guint i = 0; i < l->versions->len; i++) {
+                struct row *row = &g_array_index(l->versions, struct row, i);
+                if (!row_hides_rename(row))
+                        continue;
+                g_autofree char *path = history_temporary_path(&row->version, row->path);
+                struct row source = {.path = g_string_chunk_insert_const(l->paths, path),
+                                     .version = row->version};
+                source.version.what = VERSION_DELETED | VERSION_MOVED_OUT;
+                source.version.was = row->after;
+                source.version.other = row->path;
+                source.version.other_len = strlen(row->path);
+                row->temporary = false;
+                row->version.other = source.path;
+                row->version.other_len = strlen(source.path);
+                g_array_insert_val(l->versions, i, source);
+        }
 }
 
 int recent_read(struct recent *r, unsigned n) {
@@ -95,6 +123,7 @@ int recent_read(struct recent *r, unsigned n) {
                         listing_done(&r->listing);
                         r->listing = listing_of(s);
                         exit = listing_fetch(&r->listing, "") ?: listing_add_results(&r->listing);
+                        show_hidden_renames(&r->listing);
                 }
                 if (exit == 0)
                         group(r, others, n);
@@ -174,17 +203,24 @@ char *recent_author_text(const struct recent *r, const struct row *row) {
 
 /* --- the list */
 
-/* The rows do not show a temporary file that was renamed over a file, but a revert restores it. */
+/* The rows do not show a temporary file that was renamed over a file, but a revert restores it. So
+ * this goes back to before that file, unless it would undo an earlier change too. */
 static struct position revert_position(const struct recent *r, const struct user_change *c) {
         g_autoptr(GHashTable) saves = unfinished_at(r->listing.session, c->before);
         struct position position = c->before;
         GHashTableIter all;
 
         g_hash_table_iter_init(&all, saves);
-        for (void *path, *before; g_hash_table_iter_next(&all, &path, &before);)
-                if (g_hash_table_contains(c->paths, path) &&
-                    position_cmp(*(struct position *)before, position) < 0)
+        for (void *path, *before; g_hash_table_iter_next(&all, &path, &before);) {
+                const struct row *row = g_hash_table_lookup(c->paths, path);
+                if (row && row->temporary && position_cmp(*(struct position *)before, position) < 0)
                         position = *(struct position *)before;
+        }
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct position at = ((struct row *)r->rows->pdata[i])->version.at.pos;
+                if (position_cmp(at, position) > 0 && position_cmp(at, c->before) <= 0)
+                        position = at;
+        }
         return position;
 }
 
