@@ -76,9 +76,11 @@ void pager_begin(void) {
         cleanup_fd int output = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);
         cleanup_fd int held = isatty(STDERR_FILENO) ? memfd_create("errors", MFD_CLOEXEC) : -1;
         (void)fflush(stdout); /* main checks the stream */
-        if (output < 0 || start(command, reader) < 0)
+        block_signals();      /* before the pager can invite a key */
+        if (output < 0 || start(command, reader) < 0) {
+                (void)pthread_sigmask(SIG_SETMASK, &pager.mask, NULL);
                 return;
-        block_signals();
+        }
         pager.output = steal_fd(&output);
         pager.errors = held >= 0 ? fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0) : -1;
         (void)dup2(writer, STDOUT_FILENO); /* both are open */
