@@ -68,7 +68,7 @@ SCENARIOS = {
     'docs/guide/monitoring.md': None,
     'docs/guide/undo.md': change_a_file,
     'docs/guide/backup.md': make_backups,
-    'docs/guide/recover.md': write_on_both_sides,
+    'docs/guide/conflicts.md': write_on_both_sides,
     'docs/guide/services.md': run_a_service,
 }
 

@@ -3,7 +3,8 @@ import re
 from pathlib import Path
 
 GUIDE = Path(__file__).resolve().parents[2] / 'docs/guide'
-PAGES = ('install.md', 'cluster.md', 'upgrade.md', 'settings.md', 'recover.md')
+PAGES = ('install.md', 'cluster.md', 'upgrade.md', 'settings.md', 'recover.md', 'restore.md',
+         'conflicts.md')
 BLOCK = re.compile(r'^ *```(\w*)\n(.*?)^ *```$', re.M | re.S)
 NOT_COMMANDS = {'text', 'ini', 'console'}  # cli.tutorial runs the last
 CLAIMS = {}  # heading: how many blocks of commands the tests expect there
