@@ -131,7 +131,7 @@ def commands_that_only_look_like_one(t):
     shell(d, 'mkdir $T/from app; echo 1 | tee $T/from/a app/gone >app/a; '
              'rsync -rc --delete $T/from/ app; echo A >a; echo B >b; sleep 2.1')
     undoes(d, 'echo 2 >$T/from/a; rsync -rc $T/from/ app', 'app', 'rsync')
-    for path in '.', 'b':  # the history takes `a` for a temporary file
+    for path in '.', 'b', 'a':  # the history takes `a` for a temporary file
         before = state(d.mnt)
         shell(d, 'mv a b')
         d.coterie(*(offered(d, path)[0] if path == '.' else ('undo', d.mnt / path, '--yes')))
@@ -139,6 +139,18 @@ def commands_that_only_look_like_one(t):
         shell(d, 'rm a; echo A >a; touch -d yesterday a')
     shell(d, 'echo 3 >b.tmp; mv b.tmp b; coterie undo b --yes')
     eq((sorted(os.listdir(d.mnt)), shell(d, 'cat b')), (['a', 'app', 'b'], 'B\n'))
+
+
+@test
+def a_second_undo_takes_the_first_back(t):
+    d = t.daemon()
+    shell(d, 'mkdir x y; echo A >x/a; echo B >y/b')
+    before = state(d.mnt)
+    shell(d, 'mv x/a y/b')
+    after = state(d.mnt)
+    for path, wanted in ('y/b', before), ('x/a', after), ('x', before), ('y', after):
+        d.coterie('undo', d.mnt / path, '--yes')
+        eq(state(d.mnt), wanted, path)
 
 
 @test
@@ -194,6 +206,7 @@ def a_process_that_goes_on(t):
     shell(d, 'mkdir app; echo 1 >app/a; echo 1 >app/b; echo 2 >app/a; echo 1 >app/a')
     d.coterie('undo', d.mnt / 'app', '--yes')
     eq(shell(d, 'cat app/a app/b'), '2\n1\n')
+    shell(d, 'echo 1 >h; ln h app/h; echo 2 >>h; coterie undo . --yes; test "$(cat h)" = 1; rm h')
     shell(d, 'echo 3 >app/a; sleep 1.1; echo 3 >app/b')
     d.coterie('undo', d.mnt / 'app', '--yes')
     eq(shell(d, 'cat app/a app/b'), '3\n1\n')
@@ -312,6 +325,12 @@ def says_what_it_cannot_know(t):
     shell(d, 'echo secret | tee app/key; coterie history forget app/key')
     refused('app', 1, 'pruned, forgotten')
     refused('app/key', 1, 'nothing to undo')
+    shell(d, 'mkdir two; echo 1 | tee two/a >two/b; sed -i s/1/2/ two/*; '
+             'coterie history forget two/a')
+    assert 'it is not undone' in d.coterie('undo', d.mnt / 'two', '--yes').stdout
+    d.coterie('rule', 'add', 'private', 'mode', '/two/b', 'file=0600', '--fix')
+    done = d.coterie('undo', d.mnt / 'two/b', '--yes')
+    assert 'Nothing to revert' in done.stdout and 'a path rule' in done.stderr, done
 
 
 @test

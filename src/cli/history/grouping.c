@@ -47,6 +47,10 @@ bool row_changes_nothing(const struct row *row) {
                was.mode != 0 && (version_what(&was, &after) & ~(unsigned)VERSION_REPLACED) == 0;
 }
 
+bool row_is_by_us(const struct row *row) {
+        return memcmp(row->version.caller.program, "coterie", sizeof("coterie")) == 0;
+}
+
 bool row_hides_rename(const struct row *row) {
         const struct history_version *v = &row->version;
 
@@ -57,11 +61,8 @@ bool row_hides_rename(const struct row *row) {
 }
 
 static bool is_save(const struct row *row) {
-        const unsigned what = row->version.what;
-
         return S_ISREG(row->after.mode) && !is_rename(row) &&
-               (what & VERSION_CREATED ? row->after.nlink <= 1
-                                       : what & (VERSION_CONTENT | VERSION_REPLACED));
+               row->version.what & (VERSION_CREATED | VERSION_CONTENT | VERSION_REPLACED);
 }
 
 static bool is_in_place(const struct row *row) {
@@ -326,7 +327,8 @@ static void split_if_void(struct grouper *g, struct piece *p) {
 static bool saves_or_renames(const struct grouper *g, const struct piece *p) {
         for (guint i = 0; i < p->rows->len; i++) {
                 const struct row *row = p->rows->pdata[i];
-                if ((is_save(row) || is_rename(row)) && !is_in_git(g, row->path))
+                const bool may_be_link = row->version.was.mode == 0 && row->after.nlink > 1;
+                if (((is_save(row) && !may_be_link) || is_rename(row)) && !is_in_git(g, row->path))
                         return true;
         }
         return false;
@@ -401,8 +403,7 @@ static const struct piece *find_writer(const GPtrArray *writers, const struct pi
 static bool stands_alone(const struct piece *p) {
         const struct history_version *v = &first_of(p)->version;
 
-        return v->what & VERSION_CAUGHT_UP || v->caller.pid == 0 ||
-               memcmp(v->caller.program, "coterie", sizeof("coterie")) == 0;
+        return v->what & VERSION_CAUGHT_UP || v->caller.pid == 0 || row_is_by_us(first_of(p));
 }
 
 /* --- changes */

@@ -33,6 +33,7 @@ struct grouping grouping_make(const GPtrArray *rows, const char *top);
 void grouping_done(struct grouping *g);
 
 bool row_changes_nothing(const struct row *row);
+bool row_is_by_us(const struct row *row); /* by a command of coterie */
 /* The history takes any new file that is renamed over its neighbor for a temporary one. True: mv(1)
  * did not follow its writing directly, so it was a file in its own right. */
 bool row_hides_rename(const struct row *row);

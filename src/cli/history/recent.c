@@ -5,6 +5,8 @@
 
 #include "common/nodes.h"
 
+#include <sys/stat.h>
+
 #define CHANGES_SHOWN 5u
 
 static void forget_changes(struct recent *r) {
@@ -65,29 +67,53 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
         }
 }
 
+static bool is_listed(const struct recent *r, const struct row *row) {
+        return g_ptr_array_find(r->changes, g_hash_table_lookup(r->grouping.owners, row), NULL);
+}
+
+/* A revert undoes a rename over a file by linking, and by then replacing the other name. If the row
+ * may be one of these steps, returns the inode of that file. */
+static uint64_t *linked_inode(struct row *row) {
+        struct history_version *v = &row->version;
+
+        if (!row_is_by_us(row) || !S_ISREG(row->after.mode))
+                return NULL;
+        if (v->what == VERSION_CREATED)
+                return &row->after.ino;
+        return v->what & VERSION_REPLACED && v->was.nlink > 1 ? &v->was.ino : NULL;
+}
+
 /* Undoing one end of a rename would lose the file or double it. False: all names were known. */
 static bool add_other_names(struct recent *r, GHashTable *others) {
-        const guint known = g_hash_table_size(others);
+        struct session *s = r->listing.session;
+        const size_t known = g_hash_table_size(others), length = strlen(s->path);
         g_autoptr(GHashTable) renames = g_hash_table_new(g_int64_hash, g_int64_equal);
+        g_autoptr(GHashTable) links = g_hash_table_new(g_int64_hash, g_int64_equal);
 
         for (guint i = 0; i < r->rows->len; i++) {
                 struct row *row = r->rows->pdata[i];
                 g_autofree char *other = row_other_path(row);
-                if (!other || history_path_within(other, r->path) ||
-                    !g_ptr_array_find(r->changes, g_hash_table_lookup(r->grouping.owners, row),
-                                      NULL))
+                if (!is_listed(r, row) && i + 1 < r->rows->len) /* the last may hide a change */
                         continue;
-                widen(r->listing.session, other);
-                g_hash_table_add(others, g_steal_pointer(&other));
-                g_hash_table_add(renames, &row->version.at.pos.seq);
+                if (!other && linked_inode(row)) {
+                        widen(s, "/");
+                        g_hash_table_insert(links, linked_inode(row), row);
+                } else if (other && !history_path_within(other, r->path)) {
+                        widen(s, other);
+                        g_hash_table_add(others, g_steal_pointer(&other));
+                        g_hash_table_add(renames, &row->version.at.pos.seq);
+                }
         }
-        /* The rename may have been that of a directory above the path. */
         for (guint i = 0; i < r->listing.versions->len; i++) {
-                const struct row *row = &g_array_index(r->listing.versions, struct row, i);
-                if (g_hash_table_contains(renames, &row->version.at.pos.seq))
+                struct row *row = &g_array_index(r->listing.versions, struct row, i);
+                const struct row *link =
+                        linked_inode(row) ? g_hash_table_lookup(links, linked_inode(row)) : NULL;
+                /* The rename may have been that of a directory above the path. */
+                if (g_hash_table_contains(renames, &row->version.at.pos.seq) ||
+                    (link && link != row && link->version.caller.pid == row->version.caller.pid))
                         g_hash_table_add(others, g_strdup(row->path));
         }
-        return g_hash_table_size(others) > known;
+        return g_hash_table_size(others) > known || strlen(s->path) < length;
 }
 
 /* Gives such a rename the row of its old name. */
@@ -252,4 +278,5 @@ void recent_print_commands(const struct cli *cli, const char *argument) {
                         stderr);
         s.cli = cli;
         list_changed_targets(&s, "", false);
+        session_warn_if_behind(&s);
 }

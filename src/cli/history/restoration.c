@@ -12,6 +12,7 @@ static void restored_clear(void *item) {
         struct restored *x = item;
 
         g_free(x->path);
+        g_free(x->xattrs);
         blob_unref(x->node.content);
 }
 
@@ -25,7 +26,7 @@ void restoration_done(struct restoration *r) {
         g_clear_pointer(&r->holders, g_hash_table_unref);
         g_clear_pointer(&r->saves, g_ptr_array_unref);
         g_clear_pointer(&r->obstacle, g_free);
-        r->links = r->restored_bytes = r->displaced_bytes = 0;
+        r->links = r->forced = r->restored_bytes = r->displaced_bytes = 0;
 }
 
 /* --- what stays as it is */
@@ -279,6 +280,12 @@ static void add(struct restoration *r, const char *path, const struct path_state
                              .implied = parent_of(r, path) == PARENT_GOES,
                              .node = restoration_node(then)};
 
+        /* Otherwise the plan would report a change that the rule then takes back. */
+        if (then->mode != 0 && rule_shape(r->rules, path, &x.node) == 0) {
+                r->forced += x.node.mode != then->mode || x.node.uid != then->uid ||
+                             x.node.gid != then->gid || x.node.xattrs_len != then->xattrs_len;
+                x.node.xattrs = x.xattrs = g_memdup2(x.node.xattrs, x.node.xattrs_len);
+        }
         x.node.content = content;
         g_array_append_val(r->paths, x);
         if (then->size != now->size || then->check != now->check) {
@@ -403,14 +410,12 @@ int restoration_make(struct restoration *r) {
 
 /* --- what is missing */
 
-const char *restoration_first_difference(const struct restoration *r, struct rule_shaper *rules) {
+const char *restoration_first_difference(const struct restoration *r) {
         for (guint i = 0; i < r->paths->len; i++) {
                 const struct restored *x = &g_array_index(r->paths, struct restored, i);
                 CLEANUP(mounted_state_done) struct mounted_state now = {0};
-                struct txn_node wanted = x->node;
-                if (wanted.mode == 0 || rule_shape(rules, x->path, &wanted) < 0 ||
-                    mounted_read(r->session->root, x->path, &now) < 0 ||
-                    !mounted_same(&now.node, &wanted))
+                if (x->node.mode == 0 || mounted_read(r->session->root, x->path, &now) < 0 ||
+                    !mounted_same(&now.node, &x->node))
                         return x->path;
         }
         return r->missing->len > 0 ? r->missing->pdata[0] : NULL;

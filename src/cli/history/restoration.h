@@ -12,14 +12,15 @@ struct restored {
         char *path;
         const char *verb; /* as a plan would print it */
         bool is_directory;
-        bool implied; /* it is deleted with its directory */
-        struct txn_node node;
+        bool implied;         /* it is deleted with its directory */
+        struct txn_node node; /* as the path rules shape it */
+        void *xattrs;         /* of `node` */
 };
 
 struct restoration {
         /* Set and owned by the caller; the rest begins as zeros. */
         struct session *session;
-        const struct rule_shaper *rules;
+        struct rule_shaper *rules;
         const char *when;
         GTree *changes; /* from session_compare */
         bool no_renames;
@@ -31,6 +32,7 @@ struct restoration {
         GArray *paths;            /* struct restored, parents first; as they are after the moves */
         GPtrArray *missing;       /* paths that cannot be restored */
         size_t links;             /* restored paths that were hard links */
+        size_t forced;            /* restored paths to which a rule gives another owner or mode */
         bool skips_locks;         /* a lock directory differs */
         uint64_t restored_bytes;  /* of the contents that come back */
         uint64_t displaced_bytes; /* about what the revert adds to the history, uncompressed */
@@ -58,6 +60,6 @@ char *restoration_shortfall(const struct restoration *r, bool listed);
 
 /* For a result without renames: a path that the mount does not show as the transaction would leave
  * it, or whose earlier state is unknown. NULL: nothing is left to do. */
-const char *restoration_first_difference(const struct restoration *r, struct rule_shaper *rules);
+const char *restoration_first_difference(const struct restoration *r);
 
 struct txn_node restoration_node(const struct path_state *then); /* without its content */

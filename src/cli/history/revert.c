@@ -359,7 +359,7 @@ static int compare_again(struct revert *r) {
                 restoration_skip_locks(&rest);
                 exit = restoration_make(&rest);
         }
-        const char *path = exit == 0 ? restoration_first_difference(&rest, r->rules) : NULL;
+        const char *path = exit == 0 ? restoration_first_difference(&rest) : NULL;
         if (path)
                 (void)submit_fail_path(r->cli, 0, path, "it was changed during the revert");
         r->overtaken = exit != 0 || path;
@@ -396,6 +396,11 @@ static void print_notes(const struct revert *r) {
                                s->exclude);
         if (x->skips_locks)
                 (void)cli_fail(s->cli, 0, "lock directories stay as they are");
+        if (x->forced > 0)
+                (void)cli_fail(
+                        s->cli, 0,
+                        "a path rule keeps the old owner or mode from coming back (%zu path%s)",
+                        x->forced, x->forced == 1 ? "" : "s");
         if (x->links > 0)
                 (void)cli_fail(s->cli, 0, "hard links are restored as separate files (%zu)",
                                x->links);

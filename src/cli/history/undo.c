@@ -61,11 +61,22 @@ static void add_missing(const struct recent *r, struct user_change *c, GArray *m
         }
 }
 
+/* Whether the last version before the change is gone, and so may have been part of it. */
 static bool follows_pruned(const struct recent *r, const struct user_change *c) {
-        for (guint i = 0; i < r->listing.pruned->len; i++)
-                if (g_array_index(r->listing.pruned, struct row, i).version.at.pos.seq ==
-                    c->before.seq)
+        struct position previous = {0};
+
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct position at = ((struct row *)r->rows->pdata[i])->version.at.pos;
+                previous = position_cmp(at, c->before) <= 0 ? at : previous;
+        }
+        for (guint i = 0; i < r->listing.pruned->len; i++) {
+                const struct row *row = &g_array_index(r->listing.pruned, struct row, i);
+                if (position_cmp(row->version.at.pos, previous) > 0 &&
+                    position_cmp(row->version.at.pos, c->before) <= 0 &&
+                    history_path_within(row->path, r->path) &&
+                    !g_hash_table_contains(c->paths, row->path))
                         return true;
+        }
         return false;
 }
 
@@ -88,7 +99,12 @@ static void describe(const struct recent *r, const struct user_change *c) {
         if (row_changes_nothing(newest) &&
             position_cmp(newest->version.at.pos, c->last->version.at.pos) > 0)
                 (void)fputs("Later saves have changed nothing.\n", out);
-        if (g_hash_table_size(c->paths) > 1 && (c->continues || follows_pruned(r, c)))
+        if (follows_pruned(r, c))
+                (void)fputs(
+                        "The version before it was pruned or forgotten. If that was part of this "
+                        "change, it is not undone.\n",
+                        out);
+        if (g_hash_table_size(c->paths) > 1 && c->continues)
                 (void)fprintf(out, "It may be the end of a larger change; for earlier ones: %s\n",
                               list);
         (void)fflush(out); /* main checks the stream */

@@ -38,7 +38,7 @@ bool unfinished_warn(struct session *s, struct position at) {
                 g_autofree char *line = session_revert_line(s, *before);
                 (void)cli_fail(s->cli, 0,
                                "%s lies inside a save of %s, which this revert leaves half done; "
-                               "to go back to before that save: %s",
+                               "to go back to before it began, and undo all since then: %s",
                                position, shown, line);
         }
         return g_hash_table_size(named) > 0;

@@ -47,7 +47,7 @@ static bool ignores(void *rollback, const char *path, bool is_directory) {
 }
 
 static int confirm_restoration(struct rollback *r, const struct restoration *x) {
-        if (!restoration_first_difference(x, r->rules))
+        if (!restoration_first_difference(x))
                 return 0;
         return cli_fail(r->view->cli, CTL_FAILED,
                         "only a part was taken back, as the paths changed at the same time");
