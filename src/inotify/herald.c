@@ -18,16 +18,16 @@
 #define RESTART_MAX_MS 30000u
 #define TOLD_SOON_MS   20u    /* when there is nothing to do before the kernel has been told */
 #define NAP_MS         5u     /* after a wake-up and what it led to: while changes come in a stream, this thread must not run for each */
-#define LONG_NAP_MS    100u   /* the same while nothing is watched; a change of a directory's name ends it */
+#define LONG_NAP_MS    100u   /* the same while nothing is watched; the move of a directory ends it */
 #define DOOR_MS        1000u  /* until somebody who could not be let in is tried again */
 #define LAG_MS         200u   /* the longest wait for a change of the tree to reach the queue */
 #define WATCHED_MAX    65536u /* more: everything counts as watched */
 
 /* --- the hooks --- */
 
-static bool names_a_directory(const struct change_set *changes) {
+static bool has_directory(const struct change_set *changes, enum change_kind kind) {
         for (size_t i = 0; i < changes->n; i++)
-                if (changes->items[i].kind == CHANGE_ENTRY_ADD && changes->items[i].is_dir)
+                if (changes->items[i].kind == kind && changes->items[i].is_dir)
                         return true;
         return false;
 }
@@ -36,7 +36,8 @@ void herald_changed(struct herald *h, const struct change_set *changes, uint64_t
         if (!h || changes->n == 0 || atomic_load(&h->stop))
                 return;
         (void)pthread_mutex_lock(&h->lock);
-        if (names_a_directory(changes)) { /* a move is replayed even if nobody watches */
+        /* A move is replayed even if nobody watches. */
+        if (has_directory(changes, CHANGE_ENTRY_ADD) && has_directory(changes, CHANGE_ENTRY_DEL)) {
                 h->directory_seq = seq;
                 if (h->naps_long)
                         waker_wake(h->wake);

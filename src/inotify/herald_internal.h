@@ -22,7 +22,7 @@ struct herald {
         struct herald_queue queue;   /* protected by lock */
         bool lost;                   /* protected by lock: something was dropped since the last resync */
         bool pause_wanted, paused;   /* protected by lock; see inotify/handover.h */
-        uint64_t directory_seq;      /* protected by lock: of the last change that named a directory */
+        uint64_t directory_seq;      /* protected by lock: of the last change that may have moved a directory */
         bool naps_long;              /* protected by lock */
         struct herald_status status; /* protected by lock */
         struct herald_caller caller; /* written by the thread under lock */
