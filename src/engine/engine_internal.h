@@ -88,7 +88,7 @@ struct message { /* refused by the transport; sent again in order */
 struct store_job {
         struct store_job *next;
         errint_t (*run)(struct engine *e, struct store_job *job);              /* on the store's thread */
-        void (*done)(struct engine *e, struct store_job *job, errint_t error); /* as the runner; frees the job */
+        void (*done)(struct engine *e, struct store_job *job, errint_t error); /* as the runner; frees the job. NULL: it is just freed */
         bool exclusive;
         unsigned tries;
         errint_t error;

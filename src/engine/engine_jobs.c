@@ -103,15 +103,10 @@ static errint_t keep_run(struct engine *e, struct store_job *job) {
                 e->hooks.keep_conflicts(e->hooks.ctx);
         return 0;
 }
-static void keep_done(struct engine *e, struct store_job *job, errint_t error) {
-        (void)e;
-        (void)error;
-        free(job);
-}
 void engine_keep_conflicts(struct engine *e) {
         struct store_job *job = NEW(struct store_job);
 
-        *job = (struct store_job){.run = keep_run, .done = keep_done};
+        *job = (struct store_job){.run = keep_run};
         engine_job_start(e, job);
 }
 
@@ -150,7 +145,7 @@ void engine_note(struct engine *e, const struct repl_effect *f) {
         if (!e->config.note_db)
                 return;
         struct store_job *job = NEW(struct store_job);
-        *job = (struct store_job){.run = note_run, .done = keep_done, .flush = f->note.flush};
+        *job = (struct store_job){.run = note_run, .flush = f->note.flush};
         memcpy(job->note, f->note.data, sizeof(job->note));
         engine_job_start(e, job);
 }

@@ -21,6 +21,11 @@ void engine_update_stall(struct engine *e) {
         engine_unlock(e);
 }
 
+/* Best called after unlocking: on a busy processor, the thread would run at once and block on the lock. */
+static void wake_store(struct engine *e) {
+        (void)pthread_cond_signal(&e->store_cond);
+}
+
 /* --- what is known to be written and flushed; lock held */
 
 void engine_mark_flushed(struct engine *e, uint64_t seq) {
@@ -29,15 +34,21 @@ void engine_mark_flushed(struct engine *e, uint64_t seq) {
         e->dirty_since_ms = seq < atomic_load(&e->written_seq) && e->level == LEVEL_FILESYSTEM ? engine_now_ms(e) : 0;
 }
 
-void engine_mark_written(struct engine *e, uint64_t seq) {
+/* True: the store's thread must be woken, as it sleeps without a deadline. */
+static bool mark_written(struct engine *e, uint64_t seq) {
         if (seq > atomic_load(&e->written_seq))
                 atomic_store(&e->written_seq, seq);
         watermark_set_seq(e->config.watermark, atomic_load(&e->written_seq));
         e->pending_written = MAX_OF(e->pending_written, seq);
-        if (e->level == LEVEL_FILESYSTEM && e->dirty_since_ms == 0 && seq > e->flushed_seq) {
-                e->dirty_since_ms = engine_now_ms(e);
-                (void)pthread_cond_signal(&e->store_cond); /* it sleeps without a deadline */
-        }
+        if (e->level != LEVEL_FILESYSTEM || e->dirty_since_ms != 0 || seq <= e->flushed_seq)
+                return false;
+        e->dirty_since_ms = engine_now_ms(e);
+        return true;
+}
+
+void engine_mark_written(struct engine *e, uint64_t seq) {
+        if (mark_written(e, seq))
+                wake_store(e);
 }
 
 /* --- jobs */
@@ -59,8 +70,8 @@ void engine_job_start(struct engine *e, struct store_job *job) {
         job->next = NULL;
         *e->jobs_tail = job;
         e->jobs_tail = &job->next;
-        (void)pthread_cond_signal(&e->store_cond);
         engine_unlock(e);
+        wake_store(e);
 }
 
 void waiters_done(struct waiter *w, errint_t error) {
@@ -305,48 +316,49 @@ void engine_retry(struct engine *e) {
 
 /* --- writing out, barriers */
 
-void engine_write_out(struct engine *e) {
+/* True: the store's thread must be woken. */
+static bool write_out(struct engine *e) {
         struct store *store = e->config.store;
         uint64_t seq = 0, appended = atomic_load(&e->appended_seq);
 
         if (atomic_load(&e->troubled) || atomic_load(&e->failed) || appended == atomic_load(&e->written_seq))
-                return;
+                return false;
         if (e->level == LEVEL_FILE) { /* level: changed by the runner alone */
                 if (e->asked_seq == appended)
-                        return;
+                        return false;
                 e->asked_seq = appended;
                 engine_lock(e);
                 e->want_write_out = true;
-                (void)pthread_cond_signal(&e->store_cond);
                 engine_unlock(e);
-                return;
+                return true;
         }
         errint_t error = store->ops->write_out(store, &seq);
         if (error < 0) {
                 engine_trouble(e, error, "writing the log");
-                return;
+                return false;
         }
         engine_lock(e);
-        engine_mark_written(e, seq);
+        bool wake = mark_written(e, seq);
         engine_unlock(e);
+        return wake;
 }
 
-static void ask_barrier(struct engine *e) {
-        engine_lock(e);
-        e->want_barrier = true;
-        (void)pthread_cond_signal(&e->store_cond);
-        engine_unlock(e);
+void engine_write_out(struct engine *e) {
+        if (write_out(e))
+                wake_store(e);
 }
 
 void engine_want_barrier(struct engine *e, uint64_t seq) {
-        engine_write_out(e);
+        bool wake = write_out(e);
         engine_lock(e);
         bool known = e->flushed_seq >= seq;
         if (known)
                 e->pending_flushed = MAX_OF(e->pending_flushed, e->flushed_seq);
+        else
+                e->want_barrier = true;
         engine_unlock(e);
-        if (!known)
-                ask_barrier(e);
+        if (wake || !known)
+                wake_store(e);
 }
 
 /* The store's count of bytes goes back to zero when a barrier has begun there: one that is under way, or came in between, is the one that
@@ -483,7 +495,10 @@ static void thread_job(struct engine *e) {
                 e->jobs_tail = &e->jobs;
         engine_unlock(e);
         job->error = job->run(e, job);
-        engine_post_call(e, job_call, job);
+        if (job->done)
+                engine_post_call(e, job_call, job);
+        else
+                free(job);
         engine_lock(e);
 }
 
@@ -520,7 +535,9 @@ void *engine_store_main(void *arg) {
                         /* Results pass through the engine's thread if nobody is the runner: this one has flushes to do. */
                         if (!e->running && engine_has_work(e)) {
                                 e->handover = true;
+                                engine_unlock(e); /* as for wake_store() */
                                 (void)pthread_cond_signal(&e->engine_cond);
+                                engine_lock(e);
                         }
                         continue;
                 }
