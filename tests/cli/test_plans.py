@@ -178,7 +178,7 @@ def revert_depends_on_the_whole_subtree(t: Context) -> None:
             done = revert(t, d, accident, before=script)
             eq((done.returncode, done.stdout), (1, ''), done.stderr)
             finish = done.stderr.rpartition('finish it with: coterie ')[2]
-            d.coterie(*finish.replace("'", '').split())
+            d.coterie(*finish.replace("'", '').split()[2:])  # without the relay's --run-dir
             eq(contents(d.mnt / 'app'), OLD)
 
 

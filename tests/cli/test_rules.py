@@ -83,7 +83,7 @@ def rules_need_feature_level_2(t):
     released = Path(__file__).resolve().parents[1] / 'data/released/0.1.0/backup.tar.zst'
     subprocess.run(['tar', '-C', t.dir, '-xf', released], check=True)
     d.coterie('restore', t.dir / 'tree.backup', '--db', d.db)
-    eq('coterie cluster upgrade' in refused(d.start(), 1, 'add', *UNIQUE), True)
+    eq(' cluster upgrade`' in refused(d.start(), 1, 'add', *UNIQUE), True)
     d.coterie('cluster', 'upgrade')
     d.coterie('rule', 'add', *UNIQUE)
 

@@ -449,4 +449,4 @@ def a_read_only_database_is_not_scrubbed(t):
     d.stop()
     d.start('--read-only')
     done = d.coterie('scrub', check=False)
-    eq((done.returncode, 'coterie check' in done.stderr), (1, True), done.stderr)
+    eq((done.returncode, ' check` verifies' in done.stderr), (1, True), done.stderr)

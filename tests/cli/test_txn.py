@@ -369,10 +369,10 @@ def transactions_need_feature_level_2(t: Context) -> None:
     d = t.daemon(start=False)
     run('tar', '-C', d.db.parent, '-xf', RELEASED / 'clean.tar.zst')
     d.start()
-    refused(put(d, d.mnt / 'f', b'x'), 1, 'coterie cluster upgrade')
+    refused(put(d, d.mnt / 'f', b'x'), 1, ' cluster upgrade`')
     eq((d.mnt / 'f').exists(), False)
-    refused(d.coterie('history', 'forget', d.mnt / 'f', check=False), 1, 'coterie cluster upgrade')
-    refused(d.coterie('apply', source(t, {'f': ''}), check=False), 1, 'coterie cluster upgrade')
+    refused(d.coterie('history', 'forget', d.mnt / 'f', check=False), 1, ' cluster upgrade`')
+    refused(d.coterie('apply', source(t, {'f': ''}), check=False), 1, ' cluster upgrade`')
     d.coterie('cluster', 'upgrade')
     put(d, d.mnt / 'f', b'x').check_returncode()
 
