@@ -326,7 +326,7 @@ def parse_options() -> argparse.Namespace:
     add('--wire-nodes', type=int, nargs='*', default=[3, 9, 16, 32], metavar='N',
         help='the sizes for the row "on the wire", which --nodes leaves out (default: 3 9 16 32)')
     add('--update-docs', action='store_true',
-        help='also put the tables into README.md and docs/reference/performance.md')
+        help='also put the tables into README.md, bench/README.md and the performance page')
     options = parser.parse_args()
     options.etcd = None if options.no_etcd else shutil.which('etcd')
     try:
@@ -373,7 +373,7 @@ def main() -> None:
              **report.sections(phases, zfs), **({'wire': wire_table} if wire_table else {})}
     print('\n\n'.join(report.marked(name, text) for name, text in texts.items()))
     if options.update_docs:
-        for document in (ROOT / 'README.md', PAGE):
+        for document in (ROOT / 'README.md', PAGE, ROOT / 'bench/README.md'):
             report.update(document, texts)
 
 

@@ -72,7 +72,6 @@ def speed_table(phase: Phase, name: str) -> str:
         ours, theirs = phase.results[row, name], phase.results.get((row, PMXCFS))
         return {'operation': row.name,
                 'Coterie ops/s': rate_and_range(ours), 'p50 / p99, µs': latency(ours),
-                'pings': pings(phase, row, ours),
                 'pmxcfs ops/s': rate_and_range(theirs), 'its p50 / p99, µs': latency(theirs),
                 'ratio': ratio(ours, theirs)}
     return table(line(row) for row in rows.CLUSTER if (row, name) in phase.results)
