@@ -26,8 +26,9 @@ coterie_fuzz(crash_table fuzz_crash_table.c handover_rig)
 add_library(coterie_profile_rig STATIC profile_rig.c) # also for unit.profile
 target_include_directories(coterie_profile_rig PUBLIC . ${CMAKE_SOURCE_DIR}/src/profile)
 target_link_libraries(coterie_profile_rig PUBLIC coterie_profile)
-add_library(coterie_arguments_rig STATIC arguments_rig.c ${CMAKE_SOURCE_DIR}/src/cli/options/arguments.c) # also for unit.arguments
-target_include_directories(coterie_arguments_rig PUBLIC . ${CMAKE_SOURCE_DIR}/src/cli/options)
+add_library(coterie_arguments_rig STATIC arguments_rig.c ${CMAKE_SOURCE_DIR}/src/cli/options/arguments.c
+  ${CMAKE_SOURCE_DIR}/src/cli/help/typed_line.c) # also for unit.arguments
+target_include_directories(coterie_arguments_rig PUBLIC . ${CMAKE_SOURCE_DIR}/src/cli/options ${CMAKE_SOURCE_DIR}/src/cli/help)
 target_link_libraries(coterie_arguments_rig PUBLIC coterie_base)
 coterie_fuzz(arguments fuzz_arguments.c arguments_rig)
 coterie_fuzz(pve_request fuzz_pve_request.c profile_rig)

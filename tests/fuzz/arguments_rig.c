@@ -1,5 +1,6 @@
 /* arguments_rig.c: see arguments_rig.h. */
 #include "arguments_rig.h"
+#include "typed_line.h"
 
 static int run(struct cli *cli) {
         (void)cli;
@@ -101,6 +102,22 @@ static void check_with_globals(char **argv, const struct arguments *without) {
         POST(g_strv_equal((const char *const *)a.words, (const char *const *)without->words));
 }
 
+/* Any text can be split, and words that were quoted come back as they were. */
+static void check_as_typed(char **argv) {
+        g_autofree char *raw = g_strjoinv(" ", argv);
+        CLEANUP(typed_line_done) struct typed_line any = typed_line_split(raw);
+        g_autoptr(GString) text = g_string_new("");
+
+        POST(strlen(any.current) <= strlen(raw));
+        for (char **word = argv; *word; word++) {
+                g_autofree char *quoted = g_shell_quote(*word);
+                g_string_append_printf(text, "%s 2>file ", quoted);
+        }
+        CLEANUP(typed_line_done) struct typed_line line = typed_line_split(text->str);
+        POST(g_strv_equal((const char *const *)line.words, (const char *const *)argv));
+        POST(!line.current[0] && !line.redirects);
+}
+
 bool rig_check(char **argv) {
         CLEANUP(arguments_done) struct arguments a = {0};
         CLEANUP(arguments_done) struct arguments again = {0};
@@ -110,6 +127,7 @@ bool rig_check(char **argv) {
 
         POST(g_strv_equal((const char *const *)argv, (const char *const *)before));
         POST(!error || is_plain_line(error));
+        check_as_typed(argv);
         check_as_partial(argv);
         if (!error && !a.help)
                 check_with_globals(argv, &a);
