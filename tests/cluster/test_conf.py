@@ -185,6 +185,7 @@ def json_is_not_mixed_with_text(c):
        ['{', '"changed":', 'true', '}'])
     done = run(c, installed(c)[1], 'put', DRAFT, '--json')
     eq((done.returncode, done.stdout), (0, ''))
+    (c.mnt(1) / 'corosync.conf').unlink()  # the next tests count its versions
 
 
 @test(timeout=120)
