@@ -159,6 +159,15 @@ int recent_read(struct recent *r, unsigned n) {
         return exit;
 }
 
+struct position recent_previous(const struct recent *r, const struct user_change *c) {
+        for (guint i = r->rows->len; i-- > 0;) {
+                const struct row *row = r->rows->pdata[i];
+                if (position_cmp(row->version.at.pos, c->before) <= 0)
+                        return row->version.at.pos;
+        }
+        return (struct position){0};
+}
+
 /* --- texts */
 
 /* The row that says most about a change: that of the highest path, and of those the last. */
@@ -242,12 +251,8 @@ static struct position revert_position(const struct recent *r, const struct user
                 if (row && row->temporary && position_cmp(*(struct position *)before, position) < 0)
                         position = *(struct position *)before;
         }
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct position at = ((struct row *)r->rows->pdata[i])->version.at.pos;
-                if (position_cmp(at, position) > 0 && position_cmp(at, c->before) <= 0)
-                        position = at;
-        }
-        return position;
+        const struct position previous = recent_previous(r, c);
+        return position_cmp(previous, position) > 0 ? previous : position;
 }
 
 void recent_print_commands(const struct cli *cli, const char *argument) {

@@ -34,8 +34,6 @@ struct revert {
         struct restoration restoration;
         struct plan *plan;
         const struct revert_request *request;
-        const char *when;
-        bool dry_run, partial;
         GHashTable *above;      /* for an undo: the directories above its paths */
         struct position before; /* of the first step */
         bool holds;             /* this run has suspended pruning, and no earlier one had */
@@ -150,7 +148,8 @@ static int restore(struct revert *r, bool cautious) {
         int exit = restoration_make(&r->restoration);
 
         g_free(r->incomplete);
-        r->incomplete = exit == 0 ? restoration_shortfall(&r->restoration, r->partial) : NULL;
+        r->incomplete =
+                exit == 0 ? restoration_shortfall(&r->restoration, r->request->partial) : NULL;
         return exit;
 }
 
@@ -159,18 +158,19 @@ static int prepare(struct revert *r) {
 
         restoration_done(x);
         g_clear_pointer(&x->changes, g_tree_unref);
-        int exit = compare(r, r->when, &x->changes);
+        int exit = compare(r, r->request->when, &x->changes);
         if (exit != 0)
                 return exit;
-        if (!r->dry_run)
+        if (!r->request->dry_run)
                 hold(r);
         restoration_skip_locks(x);
         exit = restore(r, false);
-        if (r->incomplete && r->partial)
+        if (r->incomplete && r->request->partial)
                 exit = restore(r, true);
-        if (exit != 0 || !r->incomplete || r->partial)
+        if (exit != 0 || !r->incomplete || r->request->partial)
                 return exit;
-        g_autofree char *read_only = r->dry_run ? NULL : session_read_only_reason(r->session);
+        g_autofree char *read_only =
+                r->request->dry_run ? NULL : session_read_only_reason(r->session);
         if (read_only)
                 return cli_fail(r->cli, CTL_NO_QUORUM, "the node is read-only: %s", read_only);
         return cli_fail(r->cli, CTL_FAILED, "%s: %s; %s, or restore the rest with --partial",
@@ -226,12 +226,13 @@ static int check_undoable(struct revert *r) {
                                VERSIONS_PER_PATH);
         else
                 r->undoable = true;
-        return r->undoable || r->dry_run ? 0 : confirm(r);
+        return r->undoable || r->request->dry_run ? 0 : confirm(r);
 }
 
 /* A time such as "10m ago" has moved on since the interrupted run, perhaps past the mistake. */
 static bool may_leave_unfinished(const struct revert *r) {
-        return r->resumes && g_str_has_suffix(r->when, " ago"); /* as session_when writes it */
+        return r->resumes &&
+               g_str_has_suffix(r->request->when, " ago"); /* as session_when writes it */
 }
 
 static int check_resumable(const struct revert *r) {
@@ -247,7 +248,7 @@ static int check_resumable(const struct revert *r) {
 static int check_whole_saves(const struct revert *r) {
         if (r->request->only || !unfinished_warn(r->session, r->session->from.pos))
                 return 0;
-        return r->dry_run ? 0 : confirm(r);
+        return r->request->dry_run ? 0 : confirm(r);
 }
 
 /* --- changing the tree */
@@ -314,7 +315,8 @@ static int fill_plan(struct revert *r) {
 
         for (guint i = 0; exit == 0 && i < paths->len; i++) {
                 const struct restored *x = &g_array_index(paths, struct restored, i);
-                if (r->dry_run && count_moves(r) > 0) /* the mount does not show these paths yet */
+                if (r->request->dry_run &&
+                    count_moves(r) > 0) /* the mount does not show these paths yet */
                         plan_note(r->plan, x->verb, NULL, x->path, x->is_directory);
                 else if (!x->implied)
                         exit = plan_want(r->plan, x->path, &x->node);
@@ -350,8 +352,8 @@ static int compare_again(struct revert *r) {
         g_autoptr(GTree) changes = NULL;
         CLEANUP(restoration_done)
         struct restoration rest = {
-                .session = s, .rules = r->rules, .when = r->when, .no_renames = true};
-        int exit = compare(r, r->when, &changes);
+                .session = s, .rules = r->rules, .when = r->request->when, .no_renames = true};
+        int exit = compare(r, r->request->when, &changes);
 
         r->started = true;
         if (exit == 0) {
@@ -425,7 +427,7 @@ static void print_result(const struct revert *r) {
 
         if (!r->request->listed)
                 plan_print(r->plan);
-        if (r->cli->json || r->dry_run)
+        if (r->cli->json || r->request->dry_run)
                 return;
         if (count == 0) {
                 (void)puts(r->incomplete ? "Nothing was reverted." : "Nothing to revert.");
@@ -446,7 +448,7 @@ static int run(struct revert *r) {
         if (exit != 0)
                 return exit;
         r->before = r->session->span.end.pos;
-        return r->dry_run ? dry_run(r) : carry_out(r);
+        return r->request->dry_run ? dry_run(r) : carry_out(r);
 }
 
 static int refuse_foreign_links(const struct session *s) {
@@ -471,17 +473,15 @@ int revert_run(struct session *s, const struct revert_request *request) {
                            .rules = rules,
                            .restoration = {.session = s, .rules = rules, .when = request->when},
                            .request = request,
-                           .when = request->when,
-                           .dry_run = request->dry_run,
-                           .partial = request->partial,
                            .above = request->only ? directories_above(request->only) : NULL};
 
-        int exit = list_check_links(s, r.when, CTL_USAGE)
+        int exit = list_check_links(s, request->when, CTL_USAGE)
                            ?: refuse_foreign_links(s) ?: submit_load_rules(cli, rules);
         if (exit != 0)
                 return exit;
         exit = run(&r);
-        if (!r.dry_run && !may_leave_unfinished(&r) && (exit == 0 || (r.holds && !r.started)))
+        if (!request->dry_run && !may_leave_unfinished(&r) &&
+            (exit == 0 || (r.holds && !r.started)))
                 json_decref(ask_hold(&r, "release")); /* else it lapses */
         if (r.overtaken || (exit != 0 && r.started && count_moves(&r) > 0)) {
                 g_autofree char *again = session_revert_line(s, s->from.pos);
@@ -496,8 +496,8 @@ int revert_run(struct session *s, const struct revert_request *request) {
         if (!request->listed || r.incomplete)
                 print_notes(&r);
         if (!request->only)
-                list_changed_targets(s, r.when, plan_count(r.plan) == 0);
-        if (r.dry_run)
+                list_changed_targets(s, request->when, plan_count(r.plan) == 0);
+        if (request->dry_run)
                 session_warn_if_behind(s);
         return r.incomplete ? CTL_FAILED : 0;
 }

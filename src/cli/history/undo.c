@@ -63,12 +63,8 @@ static void add_missing(const struct recent *r, struct user_change *c, GArray *m
 
 /* Whether the last version before the change is gone, and so may have been part of it. */
 static bool follows_pruned(const struct recent *r, const struct user_change *c) {
-        struct position previous = {0};
+        const struct position previous = recent_previous(r, c);
 
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct position at = ((struct row *)r->rows->pdata[i])->version.at.pos;
-                previous = position_cmp(at, c->before) <= 0 ? at : previous;
-        }
         for (guint i = 0; i < r->listing.pruned->len; i++) {
                 const struct row *row = &g_array_index(r->listing.pruned, struct row, i);
                 if (position_cmp(row->version.at.pos, previous) > 0 &&
@@ -127,7 +123,6 @@ static int ask_and_revert(struct session *s, struct revert_request request) {
         int exit = revert_run(s, &request);
         if (exit != 0 && !(request.partial && exit == CTL_FAILED))
                 return exit;
-        (void)fflush(stdout); /* main checks the stream */
         if (!isatty(STDIN_FILENO))
                 return cli_fail(cli, CTL_USAGE,
                                 "nothing was changed; without a terminal, give --yes to undo this");
