@@ -38,6 +38,14 @@ def wait_stepped_out(c, node):
     c.wait(lambda: REASON in c.status(node)['reason'], 20, lambda: c.reason(node))
 
 
+def wait_blocked(c, node, sequence):
+    """Until that operation has come back from the ring, the node still sends further ones."""
+    def is_blocked():
+        status = c.status(node)
+        return status['sequence'] >= sequence and status['store']['disk_wait_ms'] > 0
+    c.wait(is_blocked, 20, 'the operation waits for the disk')
+
+
 def wait_back(c):
     c.wait_primary(ALL, 30, synced=3)
     c.wait_equal()
@@ -88,9 +96,10 @@ def waiting_calls_end(c):
     waiter.ask('flock', 'ex')
     c.wait(lambda: 'wait' in c.coterie(1, 'locks').stdout, 20, 'the lock is waited for')
     c.coterie(3, 'sync')
+    sequence = c.status(3)['sequence']
     with ThreadPoolExecutor(3) as pool, frozen(c, 3):
         calls = [pool.submit(error_of, os.mkdir, top / 'late')]
-        c.wait(lambda: c.status(3)['requests'] > 0, 20, 'the call waits')
+        wait_blocked(c, 3, sequence + 1)
         calls.append(pool.submit(error_of, os.chmod, c.mnt(3) / 'mode', 0o600))
         reader = pool.submit(os.listdir, top)
         releaser.ask('flock', 'un')
