@@ -458,7 +458,7 @@ def json_keys_are_in_the_manual(t):
     r.chunks()[0].unlink()
     outputs += [r.json('verify', status=1), Repository(t.dir / 'y', init=False).json('init')]
     page = (DATA.parents[2] / 'docs/man/coterie.1.in').read_text()
-    section = page[page.index('.Sh JSON'):].split('.It Ic repo\n')[1].split('.El')[0]
+    section = page[page.index('.Sh JSON'):].split('.It Ic repo\n')[1].split('.It Ic')[0]
     eq(set(re.findall(r'"(\w+)":', json.dumps(outputs))) - set(re.findall(r'\w+', section)), set())
 
 
