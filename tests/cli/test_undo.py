@@ -357,3 +357,37 @@ def a_position_inside_a_save_is_named(t):
     epoch, end = now(d).split('.')
     asked = on_terminal(d, 'revert', d.mnt / 'f', '--to', f'{epoch}.{int(end) - 1}')
     eq((answer(asked, b'n\n'), 'inside a save' in asked[1], shell(d, 'cat f')), (1, True, 'new\n'))
+
+
+def interrupt_undo(d, step):
+    """Kills an undo of three renames before that step. Returns its goal and its output."""
+    shell(d, 'mkdir -p app/old; echo 1 >app/a; echo 2 >app/b; echo 3 >app/c')
+    before = state(d.mnt)
+    shell(d, 'mv app/a app/b app/c app/old')
+    return before, shell(d, f'! strace -qq -o /dev/null -e inject=renameat2:signal=KILL:when={step}'
+                            f' coterie --run-dir {d.run_dir} undo "$PWD/app" --yes 2>&1')
+
+
+@test(programs=['strace'])
+def repeating_an_interrupted_undo_is_refused(t):
+    """It would take back the steps that were made, and report that as success."""
+    d = t.daemon()
+    before, first = interrupt_undo(d, 2)
+    half = state(d.mnt)
+    eq(len(os.listdir(d.mnt / 'app/old')), 2)
+    for _ in range(2):
+        again = d.coterie('undo', d.mnt / 'app', '--yes', check=False)
+        eq((again.returncode, state(d.mnt)), (1, half))
+        assert 'is unfinished' in again.stderr, again.stderr
+    paste(first, 'finish it with')
+    eq(state(d.mnt), before)
+    d.coterie('undo', d.mnt / 'app', '--yes')
+    eq(state(d.mnt), half)
+
+
+@test(programs=['strace'])
+def an_undo_that_made_no_step_can_be_repeated(t):
+    d = t.daemon()
+    before, _ = interrupt_undo(d, 1)
+    d.coterie('undo', d.mnt / 'app', '--yes')
+    eq(state(d.mnt), before)

@@ -235,7 +235,20 @@ static bool may_leave_unfinished(const struct revert *r) {
                g_str_has_suffix(r->request->when, " ago"); /* as session_when writes it */
 }
 
+/* Whoever repeats an interrupted undo wants to finish it, but the last change is now its own. */
+static int refuse_undoing_steps(const struct revert *r) {
+        g_autofree char *line = session_revert_line(r->session, r->request->only->before);
+
+        return cli_fail(r->cli, CTL_FAILED,
+                        "an earlier undo or revert of this path is unfinished, and this change may "
+                        "be a part of it; nothing was changed; finish it with the command that it "
+                        "printed, or go back to before this change with: %s",
+                        line);
+}
+
 static int check_resumable(const struct revert *r) {
+        if (r->resumes && r->request->only && row_is_by_us(r->request->only->last))
+                return refuse_undoing_steps(r);
         if (!may_leave_unfinished(r))
                 return 0;
         (void)cli_fail(r->cli, 0,
