@@ -71,7 +71,11 @@ class Machine:
         self.unshare = subprocess.Popen(['bash', '-c', boot, 'bash', str(self.cgroup), str(HERE / 'boot.sh'), str(root), os.ttyname(slave)],
                                         stdin=subprocess.DEVNULL, stdout=slave, stderr=slave, start_new_session=True)
         os.close(slave)
-        self.pid = wait(self.find_init, 10, lambda: 'systemd does not start: ' + self.console())
+        try:
+            self.pid = wait(self.find_init, 10, lambda: 'systemd does not start: ' + self.console())
+        except (AssertionError, Skip):
+            self.end()
+            raise
         try:
             wait(lambda: self.systemctl('is-system-running', check=False).stdout.strip() in ('running', 'degraded'), boot_seconds,
                  lambda: 'booted: %s\n%s' % (self.systemctl('list-jobs', check=False).stdout, self.console()))
@@ -159,8 +163,18 @@ def make_cgroup():
     return place
 
 
+def forbid_realtime(root):
+    """The machines share the host's processors. While a membership forms, corosync spins until all
+    members have answered. At real-time priority, two of them keep the third, and everything else,
+    off two processors for minutes."""
+    drop_in = root / 'lib/systemd/system/corosync.service.d/shared-processors.conf'
+    drop_in.parent.mkdir(exist_ok=True)
+    drop_in.write_text('[Service]\nRestrictRealtime=yes\n')
+
+
 def strip_services(root):
-    """Nothing is started that a test does not need."""
+    """Nothing is started that a test does not need, or that would disturb the host."""
+    forbid_realtime(root)
     for directory in ('etc/systemd/system', 'lib/systemd/system'):
         for wants in list((root / directory).glob('*.wants')) + list((root / directory).glob('*.requires')):
             if wants.name not in ('sysinit.target.wants', 'sockets.target.wants', 'local-fs.target.wants'):
