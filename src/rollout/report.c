@@ -34,6 +34,13 @@ bool failure_stands(const struct failure *f, struct tree_reader tree) {
                strcmp(tree_change(tree, &f->paths), f->change) == 0;
 }
 
+bool failure_is_overcome(const struct failure *f, const struct node_report *nodes, size_t n_nodes) {
+        for (size_t i = 0; i < n_nodes; i++)
+                if (nodes[i].id == f->node)
+                        return !nodes[i].behind && nodes[i].report.phase == PHASE_CURRENT;
+        return false;
+}
+
 bool failure_is_outage(const struct failure *f) {
         return strcmp(f->step, "confirm") == 0;
 }

@@ -200,6 +200,8 @@ static json_t *failure_to(const struct failure *f, const struct report_codec *c)
         put_change(o, "change", f->change, &f->paths, c);
         put_change(o, "after", f->after, &f->paths, c);
         put_text(o, "commands", f->commands);
+        if (f->timeout_ms > 0)
+                put_number(o, "timeout_ms", f->timeout_ms);
         put_text(o, "outcome", f->outcome);
         put_flag(o, "finished", f->finished);
         if (strcmp(f->output, WITHHELD) != 0)
@@ -234,6 +236,7 @@ static struct failure failure_of(const json_t *o, const struct report_codec *c) 
                             .author = author_of(json_object_get(o, "author")),
                             .paths = paths_of(o, c),
                             .spared = number_of(o, "spared"),
+                            .timeout_ms = number_of(o, "timeout_ms"),
                             .finished = flag_of(o, "finished")};
 
         REPORT_SET(f.name, text_of(o, "name"));

@@ -9,17 +9,18 @@
              n != (r)->sight->nodes + (r)->sight->n_nodes; n++)                                    \
                 if (!n->self)
 
-/* Also not if its node has other commands by now, or has succeeded after all. */
+static bool has_more_time(const struct runner *r, const struct failure *failure) {
+        return failure->timeout_ms > 0 && r->definition->timeout_ms > failure->timeout_ms;
+}
+
+/* Also not if its node has other commands or more time by now, or has succeeded after all. */
 bool runner_is_blocked(const struct runner *r, const struct failure *failure) {
         if (!failure_stands(failure, runner_tree(r)))
                 return false;
         if (failure->node == r->sight->self)
                 return strcmp(failure->commands, r->report.commands) == 0 &&
-                       strcmp(failure->change, r->pardoned) != 0;
-        FOR_OTHERS (n, r)
-                if (n->id == failure->node && !n->behind && n->report.phase == PHASE_CURRENT)
-                        return false;
-        return true;
+                       !has_more_time(r, failure) && strcmp(failure->change, r->pardoned) != 0;
+        return !failure_is_overcome(failure, r->sight->nodes, r->sight->n_nodes);
 }
 
 /* A reverted failure stays in the report until the next change, for people to see. */

@@ -330,6 +330,7 @@ static bool condemn(const struct steps *s) {
         REPORT_SET(f->output, s->result.output);
         REPORT_SET(f->change, r->report.change);
         REPORT_SET(f->commands, r->report.commands);
+        f->timeout_ms = r->definition->timeout_ms;
         r->host->describe(r->ctx, f);
         if (failure_is_outage(f)) {
                 f->spared = UINT32_MAX; /* for runners of 0.4.0 */

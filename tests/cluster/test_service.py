@@ -336,3 +336,26 @@ def runners_of_0_3_0_take_part(c):
 @test(tier='full', timeout=600)
 def runners_of_0_4_0_take_part(c):
     mix_with(c, '0.4.0')
+
+
+@test(tier='full')
+def a_longer_timeout_gets_another_try(c):
+    def restart(timeout):
+        for n in ALL:
+            app.kill(n, 'TERM')
+            app.define(n, 'app', f'path = /mnt/app\nsettle = 200ms\ntimeout = {timeout}\nreload = '
+                       f'{app.dir}/step {n} reload; ! grep -q slow /mnt/app/conf || sleep 2.5\n')
+            app.start(n)
+
+    with App(c) as app:
+        restart('2s')
+        app.wait('app')
+        app.change('slow')
+        assert 'did not finish within 2 s' in app.wait('app', 1)
+        app.take_log()
+        restart('2s')
+        app.wait('app', 1)
+        eq(app.take_log(), [])
+        restart('30s')
+        app.wait('app')
+        eq(sorted(app.take_log('reload')), [(n, 'slow') for n in ALL])

@@ -261,6 +261,7 @@ struct wait {
         char state[STATE_TEXT];  /* likewise; "" if the caller cannot read them */
         bool moved;              /* they have changed since */
         GArray *reverts;         /* that stood when this began */
+        uint64_t overcome_ms;    /* since when only outdated copies of a failure are left, or 0 */
         bool began;
 };
 
@@ -330,6 +331,20 @@ static bool is_reverted(struct view *v, const struct failure *failure) {
                strcmp(tree_change(view_tree(v), &failure->paths), failure->after) == 0;
 }
 
+/* The nodes that a failure has held back look as if they were done, until they see that it is over.
+ * Their runners may be dead, so this wait has a limit. */
+static bool awaits_held_nodes(struct wait *w, const struct failure *failure) {
+        struct view *v = &w->view;
+
+        if (!failure_stands(failure, view_tree(v)) ||
+            !failure_is_overcome(failure, (const void *)v->nodes->data, v->nodes->len)) {
+                w->overcome_ms = 0;
+                return false;
+        }
+        w->overcome_ms = w->overcome_ms ?: env_now_ms();
+        return env_now_ms() - w->overcome_ms < view_patience_ms(v);
+}
+
 /* Returns whether there is anything left to wait for. */
 static bool observe(struct wait *w) {
         struct view *v = &w->view;
@@ -355,7 +370,7 @@ static bool observe(struct wait *w) {
                 w->failure = failure;
         else if (failure_stands(&w->failure, tree)) /* its node has succeeded after all */
                 w->failure.present = false;
-        return pending;
+        return awaits_held_nodes(w, &failure) || pending;
 }
 
 /* Earlier versions copy a revert without its `change`. */

@@ -54,6 +54,7 @@ struct failure {
         struct path_set paths;
         uint64_t spared; /* a bit for each path that is not to be reverted */
         char change[STATE_TEXT], commands[STATE_TEXT];
+        uint64_t timeout_ms; /* that those had; 0 from runners before 0.5.0 */
         char outcome[REPORT_LINE];
         char obstacle[400];     /* private: why it was not reverted */
         char after[STATE_TEXT]; /* the change that its revert has made */
@@ -152,6 +153,8 @@ static inline bool position_is_known(struct position p) {
 
 /* Whether the paths that failed are as they were then, and have not been reverted in between. */
 bool failure_stands(const struct failure *f, struct tree_reader tree);
+/* Whether its node has succeeded since. The others drop their copies when they see that. */
+bool failure_is_overcome(const struct failure *f, const struct node_report *nodes, size_t n_nodes);
 /* Whether the node was cut off from the cluster. The change is then never reverted. */
 bool failure_is_outage(const struct failure *f);
 /* "reload on one exited with status 1 (changed by root on two); reverted to 1.2". It is private if
