@@ -126,6 +126,103 @@ def one_command(t):
 
 
 @test
+def tar_with_placeholders(t):
+    """For a symlink that leads upwards, tar first makes an empty file."""
+    d = t.daemon()
+    shell(d, 'mkdir -p $T/t/en t; echo v1 >$T/t/a; ln -s ../a $T/t/en/a; cp -a $T/t/. t; '
+             'echo v2 >$T/t/a; tar -C $T/t -cf $T/t.tar .')
+    undoes(d, 'tar -C t -xf $T/t.tar', 't', 'tar')
+    before = state(d.mnt)
+    shell(d, 'tar -C t -xf $T/t.tar; tar -C t -xf $T/t.tar; coterie undo t --yes; mkdir new')
+    eq({name: entry for name, entry in state(d.mnt).items() if name != 'new'}, before)
+    undoes(d, 'tar -C new -xf $T/t.tar', 'new', 'tar')
+    shell(d, 'ln -sf /elsewhere $T/t/en/a; ln -s ../a $T/t/en/b; tar -C $T/t -cf $T/t.tar .')
+    undoes(d, 'tar -C t -xf $T/t.tar', 't', 'tar')
+
+
+@test
+def a_placeholder_that_holds_the_target(t):
+    d = t.daemon()
+    shell(d, 'mkdir t; echo 1 >t/a; ln -s a t/link')
+    code = (f'import os; os.unlink("t/link"); {write("t/link", "b")}; {write("t/a", "2")}; '
+            'os.unlink("t/link"); os.symlink("b", "t/link")')
+    undoes(d, shlex.join(['python3', '-c', code]), 't', 'python')
+
+
+@test
+def rsync_with_backups(t):
+    d = t.daemon()
+    shell(d, 'mkdir -p bk $T/src/sub; echo 1 | tee bk/a >bk/b; '
+             'echo 22 | tee $T/src/a >$T/src/sub/n')
+    undoes(d, 'rsync -ab --delete $T/src/ bk/', 'bk', 'rsync')
+    shell(d, 'rm -r $T/src/sub')
+    for options in '--delete', '--delete-after --suffix=.old', '--delete --backup-dir=../kept':
+        undoes(d, f'rsync -ab {options} $T/src/ bk/', '.', 'rsync')
+    shell(d, 'mv bk/b bk/b.off')
+    undoes(d, 'mv $T/src/a bk/c', 'bk', 'mv')
+
+
+@test
+def says_that_a_command_may_have_done_more(t):
+    d = t.daemon()
+    shell(d, 'mkdir x y z $T/src; echo 1 | tee x/old z/a >$T/src/new')
+    for path, command, unsure in (('x', 'rsync -ab --delete $T/src/ x', True),
+                                  ('y', 'echo 1 >y/a; echo 1 >y/b; echo 2 >y/a', True),
+                                  ('z', 'sed -i s/1/2/ z/a; sed -i s/2/3/ z/a', False)):
+        said = shell(d, f'{command}; coterie undo {path} --yes')
+        eq('the end of a larger change' in said, unsure, said)
+
+
+@test
+def a_redo_keeps_later_work(t):
+    d = t.daemon()
+    shell(d, 'mkdir app; echo 1 | tee app/a app/b >app/c; sed -i s/1/2/ app/a app/c')
+    said = d.coterie('undo', d.mnt / 'app', '--yes').stdout
+    shell(d, 'echo theirs | tee app/b >app/new')
+    for _ in range(2):
+        paste(said, 'To redo')
+        eq(shell(d, 'cat app/*').split(), ['2', 'theirs', '2', 'theirs'])
+
+
+@test
+def a_redo_refuses_to_overwrite_later_work(t):
+    d = t.daemon()
+    for n, (mine, theirs) in enumerate((('rm -r sub', 'echo 3 >sub/new'),
+                                        ('rm -r sub', 'echo 3 | coterie put sub/a'),
+                                        ('mv sub other', 'chmod 600 sub/a'),
+                                        ('sed -i s/1/2/ sub/a', 'rm sub/a'),
+                                        ('sed -i s/1/2/ sub/a', 'mv sub other'))):
+        said = shell(d, f'mkdir -p {n}/sub; cd {n}; echo 1 >sub/a; {mine}; coterie undo . --yes')
+        shell(d, f'cd {n}; {theirs}')
+        before = state(d.mnt)
+        done = d.coterie(*shlex.split(said.split('To redo: coterie ')[1]), check=False)
+        eq((done.returncode, 'also changed' in done.stderr, state(d.mnt)), (1, True, before), done)
+
+
+@test
+def a_range_needs_two_positions_of_the_past(t):
+    d = t.daemon()
+    shell(d, 'mkdir app; echo 1 >app/a')
+    for words in ('--to 1.1', '--from 1.1', '--from 1.2 --to 1.1', '--from today --to 1.2',
+                  '--from 1.1 --to 1.999'):
+        done = d.coterie('undo', d.mnt / 'app', '--yes', *words.split(), check=False)
+        eq((done.returncode in (1, 2), shell(d, 'cat app/a')), (True, '1\n'), done)
+
+
+@test
+def an_undone_rename_warns_only_with_reason(t):
+    d = t.daemon()
+    shell(d, 'mkdir x y; echo A >x/a; echo B >y/b')
+    for target, lines in ('x/b', 0), ('y/b', 1):  # the second takes two steps
+        shell(d, f'mv x/a {target}')
+        done = d.coterie('undo', d.mnt / target, '--yes')
+        eq((len(done.stderr.splitlines()), 'command below' in done.stdout), (lines, False), done)
+    alternating(d, (0, 'os.rename("x/a", "x/c")'), (1, write('theirs', '1')),
+                (0, 'os.rename("y/b", "y/c")'))
+    assert 'changes to other paths' in d.coterie('undo', d.mnt, '--yes').stderr
+
+
+@test
 def commands_that_only_look_like_one(t):
     d = t.daemon()
     shell(d, 'mkdir $T/from app; echo 1 | tee $T/from/a app/gone >app/a; '
@@ -391,3 +488,20 @@ def an_undo_that_made_no_step_can_be_repeated(t):
     before, _ = interrupt_undo(d, 1)
     d.coterie('undo', d.mnt / 'app', '--yes')
     eq(state(d.mnt), before)
+
+
+@test(programs=['strace'])
+def finishing_an_undo_keeps_later_work(t):
+    """After some steps, a name is vacant or holds a file that is not restored yet."""
+    d = t.daemon()
+    for step in 1, 2, 3:
+        top = d.mnt / str(step)
+        shell(d, f'mkdir {top}; cd {top}; for f in a b c; do echo $f >$f; done')
+        before = state(top)
+        alternating(d, (0, f'os.chdir("{top}"); os.rename("c", "d"); os.rename("b", "c"); '
+                           'os.rename("a", "b"); os.chmod("b", 0o600)'))
+        said = shell(d, f'! strace -qq -o /dev/null -e inject=renameat2:signal=KILL:when={step} '
+                        f'coterie --run-dir {d.run_dir} undo {top} --yes 2>&1; echo 1 >{top}/new')
+        before['new'] = state(top)['new']
+        paste(said, 'finish it with')
+        eq(state(top), before, said)

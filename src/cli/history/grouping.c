@@ -14,6 +14,9 @@
 
 #define OF_NAME (VERSION_CREATED | VERSION_DELETED | VERSION_REPLACED)
 
+/* A piece saves files, or else renames some, or does neither. */
+enum role { WRITER, RENAMER, HELPER };
+
 /* Consecutive rows of one process. */
 struct piece {
         GPtrArray *rows;
@@ -23,6 +26,7 @@ struct piece {
         bool in_git;              /* it has renamed a file in .git, as git does with its locks */
         struct position floor;    /* where the process's previous piece ended; zeros: it has none */
         struct user_change *change; /* NULL if it left nothing different */
+        enum role role;
 };
 
 struct grouper {
@@ -245,11 +249,20 @@ static struct piece *piece_split(struct grouper *g, struct piece *p, struct posi
         return rest;
 }
 
+/* An archiver makes symlinks last, so that it never writes through one. Until then a file holds
+ * the name: an empty one without permissions, or one that contains the target. */
+static bool ends_placeholder(const struct row *row) {
+        const struct path_state *was = &row->version.was;
+
+        return (was->mode == S_IFREG && was->size == 0) ||
+               (S_ISREG(was->mode) && S_ISLNK(row->after.mode) && was->size == row->after.size);
+}
+
 /* Whether the row destroys a content that the piece has given to that path. */
 static bool destroys(const struct piece *p, const struct row *row) {
         const struct history_version *v = &row->version;
 
-        return g_hash_table_contains(p->saved, row->path) && !p->in_git &&
+        return g_hash_table_contains(p->saved, row->path) && !p->in_git && !ends_placeholder(row) &&
                v->what & (VERSION_CONTENT | VERSION_REPLACED | VERSION_DELETED) &&
                (!(v->what & VERSION_MOVED_OUT) || pid_of(row) == 0) &&
                (v->was.size > 0 || !has_created(p, row->path));
@@ -295,6 +308,12 @@ static void take_row(struct grouper *g, struct row *row) {
 
 /* Whether the piece leaves the row's path different, and this is its last row there. */
 static bool is_result(const struct piece *p, const struct row *row) {
+        const struct row *first = g_hash_table_lookup(p->first, row->path);
+        struct row net = *row;
+
+        net.version.was = first->version.was;
+        if (ends_placeholder(row) && row_changes_nothing(&net))
+                return false;
         return g_hash_table_lookup(p->last, row->path) == row &&
                (row->after.mode != 0 || !has_created(p, row->path));
 }
@@ -324,11 +343,44 @@ static void split_if_void(struct grouper *g, struct piece *p) {
 
 /* --- processes of one command */
 
-static bool saves_or_renames(const struct grouper *g, const struct piece *p) {
+/* Our own commands run in one process. */
+static bool stands_alone(const struct piece *p) {
+        const struct history_version *v = &first_of(p)->version;
+
+        return v->what & VERSION_CAUGHT_UP || v->caller.pid == 0 || row_is_by_us(first_of(p));
+}
+
+static enum role role_of(const struct grouper *g, const struct piece *p) {
+        enum role role = HELPER;
+
         for (guint i = 0; i < p->rows->len; i++) {
                 const struct row *row = p->rows->pdata[i];
                 const bool may_be_link = row->version.was.mode == 0 && row->after.nlink > 1;
-                if (((is_save(row) && !may_be_link) || is_rename(row)) && !is_in_git(g, row->path))
+                if (is_in_git(g, row->path))
+                        continue;
+                if (is_save(row) && !may_be_link)
+                        return WRITER;
+                role = is_rename(row) ? RENAMER : role;
+        }
+        return stands_alone(p) ? WRITER : role;
+}
+
+/* Whether the helper's first rename adds a suffix under which the writer keeps a backup too. */
+static bool shares_backup_suffix(const struct piece *writer, const struct piece *helper) {
+        g_autofree char *source = NULL;
+        const struct row *moved = NULL;
+
+        for (guint i = 0; !source && i < helper->rows->len; i++) {
+                moved = helper->rows->pdata[i];
+                source = row_source(moved);
+        }
+        if (!source || !g_str_has_prefix(moved->path, source))
+                return false;
+        for (guint i = 0; i < writer->rows->len; i++) {
+                const struct row *row = writer->rows->pdata[i];
+                g_autofree char *backup =
+                        g_strconcat(row->path, moved->path + strlen(source), NULL);
+                if (is_save(row) && g_hash_table_contains(writer->last, backup))
                         return true;
         }
         return false;
@@ -395,15 +447,10 @@ static const struct piece *find_writer(const GPtrArray *writers, const struct pi
         }
         if (!best || overwrites(best, helper))
                 return NULL;
-        const bool at_once = ns_between(last_of(helper), first_of(best)) <= SHORT_PAUSE_NS * 2;
+        /* A rename is usually a command of its own, so time alone does not join it. */
+        const bool at_once = ns_between(last_of(helper), first_of(best)) <= SHORT_PAUSE_NS * 2 &&
+                             (helper->role == HELPER || shares_backup_suffix(best, helper));
         return at_once || closeness(best, helper) == USES_ITS_DIRECTORY ? best : NULL;
-}
-
-/* Our own commands run in one process. */
-static bool stands_alone(const struct piece *p) {
-        const struct history_version *v = &first_of(p)->version;
-
-        return v->what & VERSION_CAUGHT_UP || v->caller.pid == 0 || row_is_by_us(first_of(p));
 }
 
 /* --- changes */
@@ -424,6 +471,8 @@ static void assign(const struct grouper *g, struct grouping *ret, struct piece *
         }
         p->change = c;
         c->processes++;
+        if (!c->first || is_later(c->first, first_of(p)))
+                c->first = first_of(p);
         c->continues = c->continues || p->floor.seq != 0;
         for (guint i = 0; i < p->rows->len; i++) {
                 struct row *row = p->rows->pdata[i];
@@ -445,26 +494,23 @@ static void assign(const struct grouper *g, struct grouping *ret, struct piece *
 static void make_changes(const struct grouper *g, struct grouping *ret) {
         g_autoptr(GHashTable) writers = g_hash_table_new_full(program_hash, same_program, NULL,
                                                               (GDestroyNotify)g_ptr_array_unref);
-        g_autoptr(GPtrArray) helpers = g_ptr_array_new();
 
-        for (guint i = 0; i < g->pieces->len; i++) {
-                struct piece *p = g->pieces->pdata[i];
-                if (!has_result(g, p))
-                        continue;
-                if (!stands_alone(p) && !saves_or_renames(g, p)) {
-                        g_ptr_array_add(helpers, p);
-                        continue;
+        for (enum role role = WRITER; role <= HELPER; role++)
+                for (guint i = 0; i < g->pieces->len; i++) {
+                        struct piece *p = g->pieces->pdata[i];
+                        if (!has_result(g, p))
+                                continue;
+                        p->role = role_of(g, p);
+                        if (p->role != role)
+                                continue;
+                        if (!g_hash_table_contains(writers, first_of(p)))
+                                g_hash_table_insert(writers, p->rows->pdata[0], g_ptr_array_new());
+                        GPtrArray *same = g_hash_table_lookup(writers, first_of(p));
+                        const struct piece *w = role == WRITER ? NULL : find_writer(same, p);
+                        assign(g, ret, p, w ? w->change : NULL);
+                        if (!w && role != HELPER)
+                                g_ptr_array_add(same, p);
                 }
-                assign(g, ret, p, NULL);
-                if (!g_hash_table_contains(writers, first_of(p)))
-                        g_hash_table_insert(writers, p->rows->pdata[0], g_ptr_array_new());
-                g_ptr_array_add(g_hash_table_lookup(writers, first_of(p)), p);
-        }
-        for (guint i = 0; i < helpers->len; i++) {
-                struct piece *p = helpers->pdata[i];
-                const struct piece *w = find_writer(g_hash_table_lookup(writers, first_of(p)), p);
-                assign(g, ret, p, w ? w->change : NULL);
-        }
 }
 
 static gint by_last_row(gconstpointer a, gconstpointer b) {
@@ -494,6 +540,25 @@ struct grouping grouping_make(const GPtrArray *rows, const char *top) {
 void grouping_done(struct grouping *g) {
         g_clear_pointer(&g->changes, g_ptr_array_unref);
         g_clear_pointer(&g->owners, g_hash_table_unref);
+}
+
+bool change_may_be_part(const struct grouping *g, const struct user_change *c) {
+        if (c->continues && g_hash_table_size(c->paths) > 1)
+                return true;
+        for (guint i = 0; i < g->changes->len; i++) {
+                const struct user_change *other = g->changes->pdata[i];
+                const bool adjoins = same_program(other->last, c->first) &&
+                                     !row_is_by_us(c->first) &&
+                                     ns_between(other->last, c->first) <= LONG_PAUSE_NS;
+                GHashTableIter all;
+                if (!adjoins && !same_process(other->last, c->last))
+                        continue;
+                g_hash_table_iter_init(&all, other->paths);
+                for (void *path; g_hash_table_iter_next(&all, &path, NULL);)
+                        if (!g_hash_table_contains(c->paths, path))
+                                return true;
+        }
+        return false;
 }
 
 bool change_concerns(const struct user_change *c, const char *path) {

@@ -4,9 +4,10 @@
  * in for that. Whoever acts on the result has to show it, and ask.
  *
  * - The rows of one process are one change, until it pauses, or saves or deletes a file that it has
- *   already saved. Removing its own temporary file or an editor's backup does not count as that.
+ *   already saved. Removing its own temporary file, placeholder or backup does not count as that.
  * - A process that saves no file joins the next process of the same program that does. So rsync's
- *   deletions belong to its transfers, and git's fetch to its merge.
+ *   deletions belong to its transfers, and git's fetch to its merge. One that renames joins only
+ *   if their paths show a connection.
  * - A save that changed nothing, an editor's swap file and a refresh of git's index are no changes.
  *
  * The changes of two writers stay apart, also if their rows alternate. No I/O. */
@@ -15,9 +16,10 @@
 #include "listing.h"
 
 struct user_change {
-        GHashTable *paths;      /* that it left different: path -> its last struct row */
-        const struct row *last; /* of those */
-        struct position before; /* its first step */
+        GHashTable *paths;       /* that it left different: path -> its last struct row */
+        const struct row *last;  /* of those; NULL in a range (range.h) */
+        const struct row *first; /* of all its rows */
+        struct position before;  /* its first step */
         unsigned processes;
         bool continues; /* its process had made an earlier change */
 };
@@ -31,6 +33,9 @@ struct grouping {
  * path that the user asks about. */
 struct grouping grouping_make(const GPtrArray *rows, const char *top);
 void grouping_done(struct grouping *g);
+/* Whether the rules may have cut a command in two: the process has made another change, or its
+ * program has just before. Repeated saves of one file do not count. */
+bool change_may_be_part(const struct grouping *g, const struct user_change *c);
 
 bool row_changes_nothing(const struct row *row);
 bool row_is_by_us(const struct row *row); /* by a command of coterie */

@@ -240,7 +240,7 @@ char *recent_author_text(const struct recent *r, const struct row *row) {
 
 /* The rows do not show a temporary file that was renamed over a file, but a revert restores it. So
  * this goes back to before that file, unless it would undo an earlier change too. */
-static struct position revert_position(const struct recent *r, const struct user_change *c) {
+struct position recent_beginning(const struct recent *r, const struct user_change *c) {
         g_autoptr(GHashTable) saves = unfinished_at(r->listing.session, c->before);
         struct position position = c->before;
         GHashTableIter all;
@@ -272,7 +272,7 @@ void recent_print_commands(const struct cli *cli, const char *argument) {
                 widened = recent_widen(&r, c);
                 g_autofree char *text = recent_change_text(&r, c);
                 g_autofree char *author = recent_author_text(&r, c->last);
-                g_autofree char *line = session_revert_line(&s, revert_position(&r, c));
+                g_autofree char *line = session_revert_line(&s, recent_beginning(&r, c));
                 const bool says_author = isatty(STDERR_FILENO);
                 (void)fprintf(stderr, "  %s%s%s\n    %s\n", text, says_author ? "\n    by " : "",
                               says_author ? author : "", line);

@@ -21,6 +21,8 @@ int recent_read(struct recent *r, unsigned n);
 bool recent_widen(struct recent *r, const struct user_change *c);
 /* Of the last row before the change began; zeros if there is none. */
 struct position recent_previous(const struct recent *r, const struct user_change *c);
+/* Before the change and its temporary files. */
+struct position recent_beginning(const struct recent *r, const struct user_change *c);
 /* "3.1042 (time) /etc/cluster.d/app deleted, and 12 more paths"; printable. g_free it. */
 char *recent_change_text(const struct recent *r, const struct user_change *c);
 char *recent_author_text(const struct recent *r, const struct row *row); /* likewise */

@@ -13,6 +13,7 @@
 #include "revert.h"
 #include "commands.h"
 #include "list.h"
+#include "range.h"
 #include "recent.h"
 #include "restoration.h"
 #include "unfinished.h"
@@ -98,13 +99,16 @@ static bool keeps(void *revert, const char *path, bool is_directory) {
         return restoration_keeps(&((struct revert *)revert)->restoration, path, is_directory);
 }
 
+static bool is_meant(const void *revert, const char *path) {
+        const struct revert *r = revert;
+
+        return !r->request->only || change_concerns(r->request->only, path) ||
+               g_hash_table_contains(r->above, path);
+}
+
 /* Whether somebody else may change the path while the revert runs. */
 static bool ignores(void *revert, const char *path, bool is_directory) {
-        const struct revert *r = revert;
-        const struct user_change *only = r->request->only;
-
-        return keeps(revert, path, is_directory) ||
-               (only && !change_concerns(only, path) && !g_hash_table_contains(r->above, path));
+        return keeps(revert, path, is_directory) || !is_meant(revert, path);
 }
 
 /* The user has agreed to undo one change, and not one that came while the question was open. */
@@ -242,12 +246,14 @@ static int refuse_undoing_steps(const struct revert *r) {
         return cli_fail(r->cli, CTL_FAILED,
                         "an earlier undo or revert of this path is unfinished, and this change may "
                         "be a part of it; nothing was changed; finish it with the command that it "
-                        "printed, or go back to before this change with: %s",
+                        "printed, or undo this change and all after it with: %s",
                         line);
 }
 
 static int check_resumable(const struct revert *r) {
-        if (r->resumes && r->request->only && row_is_by_us(r->request->only->last))
+        const struct row *last = r->request->only ? r->request->only->last : NULL;
+
+        if (r->resumes && last && row_is_by_us(last))
                 return refuse_undoing_steps(r);
         if (!may_leave_unfinished(r))
                 return 0;
@@ -344,18 +350,30 @@ static int dry_run(struct revert *r) {
         return exit != 0 ? exit : plan_dry_run(r->plan);
 }
 
+static char *undo_line(const struct revert *r, struct position from, struct position to) {
+        bool wider = false;
+        char *line = range_undo_line(r->session, from, to, is_meant, r, &wider);
+
+        if (wider)
+                (void)cli_fail(r->cli, 0,
+                               "the command below may also undo changes to other paths; try it "
+                               "with --dry-run first");
+        return line;
+}
+
 /* A time such as "10m ago" would mean another moment in the next run. */
+static char *finishing_line(const struct revert *r) {
+        return r->request->only ? undo_line(r, r->request->from, r->request->to)
+                                : session_revert_line(r->session, r->session->from.pos);
+}
+
 static void say_how_to_finish(const struct revert *r) {
-        g_autofree char *again = session_revert_line(r->session, r->session->from.pos);
+        g_autofree char *again = finishing_line(r);
         g_autofree char *undo = session_revert_line(r->session, r->before);
 
         (void)cli_fail(r->cli, 0, "this takes several steps; if it stops early, finish it with: %s",
                        again);
-        if (r->request->only)
-                (void)cli_fail(r->cli, 0,
-                               "that command also undoes what others have changed there since; "
-                               "try it with --dry-run first");
-        if (!r->resumes)
+        if (!r->resumes && !r->request->only)
                 (void)cli_fail(r->cli, 0, "to go back to the state before the first step: %s",
                                undo);
 }
@@ -435,7 +453,6 @@ static void print_notes(const struct revert *r) {
 }
 
 static void print_result(const struct revert *r) {
-        g_autofree char *undo = session_revert_line(r->session, r->before);
         const size_t count = plan_count(r->plan);
 
         if (!r->request->listed)
@@ -446,8 +463,8 @@ static void print_result(const struct revert *r) {
                 (void)puts(r->incomplete ? "Nothing was reverted." : "Nothing to revert.");
                 return;
         }
-        if (r->request->widened)
-                (void)puts("The command below also undoes all later changes in its directory.");
+        g_autofree char *undo = r->request->only ? undo_line(r, r->before, (struct position){0})
+                                                 : session_revert_line(r->session, r->before);
         (void)printf("Reverted %zu path%s%s. To %s%s%s: %s\n", count, count == 1 ? "" : "s",
                      r->incomplete ? ", but not all" : "", r->request->only ? "redo" : "undo",
                      r->resumes ? " this run, but not the interrupted one before it" : "",
@@ -497,7 +514,7 @@ int revert_run(struct session *s, const struct revert_request *request) {
             (exit == 0 || (r.holds && !r.started)))
                 json_decref(ask_hold(&r, "release")); /* else it lapses */
         if (r.overtaken || (exit != 0 && r.started && count_moves(&r) > 0)) {
-                g_autofree char *again = session_revert_line(s, s->from.pos);
+                g_autofree char *again = finishing_line(&r);
                 return cli_fail(cli, exit, "incomplete: %s; finish it with: %s",
                                 r.overtaken ? "the other paths were reverted"
                                             : "some paths may have been renamed back",

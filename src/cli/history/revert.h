@@ -12,7 +12,7 @@ struct revert_request {
          * changed since `seen`. */
         const struct user_change *only;
         struct position seen;
-        bool widened; /* the session's path lies above the user's */
+        struct position from, to; /* the range (range.h) that holds the change */
 };
 
 /* Call submit_catch_up before the session is opened, except for a dry run. Prints the result, and

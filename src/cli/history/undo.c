@@ -1,6 +1,7 @@
 /* undo.c: `coterie undo`, a revert of only the paths of the last change, to just before it. */
 #include "commands.h"
 #include "list.h"
+#include "range.h"
 #include "recent.h"
 #include "revert.h"
 
@@ -100,8 +101,10 @@ static void describe(const struct recent *r, const struct user_change *c) {
                         "The version before it was pruned or forgotten. If that was part of this "
                         "change, it is not undone.\n",
                         out);
-        if (g_hash_table_size(c->paths) > 1 && c->continues)
-                (void)fprintf(out, "It may be the end of a larger change; for earlier ones: %s\n",
+        if (change_may_be_part(&r->grouping, c))
+                (void)fprintf(out,
+                              "It may be the end of a larger change, whose rest is not undone; "
+                              "for earlier ones: %s\n",
                               list);
         (void)fflush(out); /* main checks the stream */
 }
@@ -133,6 +136,27 @@ static int ask_and_revert(struct session *s, struct revert_request request) {
         return submit_catch_up(cli) ?: revert_run(s, &request);
 }
 
+static int undo_range(struct session *s, struct revert_request request) {
+        const struct cli *cli = s->cli;
+        const char *from = arg_text(&cli->args, "--from"), *to = arg_text(&cli->args, "--to");
+        g_autoptr(GHashTable) paths = NULL;
+
+        if (!from || !to)
+                return cli_usage(cli, "give both --from and --to, or use coterie revert");
+        if (position_parse(from, &request.from) < 0 || position_parse(to, &request.to) < 0 ||
+            position_cmp(request.from, request.to) >= 0)
+                return cli_usage(cli,
+                                 "--from takes a position such as 3.1042, and --to a later one");
+        int exit = request.dry_run ? 0 : submit_catch_up(cli);
+        exit = exit ?: session_open(s, cli->args.words[0]) ?: range_read(s, from, to, &paths);
+        if (exit != 0)
+                return exit;
+        request.when = from;
+        request.only = &(struct user_change){.paths = paths, .before = request.from};
+        request.seen = s->span.end.pos;
+        return ask_and_revert(s, request);
+}
+
 static int cli_undo(struct cli *cli) {
         SESSION(s, cli);
         CLEANUP(recent_done) struct recent r = {.listing = listing_of(&s)};
@@ -144,6 +168,8 @@ static int cli_undo(struct cli *cli) {
 
         if (cli->json && !request.dry_run && !request.confirmed)
                 return cli_usage(cli, "--json needs --yes or --dry-run");
+        if (arg_given(&cli->args, "--from") || arg_given(&cli->args, "--to"))
+                return undo_range(&s, request);
         int exit = request.dry_run ? 0 : submit_catch_up(cli);
         exit = exit ?: session_open(&s, cli->args.words[0]) ?: recent_read(&r, 1);
         if (exit != 0 || r.changes->len == 0)
@@ -161,7 +187,9 @@ static int cli_undo(struct cli *cli) {
         if ((exit = refuse_link(&s, last)) != 0)
                 return exit;
         describe(&r, c);
-        request.widened = recent_widen(&r, c);
+        (void)recent_widen(&r, c); /* only the change's paths are reverted in any case */
+        request.from = recent_beginning(&r, c);
+        request.to = c->last->version.at.pos;
         add_missing(&r, c, r.listing.pruned);
         add_missing(&r, c, r.listing.damaged);
         return refuse_entangled(&r, c) ?: ask_and_revert(&s, request);
@@ -179,6 +207,8 @@ const struct cli_command command_undo = COMMAND(
         .options = OPTIONS(
                 OPTION("--yes", "do not ask; required without a terminal"),
                 OPTION("--dry-run", "only show the change and list what would change"),
+                OPTION("--from POSITION", "instead of the last change, undo what came after this"),
+                OPTION("--to POSITION", "with --from: the end of what is undone"),
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),
                 OPTION_NO_FOLLOW, OPTION_JSON));
