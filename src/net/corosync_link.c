@@ -72,6 +72,7 @@ static void on_deliver(cpg_handle_t handle, const struct cpg_name *group, uint32
         if (!l)
                 return;
         tell_view(l);
+        l->delivered = true;
         l->handler->deliver(l->handler->ctx, (struct net_member){.node = node, .pid = pid}, msg, len);
 }
 
@@ -143,6 +144,14 @@ static int node_cmp(const void *a, const void *b) {
         return x->id < y->id ? -1 : x->id > y->id;
 }
 
+static void read_totem(cmap_handle_t cmap, struct net_cluster_info *info) {
+        *info = (struct net_cluster_info){0}; /* for the keys that are not there */
+        read_text(cmap, "totem.cluster_name", info->cluster_name, sizeof info->cluster_name);
+        (void)cmap_get_uint64(cmap, "totem.config_version", &info->config_version);
+        (void)cmap_get_uint32(cmap, "runtime.config.totem.token", &info->token_ms);
+        (void)cmap_get_uint32(cmap, "runtime.config.totem.consensus", &info->consensus_ms);
+}
+
 static errint_t read_config(struct corosync_link *l) {
         struct net_nodelist *list = &l->nodelist;
         char key[CMAP_KEYNAME_MAXLEN + 1], model[16] = "";
@@ -161,6 +170,8 @@ static errint_t read_config(struct corosync_link *l) {
         qsort(list->node, list->n, sizeof list->node[0], node_cmp);
         read_text(l->cmap, "quorum.device.model", model, sizeof model);
         l->votes.device_configured = model[0] != '\0';
+        read_totem(l->cmap, &l->config);
+        knet_links_configure(&l->knet, l->cmap);
         l->config_stale = false;
         l->info_new = true;
         return 0;
@@ -369,6 +380,7 @@ static errint_t dispatch_cpg(struct corosync_link *l) {
 errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
         errint_t e;
 
+        l->delivered = false;
         /* The configuration comes first: verdicts depend on it. */
         e = parts & LINK_CMAP ? error_of(cmap_dispatch(l->cmap, CS_DISPATCH_ALL)) : 0;
         if ((e < 0 && e != -EAGAIN) || (l->config_stale && read_config(l) < 0))
@@ -437,10 +449,10 @@ bool link_group_lacks_quorum(const char *group) {
         return lacks;
 }
 
-void link_read_info(struct corosync_link *l, struct net_cluster_info *info) {
+void link_read_info(const struct corosync_link *l, struct net_cluster_info *info) {
         info->links_down = l->knet.down;
-        read_text(l->cmap, "totem.cluster_name", info->cluster_name, sizeof info->cluster_name);
-        (void)cmap_get_uint64(l->cmap, "totem.config_version", &info->config_version); /* as below */
-        (void)cmap_get_uint32(l->cmap, "runtime.config.totem.token", &info->token_ms); /* stays 0 where it is not there */
-        (void)cmap_get_uint32(l->cmap, "runtime.config.totem.consensus", &info->consensus_ms);
+        memcpy(info->cluster_name, l->config.cluster_name, sizeof info->cluster_name);
+        info->config_version = l->config.config_version;
+        info->token_ms = l->config.token_ms;
+        info->consensus_ms = l->config.consensus_ms;
 }

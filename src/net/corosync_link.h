@@ -1,5 +1,8 @@
 /* corosync_link.h (private to net): one connection to corosync: CPG, quorum, votequorum and cmap, opened and closed together. Only the
- * thread of net_corosync, or its stand-in, calls these, except for link_send. Codes of the libraries become errint_t here. */
+ * thread of net_corosync, or its stand-in, calls these, except for link_send. Codes of the libraries become errint_t here.
+ *
+ * While a membership forms, corosync leaves requests to cmap unread, and its main loop spins on them
+ * at real-time priority. So the configuration is read only when it has changed. */
 #pragma once
 
 #include "corosync_votes.h"
@@ -37,6 +40,8 @@ struct corosync_link {
         struct votes votes;
         struct knet_links knet;
         struct net_nodelist nodelist;
+        struct net_cluster_info config; /* only the fields that come from cmap */
+        bool delivered; /* a message, in the last link_dispatch */
         bool config_stale; /* cmap has changed since the nodelist was read */
         uint64_t reloaded_ms; /* when it last did; 0: never */
         bool info_new;     /* link_read_info has something to tell */
@@ -59,5 +64,5 @@ void link_leave(struct corosync_link *l, const char *group);
 void link_abandon(struct corosync_link *l, const char *group); /* leaves, also during link_dispatch; link_close is still due */
 /* Without a link: whether the members of the group lack a quorum. False if corosync does not say. */
 bool link_group_lacks_quorum(const char *group);
-void link_read_info(struct corosync_link *l, struct net_cluster_info *info);
+void link_read_info(const struct corosync_link *l, struct net_cluster_info *info);
 errint_t link_recount(struct corosync_link *l); /* delivers a verdict if the votes have changed; -ENOTCONN */

@@ -8,19 +8,17 @@
 
 #define LINKS_MAX 8u
 #define PERIOD_MS 10000u
+#define SILENT_MS 60000u /* for a delivery; a node without a quorum has none */
 
-/* One bit for each link that the nodes have an address for. */
-static unsigned configured_links(cmap_handle_t config) {
-        unsigned links = 0;
-
+void knet_links_configure(struct knet_links *k, cmap_handle_t config) {
+        k->configured = 0;
         for (unsigned link = 0; link < LINKS_MAX; link++) {
                 char key[CMAP_KEYNAME_MAXLEN];
                 size_t len = 0;
                 (void)snprintf(key, sizeof(key), "nodelist.node.0.ring%u_addr", link);
                 if (cmap_get(config, key, NULL, &len, NULL) == CS_OK)
-                        links |= 1u << link;
+                        k->configured |= 1u << link;
         }
-        return links;
 }
 
 static bool open_stats(struct knet_links *k) {
@@ -45,7 +43,7 @@ static uint32_t count_down(const struct knet_links *k, unsigned links, uint32_t 
         return down;
 }
 
-bool knet_links_poll(struct knet_links *k, cmap_handle_t config, uint32_t self,
+bool knet_links_poll(struct knet_links *k, bool delivered, uint32_t self,
                      const struct net_quorum *ring) {
         const uint64_t now_ms = env_monotonic_ms(env_system());
         const uint32_t before = k->down;
@@ -53,9 +51,11 @@ bool knet_links_poll(struct knet_links *k, cmap_handle_t config, uint32_t self,
 
         if (now_ms < k->next_ms)
                 return false;
-        const unsigned links = ring->n_nodes > 1 ? configured_links(config) : 0;
+        const unsigned links = ring->n_nodes > 1 ? k->configured : 0;
         if (__builtin_popcount(links) < 2) {
                 k->down = 0;
+        } else if (!delivered && now_ms < k->next_ms + SILENT_MS) {
+                return false;
         } else if (open_stats(k) &&
                    cmap_get_uint64(k->stats, "stats.srp.orf_token_rx", &tokens) == CS_OK) {
                 /* While knet retries a packet that the kernel refuses, asking about that link

@@ -10,15 +10,18 @@
 struct knet_links {
         uint32_t down; /* links to nodes of the ring; read-only for the owner */
 
+        unsigned configured; /* one bit for each link that the nodes have an address for */
         cmap_handle_t stats;
         bool has_stats;
-        bool awaits_token; /* the owner should poll again soon */
+        bool awaits_token;
         uint64_t tokens, next_ms;
 };
 
-/* Counts if that is due. `config` is a connection to corosync's main map. Returns whether `down`
- * has changed. */
-bool knet_links_poll(struct knet_links *k, cmap_handle_t config, uint32_t self,
+/* `config` is a connection to corosync's main map. */
+void knet_links_configure(struct knet_links *k, cmap_handle_t config);
+/* Counts if that is due. It prefers a moment at which a message has just been `delivered`, because
+ * no membership is forming then (see corosync_link.h). Returns whether `down` has changed. */
+bool knet_links_poll(struct knet_links *k, bool delivered, uint32_t self,
                      const struct net_quorum *ring);
 /* The caller holds link_handles_lock. */
 void knet_links_close(struct knet_links *k);

@@ -312,9 +312,9 @@ static int recount_if_due(struct corosync_link *l, struct recounts *r) {
                 if ((!steady || votes_have_changed(&l->votes)) && link_recount(l) < 0)
                         return -ENOTCONN;
         }
-        if (knet_links_poll(&l->knet, l->cmap, l->node, &l->votes.verdict))
+        if (knet_links_poll(&l->knet, l->delivered, l->node, &l->votes.verdict))
                 l->info_new = true;
-        return steady && !l->info_new && !l->knet.awaits_token ? 2 * STEADY_MS : RECOUNT_MS;
+        return steady && !l->info_new ? 2 * STEADY_MS : RECOUNT_MS;
 }
 
 /* One connected life: until the connection is gone or stop is asked for. */
