@@ -80,6 +80,14 @@
         mode: "0644"
       notify: Restart corosync
 
+    # An interrupted run may have installed the file without restarting corosync.
+    - name: Find out whether corosync still runs with another file
+      ansible.builtin.command: corosync-cmapctl -g totem.cluster_name
+      register: running
+      failed_when: false
+      changed_when: "' = ' in running.stdout and not running.stdout.endswith(' = ' ~ cluster_name)"
+      notify: Restart corosync
+
     - name: Restart corosync now, if its files have changed
       ansible.builtin.meta: flush_handlers
 
@@ -99,8 +107,15 @@
       ansible.builtin.command: coterie status --wait 2min
       changed_when: false
 
-    # The first node's files go into the tree, and the others receive them.
-    - name: Adopt nginx
+    # The first node's files go into the tree, and the others receive them. A reinstalled node must
+    # come before the others, because they wait for it.
+    - name: Adopt nginx on new nodes
+      ansible.builtin.command:
+        cmd: coterie service adopt nginx --yes
+        creates: /etc/coterie/services.d/nginx.conf
+      throttle: 1
+
+    - name: Complete or update nginx's set-up
       ansible.builtin.command: coterie service adopt nginx --yes --json
       throttle: 1
       register: result

@@ -124,6 +124,20 @@ def the_third_run_brings_back_a_reinstalled_node(site: Site) -> None:
 
 
 @test
+def an_interrupted_run_for_the_last_node_can_be_repeated(site: Site) -> None:
+    tree = site.check()
+    site.install('three')
+    play = (site.dir / 'cluster.yml').read_text()
+    (site.dir / 'interrupted.yml').write_text(play.replace('flush_handlers', 'end_play'))
+    site.play('ansible-playbook -i inventory interrupted.yml')
+    site.net.nodes['three'].run(f'''grep 'cluster_name: example' {CONF}
+                                    corosync-cmapctl -g totem.cluster_name | grep debian''')
+    changes = site.play()
+    assert changes.pop('three') > 0 and changes == {'one': 0, 'two': 0}, changes
+    assert site.check() == tree
+
+
+@test
 def edits_that_take_turns_are_all_kept(site: Site) -> None:
     (site.dir / 'edit.yml').write_text('- hosts: coterie\n  gather_facts: false\n  tasks:\n' +
                                        textwrap.indent(block('yaml', 'throttle'), '    '))
