@@ -64,5 +64,11 @@ sshd_health() {
                 done
         else
                 listens "$(main_pid)" "$@" || fail "sshd does not listen on port $MISSING"
+                ports=$(listeners "$(main_pid)" | grep -Ev '^(127\.|\[::1\])')
+                for port; do
+                        [[ $ports = *":$port "* ]] ||
+                                fail "sshd has port $port only on a loopback address; if you" \
+                                        "want that, remove the port from the line \`health\`"
+                done
         fi
 }

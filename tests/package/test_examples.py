@@ -166,8 +166,10 @@ def a2ensite_is_published(net: Network, one: Node, two: Node) -> None:
 
 def sshd_keeps_its_port_and_logs_no_health_test(net: Network, one: Node, two: Node) -> None:
     sshd = EXAMPLES['sshd']
-    for port, cause in ((2222, 'does not listen on port 22'), (BUSY, 'has refused the reload')):
-        sshd.put(one, f'Port {port}\n')
+    for line, cause in (('Port 2222', 'does not listen on port 22'),
+                        ('ListenAddress 127.0.0.1', 'only on a loopback address'),
+                        (f'Port {BUSY}', 'has refused the reload')):
+        sshd.put(one, line + '\n')
         said = sshd.wait(one, 1)
         assert cause in said, said
         for node in (one, two):
