@@ -17,7 +17,7 @@ full="bindfs bpftrace corosync-qdevice corosync-qnetd git gnuplot-nox jq libacl1
       apache2-bin apache2-data apache2-utils bind9-host bind9-utils dbus
       age btrfs-progs bzip2 certbot cron pebble restic rrdcached rrdtool strace xz-utils
       clang clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
-nightly="cppcheck haproxy lintian qemu-system-x86 spin"
+nightly="cppcheck haproxy lintian mmdebstrap qemu-system-x86 spin"
 
 wanted=$build
 case "$*" in

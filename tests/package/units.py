@@ -164,9 +164,9 @@ def make_cgroup():
 
 
 def forbid_realtime(root):
-    """The machines share the host's processors. While a membership forms, corosync spins until all
-    members have answered. At real-time priority, two of them keep the third, and everything else,
-    off two processors for minutes."""
+    """The machines share the host's processors. corosync spins on a request that arrives while a
+    membership forms, as from its own tools or an earlier release. At real-time priority, two of
+    them can keep everything else off two processors for minutes."""
     drop_in = root / 'lib/systemd/system/corosync.service.d/shared-processors.conf'
     drop_in.parent.mkdir(exist_ok=True)
     drop_in.write_text('[Service]\nRestrictRealtime=yes\n')
