@@ -163,18 +163,8 @@ def make_cgroup():
     return place
 
 
-def forbid_realtime(root):
-    """The machines share the host's processors. corosync spins on a request that arrives while a
-    membership forms, as from its own tools or an earlier release. At real-time priority, two of
-    them can keep everything else off two processors for minutes."""
-    drop_in = root / 'lib/systemd/system/corosync.service.d/shared-processors.conf'
-    drop_in.parent.mkdir(exist_ok=True)
-    drop_in.write_text('[Service]\nRestrictRealtime=yes\n')
-
-
 def strip_services(root):
-    """Nothing is started that a test does not need, or that would disturb the host."""
-    forbid_realtime(root)
+    """Nothing is started that a test does not need."""
     for directory in ('etc/systemd/system', 'lib/systemd/system'):
         for wants in list((root / directory).glob('*.wants')) + list((root / directory).glob('*.requires')):
             if wants.name not in ('sysinit.target.wants', 'sockets.target.wants', 'local-fs.target.wants'):
