@@ -43,6 +43,17 @@ static uint32_t count_down(const struct knet_links *k, unsigned links, uint32_t 
         return down;
 }
 
+/* Without deliveries, only two looks in quick succession show that the token still arrives. */
+static bool may_ask(struct knet_links *k, bool delivered, uint64_t now_ms) {
+        if (!delivered && !k->silent) {
+                if (now_ms < k->next_ms + SILENT_MS)
+                        return false;
+                k->awaits_token = false;
+        }
+        k->silent = !delivered;
+        return true;
+}
+
 bool knet_links_poll(struct knet_links *k, bool delivered, uint32_t self,
                      const struct net_quorum *ring) {
         const uint64_t now_ms = env_monotonic_ms(env_system());
@@ -54,7 +65,7 @@ bool knet_links_poll(struct knet_links *k, bool delivered, uint32_t self,
         const unsigned links = ring->n_nodes > 1 ? k->configured : 0;
         if (__builtin_popcount(links) < 2) {
                 k->down = 0;
-        } else if (!delivered && now_ms < k->next_ms + SILENT_MS) {
+        } else if (!may_ask(k, delivered, now_ms)) {
                 return false;
         } else if (open_stats(k) &&
                    cmap_get_uint64(k->stats, "stats.srp.orf_token_rx", &tokens) == CS_OK) {
@@ -71,7 +82,7 @@ bool knet_links_poll(struct knet_links *k, bool delivered, uint32_t self,
                         if (ring->nodes[i] != self)
                                 k->down += count_down(k, links, ring->nodes[i]);
         }
-        k->awaits_token = false;
+        k->awaits_token = k->silent = false;
         k->next_ms = now_ms + PERIOD_MS;
         return k->down != before;
 }

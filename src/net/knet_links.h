@@ -14,6 +14,7 @@ struct knet_links {
         cmap_handle_t stats;
         bool has_stats;
         bool awaits_token;
+        bool silent; /* this count has given up waiting for a delivery */
         uint64_t tokens, next_ms;
 };
 
