@@ -51,13 +51,14 @@ is_left() { # NAMESPACE INIT: nobody runs there any more but the init, which wai
                 [ "$pid" = "$2" ] || ! runs "$pid" || return 1
         done
 }
-has_ended() { ! runs "$1"; }
+# The first thread may end before the others, and the process keeps its files and sockets until the last one has.
+has_ended() { ! grep -qs '^State:[[:space:]][^ZX]' "/proc/$1"/task/*/status; }
 # SIGSTOP goes to one thread, and the others work on until that one has taken it. After that, a thread that is blocked in the kernel (D)
 # stops before it runs any more of the program.
 has_stopped() {
         local states
         states=$(grep -hs '^State:' "/proc/$1"/task/*/status | awk '{ printf "%s", $2 }')
-        [[ $states = *[Tt]* && $states != *[RS]* ]] || has_ended "$1"
+        [[ $states = *[Tt]* && $states != *[RS]* ]] || ! runs "$1"
 }
 inside() { local n=$1 pid; shift; pid=$(init_pid "$n"); nsenter -t "$pid" -m -n -u -p -- "$@"; }
 in_switch() { nsenter -t "$(cat "$dir/switch.pid")" -n -- "$@"; }

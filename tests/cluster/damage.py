@@ -3,6 +3,7 @@ import json
 import os
 import signal
 
+from daemon import process_state
 from harness import eq
 
 ALL = (1, 2, 3)
@@ -55,11 +56,9 @@ def stop(c, *nodes):
 
 
 def is_running(c, node):
-    pid = (run_dir(c, node) / 'coteried.pid').read_text().strip()
-    try:
-        return 'State:\tZ' not in (c.mnt(node).parent / 'proc' / pid / 'status').read_text()
-    except OSError:
-        return False
+    """A killed daemon keeps its database locked until its last thread has ended."""
+    pid = int((run_dir(c, node) / 'coteried.pid').read_text())
+    return process_state(pid, c.mnt(node).parent / 'proc') is not None
 
 
 def kill(c, node):

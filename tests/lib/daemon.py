@@ -14,12 +14,12 @@ from signal import SIGKILL
 BIN = Path(os.environ.get('COTERIE_BIN', Path(__file__).resolve().parents[2] / 'build' / 'bin'))
 
 
-def process_state(pid):
+def process_state(pid, proc='/proc'):
     """The state letter of a process, None if there is none; a zombie counts as none, once its other threads are gone as well."""
     try:
-        with open('/proc/%d/stat' % pid) as f:
+        with open('%s/%d/stat' % (proc, pid)) as f:
             state = f.read().rpartition(')')[2].split()[0]
-        return None if state in 'ZX' and len(os.listdir('/proc/%d/task' % pid)) <= 1 else state
+        return None if state in 'ZX' and len(os.listdir('%s/%d/task' % (proc, pid))) <= 1 else state
     except (FileNotFoundError, ProcessLookupError):
         return None
 
