@@ -361,6 +361,7 @@ static struct fuse_open_out open_out(const struct edge_req *q, const struct fs_o
 static void recheck(struct fuse_edge *e, uint64_t ino, uint64_t seq) {
         if (worker_self && atomic_load_explicit(&worker_self->active, memory_order_relaxed) != 0)
                 return;
+        notify_answered(e->notify, ino);
         if (fs_changed_since(e->config.fs, ino, seq))
                 notify_inode(e->notify, ino, -1);
 }
@@ -405,6 +406,7 @@ static void reply_attr(struct fs_reply *r, const struct fs_entry *entry) {
                 return;
         struct fuse_attr_out out = {.attr_valid = q.fleeting ? 0 : attr_lifetime(q.edge, entry)};
         attr_out(&entry->attr, &out.attr);
+        notify_answered(q.edge->notify, entry->ino);
         if (fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) == 0 && out.attr_valid != 0)
                 recheck(q.edge, entry->ino, entry->seq);
 }

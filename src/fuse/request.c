@@ -292,6 +292,7 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
         struct edge_req q;
         edge_sync_begin(&q, req);
         struct fs_caller c = caller_of(req);
+        notify_answered(q.edge->notify, ino); /* the kernel caches ACLs */
         fs_getxattr(fs_of(req), &c, ino, name, size, &q.reply);
 }
 

@@ -58,6 +58,7 @@ static void plan_report(struct apply *a, const struct plan *p, const struct inod
         uint64_t from = p->n > 0 ? p->extents[0].offset : p->size;
         bool to_end = p->kept < p->old_size || p->size != p->old_size;
         c->whole = plan_replaces(p);
+        c->grows = p->size > p->old_size;
         if (c->whole)
                 from = 0;
         else if (to_end)

@@ -113,6 +113,26 @@ struct blob *past_content(struct fs *fs, uint64_t ino) {
         return content;
 }
 
+static bool is_being_written(struct fs *fs, uint64_t ino) {
+        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
+        if (!n)
+                return false;
+        (void)pthread_mutex_lock(&n->lock);
+        bool written = n->writers.handles > 0 || atomic_load(&n->overlay);
+        (void)pthread_mutex_unlock(&n->lock);
+        return written;
+}
+
+struct blob *fs_settled_content(struct fs *fs, uint64_t ino) {
+        CLEANUP(blob_unrefp) struct blob *present = NULL;
+        struct blob *shown = NULL;
+        const struct state *s = shared_state_read(fs->config.state);
+        if (!fs_is_gone(fs, ino) && !is_being_written(fs, ino) && tree_content(s->tree, ino, &present) == 0)
+                shown = past_content(fs, ino) ?: steal_pointer(&present);
+        shared_state_done_read(fs->config.state);
+        return shown;
+}
+
 struct blob *past_cached(struct fs *fs, uint64_t ino) {
         if (none(fs))
                 return NULL;

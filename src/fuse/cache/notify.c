@@ -128,10 +128,17 @@ static void want_directory(struct batch *b, uint64_t dir) {
         (void)want_inode(b, dir, 0, 0);
 }
 
+static void want_content(struct batch *b, const struct change *c) {
+        int64_t length = c->length > INT64_MAX ? 0 : (int64_t)c->length;
+        struct task *t = want_inode(b, c->ino, (int64_t)c->offset, length);
+        t->content = true;
+        t->grows = c->grows;
+}
+
 static void want_change(struct batch *b, const struct change *c) {
         switch (c->kind) {
         case CHANGE_CONTENT:
-                want_inode(b, c->ino, (int64_t)c->offset, c->length > INT64_MAX ? 0 : (int64_t)c->length)->content = true;
+                want_content(b, c);
                 break;
         case CHANGE_ATTR:
         case CHANGE_XATTR:
@@ -282,6 +289,11 @@ void notify_replayed(struct notify *n, uint64_t seq) {
 
 void notify_known(struct notify *n, uint64_t ino) {
         known_add(n->known, ino);
+        expired_answered(n->expired, ino);
+}
+
+void notify_answered(struct notify *n, uint64_t ino) {
+        expired_answered(n->expired, ino);
 }
 
 bool notify_knows(const struct notify *n, uint64_t ino) {
@@ -290,6 +302,7 @@ bool notify_knows(const struct notify *n, uint64_t ino) {
 
 void notify_forgotten(struct notify *n, uint64_t ino, uint64_t count) {
         known_forget(n->known, ino, count);
+        expired_answered(n->expired, ino); /* a lookup under way may bring it back with attributes */
 }
 
 uint64_t notify_generation(const struct notify *n) {
@@ -306,6 +319,7 @@ struct notify *notify_start(struct fuse_edge *e) {
         struct notify *n = NEW(struct notify);
         n->edge = e;
         n->known = known_new(e->config.crash_table);
+        n->expired = expired_new(e);
         atomic_init(&n->generation, 1);
         atomic_init(&n->patience_ns, NOTIFY_PATIENCE_NS);
         (void)pthread_mutex_init(&n->lock, NULL);
@@ -361,6 +375,7 @@ void notify_stop(struct notify *n) {
 void notify_free(struct notify *n) {
         queue_clear(&n->doubts);
         known_free(n->known);
+        expired_free(n->expired);
         g_hash_table_destroy(n->lanes);
         (void)pthread_mutex_destroy(&n->lock);
         (void)pthread_cond_destroy(&n->inode_work);

@@ -48,9 +48,12 @@ void notify_replays(struct notify *n, bool enabled);
 void notify_replayed(struct notify *n, uint64_t seq);
 void notify_known(struct notify *n, uint64_t ino);               /* is about to be answered as an entry */
 void notify_forgotten(struct notify *n, uint64_t ino, uint64_t count); /* a FORGET came, or the answer did not arrive */
+void notify_answered(struct notify *n, uint64_t ino); /* as expired_answered */
 bool notify_knows(const struct notify *n, uint64_t ino);
 /* The messages of the kernel's interface; offset -1: attributes alone; length 0: to the end. */
 errint_t notify_send_inode(struct fuse_edge *e, uint64_t ino, int64_t offset, int64_t length);
+/* Puts a byte into the page cache, and raises the size to include it. Waits for the page. */
+errint_t notify_send_byte(struct fuse_edge *e, uint64_t ino, uint64_t offset, uint8_t byte);
 /* `since`: dentries_clock before the decision. -EAGAIN: a local rename came first; nothing was sent, and the caller decides again. */
 errint_t notify_send_name(struct fuse_edge *e, struct dentry_name name, bool drop, uint64_t since);
 /* Only waits for the directory's lock. Returns 0 unless the connection has ended. */

@@ -36,7 +36,7 @@ static void doubt(struct notify *n, uint64_t ino, int64_t offset, int64_t length
 void notify_inode_once(struct notify *n, uint64_t ino, int64_t offset, int64_t length) {
         if (atomic_load(&n->recovering))
                 return;
-        if (in_doubt(n, ino, notify_send_inode(n->edge, ino, offset, length))) /* any other error: the session is ending */
+        if (in_doubt(n, ino, expired_invalidate(n->expired, ino, offset, length))) /* any other error: the session is ending */
                 doubt(n, ino, offset, length);
 }
 
@@ -45,7 +45,7 @@ void notify_inode_surely(struct notify *n, struct batch *b, uint64_t ino, int64_
         if (atomic_load(&n->recovering))
                 return;
         for (;;) {
-                if (!in_doubt(n, ino, notify_send_inode(n->edge, ino, offset, length)))
+                if (!in_doubt(n, ino, expired_invalidate(n->expired, ino, offset, length)))
                         return;
                 uint64_t now = notify_now_ns();
                 waited += MIN_OF(now - last, PAUSE_MAX_NS); /* where the whole machine did not run, nobody is late */
@@ -79,7 +79,7 @@ void notify_doubts(struct notify *n) {
         queue_init(&again);
         for (struct task *t; !n->stopping && (t = queue_take(&n->doubts, &n->doubts.head));) {
                 (void)pthread_mutex_unlock(&n->lock);
-                bool still = in_doubt(n, t->ino, notify_send_inode(n->edge, t->ino, t->offset, t->length)) && !is_written_off(n, t);
+                bool still = in_doubt(n, t->ino, expired_invalidate(n->expired, t->ino, t->offset, t->length)) && !is_written_off(n, t);
                 (void)pthread_mutex_lock(&n->lock);
                 if (still)
                         queue_add(&again, t);
@@ -119,19 +119,40 @@ static void fence(const struct notify *n, uint64_t generation) {
                 pause_ns(i < FENCE_SPINS ? 0 : PAUSE_NS);
 }
 
+/* The kernel discards the reply to a GETATTR that an invalidation has overtaken. The read(2) that
+ * asked would then stop at the old end of the file. A stored byte raises the size without asking. */
+static void raise_size(struct notify *n, struct batch *b, uint64_t ino) {
+        struct fs *fs = n->edge->config.fs;
+        CLEANUP(blob_unrefp) struct blob *stored = fs_settled_content(fs, ino);
+        uint8_t last = 0;
+        if (atomic_load(&n->recovering) || blob_size(stored) == 0 || blob_is_damaged(stored))
+                return;
+        const uint64_t offset = blob_size(stored) - 1;
+        (void)blob_read(stored, offset, &last, 1);
+        if (notify_send_byte(n->edge, ino, offset, last) == -ENOENT)
+                return;
+        CLEANUP(blob_unrefp) struct blob *now = fs_settled_content(fs, ino);
+        if (now != stored) /* the byte may have replaced a newer one */
+                notify_inode_surely(n, b, ino, 0, 0);
+}
+
 /* Somebody who reads all the time may be shown old content at each try: the last one is made with the new. */
 static void forget_content(struct notify *n, struct batch *b, const struct task *t) {
         struct fs *fs = n->edge->config.fs;
         int64_t offset = t->offset, length = t->length;
+        bool grows = t->grows;
         for (int i = 1;; i++) {
                 /* An answer with what was before that began behind the batch's own fence. */
                 if (fs_telling(fs, t->ino, b->seq) || i > 1)
                         fence(n, atomic_fetch_add(&n->generation, 1) + 1);
                 notify_inode_surely(n, b, t->ino, offset, length);
                 if (fs_told(fs, t->ino, b->seq, i >= CONTENT_TRIES))
-                        return;
+                        break;
                 offset = length = 0;
+                grows = true; /* a later change may have been notified while this one hid its size */
         }
+        if (grows)
+                raise_size(n, b, t->ino);
 }
 
 static void run_batch(struct notify *n, struct batch *b) {

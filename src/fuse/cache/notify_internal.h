@@ -3,6 +3,7 @@
 
 #include "notify.h"
 
+#include "expired.h"
 #include "known.h"
 #include "pause.h"
 #include "revalidate.h"
@@ -58,6 +59,7 @@ struct task {
         uint64_t stamp;                    /* of the name when that began */
         bool paused;         /* it holds a pause of its directory */
         bool content; /* an inode: until it is notified, its content is shown as it was before */
+        bool grows;   /* and that content is shorter */
         uint8_t name_len;
         char name[];
 };
@@ -80,6 +82,7 @@ struct lane { /* the name tasks of one directory, in order */
 struct notify {
         struct fuse_edge *edge;
         struct known *known;
+        struct expired *expired;
         _Atomic uint64_t generation, seq;
         _Atomic uint64_t patience_ns;
         _Atomic bool recovering;   /* from a crash: no request is answered yet, and all inodes are invalidated afterwards */

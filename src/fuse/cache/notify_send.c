@@ -23,6 +23,12 @@ errint_t notify_send_inode(struct fuse_edge *e, uint64_t ino, int64_t offset, in
         return send(e, FUSE_NOTIFY_INVAL_INODE, iov, 2);
 }
 
+errint_t notify_send_byte(struct fuse_edge *e, uint64_t ino, uint64_t offset, uint8_t byte) {
+        struct fuse_notify_store_out out = {.nodeid = ino, .offset = offset, .size = 1};
+        struct iovec iov[3] = {{0}, {&out, sizeof(out)}, {&byte, 1}};
+        return send(e, FUSE_NOTIFY_STORE, iov, 3);
+}
+
 static errint_t send_entry(struct fuse_edge *e, struct dentry_name name, bool drop) {
         struct fuse_notify_inval_entry_out out = {.parent = name.dir, .namelen = (uint32_t)name.len, .flags = drop ? 0 : FUSE_EXPIRE_ONLY};
         char text[LIMIT_NAME + 1];

@@ -32,6 +32,7 @@ START_TEST(writes_and_cuts) {
         ck_assert_uint_eq(a.blocks, 1);
         ck_assert_int_eq(do_write(&f, file, 3, "p me", 4), 0);
         assert_content(&f, file, "help me", 7);
+        ck_assert(content_change()->grows);
         ck_assert(!content_change()->whole);
         ck_assert_uint_eq(content_change()->offset, 3);
         ck_assert_uint_eq(content_change()->length, UINT64_MAX);
@@ -40,6 +41,7 @@ START_TEST(writes_and_cuts) {
         ck_assert_uint_eq(content_change()->length, 2);
         ck_assert_int_eq(do_truncate(&f, file, 4), 0);
         assert_content(&f, file, "hELp", 4);
+        ck_assert(!content_change()->grows);
         ck_assert_uint_eq(content_change()->offset, 4);
         ck_assert_int_eq(do_truncate(&f, file, 6), 0);
         assert_content(&f, file, "hELp\0\0", 6);

@@ -108,6 +108,7 @@ Suite *suite_retries(void);
 Suite *suite_pause(void);
 Suite *suite_create_race(void);
 Suite *suite_late(void);
+Suite *suite_sizes(void);
 Suite *suite_starved(void);
 Suite *suite_local(void);
 Suite *suite_crew(void);

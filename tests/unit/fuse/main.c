@@ -30,7 +30,7 @@ int main(void) {
         log_set_level(LOG_LEVEL_WARNING);
         Suite *(*const suites[])(void) = {suite_mount,   suite_known, suite_crew,  suite_requests, suite_notify,
                                           suite_starved, suite_late,  suite_local, suite_history, suite_dentries,
-                                          suite_retries, suite_pause,   suite_create_race};
+                                          suite_retries, suite_pause,   suite_create_race, suite_sizes};
         for (size_t i = 0; i < ARRAY_LEN(suites); i++)
                 unit_add(suites[i]);
         return unit_run();

@@ -27,6 +27,7 @@ struct change {
         const char *name; /* name_len bytes, zero-terminated for convenience */
         uint16_t name_len;
         bool whole;
+        bool grows; /* the content is longer than before */
         bool is_dir;
         bool forced;      /* by a rule: the origin's kernel does not expect it */
         bool renews_lock; /* ino is a lock directory, taken or renewed by this operation */

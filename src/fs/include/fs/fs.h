@@ -238,6 +238,9 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
  * was shown since, so that it must be told once more, of all of the file; `last`: and what is shown from now on is new. */
 bool fs_telling(struct fs *fs, uint64_t ino, uint64_t seq);
 bool fs_told(struct fs *fs, uint64_t ino, uint64_t seq, bool last);
+/* A reference to the content that a READ would show now, which counts as shown. NULL if there is none, or if a process of this node has the
+ * file open for writing or has writes to it that are not applied yet. */
+struct blob *fs_settled_content(struct fs *fs, uint64_t ino);
 
 /* Another node asks whether a file that was written here has been closed. Without locks. */
 void fs_close_asked(struct fs *fs, const struct close_notice *question);
