@@ -194,6 +194,15 @@ def a_node_of_0_4_gets_no_command_that_it_lacks(c):
 
 
 @test
+def it_says_why_the_first_rollout_has_failed(c):
+    with Machines(c) as m:
+        m.define(1, 'app', 'path = /mnt/app\nreload = echo refused; false\n')
+        said = m.adopt('--yes', 1)
+        says(said, 'refused', 'the set-up is not complete')
+        eq([line for line in said.splitlines() if line.count('coterie service: ') > 1], [])
+
+
+@test
 def it_refuses_a_directory_in_the_place_of_a_file(c):
     with Machines(c) as m:
         m.on(2, f'cd {LOCAL}; rm conf; mkdir conf; touch conf/mine')

@@ -330,14 +330,25 @@ static char *start(const struct adopt_node *n, const json_t *request, json_t *re
         return SYSTEMCTL("enable", RUNNER) ?: SYSTEMCTL("restart", RUNNER);
 }
 
+/* Makes one message of those that `coterie service wait` has printed. */
+static char *without_prefixes(const char *printed) {
+        GString *text = g_string_new(printed);
+
+        (void)g_string_replace(text, "\ncoterie service: ", "; ", 0);
+        (void)g_string_replace(text, "coterie service: ", "", 0);
+        return program_one_line(g_string_free(text, false));
+}
+
 static char *finish(const struct cli *cli, const struct adopt_node *n) {
         g_autofree char *drop_in = needless_drop_in(n);
-        char *problem = program_run(CHILD_ARGV("/proc/self/exe", "--run-dir", cli->run_dir,
-                                               "service", "wait", "--", n->draft.definition->name),
-                                    NULL);
+        const char *name = n->draft.definition->name;
+        g_autofree char *problem =
+                program_run(CHILD_ARGV("/proc/self/exe", "--run-dir", cli->run_dir, "service",
+                                       "wait", "--", name),
+                            NULL);
 
         if (problem || !drop_in)
-                return problem ? program_one_line(problem) : NULL;
+                return problem ? without_prefixes(problem) : NULL;
         return unlink(drop_in) < 0 ? g_strdup_printf("%s: %s", drop_in, strerror(errno))
                                    : SYSTEMCTL("daemon-reload");
 }
