@@ -228,14 +228,35 @@ def commands_that_only_look_like_one(t):
     shell(d, 'mkdir $T/from app; echo 1 | tee $T/from/a app/gone >app/a; '
              'rsync -rc --delete $T/from/ app; echo A >a; echo B >b; sleep 2.1')
     undoes(d, 'echo 2 >$T/from/a; rsync -rc $T/from/ app', 'app', 'rsync')
-    for path in '.', 'b', 'a':  # the history takes `a` for a temporary file
+    for path in '.', 'b', 'a':
         before = state(d.mnt)
         shell(d, 'mv a b')
         d.coterie(*(offered(d, path)[0] if path == '.' else ('undo', d.mnt / path, '--yes')))
         eq(state(d.mnt), before, path)
-        shell(d, 'rm a; echo A >a; touch -d yesterday a')
+        shell(d, 'rm a; echo A >a; sleep 1.1')
     shell(d, 'echo 3 >b.tmp; mv b.tmp b; coterie undo b --yes')
     eq((sorted(os.listdir(d.mnt)), shell(d, 'cat b')), (['a', 'app', 'b'], 'B\n'))
+
+
+@test
+def a_young_file_is_no_temporary_one(t):
+    """One that has waited under its own name comes back there, whoever moves it over another."""
+    d = t.daemon()
+    python = 'python3 -c "import os; %s; os.rename(\'a\', \'b\')"'
+    cases = (('true', 'mv -b a b', 'mv'),
+             ('echo more >>a', 'mv a b', 'mv'),
+             ('touch a', 'mv a b', 'mv'),
+             ('true', python % 'pass', 'python'),
+             ('true', python % "os.rename('b', 'b.old')", 'python'),
+             ('true', python % "os.remove('b')", 'python'))
+    shell(d, f'for n in {{1..{len(cases)}}}; do mkdir $n; echo A >$n/a; echo B >$n/b; done; '
+             'sleep 1.1')
+    for n, (first, command, program) in enumerate(cases, 1):
+        shell(d, f'cd {n}; {first}')
+        undoes(d, f'cd {n}; {command}', str(n), program)
+        for path in d.mnt / str(n), d.mnt / str(n) / 'a':
+            rows = json.loads(d.coterie('history', path, '--json').stdout)['versions']
+            eq(next(row['program'] for row in rows if row['path'].endswith('/a')), 'bash', command)
 
 
 @test

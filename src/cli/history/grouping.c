@@ -55,15 +55,6 @@ bool row_is_by_us(const struct row *row) {
         return memcmp(row->version.caller.program, "coterie", sizeof("coterie")) == 0;
 }
 
-bool row_hides_rename(const struct row *row) {
-        const struct history_version *v = &row->version;
-
-        return row->temporary && v->other_len > 0 &&
-               memcmp(v->caller.program, "mv", sizeof("mv")) == 0 &&
-               (timeline_ns(v->at.time) - timeline_ns(row->after.mtime) > SHORT_PAUSE_NS ||
-                timestamp_cmp(row->after.mtime, v->was.mtime) < 0);
-}
-
 static bool is_save(const struct row *row) {
         return S_ISREG(row->after.mode) && !is_rename(row) &&
                row->version.what & (VERSION_CREATED | VERSION_CONTENT | VERSION_REPLACED);

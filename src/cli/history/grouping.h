@@ -39,9 +39,6 @@ bool change_may_be_part(const struct grouping *g, const struct user_change *c);
 
 bool row_changes_nothing(const struct row *row);
 bool row_is_by_us(const struct row *row); /* by a command of coterie */
-/* The history takes any new file that is renamed over its neighbor for a temporary one. True: mv(1)
- * did not follow its writing directly, so it was a file in its own right. */
-bool row_hides_rename(const struct row *row);
 /* Whether the change has made, removed or replaced the path or a directory above it, or has
  * otherwise changed the path itself. */
 bool change_concerns(const struct user_change *c, const char *path);

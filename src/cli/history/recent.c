@@ -116,26 +116,6 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
         return g_hash_table_size(others) > known || strlen(s->path) < length;
 }
 
-/* Gives such a rename the row of its old name. */
-static void show_hidden_renames(struct listing *l) {
-        for (guint i = 0; i < l->versions->len; i++) {
-                struct row *row = &g_array_index(l->versions, struct row, i);
-                if (!row_hides_rename(row))
-                        continue;
-                g_autofree char *path = history_temporary_path(&row->version, row->path);
-                struct row source = {.path = g_string_chunk_insert_const(l->paths, path),
-                                     .version = row->version};
-                source.version.what = VERSION_DELETED | VERSION_MOVED_OUT;
-                source.version.was = row->after;
-                source.version.other = row->path;
-                source.version.other_len = strlen(row->path);
-                row->temporary = false;
-                row->version.other = source.path;
-                row->version.other_len = strlen(source.path);
-                g_array_insert_val(l->versions, i, source);
-        }
-}
-
 int recent_read(struct recent *r, unsigned n) {
         struct session *s = r->listing.session;
         g_autoptr(GHashTable) others = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
@@ -149,7 +129,6 @@ int recent_read(struct recent *r, unsigned n) {
                         listing_done(&r->listing);
                         r->listing = listing_of(s);
                         exit = listing_fetch(&r->listing, "") ?: listing_add_results(&r->listing);
-                        show_hidden_renames(&r->listing);
                 }
                 if (exit == 0)
                         group(r, others, n);

@@ -2,22 +2,32 @@
  * replaces, so that its name needs no row, and unfolds them when that name is asked for. */
 #include "history_private.h"
 
+#include "store/timeline.h"
+
 #include <sys/stat.h>
 
 #define TEMP_LOOKBACK 256u /* versions of other paths that may lie within a replace */
 #define TEMP_SECONDS  60
-#define TEMP_BYTES    (16 * KIB) /* of a temporary file's versions */
+#define TEMP_REST_NS  INT64_C(1000000000) /* between the commands of a script that saves a file */
+#define TEMP_BYTES    (16 * KIB)          /* of a temporary file's versions */
 
 static bool same_directory(const char *a, const char *b) {
         size_t n = (size_t)(strrchr(a, '/') - a);
         return strncmp(a, b, n + 1) == 0 && !strchr(b + n + 1, '/');
 }
 
+static bool same_process(const struct history_version *a, const struct history_version *b) {
+        return a->node == b->node && a->caller.pid == b->caller.pid;
+}
+
 /* The index of the version that created the temporary file, if all its versions can be folded.
- * A file that another process has saved over an earlier one is not temporary. */
+ * A file that another process has saved over an earlier one is not temporary. Neither is one that
+ * has lain still before another process renames it: an undo must bring its name back. */
 static bool find_creation(const struct batch *b, const char *path, const struct history_version *v,
                           guint *ret) {
         const struct history_mark now = v->at;
+        struct history_version next = {.at = now};
+        bool has_rested = false;
         size_t bytes = 0;
 
         for (guint back = 1; back <= MIN_OF(b->versions->len, TEMP_LOOKBACK); back++) {
@@ -30,11 +40,14 @@ static bool find_creation(const struct batch *b, const char *path, const struct 
                     p->at.pos.epoch != now.pos.epoch)
                         return false;
                 *ret = i;
+                const struct history_version step = pending_version(p);
+                has_rested |= next.step_back == 0 &&
+                              timeline_ns(next.at.time) - timeline_ns(p->at.time) > TEMP_REST_NS;
                 if (p->what & VERSION_CREATED)
                         return p->what == VERSION_CREATED &&
                                p->at.time.sec >= now.time.sec - TEMP_SECONDS &&
-                               (pending_version(p).step_back == 0 ||
-                                pending_version(p).caller.pid == v->caller.pid);
+                               (same_process(&step, v) || (step.step_back == 0 && !has_rested));
+                next = step;
         }
         return false;
 }
