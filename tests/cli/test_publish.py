@@ -61,6 +61,27 @@ def relink(path, text, owner=0):
 
 
 @test
+def a_file_that_is_put_back_does_not_take_its_publication_back(t):
+    s = merging_site(t, {'conf': 'good', 'other': '1'})
+    with s.runner():
+        s.wait()
+        eq(publish(s, 'conf').strip(), 'app: no local changes at that path')
+    write(s.target, {'conf': 'oops'})
+    publish(s)
+    write(s.target, {'conf': 'third'})
+    says(publish(s, status=1), 'changed in the tree too', ' undo')
+    write(s.target, {'conf': 'good'})
+    says(publish(s, 'conf', status=1), 'the next rollout will install', ' undo')
+    for words in (), ('other',):
+        says(publish(s, *words), 'no local changes', 'changes that this node has not installed')
+    write(s.target, {'other': '2'})
+    says(publish(s, 'other', 'conf', status=1), 'the next rollout will install')
+    s.run('undo', s.app / 'conf', '--yes')
+    publish(s, 'other', 'conf')
+    eq(contents(s.app), {'conf': 'good', 'other': '2'})
+
+
+@test
 def new_files_are_published_by_name_or_with_new(t):
     s = merging_site(t, {'conf': '1'}, '# adopt excludes: *.key cache')
     local = {'node.key': 'k', 'cache/x': 'x', 'd/.a.swp': 'x'}

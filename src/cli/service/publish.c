@@ -19,7 +19,7 @@
 
 #define IN_TREE_TOO                                                                                \
         "it has changed in the tree too, and the next rollout will save and replace it; merge "    \
-        "the two with `coterie edit`"
+        "the two with `coterie edit`, or take the tree's change back with `coterie undo`"
 
 struct publication {
         const struct selection *selection;
@@ -55,6 +55,39 @@ static char *refuse_conflicts(const struct publication *p) {
                 if (step->conflict && g_tree_lookup(p->selection->chosen, step->path))
                         return disk_refusal(step->path, IN_TREE_TOO);
         return NULL;
+}
+
+/* --- changes in the tree that this node has not installed
+ *
+ * A file that is put back after it was published equals the installed one again. It is no local
+ * change then, although the tree differs from it. */
+
+static bool is_pending(const struct publication *p, const char *path) {
+        const struct selection *s = p->selection;
+
+        return !g_tree_lookup(s->chosen, path) &&
+               !target_file_same(g_tree_lookup(s->all.installed, path),
+                                 g_tree_lookup(p->wanted, path));
+}
+
+static char *refuse_pending(const struct publication *p) {
+        const GPtrArray *named = p->selection->named;
+
+        for (guint i = 0; i < named->len; i++)
+                if (g_tree_lookup(p->selection->all.installed, named->pdata[i]) &&
+                    is_pending(p, named->pdata[i]))
+                        return disk_refusal(named->pdata[i],
+                                            "it is as it was installed, but the tree has a change "
+                                            "to it that the next rollout will install; take that "
+                                            "back with `coterie undo`");
+        return NULL;
+}
+
+static bool has_pending(const struct publication *p, GTree *files) {
+        FOR_FILES (f, files)
+                if (is_pending(p, f->path))
+                        return true;
+        return false;
 }
 
 /* --- where a file belongs */
@@ -225,25 +258,48 @@ static int keep_other_files(const struct publication *p) {
         return exit;
 }
 
+static int open_tree(struct publication *p, const struct cli *cli) {
+        cleanup_free char *top = NULL;
+        char link[32];
+        int exit = tree_path_open(cli, NULL, (struct tree_path_options){0}, &p->root, &top);
+
+        if (exit == 0)
+                p->mountpoint = g_file_read_link(fd_path(p->root, link), NULL) ?: g_strdup("");
+        return exit;
+}
+
+/* Having nothing to publish needs no daemon, so a tree that cannot be read is no error. */
+static int publish_nothing(const struct selection *s) {
+        CLEANUP(publication_done) struct publication p = {.selection = s, .root = -1};
+        g_autofree char *problem = NULL;
+        struct cli quiet = *s->cli;
+
+        quiet.error = &problem;
+        if (open_tree(&p, &quiet) != 0 ||
+            (problem = target_take(s->definition, p.mountpoint, true, &p.wanted)))
+                return 0;
+        int exit = refuse(&p, refuse_pending(&p));
+        if (exit == 0 && (has_pending(&p, p.wanted) || has_pending(&p, s->all.installed)))
+                (void)cli_fail(s->cli, 0,
+                               "the tree has changes that this node has not installed; see "
+                               "`coterie service status`, or take them back with `coterie undo`");
+        return exit;
+}
+
 static int publish(const struct selection *s) {
         CLEANUP(publication_done)
         struct publication p = {
                 .selection = s,
                 .root = -1,
                 .sources = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL)};
-        cleanup_free char *top = NULL;
-        char link[32];
-        int exit = submit_catch_up(s->cli)
-                           ?: tree_path_open(s->cli, NULL, (struct tree_path_options){0}, &p.root,
-                                             &top);
+        int exit = submit_catch_up(s->cli) ?: open_tree(&p, s->cli);
 
         if (exit != 0)
                 return exit;
-        p.mountpoint = g_file_read_link(fd_path(p.root, link), NULL) ?: g_strdup("");
         p.plan = plan_new(s->cli, p.root,
                           (struct plan_options){.keeps = is_unselected, .ctx = p.sources});
         exit = refuse(&p, target_take(s->definition, p.mountpoint, true, &p.wanted));
-        exit = exit ?: refuse(&p, refuse_conflicts(&p));
+        exit = exit ?: refuse(&p, refuse_conflicts(&p) ?: refuse_pending(&p));
         exit = exit ?: refuse(&p, publish_guards_check(s, p.mountpoint, p.wanted));
         FOR_CHOSEN (c, s)
                 exit = exit ?: publish_file(&p, c);
@@ -262,5 +318,5 @@ static int publish(const struct selection *s) {
 int service_publish(struct cli *cli) {
         return selection_run(cli,
                              arg_given(&cli->args, "--new") ? SELECT_SHARED_NEW : SELECT_NAMED_NEW,
-                             publish);
+                             publish, publish_nothing);
 }

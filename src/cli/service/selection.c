@@ -132,7 +132,8 @@ void selection_note_new(const struct selection *s) {
 }
 
 int selection_run(const struct cli *cli, enum selection_new with_new,
-                  int (*run)(const struct selection *s)) {
+                  int (*run)(const struct selection *s),
+                  int (*if_empty)(const struct selection *s)) {
         SELECTION(s);
 
         s.cli = cli;
@@ -140,10 +141,10 @@ int selection_run(const struct cli *cli, enum selection_new with_new,
         s.chosen = g_tree_new_with_data(path_compare, NULL);
         if (service_fail(cli, read_selection(&s, with_new)) != 0)
                 return CTL_FAILED;
-        const int exit = service_fail(cli, g_strdup(s.problem));
+        int exit = service_fail(cli, g_strdup(s.problem));
         if (g_tree_nnodes(s.chosen) > 0)
                 return run(&s) ?: exit;
-        if (exit != 0)
+        if (exit != 0 || (if_empty && (exit = if_empty(&s)) != 0))
                 return exit;
         if (cli->json)
                 (void)puts("{\"changes\": []}");

@@ -36,9 +36,11 @@ void selection_done(struct selection *s);
                                         *c##_end = c ? c + (changes)->list->len : NULL;            \
              c != c##_end; c++)
 
-/* Calls `run`, or says that nothing is selected. */
+/* Calls `run`, or says that nothing is selected. Before it says so it calls `if_empty`, which may
+ * be NULL, and stops if that fails. */
 int selection_run(const struct cli *cli, enum selection_new with_new,
-                  int (*run)(const struct selection *s));
+                  int (*run)(const struct selection *s),
+                  int (*if_empty)(const struct selection *s));
 bool selection_is_excluded(const struct selection *s, const char *path);
 /* Mentions the new files that are neither chosen nor excluded, unless files were named. */
 void selection_note_new(const struct selection *s);

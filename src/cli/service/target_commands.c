@@ -113,11 +113,11 @@ static int discard(const struct selection *s) {
 }
 
 int service_diff(struct cli *cli) {
-        return selection_run(cli, SELECT_ALL_NEW, diff);
+        return selection_run(cli, SELECT_ALL_NEW, diff, NULL);
 }
 
 int service_discard(struct cli *cli) {
-        return selection_run(cli, SELECT_NO_NEW, discard);
+        return selection_run(cli, SELECT_NO_NEW, discard, NULL);
 }
 
 /* It goes by the records, so a definition that has become invalid is no obstacle. */
