@@ -5,13 +5,13 @@ bin=$1
 status=0
 export COTERIE_TIMEOUT_FACTOR=20
 
-for suite in notify pause create_race; do
+for suite in notify pause create_race sizes; do
         CK_RUN_SUITE=$suite CK_TIMEOUT_MULTIPLIER=20 "$bin/unit_fuse" || status=1
 done
 tests/mount/run.py --bin "$bin" name_cache takeover || status=1
 tests/cli/run.py --bin "$bin" restart || status=1
 COTERIE_LOAD_NICE=19 tests/cluster/run.py --bin "$bin" --long takeover || status=1
-tests/cluster/run.py --bin "$bin" mounts || status=1
+tests/cluster/run.py --bin "$bin" mounts sizes || status=1
 tests/cluster/run.py --bin "$bin" open_files --only only_the_last_close_is_told \
         --only one_node_maps_at_a_time --only a_dirty_page_does_not_undo_a_write \
         --only reads_and_writes_go_on_beside_a_claim --only sqlite_wal_is_refused_on_a_second_node ||
