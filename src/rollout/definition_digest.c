@@ -23,7 +23,7 @@ struct definition_digests definition_digests_of(const struct definition *d) {
         g_autofree char *targets = targets_text(d);
         g_autofree char *commands = g_strconcat(targets, d->check ?: "", "\n", d->reload ?: "",
                                                 "\n", d->health ?: "", d->standby, NULL);
-        struct definition_digests digests;
+        struct definition_digests digests = {0};
 
         digest_of(targets, digests.targets);
         digest_of(commands, digests.commands);

@@ -53,10 +53,10 @@ static json_t *position_to(struct position p) {
 
 /* `c` is NULL for the record, which only root can read. */
 static void put_paths(json_t *o, const struct path_set *paths, const struct report_codec *c) {
-        const bool hides =
-                paths->is_private && c && c->may_seal_paths && c->may_seal_paths(c->tree.ctx);
-        g_autofree char *sealed = hides ? c->seal(c->tree.ctx, paths->list) : NULL;
+        g_autofree char *sealed = NULL;
 
+        if (paths->is_private && c && c->may_seal_paths && c->may_seal_paths(c->tree.ctx))
+                sealed = c->seal(c->tree.ctx, paths->list);
         put(o, "paths", sealed ? json_array() : path_set_list(paths));
         put_text(o, "private_paths", sealed);
         if (paths->direct)

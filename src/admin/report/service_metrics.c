@@ -137,15 +137,21 @@ void service_metrics_print(const struct service_metrics *m, FILE *f) {
         head(f, "failed",
              "1 if the service's last rollout failed, it is unhealthy, or its definition is "
              "invalid");
-        json_object_foreach(reports, name, r) sample(
-                f, "failed", name, json_object_get(r, "failure") || json_object_get(r, "problem"));
+        json_object_foreach(reports, name, r) {
+                sample(f, "failed", name,
+                       json_object_get(r, "failure") || json_object_get(r, "problem"));
+        }
         head(f, "phase", "1 for the phase that the service is in on this node, 0 for the others");
-        json_object_foreach(reports, name, r) print_phase(f, name, phase_of(r, lock));
+        json_object_foreach(reports, name, r) {
+                print_phase(f, name, phase_of(r, lock));
+        }
         head(f, "runner_stopped", "1 if the node has the service, but no runner follows the tree");
-        json_object_foreach(reports, name, r)
+        json_object_foreach(reports, name, r) {
                 sample(f, "runner_stopped", name, is_stopped(r, lock));
+        }
         head(f, "local_changes", "installed files that were changed or removed on this node");
-        json_object_foreach(reports, name, r)
+        json_object_foreach(reports, name, r) {
                 sample(f, "local_changes", name,
                        json_integer_value(json_object_get(json_object_get(r, "local"), "count")));
+        }
 }

@@ -237,8 +237,9 @@ static bool is_in_tree(const struct later *l, struct discarded_item *saved,
 struct hash128 later_state(const struct discarded_item *x) {
         const struct txn_node node = item_to_node(x);
 
-        return x->kind == DISCARDED_SETTING ? (struct hash128){.lo = x->value}
-                                            : txn_node_state(&node);
+        if (x->kind == DISCARDED_SETTING)
+                return (struct hash128){.lo = x->value};
+        return txn_node_state(&node);
 }
 
 struct later_look later_look(struct later *l, const struct stored_conflict *s) {

@@ -49,7 +49,7 @@ struct change {
 };
 
 static json_t *say(json_t *list, const char *path, bool asks, const char *format, ...)
-        G_GNUC_PRINTF(4, 5);
+        __attribute__((format(printf, 4, 5)));
 static json_t *say(json_t *list, const char *path, bool asks, const char *format, ...) {
         va_list arguments;
 

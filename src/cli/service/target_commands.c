@@ -77,7 +77,9 @@ static int diff(const struct selection *s) {
         if (s->cli->json)
                 return print_json(s);
         FOR_CHOSEN (c, s) {
-                exit = diff_file(s, c) ?: exit;
+                const int result = diff_file(s, c);
+                if (result != 0)
+                        exit = result;
                 has_changed = has_changed || c->kind != TARGET_NEW;
                 has_new = has_new || (c->kind == TARGET_NEW && !selection_is_excluded(s, c->path));
         }
