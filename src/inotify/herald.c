@@ -13,6 +13,7 @@
 
 #define SCAN_MS        1000u /* between two looks at who watches */
 #define SCAN_SHARE     50u   /* and so many times as long as the last one took */
+#define SCAN_MAX_MS    10000u /* but no more: that one may have been held up */
 #define SCAN_HUNG_MS   30000u
 #define RESTART_MS     200u /* between starts of a caller, doubled for each that ends at once */
 #define RESTART_MAX_MS 30000u
@@ -228,7 +229,7 @@ static void scan(struct herald *h) {
         }
         uint64_t now = env_monotonic_ms(env_system());
         h->scanned_ms = began;
-        h->scan_at_ms = now + MAX_OF((uint64_t)SCAN_MS, SCAN_SHARE * (now - began));
+        h->scan_at_ms = now + CLAMP(SCAN_SHARE * (now - began), (uint64_t)SCAN_MS, (uint64_t)SCAN_MAX_MS);
         metric_add(h->config.metrics, METRIC_NOTIFY_SCANS, 1);
         (void)pthread_mutex_lock(&h->lock);
         h->status.watched = g_hash_table_size(h->watched);

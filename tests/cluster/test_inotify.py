@@ -475,6 +475,21 @@ def stopped_and_killed(c):
     eq(('is not responding' in log, 'has exited' in log), (True, True), log[-800:])
 
 
+@test
+def one_slow_search_for_watchers_does_not_put_off_the_next(c):
+    """The pause between two searches grows with their length, but has a limit."""
+    directory, d = fresh(c, 'slow')
+    os.listdir(c.mnt(2) / directory)
+    all_told(c, 2)
+    _, outer = stop_herald(c, 2)
+    (d / 'first').touch()
+    time.sleep(4)
+    os.kill(outer, signal.SIGCONT)
+    with Watcher(c, 2, directory):
+        (d / 'second').touch()
+        all_told(c, 2)
+
+
 @test(timeout=90)
 def in_service_of_its_own(c):
     """With the capabilities of the units: the daemon alone does not see who watches, nor act in others' directories; with the herald's service it does."""
