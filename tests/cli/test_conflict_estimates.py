@@ -4,8 +4,7 @@ import stat
 
 import operation_records as v1
 from harness import eq, test
-from test_conflict_paths import (ACL, DIRECTORY, REMOVAL, assert_quiet, item, listed, paths,
-                                 refused, save)
+from path_records import ACL, DIRECTORY, REMOVAL, assert_quiet, item, listed, paths, refused, save
 
 CONTESTED = 1
 

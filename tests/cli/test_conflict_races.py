@@ -5,7 +5,7 @@ import subprocess
 
 from daemon import BIN, wait_until
 from harness import eq, test
-from test_conflict_paths import REMOVAL, directory_of, item, paths, save
+from path_records import REMOVAL, directory_of, item, paths, save
 
 
 def apply_and_edit(t, d):

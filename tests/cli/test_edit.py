@@ -2,7 +2,7 @@
 import os
 
 from harness import eq, test
-from test_service import Stage
+from service_stage import Stage
 
 
 @test

@@ -9,33 +9,13 @@ import subprocess
 
 from daemon import BIN
 from dying import interrupted
-from harness import eq, group_options, test, volume
+from harness import eq, group_options, test
+from history_queries import SEEDS, history, now, replace, shown
 from saving import WAYS, changed_lines, save
-from versions import changes, listing, position, refused, state
+from versions import changes, listing, refused, state
 from workload import Generator, carry_out, difference
 
 group_options(__name__, labels=['asan-nightly'], long=True)
-
-SEEDS = volume(2, 40)
-
-
-def now(d):
-    return position(d.status())
-
-
-def history(d, *words):
-    return d.coterie('history', '--json', *words)
-
-
-def shown(d, path, at):
-    return subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'show', path, '--at', at],
-                          check=True, capture_output=True).stdout
-
-
-def replace(path, data):
-    temporary = path.with_name('tmp.' + path.name)
-    temporary.write_bytes(data)
-    temporary.rename(path)
 
 
 @test

@@ -13,7 +13,7 @@ import uuid
 import releases
 from daemon import BIN, wait_until
 from harness import eq, group_options, test, volume
-from test_history import history, now, shown
+from history_queries import history, now, shown
 from versions import changes, refused, state
 from workload import Generator, carry_out, difference
 

@@ -7,7 +7,7 @@ import subprocess
 
 from daemon import BIN
 from harness import at_least, eq, group_options, test, volume
-from test_history import history, now, shown
+from history_queries import history, now, shown
 from versions import listing, refused
 
 group_options(__name__, labels=['asan-nightly'], long=True)

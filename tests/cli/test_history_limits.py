@@ -12,8 +12,8 @@ from pathlib import Path
 from daemon import wait_until
 from filler import leave_free
 from harness import at_least, at_most, eq, test
+from history_queries import history, now, replace, shown
 from machine import Image, need_plain_build
-from test_history import history, now, replace, shown
 from versions import changes, listing, refused, state
 from workload import Generator, carry_out, difference
 

@@ -3,7 +3,7 @@ import os
 import random
 
 from harness import at_least, at_most, eq, test
-from test_history import history, now, shown
+from history_queries import history, now, shown
 from versions import listing, refused
 
 KIB = 1 << 10

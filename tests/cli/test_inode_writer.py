@@ -12,8 +12,8 @@ import tarfile
 from daemon import BIN, Meter, wait_until
 from harness import at_most, eq, test
 from machine import need_program, run
+from path_records import item, save
 from repositories import Repository, says
-from test_conflict_paths import item, save
 
 USER = 1234
 ACCESS = 'system.posix_acl_access'

@@ -5,10 +5,10 @@ import subprocess
 
 from daemon import BIN
 from harness import eq, group_options, test
+from history_queries import now
+from path_records import item, save
 from repositories import Repository
-from test_conflict_paths import item, save
-from test_history import now
-from test_target import Site
+from target_site import Site
 from test_words import on_terminal
 
 group_options(__name__, tier='standard')

@@ -6,10 +6,10 @@ from pathlib import Path
 
 from daemon import BIN
 from harness import eq, group_options, test
+from history_queries import now
+from path_records import item, save
 from repositories import Repository
-from test_conflict_paths import item, save
-from test_history import now
-from test_target import Site
+from target_site import Site
 
 group_options(__name__, tier='standard')
 

@@ -7,9 +7,9 @@ from pathlib import Path
 from daemon import BIN, Daemon, Meter, wait_until
 from harness import Context, at_most, eq, group_options, test
 from relay import Relay
+from service_stage import Stage
+from target_site import Site, contents, write
 from test_revert import now, sh
-from test_service import Stage
-from test_target import Site, contents, write
 from test_txn import refused, source
 from transactions import CONDITION_FAILED, PATHS_MAX, assert_equal
 

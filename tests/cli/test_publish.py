@@ -5,8 +5,8 @@ import subprocess
 
 from daemon import BIN
 from harness import eq, group_options, test
+from target_site import USER, Site, attributes, contents, write
 from test_group import open_way
-from test_target import USER, Site, attributes, contents, write
 
 group_options(__name__, tier='standard', labels=['asan-nightly'])
 

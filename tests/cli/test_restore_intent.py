@@ -10,9 +10,9 @@ from typing import Any
 
 from daemon import BIN
 from harness import eq, test
+from history_queries import now
 from repositories import Repository, says
 from saving import changed_lines
-from test_history import now
 from test_load import archive, member, wait_until
 from test_saves import shell
 

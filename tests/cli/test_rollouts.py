@@ -12,7 +12,7 @@ from pathlib import Path
 from daemon import BIN, wait_until
 from harness import eq, group_options, test
 from machine import need_program
-from test_service import ROOT, Stage
+from service_stage import ROOT, Stage
 
 group_options(__name__, tier='standard', seconds=80, labels=['asan-nightly'])
 

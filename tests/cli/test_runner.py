@@ -9,8 +9,8 @@ from pathlib import Path
 
 from daemon import wait_until
 from harness import eq, group_options, test
+from service_stage import Stage
 from test_rollouts import App
-from test_service import Stage
 
 group_options(__name__, tier='standard', seconds=30, labels=['asan-nightly'])
 

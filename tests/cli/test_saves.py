@@ -10,9 +10,9 @@ import subprocess
 
 from daemon import BIN
 from harness import eq, group_options, test
+from history_queries import SEEDS, history, now, replace, shown
 from machine import need_root
 from saving import WAYS, changed_lines, save
-from test_history import SEEDS, history, now, replace, shown
 from test_history_limits import GOLDEN
 from versions import changes, listing, refused, state
 from workload import Generator, carry_out

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from daemon import BIN, Meter, wait_until
 from harness import at_least, eq, fails, group_options, test, volume
-from test_history import now, shown
+from history_queries import now, shown
 from workload import difference, snapshot
 
 group_options(__name__, labels=['asan-nightly'], long=True)

@@ -5,7 +5,7 @@ import subprocess
 
 from daemon import BIN, wait_until
 from harness import eq, group_options, test
-from test_service import Stage
+from service_stage import Stage
 
 group_options(__name__, labels=['asan-nightly'])
 

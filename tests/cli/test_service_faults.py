@@ -4,7 +4,7 @@ import shutil
 
 from daemon import wait_until
 from harness import eq, test
-from test_service import Stage
+from service_stage import Stage
 
 
 def report(s):

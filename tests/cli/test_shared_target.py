@@ -4,8 +4,8 @@ import subprocess
 from daemon import wait_until
 from harness import eq, group_options, test
 from machine import need_program
+from target_site import Site, contents, write
 from test_publish import publish, relink, says
-from test_target import Site, contents, write
 
 group_options(__name__, labels=['asan-nightly'])
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from daemon import BIN, wait_until
 from harness import at_least, eq, test
 from machine import need_program, run
-from test_target import Site, contents, write
+from target_site import Site, contents, write
 
 OLD = {'conf': 'old', 'sub/gone': 'old'}
 NEW = {'conf': 'new', 'added/a': 'new'}

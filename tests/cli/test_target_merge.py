@@ -6,7 +6,7 @@ import shutil
 from harness import eq, group_options, test, volume
 from inotify_watch import Watch
 from machine import run
-from test_target import USER, Site, attributes, contents, write
+from target_site import USER, Site, attributes, contents, write
 
 group_options(__name__, labels=['asan-nightly'], long=['random_turns_lose_nothing'])
 

@@ -9,7 +9,7 @@ import releases
 from daemon import BIN, wait_until
 from harness import at_most, eq, test
 from machine import need_plain_build
-from test_target import Site, contents, write
+from target_site import Site, contents, write
 from test_target_faults import children
 
 KIB, MIB = 1 << 10, 1 << 20

@@ -9,8 +9,8 @@ import subprocess
 
 from daemon import BIN
 from harness import eq, group_options, test
+from history_queries import now
 from saving import WAYS, save
-from test_history import now
 from versions import state
 
 group_options(__name__, labels=['asan-nightly'])

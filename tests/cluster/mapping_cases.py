@@ -5,7 +5,7 @@ from contextlib import ExitStack
 from cluster import Layout, on
 from harness import at_least, eq, test, volume
 from open_files import Python, log_of
-from test_inotify import fresh
+from watching import fresh
 
 INSERT = 'db.execute("insert into t values (1)").rowcount'
 COUNT = 'db.execute("select count(*) from t").fetchone()[0]'

@@ -3,7 +3,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from test_inotify import enter
+from watching import enter
 
 # Runs one line of Python per line of input, and answers with its value or its error.
 INTERPRETER = """

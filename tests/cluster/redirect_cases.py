@@ -5,7 +5,7 @@ import time
 
 from harness import eq, test
 from open_files import Process, Python, counter
-from test_inotify import Watcher, all_told, fresh
+from watching import Watcher, all_told, fresh
 
 # The generator stops here until the test lets it go on. The commands are children that write
 # nothing to the file, and close their copies of its descriptor.

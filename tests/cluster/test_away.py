@@ -11,7 +11,7 @@ from damage import ALL, DB, file_of, kill, start_ok, status, stop
 from harness import eq, test
 from machine import need_program
 from test_heal import error_of
-from test_inotify import Watcher, counters, enter
+from watching import Watcher, counters, enter
 
 TOKEN_MS = 1000
 GOLDEN = Path(__file__).resolve().parent.parent / 'data/node-v1.ini'

@@ -6,7 +6,7 @@ import sys
 import time
 
 from harness import at_least, at_most, eq, group_options, test
-from test_inotify import ALL, HERE, Sitter, Watcher, counters, enter, fresh, herald_of, mounts_in
+from watching import ALL, HERE, Sitter, Watcher, counters, enter, fresh, herald_of, mounts_in
 
 group_options(__name__, tier='nightly', serial=True)
 

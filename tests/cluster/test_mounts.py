@@ -19,7 +19,7 @@ from daemon import process_state
 from harness import at_least, at_most, eq, group_options, test, volume
 from service import RANDOM_NAMES
 from syscalls import RENAME_EXCHANGE, renameat2
-from test_inotify import herald_of, stop_herald
+from watching import herald_of, stop_herald
 
 group_options(__name__, seconds=70, long=True, serial_if_long=True)
 

@@ -15,8 +15,8 @@ from harness import eq, fails, group_options, test, volume
 from inotify_watch import IN_CREATE
 from open_files import Process, Python
 from redirect_cases import PAUSE
-from test_inotify import Watcher
 from upgrades import start_released
+from watching import Watcher
 
 group_options(__name__, seconds=90, long=True)
 

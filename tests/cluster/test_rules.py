@@ -11,7 +11,7 @@ from pathlib import Path
 
 from cluster import TWO_NODE, on
 from harness import at_least, eq, fails, test
-from test_inotify import Watcher
+from watching import Watcher
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow

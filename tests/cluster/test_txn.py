@@ -9,8 +9,8 @@ from pathlib import Path
 
 from cluster import NO_QUORUM, TWO_NODE, Cluster, on
 from harness import at_least, at_most, eq, test
-from test_inotify import Watcher
 from transactions import CONTENT_MAX, assert_equal, fill, snapshot
+from watching import Watcher
 
 ALL = (1, 2, 3)
 OPTIONS = ['--stall-timeout=3600s']

@@ -27,11 +27,13 @@ add_test(NAME layers.symbols COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/symbols.sh ${co
 
 add_test(NAME layers.structure COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/structure.py ${CMAKE_SOURCE_DIR}/src)
 
+add_test(NAME layers.imports COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/imports.py)
+
 # The code map says what there is.
 add_test(NAME layers.map COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/map.py ${CMAKE_SOURCE_DIR})
 
 add_test(NAME layers.cleanups COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/cleanups.sh ${CMAKE_SOURCE_DIR}/src ${CMAKE_SOURCE_DIR}/tests ${CMAKE_SOURCE_DIR}/bench)
 
-set_tests_properties(layers.includes layers.purity layers.planted layers.symbols layers.structure layers.map layers.cleanups PROPERTIES
+set_tests_properties(layers.includes layers.purity layers.planted layers.symbols layers.structure layers.imports layers.map layers.cleanups PROPERTIES
   LABELS quick ENVIRONMENT "CC=${CMAKE_C_COMPILER};NM=${CMAKE_NM}")
 set_tests_properties(layers.planted PROPERTIES LABELS nightly)
