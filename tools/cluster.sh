@@ -179,11 +179,14 @@ start_qnetd() {
         echo $! >"$dir/qnetd.pid"
 }
 start_daemon() {
-        local n=$1
+        local n=$1 library=${COTERIE_PRELOAD:-} search=()
+        if [[ $library == */* && -f $library ]]; then # LD_PRELOAD cannot name a path with a space
+                search=("LD_LIBRARY_PATH=${library%/*}${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}") library=${library##*/}
+        fi
         mapfile -t options <"$dir/daemon.options"
         [ -e "$dir/node$n/clock" ] || head -c 8 /dev/zero >"$dir/node$n/clock"
         inside "$n" mkdir -p /run/coterie
-        inside "$n" env LD_PRELOAD="${COTERIE_PRELOAD:-}" COTERIE_CLOCK_FILE="$dir/node$n/clock" "$bin/coteried" --db /var/lib/coterie/tree.db --run-dir /run/coterie "${options[@]}" /mnt </dev/null >>"$dir/node$n/daemon.log" 2>&1
+        inside "$n" env "${search[@]}" LD_PRELOAD="$library" COTERIE_CLOCK_FILE="$dir/node$n/clock" "$bin/coteried" --db /var/lib/coterie/tree.db --run-dir /run/coterie "${options[@]}" /mnt </dev/null >>"$dir/node$n/daemon.log" 2>&1
 }
 
 process_of() { # NODE daemon|corosync|qdevice -> pid outside

@@ -11,7 +11,7 @@ import time
 import uuid
 
 import releases
-from daemon import BIN, wait_until
+from daemon import BIN, preloading, wait_until
 from harness import eq, group_options, test, volume
 from history_queries import history, now, shown
 from versions import changes, refused, state
@@ -31,7 +31,7 @@ class Clocked:
         self.d = t.daemon(name, start=False, **options)
         self.file, self.offset = self.d.base / 'clock', 0
         self.file.write_bytes(bytes(8))
-        self.env = dict(os.environ, LD_PRELOAD=str(BIN / 'libclockjump.so'),
+        self.env = dict(os.environ, **preloading('libclockjump.so'),
                         COTERIE_CLOCK_FILE=str(self.file))
 
     def start(self):

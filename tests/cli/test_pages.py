@@ -4,7 +4,7 @@ import os
 import random
 from concurrent.futures import ThreadPoolExecutor
 
-from daemon import BIN, wait_until
+from daemon import preloading, wait_until
 from harness import eq, test
 from machine import need_plain_build
 
@@ -17,7 +17,7 @@ def works_with(t, page):
     d.stop()
     discards = t.dir / 'discards'
     discards.touch()
-    d.start(env=dict(os.environ, LD_PRELOAD=str(BIN / 'liblargepages.so'),
+    d.start(env=dict(os.environ, **preloading('liblargepages.so'),
                      COTERIE_PAGE=str(page), COTERIE_PAGE_LOG=str(discards)))
     r = random.Random(page)
     files = {d.mnt / str(i): r.randbytes(MIB) for i in range(8)}

@@ -49,7 +49,7 @@ def two_applies_leave_one_of_their_sources(t: Context) -> None:
         second = t.dir / f'second{len(other)}'
         write(second, other)
         s.define('app', f'path = {s.app}\nreload = true\ncheck = nsenter -t {os.getpid()} -m '
-                        f'{BIN}/coterie --run-dir {s.d.run_dir} apply {second} --to {s.app} '
+                        f'"{BIN}/coterie" --run-dir {s.d.run_dir} apply {second} --to {s.app} '
                         '--delete --no-check\n')
         s.run('apply', src, '--to', s.app, '--delete', status=CONDITION_FAILED)
         eq(contents(s.app), other)

@@ -12,13 +12,13 @@ import tarfile
 import termios
 import time
 
-from daemon import BIN, wait_until
+from daemon import BIN, preloading, wait_until
 from harness import at_least, eq, group_options, test
 from machine import need_plain_build
 
 group_options(__name__, labels=['asan-nightly'])
 
-SLOW = str(BIN / 'libslowread.so')
+SLOW = preloading('libslowread.so')
 
 
 class Terminal:
@@ -28,7 +28,7 @@ class Terminal:
         self.master, slave = pty.openpty()
         fcntl.ioctl(self.master, termios.TIOCSWINSZ, struct.pack('HHHH', 24, columns, 0, 0))
         os.set_blocking(self.master, False)
-        env = {**os.environ, 'LD_PRELOAD': SLOW, 'SLOWREAD_US': str(slow_us)} if slow_us else None
+        env = {**os.environ, **SLOW, 'SLOWREAD_US': str(slow_us)} if slow_us else None
         self.process = subprocess.Popen([str(BIN / 'coterie'), *map(str, argv)], stdin=stdin, stdout=subprocess.PIPE, stderr=slave, env=env)
         os.close(slave)
         self.seen = ''
@@ -94,7 +94,7 @@ def nothing_in_a_file_or_beside_json(t):
     d = database(t, 20)
     done = Terminal('check', d.db, '--json', slow_us=100000)
     eq((done.end(), done.seen), (0, ''))
-    env = {**os.environ, 'LD_PRELOAD': SLOW, 'SLOWREAD_US': '100000'}
+    env = {**os.environ, **SLOW, 'SLOWREAD_US': '100000'}
     done = subprocess.run([str(BIN / 'coterie'), 'check', str(d.db)], capture_output=True, env=env)
     eq((done.returncode, done.stderr), (0, b''))
 

@@ -6,7 +6,7 @@ import struct
 import tarfile
 from typing import Any, Callable
 
-from daemon import BIN
+from daemon import preloading
 from harness import eq, test
 from repositories import Repository, flip, says
 from test_repo import DATA
@@ -21,7 +21,7 @@ def save(r, text, clock=0):
         return r.backup()
     file = r.daemon.base / 'clock'
     file.write_bytes(struct.pack('=q', clock))
-    return r.backup(env=dict(os.environ, LD_PRELOAD=str(BIN / 'libclockjump.so'),
+    return r.backup(env=dict(os.environ, **preloading('libclockjump.so'),
                              COTERIE_CLOCK_FILE=str(file)))
 
 

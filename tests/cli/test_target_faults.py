@@ -9,7 +9,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from daemon import BIN, wait_until
+from daemon import BIN, preloading, wait_until
 from harness import at_least, eq, test
 from machine import need_program, run
 from target_site import Site, contents, write
@@ -172,7 +172,7 @@ def a_recovery_that_is_killed_can_be_repeated(t):
                 shutil.rmtree(directory)
                 run('cp', '-a', t.dir / mode / directory.name, directory)
             killed = subprocess.run([BIN / 'coterie', 'service', 'recover'], env={
-                **s.env, 'LD_PRELOAD': str(BIN / 'libdieatstep.so'), 'DIE_AFTER_STEPS': str(steps),
+                **s.env, **preloading('libdieatstep.so'), 'DIE_AFTER_STEPS': str(steps),
                 'ASAN_OPTIONS': 'verify_asan_link_order=0'}).returncode
             s.run('service', 'recover')
             eq((contents(s.target), os.listdir(s.etc), set(s.saved())), (found, ['app'], {'fix'}),

@@ -114,7 +114,7 @@ def a_pipe_does_not_skip_the_question(c):
     c.wait(lambda: not c.status(1)['cluster']['quorate'], 60, 'the quorum is lost')
     c.wait(lambda: 'other' in c.inside(1, 'corosync-cpgtool').stdout, 60, 'the other group')
     for redirection in ('| tee /run/record', '>/run/record 2>&1'):
-        command = f'{c.bin}/coterie cluster force-quorum {redirection}'
+        command = f'"{c.bin}/coterie" cluster force-quorum {redirection}'
         said = subprocess.run([SCRIPT, '--dir', c.dir, 'exec', '1', 'script', '-qec', command,
                                '/dev/null'], input='n\n', capture_output=True, text=True).stdout
         assert '[y/N]' in said, said

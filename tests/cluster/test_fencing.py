@@ -23,7 +23,7 @@ SCRIPTS = {
     'child': f'flock $1 sh -c "{WAIT} echo stale | tee $1"',
     'lock-file': f'exec 9<$1.lock; flock 9; {WAIT} echo stale | tee -a $1',
     'remove': f'flock $1.lock sh -c "{WAIT} rm $1"',
-    'put': f'flock $1.lock sh -c "{WAIT} echo stale | $0 put $1"',
+    'put': f'flock $1.lock sh -c "{WAIT} echo stale | \'$0\' put $1"',
 }
 PROGRAMS = ('flock', 'fcntl', 'ofd', 'mapped', 'claimed', 'rename', 'sqlite')
 

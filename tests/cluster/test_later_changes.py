@@ -139,7 +139,7 @@ def fail_saves(c, names, meanwhile, put=False):
     """Corosync dies on node 3 during the saves. The others go on before it returns."""
     records = len(marks(c, 3)) + len(names)
     c.coterie(3, 'sync')
-    saves = [start_save(c, name, f'{c.bin}/coterie put f' if put else 'cat; echo failed | tee f')
+    saves = [start_save(c, name, f'"{c.bin}/coterie" put f' if put else 'cat; echo failed | tee f')
              for name in names]
     for save in saves:
         save.stdin.write(LARGE.encode())  # returns once it is reading

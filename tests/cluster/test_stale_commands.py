@@ -21,7 +21,7 @@ def source(c: Cluster, name: str, files: dict[str, str]) -> Path:
 
 
 def sh(c: Cluster, node: int, script: str) -> subprocess.CompletedProcess:
-    return c.inside(node, 'sh', '-ec', f'PATH={c.bin}:$PATH; cd /mnt; {script}', check=False)
+    return c.inside(node, 'sh', '-ec', f'PATH="{c.bin}:$PATH"; cd /mnt; {script}', check=False)
 
 
 def now(c: Cluster) -> str:

@@ -14,6 +14,12 @@ from signal import SIGKILL
 BIN = Path(os.environ.get('COTERIE_BIN', Path(__file__).resolve().parents[2] / 'build' / 'bin'))
 
 
+def preloading(library):
+    """The variables that preload a library in BIN. LD_PRELOAD cannot name a path with a space."""
+    path = filter(None, (str(BIN), os.environ.get('LD_LIBRARY_PATH')))
+    return {'LD_PRELOAD': library, 'LD_LIBRARY_PATH': ':'.join(path)}
+
+
 def process_state(pid, proc='/proc'):
     """The state letter of a process, None if there is none; a zombie counts as none, once its other threads are gone as well."""
     try:
