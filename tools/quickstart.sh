@@ -142,14 +142,13 @@ again=$(now)
 [ "$(verify)" = "$counts" ] || die "the copy has other counts after the restart"
 echo "verified again after a restart of the daemon"
 
-position=$("$bin/coterie" --run-dir "$run" status --json | python3 -c 'import json, sys; print("%(epoch)d.%(sequence)d" % json.load(sys.stdin))')
 echo "deleting the copy:  ${sudo}rm -rf $(quoted "$mnt/etc")"
 rm -rf "${mnt:?}/etc"
-echo "bringing it back:   $coterie revert $(quoted "$mnt/etc") --to $position"
-reverted=$("$bin/coterie" --run-dir "$run" revert "$mnt/etc" --to "$position" | tail -n 1)
-echo "${reverted/"coterie --run-dir '$run'"/"$coterie"}" # coterie is not in the PATH
-[ "$(verify --reverted)" = "$counts" ] || die "the copy has other counts after the revert"
-echo "verified again after the revert"
+echo "bringing it back:   $coterie undo $(quoted "$mnt/etc") --yes"
+undone=$("$bin/coterie" --run-dir "$run" undo "$mnt/etc" --yes | sed -n '1,2p;$p')
+echo "${undone/"coterie --run-dir '$run'"/"$coterie"}" # coterie is not in the PATH
+[ "$(verify --reverted)" = "$counts" ] || die "the copy has other counts after the undo"
+echo "verified again after the undo"
 
 read -r files directories symlinks others bytes <<<"$counts"
 cat <<END

@@ -58,9 +58,9 @@ def the_ending_can_be_pasted_from_anywhere(t):
     said = run(script, timeout=280).stdout
     commands = re.findall(r'^  (.*)', said[said.index('It is mounted at'):], re.M)
     eq([command.split()[0] for command in commands], ['sudo'] * 4)
-    [undo] = re.findall('To undo: (.*)', said)
-    [redo] = re.findall('bringing it back: +(.*)', said)
-    for command, exists in (undo, False), (redo, True):
+    [redo] = re.findall('To redo: (.*)', said)
+    [undo] = re.findall('bringing it back: +(.* undo .*)', said)
+    for command, exists in (redo, False), (undo, True):
         run('sh', '-c', command, cwd='/')
         eq((script.parents[1] / 'mnt/etc').exists(), exists)
     for command, text in zip(commands, ('passwd', 'writable', 'deleted', 'stopped')):
