@@ -8,6 +8,18 @@ function(coterie_python_tests)
   set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/entries.cmake)
 endfunction()
 
+# coterie_background(): this folder's entries so far only compute, so tools/test.sh gives them the processor time that the others leave.
+# They may have to wait for it. Nightly entries are too long for that.
+function(coterie_background)
+  get_directory_property(entries TESTS)
+  foreach(entry ${entries})
+    get_test_property(${entry} LABELS labels)
+    if(NOT nightly IN_LIST labels)
+      set_tests_properties(${entry} PROPERTIES LABELS "${labels};background" TIMEOUT 3600)
+    endif()
+  endforeach()
+endfunction()
+
 # coterie_unit(NAME LAYER...): tests/unit/NAME/*.c become one libcheck program for the layer's folder, with unit/unit.c, and unit/main.c
 # unless the folder has a main.c of its own.
 function(coterie_unit name)
@@ -74,14 +86,14 @@ endif()
 # Drops the kernel's caches and occupies a processor at real-time priority.
 set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON LABELS "quick;asan-nightly")
 
-# Every other kind of test has a folder with its own CMakeLists.txt.
-foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster profile amplification tools)
+# Every other kind of test has a folder with its own CMakeLists.txt. The schedule must come last.
+foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster profile amplification tools schedule)
   add_subdirectory(${kind})
 endforeach()
 
-# Starts first, so that the tests of upgrades seldom wait for the earlier releases.
+# The groups that use earlier releases start after this (lib/registry.py).
 add_test(NAME lib.releases COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lib/releases.py ${CMAKE_BINARY_DIR})
-set_tests_properties(lib.releases PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1800 COST 1000)
+set_tests_properties(lib.releases PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1800)
 
 # What the runners and tools/test.sh say about what failed.
 add_test(NAME lib.failures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lib/check_failures.py)

@@ -2,21 +2,23 @@
 """Counts what a CTest run did, from its JUnit report: `PASSED FAILED SKIPPED` on the first line, then one line per failed test or skipped entry,
 with what it said. Below a failed test, indented, stands more of it where its runner told (failures.py).
 usage: count_junit.py [--allowed-skips FILE] REPORT    with FILE, a skip that it does not list is a failure
+       count_junit.py --brief-skips REPORT...          one line for all skips, with their remedies
        count_junit.py --slowest REPORT...              the ten slowest entries
 
 An entry that says how many tests it had (`N passed, N failed, N skipped`, or libcheck's line) counts as that many, any other as one. An entry
 that CTest calls failed counts as one failure at least, whatever it says.
 """
 import argparse
-import os
 import re
 import sys
 import tomllib
 import xml.etree.ElementTree as ET
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 
 from failures import INDENT, MARK, WIDTH  # noqa: E402
+from skips import summarize  # noqa: E402
 
 OWN = re.compile(r'^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?\s*$', re.M)
 LIBCHECK = re.compile(r'^\d+%: Checks: (\d+), Failures: (\d+), Errors: (\d+)\s*$', re.M)
@@ -41,7 +43,7 @@ def reasons(text, seconds):
 
 
 def count(case, allowed):
-    """(passed, failed, skipped, lines) of one entry. allowed(entry, reason): may it skip for that reason?"""
+    """(passed, failed, reasons of the skips, lines) of one entry. allowed(entry, reason): may it skip for that reason?"""
     name, status = case.get('name'), case.get('status')
     text = '\n'.join(e.text or '' for e in case.iter('system-out'))
     passed = failed = skipped = 0
@@ -76,9 +78,7 @@ def count(case, allowed):
     refused = [why for why in skips if not allowed(name, why)]
     skips = [why for why in skips if why not in refused]
     lines += ['%s%s: skip is not in tests/allowed-skips.toml: %s' % (MARK, name, why) for why in sorted(set(refused))]
-    if skips:
-        lines.append('SKIPPED  %s: %d (%s)' % (name, len(skips), '; '.join(sorted(set(skips)))))
-    return passed, failed + len(refused), len(skips), lines
+    return passed, failed + len(refused), skips, lines
 
 
 def entries(report):
@@ -94,7 +94,7 @@ def allowed_by(path):
 
 
 def print_slowest(reports):
-    times = [(float(case.get('time') or 0), case.get('name'), os.path.dirname(report)) for report in reports for case in entries(report)]
+    times = [(float(case.get('time') or 0), case.get('name'), Path(report).stem) for report in reports for case in entries(report)]
     print('slowest entries:')
     for row in sorted(times, reverse=True)[:10]:
         print('%6.0f s %s (%s)' % row)
@@ -103,6 +103,7 @@ def print_slowest(reports):
 def main():
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument('--allowed-skips')
+    parser.add_argument('--brief-skips', action='store_true')
     parser.add_argument('--slowest', action='store_true')
     parser.add_argument('reports', nargs='+')
     options = parser.parse_args()
@@ -110,11 +111,19 @@ def main():
         print_slowest(options.reports)
         return
     allowed = allowed_by(options.allowed_skips)
-    totals, lines = [0, 0, 0], []
-    for case in (case for report in options.reports for case in entries(report)):
-        *numbers, said = count(case, allowed)
-        totals = [a + b for a, b in zip(totals, numbers)]
-        lines += said
+    totals, lines, skipped = [0, 0, 0], [], []
+    for report in options.reports:
+        where = ' (%s)' % Path(report).stem if len(options.reports) > 1 else ''
+        for case in entries(report):
+            passed, failed, skips, said = count(case, allowed)
+            totals = [a + b for a, b in zip(totals, (passed, failed, len(skips)))]
+            if options.brief_skips:
+                skipped += [(case.get('name'), why) for why in skips]
+            elif skips:
+                said.append('SKIPPED  %s: %d (%s)' % (case.get('name'), len(skips), '; '.join(sorted(set(skips)))))
+            lines += [line if line.startswith(' ') else line + where for line in said]
+    if skipped:
+        lines.append(summarize(skipped))
     print(*totals)
     print('\n'.join(lines))
 

@@ -16,6 +16,9 @@ from pathlib import Path
 TIERS = ('quick', 'standard', 'full', 'nightly')
 # Limits for a whole entry. They only end a runner that hangs: each test has its own limit.
 ENTRY_SECONDS = {'quick': 900, 'standard': 1800, 'full': 1800, 'nightly': 4 * 3600}
+SECONDS_PER_TEST = 5  # assumed where nothing else is known
+# A group that imports one of these starts when the releases are built, so that it wastes no slot.
+RELEASE_HELPERS = {'releases', 'released', 'build_release', 'start_released'}
 
 
 @dataclasses.dataclass
@@ -38,7 +41,7 @@ class Group:
     long: bool | Sequence[str] = False  # all tests, or the named ones, also run at large volume
     serial: bool = False  # it affects the whole machine, so nothing runs beside it
     serial_if_long: bool = False
-    seconds: int = 0  # about how long it takes; long entries start first
+    seconds: int = 0  # about how long it takes, until tests/schedule/costs.txt has a measurement
     steps: bool = False  # each test needs those before it
     includes: Sequence = ()  # modules whose tests follow its own
     properties: dict = dataclasses.field(default_factory=dict)  # further ones for CTest
@@ -86,11 +89,13 @@ def tests_of(module):
 def entries_of(module):
     """Yields the suffix of each entry's name, its arguments and its CTest properties."""
     group = _groups[module.__name__]
+    schedule = {'COST': group.seconds or SECONDS_PER_TEST * len(tests_of(module))}
+    if RELEASE_HELPERS & vars(module).keys():
+        schedule['DEPENDS'] = 'lib.releases'
 
     def properties(tier, labels, serial):
         return {'LABELS': ';'.join((tier, *labels)), 'TIMEOUT': ENTRY_SECONDS[tier],
-                'SKIP_RETURN_CODE': 77, 'RUN_SERIAL': serial,
-                **({'COST': group.seconds} if group.seconds else {}), **group.properties}
+                'SKIP_RETURN_CODE': 77, 'RUN_SERIAL': serial, **schedule, **group.properties}
 
     first, *further = sorted({t.tier for t in tests_of(module)}, key=TIERS.index)
     yield '', ['--tier', first], properties(first, group.labels, group.serial)

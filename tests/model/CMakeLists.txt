@@ -7,11 +7,11 @@ target_link_libraries(coterie_reftree PUBLIC coterie_core)
 add_executable(model_core model_core.c)
 target_link_libraries(model_core PRIVATE coterie_reftree)
 add_test(NAME model.core COMMAND model_core 1 2 50000)
-set_tests_properties(model.core PROPERTIES LABELS full TIMEOUT 600)
+set_tests_properties(model.core PROPERTIES LABELS full)
 add_test(NAME model.core_long COMMAND model_core 1 5 50000)
 set_tests_properties(model.core_long PROPERTIES LABELS nightly TIMEOUT 600)
 add_test(NAME model.txn COMMAND model_core 1 2 10000 txn)
-set_tests_properties(model.txn PROPERTIES LABELS "quick;asan-nightly" TIMEOUT 600)
+set_tests_properties(model.txn PROPERTIES LABELS "quick;asan-nightly")
 
 # The digest of one history is the same in every process and from every compiler.
 add_executable(digest_print digest_print.c)
@@ -19,3 +19,5 @@ target_link_libraries(digest_print PRIVATE coterie_reftree)
 add_test(NAME model.digest COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/digest.sh $<TARGET_FILE:digest_print>
   ${CMAKE_CURRENT_SOURCE_DIR}/../data/tree-digest.txt)
 set_tests_properties(model.digest PROPERTIES LABELS "quick;asan-nightly")
+
+coterie_background()

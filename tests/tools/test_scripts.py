@@ -3,6 +3,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -11,12 +12,14 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'tests/lib'))
-from daemon import wait_until  # noqa: E402
+from daemon import process_state, wait_until  # noqa: E402
 
 COPIED = ('.clang-format', '.clang-tidy', '.flake8', 'cmake/lint.sh', 'tests/allowed-skips.toml',
           'tests/lib/count_junit.py', 'tests/lib/failures.py', 'tools/cluster.sh', 'tools/lint.py',
           'tools/test.sh', 'tests/lib/machine.py', 'tests/lib/registry.py', 'tests/lib/releases.py',
-          'CMakePresets.json', 'cmake/CoterieCompiler.cmake')
+          'CMakePresets.json', 'cmake/CoterieCompiler.cmake', 'tests/lib/skips.py',
+          'tests/schedule/CMakeLists.txt', 'tests/schedule/costs.cmake', 'tests/schedule/costs.txt',
+          'tests/schedule/record.py', '.ci/run')
 NULL_DEREFERENCE = 'int f(void) {\n        int *p = 0;\n        return *p;\n}\n'
 UNTYPED = 'def f(x):\n    return x\n'
 FAULTS = (('clang-format', 'tests/a.c', 'int  x;\n'),
@@ -115,17 +118,48 @@ class Tier(Project):
               add_test(NAME good${{n}} COMMAND true)
               set_tests_properties(good${{n}} PROPERTIES LABELS quick)
             endforeach()
+            set_tests_properties(good9 PROPERTIES LABELS "quick;background")
+            add_subdirectory(tests/schedule)
             add_test(NAME entry COMMAND {entry})
-            set_tests_properties(entry PROPERTIES LABELS {label} SKIP_RETURN_CODE 77)\n''')
+            set_tests_properties(entry PROPERTIES LABELS "{label}" SKIP_RETURN_CODE 77)\n''')
 
     def test_no_second_try(self):
         self.prepare('test -e tried || { touch tried; exit 1; }')
         self.expect(1, '\n10 passed, 1 failed\n', 'tools/test.sh', 'quick')
 
-    def test_unlisted_skip_fails_in_ci_only(self):
+    def test_unlisted_skip_fails_only_if_strict(self):
         self.prepare('echo "skipped: no luck"; exit 77')
-        self.expect(0, 'SKIPPED  entry: 1 (no luck)', 'tools/test.sh', 'quick', CI='')
-        self.expect(1, 'allowed-skips.toml: no luck', 'tools/test.sh', 'quick', CI='true')
+        self.expect(0, 'SKIPPED  in entry: 1 (no luck)', 'tools/test.sh', 'quick', CI='true')
+        self.expect(1, 'allowed-skips.toml: no luck', 'tools/test.sh', '--strict', 'quick')
+
+    def test_skips_take_one_line_with_the_remedy(self):
+        self.prepare('for n in 1 2; do echo "skipped  t$n  needs FUSE: error $n"; done; exit 77')
+        said = self.expect(0, '2 for lack of FUSE (run "modprobe fuse"', 'tools/test.sh', CI='true')
+        self.assertEqual(said.count('SKIPPED'), 1)
+
+    def test_background_entry_is_nice_and_its_failure_counts(self):
+        self.prepare('sleep 1; echo "failed at nice $(nice)"; exit 1', 'quick;background')
+        said = self.expect(1, 'FAILED   entry: at nice 19 (background)', 'tools/test.sh')
+        self.assertIn('\n10 passed, 1 failed\n', said)
+
+    def test_interrupt_ends_the_background(self):
+        pid = self.write('pid', '')
+        self.prepare(f'echo $$ >{pid}; exec sleep 600', 'quick;background')
+        with subprocess.Popen(['env', '--default-signal', 'tools/test.sh'], cwd=self.root,
+                              stdout=subprocess.DEVNULL, process_group=0) as script:
+            wait_until(pid.read_text, 900, 'the start of the entry')
+            os.killpg(script.pid, signal.SIGINT)
+        wait_until(lambda: not process_state(int(pid.read_text())), 300, 'its end')
+
+    def test_recorded_costs_order_the_entries(self):
+        self.prepare('true')
+        self.expect(2, 'run tools/test.sh first', 'tests/schedule/record.py')
+        self.write('build/results/a.xml', '<a><testcase name="good7" status="run" time="9.5"/>'
+                   '<testcase name="good3" status="fail" time="900"/></a>')
+        self.expect(0, 'recorded 1 entries', 'tests/schedule/record.py')
+        started = re.findall(r'Start +\d+: (good[0-8])', self.expect(0, '', 'tools/test.sh'))
+        self.assertEqual(started[0], 'good7')
+        self.expect(0, 'recorded 11 entries', 'tests/schedule/record.py')
 
     def test_entry_without_a_tier_fails(self):
         self.prepare('true', label='other')
@@ -154,17 +188,26 @@ class Tier(Project):
         self.assertEqual(sorted(path.parent.name for path in self.root.glob('build/*/build.ninja')),
                          ['test-asan', 'test-tsan'])
 
+    def test_failed_sanitizer_build_counts(self):
+        self.prepare('true', 'full;asan;tsan')
+        self.add_program('#ifndef __SANITIZE_ADDRESS__\nint main(void) { return 0; }\n#endif\n')
+        said = self.expect(1, 'FAILED   build of build/test-asan', 'tools/test.sh', 'full')
+        self.assertIn('\n11 passed, 1 failed\n', said)
+
     def test_earlier_build_is_reused_and_warnings_fail_in_ci(self):
         self.prepare('true')
         self.add_program('int main(void) { int unused; return 0; }\n')
         self.expect(0, 'unused variable', 'sh', '-c', 'cmake --preset default && ninja -C build')
-        self.expect(0, '11 passed, 0 failed', 'tools/test.sh', CI='')
+        self.expect(0, '11 passed, 0 failed', 'tools/test.sh', CI='true')
         self.assertIn('no work to do', (self.root / 'build.log').read_text())
-        self.expect(1, 'FAILED   build of build', 'tools/test.sh', CI='true')
+        self.expect(1, 'FAILED   build of build', '.ci/run')
 
     def test_summary(self):
         self.prepare('true')
         lines = self.expect(0, '', 'tools/test.sh', 'quick').splitlines()
+        rows = [re.fullmatch(r'(?: +\d+){4}  (.*)', line)[1] for line in lines[-18:-13]]
+        self.assertCountEqual(rows, ['packages', 'build: release', 'tests: release',
+                                     'tests: background', 'total'])
         self.assertEqual((lines[-13], lines[-1]), ('slowest entries:', '11 passed, 0 failed'))
 
 
