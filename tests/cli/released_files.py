@@ -3,6 +3,7 @@ import hashlib
 import json
 import os
 import re
+import shutil
 import stat
 import subprocess
 from pathlib import Path
@@ -10,8 +11,10 @@ from urllib.parse import quote
 
 from daemon import BIN
 from harness import eq
+from machine import own_mounts, run
 
 DATA = Path(__file__).resolve().parent.parent / 'data' / 'released'
+FIXTURE = Path('/run/fixture')  # where the files were written, from 0.4.0 on
 
 
 def describe(root, name=b'.'):
@@ -65,8 +68,9 @@ def same_contents(root, expected):
 
 def unpack(directory, version):
     """Returns the directory with what the release showed."""
-    subprocess.run(['tar', '-C', directory, '--warning=no-timestamp', '--numeric-owner', '-xf',
-                    DATA / version / 'fixtures.tar.zst'], check=True)
+    subprocess.run(['tar', '-C', directory, '--warning=no-timestamp', '--numeric-owner', '--xattrs',
+                    '--xattrs-include=*', '-xf', DATA / version / 'fixtures.tar.zst'],
+                   check=True)
     return directory / 'expected'
 
 
@@ -81,7 +85,11 @@ def stop_and_check(d):
     coterie('check', d.db)
 
 
-def revert_to_each(d, expected, prefix, positions):
+def revert_to_each(d, expected, prefix, positions=None):
+    """By default, to every position that has a file PREFIX-POSITION."""
+    positions = positions or sorted(path.name.removeprefix(prefix + '-')
+                                    for path in expected.glob(prefix + '-*'))
+    assert positions
     for position in positions:
         d.coterie('revert', d.mnt, '--to', position)
         same_contents(d.mnt, expected / f'{prefix}-{position}')
@@ -98,28 +106,17 @@ def complaints_about_notes(d):
     return re.findall(r'.*(?:tree\.db-no[td]e|\bnote\b).*', d.log.read_text())
 
 
-def restore_backup_and_dump(t, expected):
-    db = t.dir / 'restored.db'
-    coterie('restore', t.dir / 'tree.backup', '--db', db)
-    restored, loaded = t.daemon('restored', db=db), t.daemon('loaded')
-    eq(restored.status()['feature_level'], 3)
-    loaded.coterie('load', t.dir / 'tree.tar', '--numeric-owner')
-    for d in restored, loaded:
-        same_as_archived(d.mnt, expected / 'portable')
-        stop_and_check(d)
+def in_the_same_boot(t, name):
+    """A daemon for the database `name`, with the run directory and the boot id that it had."""
+    own_mounts()
+    saved = t.dir / f'{name}-run'
+    run('mount', '-n', '--bind', saved / 'boot_id', '/proc/sys/kernel/random/boot_id')
+    d = t.daemon(db=t.dir / name / 'tree.db', start=False)
+    shutil.copytree(saved, d.run_dir, dirs_exist_ok=True)
+    return d
 
 
-def restore_repositories(directory, in_repo, in_mixed):
-    """Restores every backup of `repo`, of its `stream` and of `mixed`, which have so many."""
-    coterie('repo', 'init', directory / 'imported')
-    coterie('repo', 'import', directory / 'imported', directory / 'stream', '--sync-level', 'none')
-    for name, prefix, count in (('repo', 'repo', in_repo), ('imported', 'repo', in_repo),
-                                ('mixed', 'mixed', in_mixed)):
-        coterie('repo', 'verify', directory / name)
-        manifests = list(directory.glob(f'expected/{prefix}-*'))
-        eq(len(manifests), count)
-        for manifest in manifests:
-            backup = manifest.name.removeprefix(prefix + '-')
-            restored = directory / (name + backup)
-            coterie('repo', 'restore', directory / name, backup, '--to', restored)
-            same_as_archived(restored, manifest)
+def agree(got, wanted, *keys):
+    """Compares two lists of JSON objects by these keys. Later versions may add others."""
+    assert wanted
+    eq(*([[item.get(key) for key in keys] for item in items] for items in (got, wanted)))

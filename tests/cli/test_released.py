@@ -1,86 +1,50 @@
-"""What released versions wrote (tests/data/released) opens whole and takes writes."""
-import errno
-import json
-import subprocess
+"""What released versions stored opens whole. tests/data/released/README.md describes the files."""
+from functools import partial
 
-from harness import eq, fails, group_options, test
-from released_files import DATA, compare, coterie, describe, same_contents, same_lines, unpack
+import released_backups as backups
+import released_databases as databases
+import released_services as services
+from registry import group_options, test_release
+from releases import COMMITS
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
+CHECKS = {
+    '0.1.0': [databases.after_a_clean_stop,
+              databases.after_a_kill,
+              databases.from_a_backup],
+    '0.2.0': [databases.a_database_keeps_its_rules_and_history,
+              backups.a_backup_of_format_2_is_restored,
+              backups.a_repository_and_its_stream_are_restored],
+    '0.3.0': [databases.a_database_keeps_its_history_and_its_unfinished_revert,
+              databases.a_history_begun_by_0_2_0_is_whole,
+              databases.an_interrupted_repair_is_finished,
+              databases.a_member_keeps_its_name_and_its_conflicts,
+              backups.a_backup_and_a_dump_are_restored,
+              partial(backups.repositories_and_a_stream_are_restored, in_repo=3, in_mixed=1),
+              backups.a_repository_names_its_trees_and_gives_a_database],
+    '0.4.0': [databases.a_database_keeps_its_history,
+              databases.a_database_and_its_log_stay_paired,
+              databases.a_history_begun_by_earlier_releases_is_whole,
+              databases.an_incomplete_file_stays_marked,
+              databases.a_member_keeps_its_estimates_and_its_lock_holders,
+              backups.a_backup_and_a_dump_are_restored,
+              partial(backups.repositories_and_a_stream_are_restored, in_repo=2, in_mixed=2),
+              services.an_interrupted_installation_is_taken_back,
+              services.the_record_of_a_target_shows_and_discards_local_changes,
+              services.rollouts_go_on_from_their_records],
+    '0.5.0': [databases.a_database_keeps_its_history,
+              databases.contents_that_are_only_in_the_log_are_kept,
+              databases.an_incomplete_file_stays_marked,
+              databases.a_member_knows_which_conflicts_were_changed_later,
+              backups.a_backup_and_a_dump_are_restored,
+              partial(backups.repositories_and_a_stream_are_restored, in_repo=2),
+              services.interrupted_turns_are_taken_back,
+              services.a_record_with_a_base_shows_and_discards_local_changes,
+              services.merging_rollouts_go_on_from_their_records,
+              services.an_encrypted_report_is_read],
+}
 
-def verify(t, name):
-    fixture, db = DATA / '0.1.0' / name, t.dir / 'tree.db'
-    subprocess.run(['tar', '-C', t.dir, '-xf', fixture.with_suffix('.tar.zst')], check=True)
-    if name == 'backup':
-        coterie('restore', db.with_suffix('.backup'), '--db', db)
-    coterie('check', db)
-    d = t.daemon(db=db)
-    compare(d, fixture.with_suffix('.manifest').read_text())
-    eq(d.status()['digest'], fixture.with_suffix('.digest').read_text().strip())
-    with open(d.mnt / 'first/text', 'a') as f:
-        f.write('more\n')
-    written = list(describe(d.mnt))
-    d.stop()
-    eq(d.check().returncode, 0)
-    d.start()
-    same_lines(describe(d.mnt), written)
-    eq((d.mnt / 'first/text').read_text()[-5:], 'more\n')
-    backup = db.with_name('new.backup')
-    for level, version in (1, 1), (3, 2):
-        eq(d.status()['feature_level'], level)
-        d.coterie('backup', backup, '--replace')
-        eq(backup.read_bytes()[8], version, 'version of the backup')
-        d.coterie('cluster', 'upgrade')
-
-
-@test
-def after_a_clean_stop(t):
-    verify(t, 'clean')
-
-
-@test
-def after_a_kill(t):
-    verify(t, 'killed')
-
-
-@test
-def from_a_backup(t):
-    verify(t, 'backup')
-
-
-@test
-def a_database_keeps_its_rules_and_history(t):
-    expected, db = unpack(t.dir, '0.2.0'), t.dir / 'db/tree.db'
-    coterie('check', db)
-    d = t.daemon(db=db)
-    compare(d, (expected / 'manifest').read_text())
-    rules = json.loads(d.coterie('rule', 'list', '--json').stdout)
-    for rule, old in zip(rules, json.loads((expected / 'rules').read_text()), strict=True):
-        eq({key: rule[key] for key in old}, old)
-    fails(errno.EEXIST, (d.mnt / 'hosts/b/1.conf').write_text, '1')
-    for position in '1.151', '1.157', '1.295':
-        d.coterie('revert', d.mnt, '--to', position)
-        same_contents(d.mnt, expected / ('at-' + position))
-    d.stop()
-    coterie('check', db)
-
-
-@test
-def a_backup_of_format_2_is_restored(t):
-    expected, db = unpack(t.dir, '0.2.0'), t.dir / 'restored.db'
-    coterie('restore', t.dir / 'tree.backup', '--db', db)
-    same_contents(t.daemon(db=db).mnt, expected / 'last-backup')
-
-
-@test
-def a_repository_and_its_stream_are_restored(t):
-    expected = unpack(t.dir, '0.2.0')
-    coterie('repo', 'init', t.dir / 'imported')
-    coterie('repo', 'import', t.dir / 'imported', t.dir / 'stream')
-    for repo in t.dir / 'repo', t.dir / 'imported':
-        coterie('repo', 'verify', repo)
-        first, _ = json.loads(coterie('repo', 'list', repo, '--json'))
-        for backup, name in (first['id'], 'first-backup'), ('latest', 'last-backup'):
-            coterie('repo', 'restore', repo, backup, '--to', repo.with_suffix('.' + name))
-            same_contents(repo.with_suffix('.' + name), expected / name)
+for version in COMMITS:  # so every release needs its row
+    for check in CHECKS[version]:
+        test_release(__name__, version, check)

@@ -6,6 +6,7 @@ import shutil
 import releases
 import web_servers
 from harness import eq, group_options, test
+from registry import test_release
 from rollout import ALL, Rollout
 
 group_options(__name__, tier='standard', seconds=180, includes=[web_servers])
@@ -311,7 +312,7 @@ def wait_names_a_replaced_node_and_no_old_failure(c):
         eq('the last change failed' in app.wait('app', node=3), True)
 
 
-def mix_with(c, version):
+def runners_take_part(c, version):
     old = releases.programs(c.bin.parent, version)
     with App(c) as app:
         app.kill(3)
@@ -328,14 +329,8 @@ def mix_with(c, version):
         eq([loaded.count(text) for text in ('good', 'reload-fails', 'better')], [3, 1, 3])
 
 
-@test(tier='full', timeout=600)
-def runners_of_0_3_0_take_part(c):
-    mix_with(c, '0.3.0')
-
-
-@test(tier='full', timeout=600)
-def runners_of_0_4_0_take_part(c):
-    mix_with(c, '0.4.0')
+for release in releases.since('0.3.0'):
+    test_release(__name__, release, runners_take_part, tier='full', timeout=600)
 
 
 @test(tier='full')

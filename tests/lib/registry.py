@@ -62,6 +62,15 @@ def test(function=None, **fields):
     return mark(function) if function else mark
 
 
+def test_release(module_name, version, check, **fields):
+    """Adds the test CHECK_VERSION, which calls check(context, version). It may be a partial."""
+    def function(context):
+        check(context, version)
+    function.__module__ = module_name
+    function.__name__ = getattr(check, 'func', check).__name__ + '_' + version.replace('.', '_')
+    test(function, **fields)
+
+
 def group_options(module_name, **fields):
     """Sets fields of Group. Call it as group_options(__name__, ...)."""
     _groups[module_name] = Group(**fields)

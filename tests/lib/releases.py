@@ -11,10 +11,22 @@ from pathlib import Path
 from machine import Skip, need_program
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMITS = {'0.1.0': '8b1c4ec', '0.2.0': '2baf113', '0.3.0': 'd8b9809f', '0.4.0': '201e02e0'}
+COMMITS = {
+    '0.1.0': '8b1c4ec',
+    '0.2.0': '2baf113',
+    '0.3.0': 'd8b9809f',
+    '0.4.0': '201e02e0',
+    '0.5.0': '13c9ca07',
+}
 LAST = list(COMMITS)[-1]
 PRECOMPILE = ROOT / 'tests/lib/precompile_release.cmake'
 NO_HISTORY = 'needs the commits of earlier releases, which a tarball or shallow clone lacks'
+
+
+def since(version):
+    """That release and all later ones."""
+    versions = list(COMMITS)
+    return versions[versions.index(version):]
 
 
 def git(*words, check=True):
@@ -38,10 +50,13 @@ def build(commit, directory):
     shutil.rmtree(directory, ignore_errors=True)  # an interrupted build
     directory.mkdir()
     subprocess.run(['tar', '-x', '-C', directory], input=git('archive', commit), check=True)
+    # Later releases precompile their headers themselves.
+    own = (directory / 'cmake/CoteriePrecompile.cmake').exists()
+    precompile = [] if own else [f'-DCMAKE_PROJECT_INCLUDE={PRECOMPILE}']
     # Without optimization for speed, and without -Werror for compilers newer than the release.
     for command in (['cmake', '-B', 'build', '-G', 'Ninja', '-DBUILD_TESTING=OFF',
                      '-DCMAKE_BUILD_TYPE=Debug', '-DCMAKE_C_FLAGS_DEBUG=-w -pipe',
-                     '-DCOTERIE_WERROR=OFF', f'-DCMAKE_PROJECT_INCLUDE={PRECOMPILE}'],
+                     '-DCOTERIE_WERROR=OFF', *precompile],
                     ['ninja', '-C', 'build', 'coteried', 'coterie']):
         done = subprocess.run(command, cwd=directory, text=True, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT)
