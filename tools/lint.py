@@ -22,6 +22,7 @@ TIDY_BATCH = 16  # files per process; starting one costs more than checking most
 # All checks run, but the analyzer follows fewer paths per function (its default: 225,000 nodes).
 SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=3000')
 IGNORE_GCC_FLAGS = ('-Wno-ignored-optimization-argument',)  # such as -ffat-lto-objects
+BODY = re.compile(r'\) *\{')
 PRECOMPILED_HEADER = re.compile(r' -Winvalid-pch .*cmake_pch\.h"?')
 
 
@@ -77,6 +78,23 @@ def write_compile_commands(build: str, directory: str) -> None:
     Path(directory, 'compile_commands.json').write_text(json.dumps(entries))
 
 
+def headers_with_a_source(files: list[str]) -> set[str]:
+    """The headers that need no parse of their own. A source includes them first, which shows
+    that they compile alone, and they define no function, which the analyzer would skip there."""
+    found = set()
+    for source in (Path(path) for path in files if path.endswith('.c')):
+        first = re.search(r'^#.*', source.read_text('utf-8'), re.M)
+        name = first and re.fullmatch(r'#include "(.*)"', first[0])
+        if not name:
+            continue
+        layer = Path(*source.parts[:2])
+        places = (directory / name[1] for directory in (source.parent, layer / 'include', layer))
+        header = next(filter(Path.exists, places), None)
+        if header and str(header) in files and not BODY.search(header.read_text('utf-8')):
+            found.add(str(header))
+    return found
+
+
 def run(command: list[str], files: list[str]) -> bool:
     if not shutil.which(command[0]):
         print(f'{command[0]} is not installed; run tools/install-packages.sh --tests')
@@ -126,10 +144,14 @@ def main() -> int:
     # A header borrows the flags of a file nearby, whose program may use fewer layers.
     includes = tuple(f'-I{path.resolve()}' for path in sorted(Path('src').glob('*/include')))
     extra = [f'--extra-arg={word}' for word in words + includes]
+    # The other headers are checked by themselves, so exempt ones raise nothing where included.
+    included = headers_with_a_source(files['c'])
+    if included:
+        extra.append(f'--header-filter=(^|/)({"|".join(map(re.escape, sorted(included)))})$')
     linters = {
         'clang-format': ([CLANG_FORMAT, '--dry-run', '-Werror'], files['c']),
-        # Headers are checked by themselves, so exempt headers raise nothing where included.
-        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', commands.name, *extra], files['c']),
+        'clang-tidy': ([CLANG_TIDY, '--quiet', '-p', commands.name, *extra],
+                       [path for path in files['c'] if path not in included]),
         'flake8': (['flake8'], files['python']),
         # Exempt modules have no annotations, but new code may import and call them.
         'mypy': (['mypy', '--strict', '--allow-untyped-calls', '--follow-imports=silent',

@@ -86,6 +86,15 @@ class Lint(Project):
         self.write('tests/a.c', 'size_t x;\n')
         self.expect(1, "unknown type name 'size_t'", 'tools/lint.py', '--only', 'clang-tidy')
 
+    def test_header_is_checked_with_its_source(self):
+        self.write('tests/a.c', '#include "a.h"\n')
+        for text, parsed in ('enum { A = sizeof(sizeof(int)) };\n', 1), (NULL_DEREFERENCE, 2):
+            self.write('tests/a.h', text)
+            self.exempt()
+            self.expect(1, f'({parsed} files)', 'tools/lint.py', '--only', 'clang-tidy')
+            self.exempt('tests/a.h')
+            self.expect(0, '(1 files)', 'tools/lint.py', '--only', 'clang-tidy')
+
     def test_new_directories_are_checked(self):
         self.expect(0, '', 'git', 'init')
         self.write('contrib/a.py', 'import os\n')
