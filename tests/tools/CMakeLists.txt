@@ -12,4 +12,5 @@ set_tests_properties(lint.deep lint.clang lint.cppcheck PROPERTIES LABELS nightl
 coterie_background()
 
 add_test(NAME tools.scripts COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_scripts.py)
-set_tests_properties(tools.scripts PROPERTIES LABELS full TIMEOUT 1200)
+# Parts of it run at nice 19, and would get no processor beside the builds of the releases.
+set_tests_properties(tools.scripts PROPERTIES LABELS full TIMEOUT 3600 DEPENDS lib.releases)
