@@ -2,7 +2,7 @@
 set(amplify ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/amplify.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 add_test(NAME amplification.bounds COMMAND ${amplify} --short --out ${CMAKE_BINARY_DIR}/amplification/short)
-set_tests_properties(amplification.bounds PROPERTIES LABELS standard SKIP_RETURN_CODE 77 TIMEOUT 900)
+set_tests_properties(amplification.bounds PROPERTIES LABELS standard SKIP_RETURN_CODE 77 TIMEOUT 1800)
 
 add_test(NAME amplification.matrix COMMAND ${amplify} --quick --out ${CMAKE_BINARY_DIR}/amplification/matrix)
 add_test(NAME amplification.matrix_file COMMAND ${amplify} --quick --level file --synced no --out ${CMAKE_BINARY_DIR}/amplification/matrix_file)

@@ -44,7 +44,7 @@ class Installed:
 
     def install_script(self, text):
         """The script is the new daemon. The real program answers whether it can take over."""
-        self.install(('#!/bin/sh\n[ "$1" != --can-resume ] || exec %s "$@"\n%s\n'
+        self.install(('#!/bin/sh\n[ "$1" != --can-resume ] || exec "%s" "$@"\n%s\n'
                       % (self.real, text)).encode())
 
     def repair(self):
@@ -324,7 +324,7 @@ def the_old_program_returns_if_the_new_one_fails_midway(t):
     fcntl.flock(held.files['named'], fcntl.LOCK_EX)
     holder = start(d, 'lock', 'job', '--', 'sh', '-c', 'echo held; cat', stdin=subprocess.PIPE)
     holder.stdout.readline()
-    real = 'exec %s "$@"' % installed.real
+    real = 'exec "%s" "$@"' % installed.real
     installed.install_script('echo bad >%s; %s' % (installed.config, real))
     refused(installed, held, 'coterie.conf:1')
     installed.config.write_text('')
