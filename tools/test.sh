@@ -105,7 +105,7 @@ run_tier() {
                 flock 4
                 (trap - INT; background) & # or it would ignore Ctrl-C
         } 4>$results/building
-        COTERIE_TIMEOUT_FACTOR=3 run release build -L "^($labels)$" -LE "^(background|$elsewhere)$"
+        COTERIE_TIMEOUT_FACTOR=3 CK_TIMEOUT_MULTIPLIER=3 run release build -L "^($labels)$" -LE "^(background|$elsewhere)$"
         flock $results/building true
         [ ! -e $results/test-asan.built ] || COTERIE_TIMEOUT_FACTOR=8 run asan build/test-asan -L "$asan"
         # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.

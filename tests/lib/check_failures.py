@@ -91,7 +91,7 @@ def of_sanitizer_logs():
 
 def of_reports():
     check = 'Running suite(s): a\n50%: Checks: 4, Failures: 1, Errors: 1\n/x/test_a.c:12:F:a:goes_wrong:0: Assertion \'n == 2\' failed: n == 1, 2 == 2\n' \
-            '/x/test_b.c:9:E:b:crashes:0: (after this point) Received signal 11 (Segmentation fault)\n'
+            '/x y/test_b.c:9:E:b:crashes:0: (after this point) Received signal 11 (Segmentation fault)\n'
     eq(junit(('unit.a', 'fail', check)),
        ['2 2 0', 'FAILED   unit.a: goes_wrong: Assertion \'n == 2\' failed: n == 1, 2 == 2 (test_a.c:12)',
         'FAILED   unit.a: crashes: (after this point) Received signal 11 (Segmentation fault) (test_b.c:9)'])

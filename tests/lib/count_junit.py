@@ -24,7 +24,7 @@ OWN = re.compile(r'^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?\s*$', re.M)
 LIBCHECK = re.compile(r'^\d+%: Checks: (\d+), Failures: (\d+), Errors: (\d+)\s*$', re.M)
 # What failed, as runners say it. FILE:LINE:F:CASE:TEST:ITERATION: MESSAGE is libcheck's; E where it ended by a signal, LINE is then the last one that it passed.
 TOLD = re.compile(r'^%s(.+(?:\n%s.*)*)' % (MARK, INDENT), re.M)
-CHECKED = re.compile(r'^(?:\S*/)?([^\s/:]+):(\d+):[FE]:[^:\n]*:([^:\n]*):\d+: (.*)$', re.M)
+CHECKED = re.compile(r'^(?:\S*/|/[^:\n]*/)?([^\s/:]+):(\d+):[FE]:[^:\n]*:([^:\n]*):\d+: (.*)$', re.M)
 IN_PLACE = re.compile(r'^failed +(.+)$', re.M)
 SANITIZER = re.compile(r'^SUMMARY: .*$|^.*: runtime error: .*$', re.M)
 SKIP = re.compile(r'^skipped[: ] *(.*)$', re.M)  # skipped  TEST  REASON, or skipped: REASON
