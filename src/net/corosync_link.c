@@ -198,6 +198,8 @@ errint_t link_recount(struct corosync_link *l) {
 
         if (news > 0)
                 tell_verdict(l);
+        for (size_t i = 0; news >= 0 && i < l->nodelist.n; i++)
+                l->info_new |= votes_check_device(&l->votes, &l->nodelist.node[i]);
         return MIN_OF(news, 0);
 }
 

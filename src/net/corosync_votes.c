@@ -20,7 +20,14 @@ static uint64_t absent_votes(const struct votes *v) {
 }
 
 /* Why two quorums need not share a node, or "" if they always do. */
-static const char *weak_reason_of(const struct votes *v, uint32_t flags, bool lowered) {
+static const char *weak_reason_of(const struct votes *v, const struct votequorum_info *info,
+                                  bool lowered) {
+        const uint32_t flags = info->flags;
+        /* A device that was removed from corosync.conf while it ran stays registered. */
+        const bool has_device =
+                flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED &&
+                (info->qdevice_votes > 0 || flags & VOTEQUORUM_INFO_QDEVICE_MASTER_WINS);
+
         if (flags & VOTEQUORUM_INFO_TWONODE)
                 return "two_node: each node has a quorum by itself";
         if (flags & VOTEQUORUM_INFO_LAST_MAN_STANDING)
@@ -29,7 +36,7 @@ static const char *weak_reason_of(const struct votes *v, uint32_t flags, bool lo
                 return "allow_downscale: expected votes shrink when nodes leave";
         if (lowered)
                 return "forced quorum: the votes needed are not a majority of all votes";
-        if (v->device_configured || (flags & VOTEQUORUM_INFO_QDEVICE_REGISTERED))
+        if (v->device_configured || has_device)
                 return "quorum device: one node and the device form a quorum";
         if (flags & VOTEQUORUM_INFO_AUTO_TIE_BREAKER)
                 return "auto_tie_breaker: half of the nodes can be a quorum";
@@ -69,7 +76,7 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         uint64_t all = absent_votes(v) + present + info.qdevice_votes;
         q.two_node = info.flags & VOTEQUORUM_INFO_TWONODE;
         q.lowered = !q.two_node && 2 * (uint64_t)info.quorum <= all;
-        q.weak_reason = weak_reason_of(v, info.flags, q.lowered);
+        q.weak_reason = weak_reason_of(v, &info, q.lowered);
         q.weak = q.weak_reason[0] != '\0';
 
         /* An outdated flag must not make too few votes look sufficient. */
@@ -82,7 +89,7 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         if (v->forced) {
                 q.quorate = q.weak = q.lowered = true;
                 q.quorum_votes = q.expected_votes = q.total_votes;
-                q.weak_reason = weak_reason_of(v, info.flags, true);
+                q.weak_reason = weak_reason_of(v, &info, true);
         }
         *ret = q;
         return 0;
@@ -138,7 +145,18 @@ bool votes_have_changed(const struct votes *v) {
         return votequorum_getinfo(v->handle, v->self, &info) != CS_OK ||
                info.node_votes != q->node_votes || info.total_votes != q->total_votes ||
                info.quorum != q->quorum_votes || info.highest_expected != q->expected_votes ||
-               weak_reason_of(v, info.flags, false)[0] != '\0';
+               weak_reason_of(v, &info, false)[0] != '\0';
+}
+
+bool votes_check_device(const struct votes *v, struct net_node *node) {
+        const bool before = node->lacks_device_vote;
+        struct votequorum_info info = {0};
+
+        if (v->device_configured && read_info(v, node->id, &info) < 0)
+                return false;
+        node->lacks_device_vote = info.node_state == VOTEQUORUM_NODESTATE_MEMBER &&
+                                  !(info.flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE);
+        return node->lacks_device_vote != before;
 }
 
 static uint32_t missing_device_votes(const struct votes *v) {

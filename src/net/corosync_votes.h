@@ -36,5 +36,7 @@ int votes_recount(struct votes *v);
 bool votes_are_steady(const struct votes *v);
 /* While the votes are steady: whether a recount could change the verdict. One call to corosync. */
 bool votes_have_changed(const struct votes *v);
+/* Updates the node's lacks_device_vote, and returns whether that has changed. */
+bool votes_check_device(const struct votes *v, struct net_node *node);
 /* Makes the present votes a quorum. Logs the outcome. */
 void votes_force(struct votes *v);

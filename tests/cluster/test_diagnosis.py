@@ -124,6 +124,8 @@ def a_silent_device_is_named(c):
     for fault, repair in ((('kill', 1, 'qdevice'), ('start', 1, 'qdevice')),
                           (('cut', 1, 'device'), ('heal',))):
         c.script(*fault)
-        names(c, 1, 'the quorum device does not vote')
+        for node in (1, 2):
+            names(c, node, 'the quorum device does not vote for node 1 (node1)')
+            eq('does not vote for node 1' in c.coterie(node, 'status', check=False).stdout, True)
         c.script(*repair)
         healthy(c, (1, 2))

@@ -58,7 +58,8 @@ class Node(Host):
         self.write(CONF[1:], DEBIAN)
         (self.root / 'etc/corosync/authkey').unlink(missing_ok=True)
         self.write('etc/ssh/sshd_config',
-                   'HostKey /root/.ssh/id_ed25519\nPasswordAuthentication no\nUsePAM yes\n')
+                   'HostKey /root/.ssh/id_ed25519\nPasswordAuthentication no\nUsePAM yes\n'
+                   'Subsystem sftp internal-sftp\n')
         shutil.rmtree(self.root / 'root/.ssh', ignore_errors=True)
         shutil.copytree(network.work / 'keys', self.root / 'root/.ssh')
         self.systemctl('enable', 'link', 'ssh', 'corosync')

@@ -22,7 +22,10 @@ static json_t *tree_id(const struct repl_status *r) {
 
 static json_t *members(const struct report_sources *src, const struct repl_status *r) {
         json_t *list = json_array();
+        cleanup_free struct net_nodelist *nodes = xmalloc(sizeof(*nodes));
 
+        if (src->cluster->standalone || src->cluster->net->ops->nodelist(src->cluster->net, nodes) < 0)
+                nodes->n = 0;
         for (size_t i = 0; i < r->n_members; i++) {
                 json_t *m = json_object();
                 char name[256];
@@ -34,6 +37,10 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
                 set(m, "expelled", json_boolean(r->members[i].expelled));
                 set(m, "damaged", json_boolean(r->members[i].damaged));
                 set(m, "other_tree", json_boolean(r->members[i].other_tree));
+                bool lacks_device_vote = false;
+                for (size_t j = 0; j < nodes->n; j++)
+                        lacks_device_vote |= nodes->node[j].id == r->members[i].node && nodes->node[j].lacks_device_vote;
+                set(m, "lacks_device_vote", json_boolean(lacks_device_vote));
                 set(m, "feature_level_max", number(r->members[i].feature_level_max));
                 set(m, "acked_sequence", number(r->members[i].acked_seq));
                 set(m, "flushed_sequence", number(r->members[i].acked_medium));

@@ -349,7 +349,8 @@ static int give_up(const struct adding *a, const json_t *status) {
                 cli_shown(status ? cli_text(status, "reason") : "coteried does not answer");
         return cli_fail(a->cli, CTL_FAILED,
                         "%s has not joined: %s; run `coterie doctor` there, then run this again",
-                        a->name, reason);
+                        a->name,
+                        reason[0] ? reason : "it and this node do not both count all votes");
 }
 
 /* corosync expects all votes again when a node joins. Where that ends a forced quorum, it is forced
@@ -428,6 +429,33 @@ static bool needs_vote(const struct adding *a) {
         return node_of(a, a->id)->votes == 0 && !(a->in_ring && a->foreign);
 }
 
+/* The device's votes raise the quorum for all nodes, but count only on those that are connected to
+ * it. A new machine has neither its daemon nor its certificate. */
+static int check_device(const struct adding *a) {
+        const uint64_t device = quorum_device_votes(&a->file->conf);
+        const uint64_t all = quorum_node_votes(&a->file->conf) + 1 + device;
+
+        if (device == 0 || !needs_vote(a))
+                return 0;
+        return cli_fail(a->cli, CTL_FAILED,
+                        "with the quorum device, a quorum would take %" PRIu64 " of %" PRIu64
+                        " votes, and the device would not vote for %s; first " QUORUM_DEVICE_STEPS
+                        "; nothing was changed",
+                        (all / 2) + 1, all, a->name);
+}
+
+static void warn_of_device(const struct adding *a) {
+        const uint32_t node = quorum_member_without_device(&a->where, &a->file->conf);
+
+        if (node != 0)
+                (void)cli_fail(
+                        a->cli, 0,
+                        "warning: the quorum device does not vote for node %u, so the failure "
+                        "of another node can make it read-only; see \"Add a quorum device\" "
+                        "in guide/cluster.md",
+                        node);
+}
+
 static int give_vote(struct adding *a) {
         const struct conf_node *node = node_of(a, a->id);
 
@@ -481,6 +509,7 @@ static int join(struct adding *a) {
                 exit = start(a);
         if (exit != 0 || (exit = await_sync(a)) != 0 || (exit = give_vote(a)) != 0)
                 return exit;
+        warn_of_device(a);
         size_t n = a->file->conf.n;
         g_autofree char *absent = quorum_absent_nodes(&a->where, &a->file->conf);
         if (a->in_ring && !a->changed && absent[0])
@@ -495,7 +524,8 @@ static int join(struct adding *a) {
                                quorum_is_forced(a->where.status) ? "; the quorum is still forced"
                                                                  : "");
         return cli_done(a->cli, "%s is synced; the cluster has %zu nodes%s", a->name, n,
-                        n == 2 && !json_is_true(where_cluster(&a->where, "two_node"))
+                        n == 2 && quorum_device_votes(&a->file->conf) == 0 &&
+                                        !json_is_true(where_cluster(&a->where, "two_node"))
                                 ? ". It needs both to be writable, so add a third"
                                 : "");
 }
@@ -509,7 +539,7 @@ int cluster_add(struct cli *cli) {
         if (exit == 0)
                 exit = a.in_ring ? plan_in_ring(&a) : plan(&a);
         if (exit == 0)
-                exit = check_host_name(&a);
+                exit = check_host_name(&a) ?: check_device(&a);
         if (exit == 0)
                 owner_diff_warn(cli, a.remote, a.name, cli_text(a.where.status, "mountpoint"));
         return exit != 0 ? exit : join(&a);

@@ -28,10 +28,27 @@ static uint64_t number_of(const struct conf *c, const char *section, const char 
         return g_ascii_strtoull(value, NULL, 10);
 }
 
-static uint64_t device_votes(const struct conf *c) {
-        g_autofree char *model = conf_value(c, "quorum.device", "model", NULL);
+uint64_t quorum_node_votes(const struct conf *c) {
+        uint64_t votes = 0;
 
-        return model ? number_of(c, "quorum.device", "votes") ?: c->n - 1 : 0;
+        for (size_t i = 0; i < c->n; i++)
+                votes += c->nodes[i].votes;
+        return votes;
+}
+
+uint64_t quorum_device_votes(const struct conf *c) {
+        g_autofree char *model = conf_value(c, "quorum.device", "model", NULL);
+        g_autofree char *algorithm = conf_value(c, "quorum.device.net", "algorithm", "");
+        const uint64_t by_default = strcmp(algorithm, "ffsplit") == 0 ? 1 : c->n - 1;
+
+        return model ? number_of(c, "quorum.device", "votes") ?: by_default : 0;
+}
+
+uint32_t quorum_member_without_device(const struct where *w, const struct conf *c) {
+        for (size_t i = 0; i < c->n; i++)
+                if (cli_flag(where_member(w, c->nodes[i].id), "lacks_device_vote"))
+                        return c->nodes[i].id;
+        return 0;
 }
 
 static uint64_t votes_present(const struct where *w, const struct conf *c) {
@@ -58,15 +75,14 @@ static bool wins_tie(const struct where *w, const struct conf *c) {
 struct quorum_outlook quorum_under(const struct where *w, const struct conf *was,
                                    const struct conf *c) {
         const uint64_t now = (uint64_t)json_integer_value(where_cluster(w, "votes"));
-        const bool device_is_up = was && device_votes(was) > 0 && now > votes_present(w, was);
-        const uint64_t present = votes_present(w, c) + (device_is_up ? device_votes(c) : 0);
-        uint64_t expected = device_votes(c);
-
-        for (size_t i = 0; i < c->n; i++)
-                expected += c->nodes[i].votes;
-        expected = MAX_OF(expected, number_of(c, "quorum", "expected_votes"));
+        const bool device_is_up = was && quorum_device_votes(was) > 0 &&
+                                  now > votes_present(w, was) &&
+                                  quorum_member_without_device(w, c) == 0;
+        const uint64_t present = votes_present(w, c) + (device_is_up ? quorum_device_votes(c) : 0);
+        const uint64_t expected = MAX_OF(quorum_node_votes(c) + quorum_device_votes(c),
+                                         number_of(c, "quorum", "expected_votes"));
         const bool half_suffices =
-                (number_of(c, "quorum", "two_node") && c->n <= 2 && device_votes(c) == 0) ||
+                (number_of(c, "quorum", "two_node") && c->n <= 2 && quorum_device_votes(c) == 0) ||
                 wins_tie(w, c);
         return (struct quorum_outlook){.holds = 2 * present + half_suffices > expected,
                                        .present = present,
@@ -79,7 +95,7 @@ bool quorum_can_split(const struct conf *c) {
 
         for (size_t i = 0; i < c->n; i++)
                 voters += c->nodes[i].votes > 0;
-        return voters > 2 && number_of(c, "quorum", "two_node") && device_votes(c) == 0;
+        return voters > 2 && number_of(c, "quorum", "two_node") && quorum_device_votes(c) == 0;
 }
 
 int64_t quorum_spare_votes(const struct where *w, const struct conf *c) {

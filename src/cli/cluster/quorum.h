@@ -23,3 +23,13 @@ bool quorum_can_split(const struct conf *c);
 int64_t quorum_spare_votes(const struct where *w, const struct conf *c);
 /* The nodes of `c` that are not members, as operands for a command line. The caller frees it. */
 char *quorum_absent_nodes(const struct where *w, const struct conf *c);
+
+#define QUORUM_DEVICE_GUIDE "\"Remove the quorum device\" in guide/cluster.md"
+#define QUORUM_DEVICE_STEPS                                                                                 \
+        "delete the `device` section from a copy of corosync.conf, run `coterie cluster conf apply "        \
+        "COPY`, and run `systemctl disable --now corosync-qdevice` on every node (see " QUORUM_DEVICE_GUIDE \
+        ")"
+uint64_t quorum_node_votes(const struct conf *c);
+uint64_t quorum_device_votes(const struct conf *c); /* 0: there is no device */
+/* A member that `c` lists and the present device does not vote for, or 0. */
+uint32_t quorum_member_without_device(const struct where *w, const struct conf *c);

@@ -11,6 +11,7 @@
 #include "running_conf.h"
 #include "setup.h"
 
+#include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -141,6 +142,46 @@ static bool has_online_leaver(const struct removal *r) {
         return false;
 }
 
+static bool depends_on_device(const struct conf *c) {
+        return quorum_device_votes(c) > 0 && quorum_device_votes(c) >= quorum_node_votes(c);
+}
+
+/* Lost nodes can always be removed, since the members may need the device until then. */
+static int check_device(const struct removal *r, const struct conf *rest) {
+        const uint32_t node = quorum_member_without_device(&r->where, rest);
+
+        if (r->keep_corosync || !has_online_leaver(r))
+                return 0;
+        if (depends_on_device(rest))
+                return cli_fail(r->cli, CTL_FAILED,
+                                "the rest of the cluster would be read-only whenever the quorum "
+                                "device is down; first " QUORUM_DEVICE_STEPS
+                                "; nothing was changed");
+        if (node == 0)
+                return 0;
+        return cli_fail(r->cli, CTL_FAILED,
+                        "node %u would remain, but the quorum device does not vote for it; first "
+                        "check corosync-qdevice there, or " QUORUM_DEVICE_STEPS
+                        "; nothing was changed",
+                        node);
+}
+
+static void tell_of_device(const struct removal *r, const struct conf *rest) {
+        const uint64_t device = quorum_device_votes(rest), all = quorum_node_votes(rest) + device;
+
+        if (depends_on_device(rest))
+                (void)cli_fail(r->cli, 0,
+                               "warning: the tree is now read-only whenever the quorum device is "
+                               "down; " QUORUM_DEVICE_STEPS);
+        else if (device > 0)
+                (void)cli_done(r->cli,
+                               "a quorum now takes %" PRIu64 " of %" PRIu64
+                               " votes, of which the quorum device has %" PRIu64 "%s",
+                               (all / 2) + 1, all, device,
+                               all % 2 ? ""
+                                       : "; the nodes no longer need it, see " QUORUM_DEVICE_GUIDE);
+}
+
 /* Retiring cannot be undone, so whatever would stop the removal afterwards must stop it before. */
 static int check_rest(const struct removal *r, const struct conf_file *rest) {
         CLEANUP(conf_file_freep) struct conf_file *next = NULL;
@@ -192,6 +233,8 @@ static int plan(struct removal *r) {
                         r->cli, CTL_FAILED,
                         "the remaining daemons would have no quorum, so the tree would be read-only; to go on anyway, run `coterie cluster retire --keep-corosync --force` on the node; nothing was changed");
         CLEANUP(conf_file_freep) struct conf_file *rest = edited(r, conf_without);
+        if ((exit = check_device(r, &rest->conf)) != 0)
+                return exit;
         if (r->keep_corosync || !has_online_leaver(r) || keeps_quorum(r, &rest->conf))
                 return check_rest(r, rest);
         g_autofree char *absent = quorum_absent_nodes(&r->where, &rest->conf);
@@ -359,6 +402,7 @@ static int apply(struct removal *r) {
         conf_warn_of_absent(r->cli, &r->where, rest);
         for (size_t i = 0; i < r->n; i++)
                 (void)cli_done(r->cli, "removed %s from the cluster", r->leavers[i].label);
+        tell_of_device(r, rest);
         return 0;
 }
 

@@ -16,6 +16,8 @@
 #define MTU_LOW          1280u
 #define CLOCK_ADVICE_MS  2000 /* between two nodes; writes are gathered for a second, so that less is not seen surely */
 
+#define DEVICE_ALTERNATIVE "an odd number of nodes needs no device; before you add a node, see " QUORUM_DEVICE_GUIDE
+
 static const char *key_of(const struct doctor *d, const char *key) {
         return cli_text(d->keys, key);
 }
@@ -108,7 +110,7 @@ static void check_settings(struct doctor *d) {
                 found(d, LEVEL_FAULT, "quorum", "wait_for_all: 1",
                       "two_node without wait_for_all: corosync is quorate on a node that starts alone");
         if (key_of(d, "quorum.device.model")[0])
-                found(d, LEVEL_ADVICE, "quorum", "use an odd number of nodes, which needs no quorum device",
+                found(d, LEVEL_ADVICE, "quorum", DEVICE_ALTERNATIVE,
                       "quorum device: one node and the device form a quorum, so two quorums may have no node in common");
         unsigned long expected = strtoul(key_of(d, "quorum.expected_votes"), NULL, 10);
         if (expected > 0 && expected < listed_votes(d))
@@ -126,17 +128,18 @@ void check_quorum(struct doctor *d) {
                 check_settings(d);
         if (!c || !cli_flag(c, "connected"))
                 return;
+        g_autofree char *without_device = overview_without_device(d->status);
+        if (without_device) {
+                g_autofree char *remedy = g_strdup_printf(DEVICE_REMEDY, without_device);
+                found(d, LEVEL_ADVICE, "quorum", remedy, DEVICE_FINDING, without_device);
+        }
         if (!cli_flag(c, "quorate"))
                 found(d, LEVEL_FAULT, "quorum", "bring the other nodes back online", "%" PRIu64 " of %s, %" PRIu64 " needed",
                       cli_number(c, "votes"), counted(expected, "vote", "votes").text, cli_number(c, "votes_needed"));
-        else if (cli_number(c, "votes") < expected && key_of(d, "quorum.device.model")[0] &&
-                 json_array_size(json_object_get(d->status, "offline")) == 0)
-                found(d, LEVEL_ADVICE, "quorum", "check corosync-qdevice here, and corosync-qnetd and the network to it",
-                      "the quorum device does not vote: %" PRIu64 " of %" PRIu64 " votes present", cli_number(c, "votes"), expected);
-        else if (cli_number(c, "votes") < expected)
+        else if (cli_number(c, "votes") < expected && (!without_device || json_array_size(json_object_get(d->status, "offline")) > 0))
                 found(d, LEVEL_ADVICE, "quorum", "`coterie members` lists the nodes that are offline", "%" PRIu64 " of %s present",
                       cli_number(c, "votes"), counted(expected, "vote", "votes").text);
-        else
+        else if (!without_device)
                 found(d, LEVEL_OK, "quorum", "", "all votes present (%" PRIu64 ")", expected);
         if (quorum_is_forced(d->status)) { /* a reload would end it */
                 found(d, LEVEL_ADVICE, "quorum", "bring the missing nodes back, replace them with `coterie cluster add`, or `coterie cluster remove` them",
@@ -144,7 +147,7 @@ void check_quorum(struct doctor *d) {
                 return;
         }
         if (cli_text(c, "weak_quorum")[0])
-                found(d, LEVEL_ADVICE, "quorum", "use an odd number of votes and no special quorum modes; add a third node",
+                found(d, LEVEL_ADVICE, "quorum", key_of(d, "quorum.device.model")[0] ? DEVICE_ALTERNATIVE : "use an odd number of votes and no special quorum modes; add a third node",
                       "in effect: %s; two halves may both be allowed to write", cli_text(c, "weak_quorum"));
         else if (expected == 2)
                 found(d, LEVEL_ADVICE, "quorum", "add a third vote", "two votes: if either node fails, the other becomes read-only");

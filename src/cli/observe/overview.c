@@ -116,7 +116,21 @@ static void state_row(const struct cli *cli, struct table *t, const json_t *s) {
                     "none yet: listings and lookups fail until this node receives or founds one");
 }
 
-static void quorum_rows(const struct cli *cli, struct table *t, const json_t *cluster) {
+char *overview_without_device(const json_t *status) {
+        const json_t *members = json_object_get(status, "members");
+        GString *list = g_string_new(NULL);
+
+        for (size_t i = 0; i < json_array_size(members); i++) {
+                g_autofree char *label = node_label(json_array_get(members, i));
+                if (cli_flag(json_array_get(members, i), "lacks_device_vote"))
+                        g_string_append_printf(list, "%s%s", list->len > 0 ? ", " : "", label);
+        }
+        return g_string_free(list, list->len == 0);
+}
+
+static void quorum_rows(const struct cli *cli, struct table *t, const json_t *s) {
+        const json_t *cluster = json_object_get(s, "cluster");
+        g_autofree char *without_device = overview_without_device(s);
         struct rows rows = {.cli = cli, .table = t, .label = "quorum"};
         const char *weak = cli_text(cluster, "weak_quorum");
 
@@ -127,6 +141,8 @@ static void quorum_rows(const struct cli *cli, struct table *t, const json_t *cl
             cli_flag(cluster, "quorate") ? "yes" : "no", cli_number(cluster, "votes"),
             counted(cli_number(cluster, "votes_expected"), "vote", "votes").text,
             cli_number(cluster, "votes_needed"));
+        if (without_device)
+                add(&rows, DEVICE_FINDING, without_device);
         if (weak[0])
                 add(&rows, "weak: %s; two partitions may both have been writable", weak);
 }
@@ -170,7 +186,7 @@ static size_t missing_rows(const struct cli *cli, struct table *t, const json_t 
         }
         if (rows.n == 0)
                 add(&(struct rows){.cli = cli, .table = t, .label = rows.label}, "none");
-        quorum_rows(cli, t, cluster);
+        quorum_rows(cli, t, s);
         return lagging;
 }
 
@@ -199,6 +215,7 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
         bool offline = json_array_size(json_object_get(s, "offline")) > 0;
         bool writable = cli_flag(s, "writable") && cli_flag(s, "primary");
         g_autofree char *other_trees = overview_other_trees_remedy(s);
+        g_autofree char *without_device = overview_without_device(s);
 
         if (lacks_only_disks(s) || (cli_flag(cluster, "stepped_out") && overview_disk_hangs(s)))
                 return;
@@ -233,6 +250,8 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
                             "missing");
         else if (lagging > 0)
                 add(advice, "if a node does not catch up, run `coterie doctor` on it");
+        else if (without_device)
+                add(advice, DEVICE_REMEDY, without_device);
 }
 
 static void conflict_rows(struct rows *rows, const json_t *s) {

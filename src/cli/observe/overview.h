@@ -20,3 +20,8 @@ bool overview_is_writable(const json_t *status);
 const char *overview_obstacle(const json_t *status);
 /* NULL unless the members have different trees. g_free it. */
 char *overview_other_trees_remedy(const json_t *status);
+
+#define DEVICE_FINDING "the quorum device does not vote for %s"
+#define DEVICE_REMEDY  "check corosync-qdevice on %s, and corosync-qnetd and the network to it"
+/* The members that lack the vote of the quorum device, or NULL. g_free it. */
+char *overview_without_device(const json_t *status);

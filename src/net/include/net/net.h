@@ -40,6 +40,7 @@ struct net_nodelist {
         struct net_node {
                 uint32_t id, votes;
                 bool in_ring;
+                bool lacks_device_vote; /* it is in the ring, and a configured quorum device does not vote for it */
                 char name[256]; /* "" if it has none */
         } node[NET_NODES_MAX];
 };
