@@ -95,7 +95,7 @@ def put_inherits_like_open(t: Context) -> None:
     os.chown(d.mnt / 'd', 0, 9)
     (d.mnt / 'd').chmod(0o2775)
     run('setfacl', '-d', '-m', 'u:5:rwx,o::---', d.mnt / 'd')
-    with open(os.open(d.mnt / 'd/opened', os.O_CREAT | os.O_WRONLY, 0o644), 'w') as f:
+    with open(os.open(d.mnt / 'd/opened', os.O_CREAT | os.O_WRONLY, 0o666), 'w') as f:
         f.write('x')
     put(d, d.mnt / 'd/put', b'x').check_returncode()
     assert_equal(d.mnt / 'd/put', d.mnt / 'd/opened')

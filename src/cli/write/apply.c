@@ -2,6 +2,7 @@
 #include "base/resolve.h"
 #include "commands.h"
 #include "core/rule_shape.h"
+#include "default_acl.h"
 #include "mounted/mounted.h"
 #include "service/check.h"
 #include "txn/plan.h"
@@ -47,19 +48,23 @@ static void change_owner(const struct apply *a, struct txn_node *node) {
         node->gid = gid;
 }
 
-/* Of the source directory, the tree's root takes only the mtime. */
-static int keep_root(const struct apply *a, struct timestamp mtime) {
+/* The tree's root, and a directory that was given a default ACL, take only the source's mtime. */
+static int keep_target(const struct apply *a, struct default_acl *acl,
+                       const struct txn_node *source) {
         CLEANUP(mounted_state_done) struct mounted_state item = {0};
-        errint_t r = mounted_read(a->root, "/", &item);
+        errint_t r = mounted_read(a->root, a->target, &item);
         struct txn_node node = item.node;
 
-        node.mtime = mtime;
-        return r < 0 ? submit_fail_path(a->cli, CTL_FAILED, "/", strerror(-r))
-                     : plan_want_instead(a->plan, "/", &item.node, &node);
+        node.mtime = source->mtime;
+        if (!txn_node_has_acl(source))
+                default_acl_pass_on(acl, a->target, &node);
+        return r < 0 ? submit_fail_path(a->cli, CTL_FAILED, a->target, strerror(-r))
+                     : plan_want_instead(a->plan, a->target, &item.node, &node);
 }
 
 /* `path` is relative to the source, with a leading slash. */
-static int want(const struct apply *a, const char *path, struct mounted_walk *walk) {
+static int want(const struct apply *a, struct default_acl *acl, const char *path,
+                struct mounted_walk *walk) {
         CLEANUP(mounted_state_done) struct mounted_state item = {0};
         g_autofree char *target = g_build_filename(a->target, path[1] ? path : NULL, NULL);
         errint_t r = mounted_read(a->source_fd, path, &item);
@@ -70,22 +75,26 @@ static int want(const struct apply *a, const char *path, struct mounted_walk *wa
                 r = mounted_walk_enter(walk, path);
         if (r < 0)
                 return fail_source(a, path, r);
-        if (!a->to && !path[1])
-                return keep_root(a, item.node.mtime);
+        const bool brings_acl = txn_node_has_acl(&item.node);
+        if (!path[1] && (!a->to || (default_acl_is_own(acl) && !brings_acl)))
+                return keep_target(a, acl, &item.node);
         struct txn_node node = item.node;
         change_owner(a, &node);
-        r = rule_shape(a->rules, target, &node);
+        r = default_acl_inherit(acl, target, &node) ?: rule_shape(a->rules, target, &node);
+        if (r == 0 && !brings_acl)
+                default_acl_pass_on(acl, target, &node);
         return r < 0 ? fail_source(a, path, r) : plan_want(a->plan, target, &node);
 }
 
 static int make_plan(const struct apply *a) {
         CLEANUP(mounted_walk_done)
         struct mounted_walk walk = {.root = a->source_fd, .foreign = true};
-        int exit = want(a, "/", &walk);
+        CLEANUP(default_acl_freep) struct default_acl *acl = default_acl_new(a->root, a->target);
+        int exit = want(a, acl, "/", &walk);
 
         for (const struct mounted_entry *e; exit == 0 && (e = mounted_walk_next(&walk));)
                 if (strcmp(e->name, IGNORED) != 0)
-                        exit = want(a, e->path, &walk);
+                        exit = want(a, acl, e->path, &walk);
         return exit == 0 && arg_given(&a->cli->args, "--delete") ? plan_prune(a->plan, a->target)
                                                                  : exit;
 }
@@ -173,7 +182,8 @@ const struct cli_command command_apply = COMMAND(
         "apply", "DIR", cli_apply, "make a subtree equal to a directory, atomically",
         .help = "Copies what differs in type, content, mode, owner or xattrs, in one "
                 "transaction of at most 16384 paths and 64 MiB. Entries named .git are "
-                "ignored. If a path that DIR has, or with --delete any path in the subtree, "
+                "ignored. Entries without an ACL inherit the default ACL of the subtree. "
+                "If a path that DIR has, or with --delete any path in the subtree, "
                 "has changed meanwhile, nothing changes and the exit status is 5.",
         .examples = "coterie apply ./config --to /etc/cluster.d/app --delete --dry-run",
         .options = OPTIONS(

@@ -174,7 +174,7 @@ static int give_up(const struct edit *e) {
         return CTL_FAILED;
 }
 
-static int edit(struct edit *e) {
+static int edit(struct edit *e, int root) {
         bool changed = false;
         int exit = 0;
 
@@ -193,7 +193,7 @@ static int edit(struct edit *e) {
                         return keep_copy(e, CTL_FAILED);
                 exit = check_services(e->cli, &e->entry, 1);
         } while (exit == CTL_FAILED && edits_again(e));
-        exit = exit ?: send(e, submit_txn, &e->entry);
+        exit = exit ?: plan_put_mode(e->cli, root, &e->entry) ?: send(e, submit_txn, &e->entry);
         if (exit != 0)
                 return keep_copy(e, exit);
         remove_copy(e);
@@ -215,7 +215,7 @@ static int cli_edit(struct cli *cli) {
         exit = plan_protect(cli, root, &e.entry) ?: read_original(&e, root);
         exit = exit ?: send(&e, submit_txn, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
         exit = exit ?: send(&e, submit_dry_run, &e.entry) ?: make_copy(&e);
-        return exit ?: edit(&e);
+        return exit ?: edit(&e, root);
 }
 
 const struct cli_command command_edit = COMMAND(

@@ -109,6 +109,7 @@ static int cli_put(struct cli *cli) {
                 return submit_fail_path(cli, CTL_FAILED, argument, strerror(EISDIR));
         e.path = path;
         exit = read_input(cli, &content) ?: plan_protect(cli, root, &e);
+        exit = exit ?: plan_put_mode(cli, root, &e);
         if (exit != 0)
                 return exit;
         e.node.content = content;

@@ -193,6 +193,50 @@ static void acl_follows_mode(struct txn_path *x) {
                 (void)acl_chmod(x->xattrs->data + (acl - x->xattrs->data), n, x->mode);
 }
 
+static const uint8_t *node_xattr(const struct txn_node *n, const char *name, size_t *ret_len) {
+        struct dec d;
+
+        for (dec_init(&d, n->xattrs, n->xattrs_len); d.err == 0 && dec_left(&d) > 0;) {
+                size_t key_len = 0, len = 0;
+                const uint8_t *key = dec_bytes(&d, LIMIT_XATTR_NAME, &key_len);
+                const uint8_t *value = dec_bytes(&d, LIMIT_XATTR_VALUE, &len);
+                if (d.err == 0 && key_len == strlen(name) && memcmp(key, name, key_len) == 0) {
+                        *ret_len = len;
+                        return value;
+                }
+        }
+        return NULL;
+}
+
+const uint8_t *txn_node_default_acl(const struct txn_node *n, size_t *ret_len) {
+        return node_xattr(n, XATTR_ACL_DEFAULT, ret_len);
+}
+
+bool txn_node_has_acl(const struct txn_node *n) {
+        size_t len = 0;
+
+        return node_xattr(n, XATTR_ACL_ACCESS, &len) || txn_node_default_acl(n, &len);
+}
+
+errint_t txn_node_inherit(struct txn_node *n, const struct txn_node *dir, void **ret_buffer) {
+        cleanup_free struct xattrs *above = NULL;
+        struct txn_path x = {.mode = n->mode};
+        errint_t r = xattrs_copy(dir->xattrs, dir->xattrs_len, &above);
+
+        r = r ?: xattrs_copy(n->xattrs, n->xattrs_len, &x.xattrs);
+        r = r ?: inherit_acl(&x, &(struct parent){.xattrs = above}, 0);
+        if (r < 0) {
+                free(x.xattrs);
+                return r;
+        }
+        acl_follows_mode(&x);
+        n->mode = x.mode;
+        n->xattrs = x.xattrs ? x.xattrs->data : NULL;
+        n->xattrs_len = xattrs_len(x.xattrs);
+        *ret_buffer = x.xattrs;
+        return 0;
+}
+
 bool txn_path_differs(const struct txn_path *x) {
         const struct inode *old = x->old;
 
