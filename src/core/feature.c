@@ -16,9 +16,10 @@ unsigned feature_level_needed(const struct op *op) {
         if ((op->kind == OP_ADOPT && op->adopt.how != ADOPT_TMPFILE) ||
             (op->kind == OP_RESERVE_INO && op->reserve_ino.extra > 0))
                 return FEATURE_LEVEL_TEMP;
-        if (op_breaks_lock(op) ||
-            (op->kind == OP_SETXATTR &&
-             xattr_is_reserved(op->setxattr.name.text, op->setxattr.name.len)))
+        if (op->kind == OP_SETXATTR &&
+            xattr_is_reserved(op->setxattr.name.text, op->setxattr.name.len))
+                return rule_text_level((const char *)op->setxattr.value, op->setxattr.len);
+        if (op_breaks_lock(op))
                 return FEATURE_LEVEL_RULES;
         if (op_has_victim(op))
                 return FEATURE_LEVEL_VICTIM;

@@ -33,7 +33,7 @@ def verify(t, version, name):
     same_lines(describe(d.mnt), written)
     eq((d.mnt / 'first/text').read_text()[-5:], 'more\n')
     backup = db.with_name('new.backup')
-    for level, version in (1, 1), (3, 2):
+    for level, version in (1, 1), (4, 2):
         eq(d.status()['feature_level'], level)
         d.coterie('backup', backup, '--replace')
         eq(backup.read_bytes()[8], version, 'version of the backup')

@@ -225,8 +225,10 @@ def back_to_0_3_0_and_forward_again(t):
 def earlier_versions_replay_large_records(t):
     """They put such contents into the content file, and never had them in a record."""
     for version in ('0.3.0', '0.4.0'):
-        d = t.daemon()
+        d = t.daemon(start=False)
         ours, program = d.command, releases.programs(BIN.parent, version) / 'coteried'
+        d.start(executable=program).stop()  # for a tree of its feature level
+        d.start()
         flushes = d.counters()['content_flushes']
         for size in (4096, 8193, 32768):
             with open(d.mnt / str(size), 'wb', 0) as f:

@@ -2,7 +2,8 @@
 import json
 
 from harness import eq
-from upgrades import ALL, DB, build_release, fall_behind, released, restart, settle, writing
+from upgrades import (ALL, DB, build_release, fall_behind, released, restart, settle,
+                      start_at_level_of, writing)
 
 REPOSITORY = '/var/lib/coterie/repo'
 
@@ -54,9 +55,10 @@ def roll(c, saved):
 
 
 def go_back(c, version):
+    old = start_at_level_of(c, version)
     saved = Saved(c)
     saved.add()
-    with released(c, build_release(c, version)):
+    with released(c, old):
         roll(c, saved)
         for node in ALL:
             c.coterie(node, 'stop')

@@ -146,7 +146,7 @@ def several_trees_and_hidden_files_are_named(c):
 
 
 @test(timeout=1800, tier='nightly')
-def nodes_of_the_last_release_follow(c):
+def nodes_of_an_earlier_release_follow_once_upgraded(c):
     anew(c)
     with released(c, build_release(c, '0.4.0')):
         for n in (1, 2):
@@ -154,5 +154,8 @@ def nodes_of_the_last_release_follow(c):
     c.script('start', 3, 'daemon')
     fails(c, 1, (*INIT, '--wait', '2s'), 1, 'too old')
     eq(changed(c, 3, *INIT), True)
+    for n in (1, 2):  # a new tree has the newest feature level
+        c.wait(lambda n=n: 'protocol version' in c.reason(n) + c.reason(3), 60, lambda: c.reason(3))
+        restart(c, n)
     c.wait_primary(ALL, 60, synced=3)
     eq(changed(c, 1, *INIT), False)

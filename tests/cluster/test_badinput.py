@@ -143,4 +143,4 @@ def member(c):
 def another_version(c):
     """A member that speaks another protocol version is set aside by name."""
     nonsense(c, 'version')
-    eq('node 3 supports protocol versions 255 to 255, but the cluster uses 3: ignoring it' in log(c, 1), True)
+    eq('node 3 supports protocol versions 255 to 255, but the cluster uses 4: ignoring it' in log(c, 1), True)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from harness import eq, group_options, test
 from test_fencing import ALL, log_of, start
-from upgrades import build_release, install, released
+from upgrades import install, released, start_at_level_of
 
 OPTIONS = ['--ack-timeout=3s']
 TOKEN_MS = 1500
@@ -180,7 +180,7 @@ def only_the_same_lock_ends_a_fence_after_a_crash(c):
 
 @test(timeout=600)
 def version_0_3_0_shares_the_list_of_holders(c):
-    old = build_release(c, '0.3.0')
+    old = start_at_level_of(c, '0.3.0')
     c.wait_primary(ALL, 30, synced=3)
     with ExitStack() as stack:
         do = actor(c, stack)
@@ -200,7 +200,7 @@ def version_0_3_0_shares_the_list_of_holders(c):
 def version_0_3_0_hands_over_a_fence(c):
     """It describes each lock that a previous daemon lost as a record lock on the whole file."""
     installed = c.dir.parent / 'installed'
-    install(build_release(c, '0.3.0'), installed)
+    install(start_at_level_of(c, '0.3.0'), installed)
     c.wait_primary(ALL, 30, synced=3)
     with ExitStack() as stack:
         do = {lock: actor(c, stack) for lock in ('flock, LOCK_EX', 'lockf, LOCK_SH, 10')}

@@ -11,7 +11,7 @@ from test_acknowledge import error_of, fsync, lose
 from test_conflicts import wait_alarm
 from test_faults import Writer
 from test_nemesis import ALL, Keepers, Register, draw_seed, run_faults
-from upgrades import build_release, released
+from upgrades import released, start_at_level_of
 
 group_options(__name__, seconds=70, long=True, serial_if_long=True)
 
@@ -20,7 +20,7 @@ TOKEN_MS = 1000
 
 def mix(c):
     """From now on, node 1 starts with `local`, and node 3 as version 0.3.0."""
-    old, script = build_release(c, '0.3.0'), c.script
+    old, script = start_at_level_of(c, '0.3.0'), c.script
 
     def by_node(*argv, **options):
         node = argv[1] if argv[0] == 'start' else None

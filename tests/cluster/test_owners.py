@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cluster import Cluster
 from harness import eq, test
-from upgrades import ALL, build_release, released, restart
+from upgrades import ALL, released, restart, start_at_level_of
 
 
 def findings(c: Cluster, node: int, timeout: str = '60s') -> list[tuple[str, str]]:
@@ -97,8 +97,9 @@ def a_hung_name_service_blocks_nothing_else(c: Cluster) -> None:
 
 @test(timeout=400)
 def an_older_member_is_not_compared(c: Cluster) -> None:
+    old = start_at_level_of(c, '0.3.0')
     give(c, 'key', 70001, 0)
-    with released(c, build_release(c, '0.3.0')):
+    with released(c, old):
         restart(c, 3)
     c.wait_primary(ALL, 60, 3)
     c.wait(lambda: '0.3.0' in c.coterie(1, 'node', 'get').stdout, 20, 'its version')

@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 from harness import eq, group_options, test
 from test_fence_ends import actor, fenced
 from test_fencing import ALL, log_of
-from upgrades import build_release, released
+from upgrades import released, start_at_level_of
 
 group_options(__name__, seconds=70)
 
@@ -193,7 +193,7 @@ def sqlite_loses_no_row_when_its_shared_memory_is_lost(c):
 
 @test(timeout=240)
 def beside_nodes_of_0_4_0(c):
-    with released(c, build_release(c, '0.4.0')):
+    with released(c, start_at_level_of(c, '0.4.0')):
         for node in (1, 2):
             c.coterie(node, 'stop')
             c.boot(node)

@@ -6,7 +6,7 @@ import damage
 from damage import DB, file_of, start, start_ok, status, stop, wait_reason, wait_whole
 from harness import eq, test
 from test_heal import assert_healed, damage_key, prepare
-from upgrades import build_release
+from upgrades import start_at_level_of
 
 OPTIONS = damage.OPTIONS
 TOKEN_MS = 3000
@@ -90,7 +90,7 @@ def a_killed_repair_of_removed_files_heals(c):
 
 @test(timeout=1800)
 def a_healing_is_finished_by_the_other_version(c):
-    old = build_release(c, '0.3.0')
+    old = start_at_level_of(c, '0.3.0')
     for first, second in ((old, c.bin), (c.bin, old)):
         for step in (3, 6, 10):  # committed; the log is missing; the database is missing
             prepare(c)

@@ -36,12 +36,12 @@ def release_refuses(c, node, db, programs=None):
 
 @test(timeout=600)
 def a_new_cluster_has_the_newest_level(c):
-    assert [c.status(n)['feature_level'] for n in ALL] == [3, 3, 3]
+    assert [c.status(n)['feature_level'] for n in ALL] == [4, 4, 4]
     assert 'already' in c.coterie(1, 'cluster', 'upgrade').stdout
     assert 'coterie cluster upgrade' in c.coterie(1, 'set', 'feature_level=1', check=False).stderr
     with released(c):
         restart(c, 3, wipe=True)
-    c.wait(lambda: 'protocol version 3' in c.reason(3), 60, lambda: c.reason(3))
+    c.wait(lambda: 'protocol version 4' in c.reason(3), 60, lambda: c.reason(3))
     for command in 'backup', 'dump':
         done = c.coterie(3, command, '/run/saved', check=False)
         eq((done.returncode, 'no tree yet' in done.stderr), (4, True), done.stderr)
@@ -61,7 +61,7 @@ def a_standalone_database_is_raised_on_request(c):
             c.coterie(1, *run, 'stop')
     c.inside(1, c.bin / 'coteried', *start)
     answer = json.loads(c.coterie(1, *run, 'cluster', 'upgrade', '--json').stdout)
-    assert answer == {'previous': 1, 'feature_level': 3}
+    assert answer == {'previous': 1, 'feature_level': 4}
     assert c.inside(1, 'cat', '/run/alone/mnt/file').stdout == 'xxx'
     c.coterie(1, *run, 'stop')
     release_refuses(c, 1, db)
@@ -86,13 +86,13 @@ def a_cluster_is_upgraded_node_by_node(c):
         upgrade_is_refused(c, 'node 3 (node3) is offline')
         c.boot(3)
         c.wait_primary(ALL, 60, 3)
-    assert 'from 1 to 3' in c.coterie(2, 'cluster', 'upgrade').stdout
+    assert 'from 1 to 4' in c.coterie(2, 'cluster', 'upgrade').stdout
     c.script('powercut', 3)
     release_refuses(c, 3, DB)
     c.boot(3)
     settle(c)
     fall_behind(c, 3, 1)
-    assert [c.status(n)['feature_level'] for n in ALL] == [3, 3, 3]
+    assert [c.status(n)['feature_level'] for n in ALL] == [4, 4, 4]
 
 
 @test(timeout=240)
@@ -183,15 +183,39 @@ def level_3_waits_for_the_last_node_of_0_2_0(c):
         restart(c, node, wipe=node == 2)
         settle(c)
     c.coterie(1, 'set', 'history=off')  # as the upgrade guide says
-    with released(c, old):  # also a database that began at level 3 can go back
+    with released(c, old):  # also a database that began at a higher level can go back
         fall_behind(c, 2, 1)
     upgrade_is_refused(c, 'node 2 (node2) runs an older version', level=2)
     eq(operations_of_load(c, 'mixed'), 101)
     restart(c, 2)
     settle(c)
-    assert 'from 2 to 3' in c.coterie(2, 'cluster', 'upgrade').stdout
+    assert 'from 2 to 4' in c.coterie(2, 'cluster', 'upgrade').stdout
     eq(operations_of_load(c, 'raised'), 1)
     c.script('powercut', 3)
     release_refuses(c, 3, DB, old)
     c.boot(3)
     settle(c)
+
+
+@test(timeout=600)
+def quiet_rules_wait_for_the_last_node_of_0_5_0(c):
+    rule = 'rule', 'add', 'team', 'mode', '/team', 'file=0664', 'quiet=yes'
+    old = build_release(c, '0.5.0')
+    with released(c, old):
+        c.down()
+        c.up()
+    for node in ALL:
+        restart(c, node)
+        settle(c)
+        assert 'cluster upgrade' in c.coterie(1, *rule, check=False).stderr
+        if node < 3:
+            upgrade_is_refused(c, 'node 3 (node3) runs an older version', level=3)
+    assert 'from 3 to 4' in c.coterie(2, 'cluster', 'upgrade').stdout
+    c.coterie(1, *rule)
+    c.write(2, 'team', 'text')
+    (c.mnt(3) / 'team').chmod(0o600)
+    eq([(c.mnt(n) / 'team').stat().st_mode for n in ALL], [0o100664] * 3)
+    settle(c)
+    c.script('powercut', 3)
+    release_refuses(c, 3, DB, old)
+    c.down()

@@ -42,6 +42,19 @@ def start_released(c):
     c.write(1, 'conf', 'old')
 
 
+def start_at_level_of(c, version):
+    """A new cluster of today's programs and databases, with a feature level that the release knows.
+    Returns the programs of the release."""
+    old = build_release(c, version)
+    with released(c, old):
+        c.down()
+        c.up()
+    for node in ALL:
+        restart(c, node, wipe=True)
+        settle(c)
+    return old
+
+
 def settle(c):
     nodes = range(1, c.count + 1)
     c.wait_primary(nodes, 60, c.count)

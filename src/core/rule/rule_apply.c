@@ -98,59 +98,72 @@ errint_t rule_on_rename(struct apply *a, const struct entry *source, const struc
 /* --- edits of one inode */
 
 /* Asking for the place's file mode always succeeds, as programs that set one mode on everything
- * they make expect. */
+ * they make expect. Refusals go by the request as it was made, so that the order of a file's names
+ * does not matter. */
 static errint_t check_setattr(const struct rule_place *p, const struct op *op, uint32_t type,
-                              uint32_t *mask) {
+                              struct rule_edit *edit) {
+        const uint32_t mask = op->setattr.mask;
         struct rule_attrs asked = {type | (op->setattr.mode & 07777), op->setattr.uid,
                                    op->setattr.gid};
         struct rule_attrs forced = place_force(p, asked);
+        const uint32_t denied = (forced.uid != asked.uid ? mask & SETATTR_UID : 0) |
+                                (forced.gid != asked.gid ? mask & SETATTR_GID : 0);
 
-        if ((*mask & SETATTR_UID && forced.uid != asked.uid) ||
-            (*mask & SETATTR_GID && forced.gid != asked.gid))
-                return -EPERM;
-        if (!(op->setattr.mask & SETATTR_MODE) || forced.mode == asked.mode)
+        if (p->quiet) {
+                edit->mask &= ~denied;
+                edit->mode =
+                        place_force(p, (struct rule_attrs){.mode = type | (edit->mode & 07777)})
+                                .mode &
+                        07777;
                 return 0;
-        *mask &= ~(uint32_t)SETATTR_MODE;
+        }
+        if (denied)
+                return -EPERM;
+        if (!(mask & SETATTR_MODE) || forced.mode == asked.mode)
+                return 0;
+        edit->mask &= ~(uint32_t)SETATTR_MODE;
         return (asked.mode & 07777) == p->forced.file ? 0 : -EPERM;
 }
 
-static errint_t check_setxattr(const struct rule_place *p, const struct op *op, uint32_t mode) {
+/* An ACL also sets the mode, so it can be ignored only where all of the mode is forced. */
+static errint_t check_setxattr(const struct rule_place *p, const struct op *op, uint32_t mode,
+                               struct rule_edit *edit) {
         bool as_acl = xattr_class(op->setxattr.name) == XATTRS_ACL || op->setxattr.set_mode ||
                       op->setxattr.kill_sgid;
 
+        if (as_acl && p->quiet && (S_ISDIR(mode) ? p->forced.dir : p->forced.file) != RULE_UNSET) {
+                edit->ignored = true;
+                return 0;
+        }
         return p->plain || (as_acl && place_forbids_acls(p, mode)) ? -EOPNOTSUPP : 0;
 }
 
 static errint_t check_edit(const struct rule_place *p, const struct op *op, const struct inode *in,
-                           uint32_t *mask) {
-        return op->kind == OP_SETXATTR ? check_setxattr(p, op, in->mode)
-                                       : check_setattr(p, op, in->mode & S_IFMT, mask);
+                           struct rule_edit *edit) {
+        return op->kind == OP_SETXATTR ? check_setxattr(p, op, in->mode, edit)
+                                       : check_setattr(p, op, in->mode & S_IFMT, edit);
 }
 
-static errint_t check_edit_by_all_names(const struct apply *a, const struct inode *in,
-                                        uint32_t *mask) {
+static struct rule_edit edit_of(const struct op *op) {
+        return op->kind == OP_SETATTR
+                       ? (struct rule_edit){.mask = op->setattr.mask, .mode = op->setattr.mode}
+                       : (struct rule_edit){0};
+}
+
+errint_t rule_on_edit(const struct apply *a, const struct inode *in, struct rule_edit *edit) {
         const struct entry *e = in->names;
         errint_t r = 0;
 
-        if (!a->t->rules || inode_is_orphan(in))
+        *edit = edit_of(a->op);
+        if (!a->t->rules || inode_is_orphan(in) ||
+            (a->op->kind == OP_SETATTR &&
+             !(edit->mask & (SETATTR_MODE | SETATTR_UID | SETATTR_GID))))
                 return 0;
         do {
                 struct rule_place p = place_of(a->t->rules, e);
-                r = check_edit(&p, a->op, in, mask);
+                r = check_edit(&p, a->op, in, edit);
         } while (r == 0 && e && (e = e->next));
         return r;
-}
-
-errint_t rule_on_setattr(const struct apply *a, const struct inode *in, uint32_t *mask) {
-        return *mask & (SETATTR_MODE | SETATTR_UID | SETATTR_GID)
-                       ? check_edit_by_all_names(a, in, mask)
-                       : 0;
-}
-
-errint_t rule_on_setxattr(const struct apply *a, const struct inode *in) {
-        uint32_t unused = 0;
-
-        return check_edit_by_all_names(a, in, &unused);
 }
 
 /* --- files that have a name on one node only */
@@ -196,7 +209,7 @@ bool rule_fits_orphan(const struct tree *t, uint64_t ino, uint64_t dir, struct o
 }
 
 errint_t rule_edit_orphan(const struct tree *t, struct op *op, uint64_t dir, struct op_name name) {
-        uint32_t unused = 0;
+        struct rule_edit edit = edit_of(op);
         struct rule_place p;
 
         if (op->kind != OP_SETATTR && op->kind != OP_SETXATTR)
@@ -204,7 +217,17 @@ errint_t rule_edit_orphan(const struct tree *t, struct op *op, uint64_t dir, str
         const struct inode *in = inode_find_any(t, op_target(op, 0).ino);
         if (!in || !find_place(t, dir, name, &p))
                 return 0;
-        return check_edit(&p, op, in, op->kind == OP_SETATTR ? &op->setattr.mask : &unused);
+        errint_t r = check_edit(&p, op, in, &edit);
+        if (edit.ignored) /* it becomes an edit that sets nothing */
+                *op = (struct op){.kind = OP_SETATTR,
+                                  .caller = op->caller,
+                                  .time = op->time,
+                                  .setattr.ino = in->ino};
+        if (op->kind == OP_SETATTR) {
+                op->setattr.mask = edit.mask;
+                op->setattr.mode = edit.mode;
+        }
+        return r;
 }
 
 /* --- transactions */

@@ -23,9 +23,13 @@ errint_t rule_on_link(struct apply *a, const struct inode *in, const struct inod
 /* The last check of a rename: if it passes, what moves already has its new owner and mode. */
 errint_t rule_on_rename(struct apply *a, const struct entry *source, const struct inode *to,
                         const struct entry *target);
-/* -EPERM. Takes SETATTR_MODE out of *mask where the request is accepted without effect. */
-errint_t rule_on_setattr(const struct apply *a, const struct inode *in, uint32_t *mask);
-errint_t rule_on_setxattr(const struct apply *a, const struct inode *in); /* -EOPNOTSUPP */
+/* What the rules leave of a request that they accept. */
+struct rule_edit {
+        uint32_t mask, mode; /* OP_SETATTR: to use instead of the operation's */
+        bool ignored;        /* OP_SETXATTR: it succeeds without effect */
+};
+/* For those two kinds; always fills *edit. -EPERM, -EOPNOTSUPP. */
+errint_t rule_on_edit(const struct apply *a, const struct inode *in, struct rule_edit *edit);
 
 /* Adjusts the wanted state of a TXN_PUT: forces owner and mode, and keeps the path's reserved
  * attributes whatever the entry says. -EPERM, -EOPNOTSUPP, -EACCES, -ENOMEM. */

@@ -4,6 +4,8 @@
  *   line = [ KIND ( PATTERN | KEY=VALUE )... ] [ #comment ]      words are separated by blanks */
 #include "rule_set.h"
 
+#include "core/feature.h"
+
 #include <stdio.h>
 
 #define AFTER_MAX_MS (UINT64_C(1000) * 86400 * 365)
@@ -98,6 +100,13 @@ static const char *set_number(uint32_t *field, struct op_name value, unsigned ba
         return NULL;
 }
 
+static const char *set_quiet(struct rule_line *l, struct op_name value) {
+        if (l->quiet != QUIET_UNSET)
+                return "the key is given twice";
+        l->quiet = word_is(value, "yes") ? QUIET_YES : QUIET_NO;
+        return word_is(value, "yes") || word_is(value, "no") ? NULL : "valid: yes or no";
+}
+
 static const char *set_mode_key(struct rule_line *l, struct op_name key, struct op_name value) {
         static const char id[] = "valid: a numeric id", mode[] = "valid: an octal mode up to 0777";
 
@@ -112,7 +121,9 @@ static const char *set_mode_key(struct rule_line *l, struct op_name key, struct 
         if (word_is(key, "dir"))
                 return set_number(&l->forced.dir, value, 8, 03777,
                                   "valid: an octal mode up to 3777");
-        return "unknown key; mode takes owner, group, file, dir and add";
+        if (word_is(key, "quiet"))
+                return set_quiet(l, value);
+        return "unknown key; mode takes owner, group, file, dir, add and quiet";
 }
 
 static const char *set_after(struct rule_line *l, struct op_name value) {
@@ -263,6 +274,17 @@ errint_t rule_text_check(const char *text, size_t len, char ret_fault[RULE_FAULT
         if (p.error < 0)
                 memcpy(ret_fault, p.fault, RULE_FAULT_MAX);
         return p.error < 0 ? -EINVAL : 0;
+}
+
+unsigned rule_text_level(const char *text, size_t len) {
+        cleanup_free struct rule_set *set = NEW(struct rule_set);
+        struct parser p = {.set = set};
+
+        parse_rule(&p, (struct op_name){0}, text, len);
+        for (unsigned i = 0; i < set->n_lines; i++)
+                if (set->lines[i].quiet != QUIET_UNSET)
+                        return FEATURE_LEVEL_QUIET;
+        return FEATURE_LEVEL_RULES;
 }
 
 static void parse_stored(void *ctx, struct op_name name, const char *text, size_t len) {

@@ -22,6 +22,8 @@ static void take_line(struct rule_place *p, const struct rule_set *set, unsigned
                 p->forced.file = forced_or(l->forced.file, p->forced.file);
                 p->forced.dir = forced_or(l->forced.dir, p->forced.dir);
                 p->add |= l->add;
+                if (l->quiet != QUIET_UNSET)
+                        p->quiet = l->quiet == QUIET_YES;
                 break;
         case RULE_PLAIN:
                 p->plain = true;
@@ -49,8 +51,10 @@ struct rule_place place_root(const struct rule_set *set) {
 
 struct rule_place place_step(const struct rule_set *set, const struct rule_place *parent,
                              struct op_name name) {
-        struct rule_place p = {
-                .depth = parent->depth + 1, .forced = parent->forced, .plain = parent->plain};
+        struct rule_place p = {.depth = parent->depth + 1,
+                               .forced = parent->forced,
+                               .quiet = parent->quiet,
+                               .plain = parent->plain};
 
         for (unsigned i = 0; i < set->n_patterns; i++) {
                 const struct rule_pattern *pattern = &set->patterns[i];

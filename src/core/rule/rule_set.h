@@ -9,6 +9,8 @@
 
 enum rule_kind { RULE_MODE, RULE_PLAIN, RULE_UNIQUE, RULE_LOCK };
 
+enum rule_quiet { QUIET_UNSET, QUIET_NO, QUIET_YES };
+
 struct rule_forced {
         uint32_t uid, gid, file, dir;
 };
@@ -17,6 +19,7 @@ struct rule_line {
         enum rule_kind kind;
         struct rule_forced forced; /* mode */
         uint32_t add;              /* mode */
+        enum rule_quiet quiet;     /* mode */
         uint32_t type;             /* unique: S_IFREG, S_IFDIR, or 0 for any */
         uint64_t after_ms;         /* lock */
 };
@@ -70,6 +73,7 @@ struct rule_place {
         struct rule_bits unique; /* lines under which the last name must be unique */
         struct rule_forced forced;
         uint32_t add;
+        bool quiet; /* a request to change a forced value succeeds, and the value stays */
         bool plain;
         uint64_t lock_after_ms; /* not 0: a directory here is a lock */
 };

@@ -29,14 +29,15 @@ static errint_t chmod_acl(struct apply *a, const struct inode *in, uint32_t mode
 
 errint_t apply_setattr(struct apply *a, struct inode *in) {
         const struct op *op = a->op;
-        uint32_t mask = op->setattr.mask;
+        struct rule_edit edit;
+        errint_t r = rule_on_edit(a, in, &edit);
+        uint32_t mask = edit.mask;
         bool given = mask & SETATTR_UID && op->setattr.uid != in->uid;
         cleanup_free struct xattrs *acl = NULL;
-        errint_t r = rule_on_setattr(a, in, &mask);
         if (r == 0 && given && !inode_is_orphan(in))
                 r = apply_quota(a, op->setattr.uid, inode_owned(in), 1);
         if (r == 0 && mask & SETATTR_MODE)
-                r = chmod_acl(a, in, op->setattr.mode, &acl);
+                r = chmod_acl(a, in, edit.mode, &acl);
         if (r == 0)
                 r = lock_on_setattr(a, in, &acl);
         if (r < 0)
@@ -44,7 +45,7 @@ errint_t apply_setattr(struct apply *a, struct inode *in) {
         struct touched was = apply_touch(in);
         uint16_t old_mode = in->mode;
         if (mask & SETATTR_MODE)
-                in->mode = (uint16_t)((in->mode & S_IFMT) | (op->setattr.mode & 07777));
+                in->mode = (uint16_t)((in->mode & S_IFMT) | (edit.mode & 07777));
         if (given)
                 inode_set_uid(a->t, in, op->setattr.uid);
         if (mask & SETATTR_GID)
@@ -79,9 +80,11 @@ errint_t apply_setxattr(struct apply *a, struct inode *in) {
         const struct op *op = a->op;
         if (xattr_is_reserved(op->setxattr.name.text, op->setxattr.name.len))
                 return rule_apply(a, in);
-        errint_t r = rule_on_setxattr(a, in);
-        if (r == 0)
-                r = setxattr_check(a, in);
+        struct rule_edit edit;
+        errint_t r = rule_on_edit(a, in, &edit);
+        if (r < 0 || edit.ignored)
+                return r;
+        r = setxattr_check(a, in);
         if (r < 0)
                 return r;
         cleanup_free struct xattrs *x = NULL;

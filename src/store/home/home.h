@@ -8,7 +8,8 @@
 #include "content/content.h"
 
 #define HOME_APPLICATION_ID 0x436f5465 /* "CoTe" */
-#define HOME_SCHEMA_OF(feature_level) ((feature_level) + 1u)
+/* A new number must differ from all earlier ones in two bits, or older versions take it for damage (store_salvage.c). */
+#define HOME_SCHEMA_OF(feature_level) ((feature_level) < 4u ? (feature_level) + 1u : (1u << (feature_level)) / 2u)
 #define HOME_SCHEMA HOME_SCHEMA_OF(FEATURE_LEVEL_FIRST) /* what older databases are migrated to */
 #define HOME_SCHEMA_MAX HOME_SCHEMA_OF(FEATURE_LEVEL_NEWEST)
 #define HOME_PAGE_SIZE 2048u /* docs/internals/decisions/0001-home-journal-and-page-size.md */

@@ -294,12 +294,12 @@ START_TEST(other_versions_are_told_apart) {
         const uint8_t *p;
         size_t n;
         h.type = WIRE_STATE;
-        h.version = h.lowest = 4;
-        h.highest = 5;
+        h.version = h.lowest = WIRE_VERSION_MAX + 1;
+        h.highest = WIRE_VERSION_MAX + 2;
         wire_header_encode(&h, NULL, 0, NULL, 0, bytes);
         ck_assert_int_eq(wire_decode(bytes, sizeof(bytes), &back, &p, &n), -EPROTONOSUPPORT);
-        ck_assert_uint_eq(back.lowest, 4);
-        ck_assert_uint_eq(back.highest, 5);
+        ck_assert_uint_eq(back.lowest, WIRE_VERSION_MAX + 1);
+        ck_assert_uint_eq(back.highest, WIRE_VERSION_MAX + 2);
         h = header;
         h.type = WIRE_TYPE_COUNT; /* a message that a later version has added */
         wire_header_encode(&h, NULL, 0, NULL, 0, bytes);

@@ -30,7 +30,7 @@ static void refused_untouched(uint64_t at, uint32_t v, errint_t error, const cha
         bed_end(&b);
 }
 START_TEST(newer_schema) {
-        refused_untouched(60, HOME_SCHEMA_MAX + 1, -ENOTSUP, "schema 5");
+        refused_untouched(60, HOME_SCHEMA_MAX + 1, -ENOTSUP, "schema 9");
 }
 END_TEST
 START_TEST(other_application) {
@@ -258,7 +258,7 @@ static void copy(const char *from_dir, const char *to_dir, const char *name) {
 /* A database of each version opens, and is what it was. */
 START_TEST(golden) {
         static const char *const all[] = {"v1-clean", "v1-log", "v2-clean", "v2-log", "v3-clean", "v3-log", "v3-packed-clean", "v3-packed-log",
-                                          "v4-clean", "v4-log"};
+                                          "v4-clean", "v4-log", "v8-clean", "v8-log"};
         for (size_t i = 0; i < ARRAY_LEN(all); i++) {
                 char dir[64], from[300], path[80], want[HASH128_TEXT + 1] = "", is[HASH128_TEXT];
                 uint64_t epoch = 0, seq = 0;
@@ -285,7 +285,7 @@ START_TEST(golden) {
                         ck_assert_uint_eq(r.loaded.promised, 2);
                         ck_assert_uint_eq(r.loaded.adopted, 2);
                         ck_assert_mem_eq(r.loaded.cluster_id, "golden cluster!", CLUSTER_ID_SIZE);
-                        ck_assert_uint_eq(state_feature_level(&r.state), 1 + i / 4);
+                        ck_assert_uint_eq(state_feature_level(&r.state), i < 10 ? 1 + i / 4 : 4);
                         ck_assert((r.state.lineage.base_seq == 0) == (i >= 4));
                         ck_assert(r.loaded.unclean == (i % 2 == 1));
                         ck_assert(i % 2 == 0 || r.loaded.replayed > 30);

@@ -1,20 +1,21 @@
 /* feature.h: feature levels. The level of a tree says which operations and settings may appear in
  * its history. It is the replicated setting `feature_level`, and only ever rises.
  *
- * Level N needs protocol version N and database schema N + 1, which is how a program that does not
+ * Level N needs protocol version N and a schema of its own, which is how a program that does not
  * know the level is kept away from the cluster and from the database. Pure. */
 #pragma once
 
 #include "base/base.h"
 
 #define FEATURE_LEVEL_FIRST   1u
-#define FEATURE_LEVEL_NEWEST  3u
+#define FEATURE_LEVEL_NEWEST  4u
 #define FEATURE_LEVEL_TEMP    2u /* temporary names */
 #define FEATURE_LEVEL_HISTORY 2u
 #define FEATURE_LEVEL_RULES   2u /* path rules */
 #define FEATURE_LEVEL_TXN     2u /* transactions */
 #define FEATURE_LEVEL_VICTIM  2u /* op.victim */
 #define FEATURE_LEVEL_ATIME   3u /* TXN_SET_ATIME */
+#define FEATURE_LEVEL_QUIET   4u /* the key `quiet` of mode rules */
 #define FEATURE_LEVEL_NAME    "feature_level"
 
 struct op;

@@ -33,6 +33,8 @@ enum {
 bool rule_name_valid(const char *name, size_t len);
 /* 0, or -EINVAL with the cause in ret_fault. */
 errint_t rule_text_check(const char *text, size_t len, char ret_fault[RULE_FAULT_MAX]);
+/* The feature level that a tree needs for a rule with this text. */
+unsigned rule_text_level(const char *text, size_t len);
 /* The operation that adds a rule, or with len 0 removes it; it points into buffer and text. The
  * name must be valid. Apply answers -EINVAL (the text), -EEXIST, -ENODATA (no such rule), -E2BIG
  * (the limits above) or -EUCLEAN (the tree would violate the resulting rules). */
