@@ -8,7 +8,7 @@ PAGES = ('install.md', 'cluster.md', 'upgrade.md', 'settings.md', 'recover.md', 
 BLOCK = re.compile(r'^ *```(\w*)\n(.*?)^ *```$', re.M | re.S)
 NOT_COMMANDS = {'text', 'ini', 'console'}  # cli.tutorial runs the last
 DEVICE = {'Add a quorum device': 2, 'Remove the quorum device': 1}  # package.device runs them
-CLAIMS = dict(DEVICE)  # heading: how many blocks of commands the tests expect there
+CLAIMS = {}  # heading: how many blocks of commands the tests expect there
 
 
 class Section:

@@ -82,7 +82,7 @@ class Runner:
 
     def every_block_has_run(self):
         left = {heading: section.left for heading, section in self.sections.items()
-                if section.left and heading not in procedures_setup.ELSEWHERE | manual.DEVICE}
+                if section.left and heading not in procedures_setup.ELSEWHERE}
         assert not left, left
 
 

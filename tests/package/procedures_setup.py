@@ -3,14 +3,14 @@ import re
 import textwrap
 
 from hosts import TREE
-from manual import CLAIMS, follows
+from manual import CLAIMS, DEVICE, follows
 from network import CONF, SETTINGS
 from roots import test
 
 KEY = '/etc/corosync/authkey'
 DB = '/var/lib/coterie/tree.db'
-# These build and install, which package.build and package.install do.
-ELSEWHERE = {'As Debian packages': 1, 'From the build directory': 1}
+# The first two build and install, which package.build and package.install do.
+ELSEWHERE = {'As Debian packages': 1, 'From the build directory': 1} | DEVICE
 CLAIMS.update(ELSEWHERE)
 
 

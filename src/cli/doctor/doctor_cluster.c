@@ -131,7 +131,8 @@ void check_quorum(struct doctor *d) {
         g_autofree char *without_device = overview_without_device(d->status);
         if (without_device) {
                 g_autofree char *remedy = g_strdup_printf(DEVICE_REMEDY, without_device);
-                found(d, LEVEL_ADVICE, "quorum", remedy, DEVICE_FINDING, without_device);
+                found(d, LEVEL_ADVICE, "quorum", remedy, DEVICE_FINDING ": %" PRIu64 " of %" PRIu64 " votes present here", without_device,
+                      cli_number(c, "votes"), expected);
         }
         if (!cli_flag(c, "quorate"))
                 found(d, LEVEL_FAULT, "quorum", "bring the other nodes back online", "%" PRIu64 " of %s, %" PRIu64 " needed",
@@ -139,7 +140,7 @@ void check_quorum(struct doctor *d) {
         else if (cli_number(c, "votes") < expected && (!without_device || json_array_size(json_object_get(d->status, "offline")) > 0))
                 found(d, LEVEL_ADVICE, "quorum", "`coterie members` lists the nodes that are offline", "%" PRIu64 " of %s present",
                       cli_number(c, "votes"), counted(expected, "vote", "votes").text);
-        else if (!without_device)
+        else if (cli_number(c, "votes") >= expected)
                 found(d, LEVEL_OK, "quorum", "", "all votes present (%" PRIu64 ")", expected);
         if (quorum_is_forced(d->status)) { /* a reload would end it */
                 found(d, LEVEL_ADVICE, "quorum", "bring the missing nodes back, replace them with `coterie cluster add`, or `coterie cluster remove` them",
