@@ -140,11 +140,11 @@ static void set_target(struct archive_entry *entry, struct blob *content) {
         archive_entry_set_symlink(entry, target);
 }
 
-/* Older versions of libarchive cut the name of a sparse member to fit ustar's name and prefix fields. */
+/* libarchive (3.6.2, 3.7.4) cuts the name of a sparse member to fit ustar's name and prefix fields. */
 static bool may_be_sparse(const struct writer *w) {
         const char *name = strrchr(w->path, '/') + 1;
 
-        return archive_version_number() >= 3007004 || (strlen(name) <= 95 && name - w->path <= 150);
+        return strlen(name) <= 95 && name - w->path <= 150;
 }
 
 static void fill(struct writer *w, struct archive_entry *entry, const struct tree_inode_state *s) {
