@@ -12,6 +12,7 @@ import platform
 import re
 import shutil
 import signal
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -67,6 +68,8 @@ class Bench:
             found.append(Coterie(report.LEVEL_FILE, o.bin, [*o.daemon_option, '--sync-level=file']))
         if o.baseline:
             found.append(Coterie(report.BASELINE, o.baseline))
+        if o.baseline and nodes > 1:
+            found.append(Coterie(report.BASELINE_LOCAL, o.baseline, [LOCAL]))
         if o.pmxcfs:
             found.append(Pmxcfs(report.PMXCFS, o.pmxcfs))
         if nodes > 1 and self.chosen(rows.FLOORS):
@@ -94,7 +97,7 @@ class Bench:
 
     def client(self, pid: int, program: str, row: Row, *argv: str,
                fds: Sequence[int] = ()) -> subprocess.Popen[bytes]:
-        seconds = self.options.seconds * (1 if row.writes else 0.4)
+        seconds = self.options.seconds * (3 if row == rows.ISOLATED else 1 if row.writes else 0.4)
         return subprocess.Popen([*enter(pid), self.work / program, str(seconds), row.operation,
                                  str(row.size), *argv],
                                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=fds)
@@ -144,7 +147,10 @@ class Bench:
     def measure_row(self, contender: Contender, row: Row, result: Result) -> None:
         pids = contender.pids() if row in rows.COSTS else []
         with self.clients(contender, row) as clients:
+            known = len(result.samples_us)
             self.measure(clients, pids, result)
+        if row == rows.ISOLATED:  # its pauses do not count
+            result.rates[-1] = 1e6 / statistics.median(result.samples_us[known:])
 
     def measure_corosync(self, row: Row, result: Result) -> None:
         with ExitStack() as stack:

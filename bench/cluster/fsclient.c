@@ -106,6 +106,12 @@ static bool step_mkdir(void) {
         return mkdir(path, 0750) == 0 && rmdir(path) == 0;
 }
 
+/* Long enough for a node to doubt that it is up to date. */
+static void prepare_isolated(void) {
+        (void)usleep(150000); /* no signal is handled */
+        prepare_write();
+}
+
 static const struct {
         const char *name;
         struct timed_load load;
@@ -115,13 +121,14 @@ static const struct {
         {"list", {NULL, step_list}},
         {"replace", {prepare_write, step_replace}},
         {"overwrite", {prepare_write, step_overwrite}},
+        {"isolated", {prepare_isolated, step_overwrite}},
         {"fsync", {prepare_write, step_fsync}},
         {"mkdir", {NULL, step_mkdir}},
 };
 
 static int usage(void) {
-        (void)fputs("usage: fsclient SECONDS stat|read|list|replace|overwrite|fsync|mkdir SIZE "
-                    "PATH [COPY...]\nSIZE is at most 1048576.\n",
+        (void)fputs("usage: fsclient SECONDS stat|read|list|replace|overwrite|isolated|fsync|"
+                    "mkdir SIZE PATH [COPY...]\nSIZE is at most 1048576.\n",
                     stderr);
         return 2;
 }

@@ -11,10 +11,11 @@ from rows import Phase, Result, Row, Traffic
 COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
     'coterie', 'temp_names', 'baseline', 'pmxcfs', 'etcd', 'corosync')
 FLOOR, TEMP_FLOOR, LEVEL_FILE, MINUTE = 'floor', 'temp_floor', 'level_file', 'minute'
-LOCAL, LOCAL_TEMP = 'local', 'local_temp'
+LOCAL, LOCAL_TEMP, BASELINE_LOCAL = 'local', 'local_temp', 'baseline_local'
 TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
 PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
-HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.FSYNC, rows.FSYNC_8K)
+HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC,
+             rows.FSYNC_8K)
 ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT, rows.FSYNC_8K: rows.PUT_8K}
 ZFS_HEADLINE = '1 KiB every 6 s'  # a row of tests/kernels/zfs_bytes.py
 FEW_SAMPLES = 200
@@ -108,6 +109,8 @@ def baseline_table(phases: Sequence[Phase]) -> str:
             pair = phase.results.get((row, COTERIE)), phase.results.get((row, BASELINE))
             cells[title] = ratio(*pair)
             cells[f'{title}, round by round'] = paired_ratio(*pair)
+        cells['with `local`'] = ratio(*(phases[-1].results.get((row, name))
+                                        for name in (LOCAL, BASELINE_LOCAL)))
         return cells
     return table(map(line, rows.CLUSTER))
 

@@ -28,6 +28,7 @@ REPLACE = Row('replace 1 KiB', 'replace', 'small/file')
 REPLACE_MEDIUM = Row('replace 128 KiB', 'replace', 'medium/file', 128 * KIB)
 REPLACE_LARGE = Row('replace 1 MiB', 'replace', 'large/file', 1024 * KIB)
 OVERWRITE = Row('overwrite 1 KiB', 'overwrite', 'overwrite/file')
+ISOLATED = Row('overwrite 1 KiB after a pause', 'isolated', 'isolated/file')
 MKDIR = Row('mkdir, rmdir', 'mkdir', 'priv/lock/bench')
 CROWD = Row('replace 1 KiB, 8 clients, 1 directory', 'replace', 'crowd/file{n}', clients=8)
 SPREAD = Row('replace 1 KiB, 8 clients, 8 directories', 'replace', 'spread{n}/file', clients=8)
@@ -42,7 +43,7 @@ def cached(row: Row) -> Row:
 
 ALONE = (READ, Row('stat', 'stat', 'files'), Row('list 1,000 names', 'list', 'names'), REPLACE,
          REPLACE_MEDIUM, REPLACE_LARGE, OVERWRITE, MKDIR, CROWD, SPREAD)
-CLUSTER = (*ALONE, SHARED,
+CLUSTER = (*ALONE, ISOLATED, SHARED,
            Row('replace 1 KiB, 3 nodes, 3 directories', 'replace', 'apart{n}/file', nodes=3),
            Row('replace 1 KiB, 3 nodes, 1 file', 'replace', 'same/file', nodes=3),
            *map(cached, (REPLACE, OVERWRITE, CROWD, SPREAD, SHARED)), FSYNC, FSYNC_8K)

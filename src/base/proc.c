@@ -37,13 +37,13 @@ static uint64_t number(const char *status, const char *key, int base) {
         return strtoull(field(status, key), NULL, base);
 }
 
-static uint32_t *parse_groups(const char *line, size_t *ret_n) {
-        uint32_t *groups = xcalloc(strcspn(line, "\n") + 1, sizeof(*groups));
+static uint32_t *parse_ids(const char *line, size_t *ret_n) {
+        uint32_t *ids = xcalloc(strcspn(line, "\n") + 1, sizeof(*ids));
 
         *ret_n = 0;
-        for (char *end = NULL; *line >= '0' && *line <= '9'; line = end + strspn(end, " "))
-                groups[(*ret_n)++] = (uint32_t)strtoul(line, &end, 10);
-        return groups;
+        for (char *end = NULL; *line >= '0' && *line <= '9'; line = end + strspn(end, " \t"))
+                ids[(*ret_n)++] = (uint32_t)strtoul(line, &end, 10);
+        return ids;
 }
 
 errint_t proc_status_groups(pid_t pid, struct proc_status *ret, uint32_t **ret_groups,
@@ -66,13 +66,45 @@ errint_t proc_status_groups(pid_t pid, struct proc_status *ret, uint32_t **ret_g
         ret->memory_bytes =
                 1024 * (number(text, "\nRssAnon:", 10) + number(text, "\nRssShmem:", 10) +
                         number(text, "\nVmSwap:", 10));
+        size_t n_uids = 0;
+        cleanup_free uint32_t *uids = parse_ids(field(text, "\nUid:\t"), &n_uids);
+        ret->fs_uid = uids[n_uids > 0 ? n_uids - 1 : 0];
         if (ret_groups)
-                *ret_groups = parse_groups(field(text, "\nGroups:\t"), ret_n);
+                *ret_groups = parse_ids(field(text, "\nGroups:\t"), ret_n);
         return 0;
 }
 
 errint_t proc_status(pid_t pid, struct proc_status *ret) {
         return proc_status_groups(pid, ret, NULL, NULL);
+}
+
+static char *read_map(pid_t pid, const char *file) {
+        cleanup_fd int fd = open_file(pid, file);
+        char *text = NULL;
+
+        return fd < 0 || io_read_fd(fd, STATUS_MAX, &text, NULL) < 0 ? NULL : text;
+}
+
+/* The second column has the reader's ids, unless the namespace is the reader's own. */
+static bool maps_id(pid_t pid, const char *file, uint32_t id) {
+        cleanup_free char *map = read_map(pid, file);
+
+        for (const char *line = map; line && *line; line = field(line, "\n")) {
+                size_t n = 0;
+                cleanup_free uint32_t *range = parse_ids(line + strspn(line, " "), &n);
+                if (n == 3 && id >= range[1] && id - range[1] < range[2])
+                        return true;
+        }
+        cleanup_free char *own = read_map(getpid(), file);
+        return !map || !own || strcmp(map, own) == 0;
+}
+
+bool proc_maps_uid(pid_t pid, uid_t uid) {
+        return maps_id(pid, "uid_map", uid);
+}
+
+bool proc_maps_gid(pid_t pid, gid_t gid) {
+        return maps_id(pid, "gid_map", gid);
 }
 
 struct proc_status proc_peek(pid_t pid) {

@@ -13,6 +13,8 @@ static const struct setting_info *setting_of(const struct op *op) {
 
 unsigned feature_level_needed(const struct op *op) {
         const struct setting_info *info = setting_of(op);
+        if (op->as_owner)
+                return FEATURE_LEVEL_OWNER;
         if ((op->kind == OP_ADOPT && op->adopt.how != ADOPT_TMPFILE) ||
             (op->kind == OP_RESERVE_INO && op->reserve_ino.extra > 0))
                 return FEATURE_LEVEL_TEMP;

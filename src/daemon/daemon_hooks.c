@@ -38,7 +38,11 @@ static void hook_stable_told(void *ctx) {
         feed_wake(((struct daemon *)ctx)->feed);
 }
 static void hook_conflict(void *ctx, const struct engine_conflict *lost) {
-        conflicts_add(((struct daemon *)ctx)->conflicts, lost);
+        struct daemon *d = ctx;
+        struct engine_conflict with_paths = *lost;
+
+        with_paths.fs = d->fs;
+        conflicts_add(d->conflicts, &with_paths);
 }
 static void hook_keep_conflicts(void *ctx) {
         conflicts_write(((struct daemon *)ctx)->conflicts);

@@ -130,6 +130,8 @@ void conflicts_add(struct conflicts *c, const struct engine_conflict *lost) {
         bool wanted = op_kind_has(op.kind, OP_KEPT_IF_LOST);
         if (wanted && lost->old)
                 conflict_paths(lost->old->tree, &op, &path, &new_path);
+        if (lost->fs && op_kind_has(op.kind, OP_EDITS_INODE))
+                fs_stale_path(lost->fs, op_target(&op, 0).ino, &path);
         free(scratch);
         if (!wanted)
                 return;

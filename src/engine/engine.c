@@ -259,13 +259,14 @@ static void step_operation(struct engine *e, struct request *q, const struct op 
 static errint_t reserve_for(struct engine *e, struct request *q, const struct op *op, uint64_t bytes);
 
 static void step_request(struct engine *e, struct request *q) {
-        if (q->kind == REQUEST_BARRIER) {
+        if (q->kind != REQUEST_OPERATION) {
                 if (refuse_early(e, q))
                         return;
                 struct repl_event ev = {
-                        .kind = REPL_REQUEST, .now_ms = step_now_ms(e), .request = {.kind = REQUEST_BARRIER, .token = q->token}};
+                        .kind = REPL_REQUEST, .now_ms = step_now_ms(e), .request = {.kind = q->kind, .token = q->token}};
                 ev.request.upto = q->upto;
                 ev.request.ordered = q->ordered;
+                ev.request.is_member = q->is_member;
                 if (q->from_backend && e->hooks.barrier_placed)
                         e->hooks.barrier_placed(e->hooks.ctx, q->ctx, e->shared->pos);
                 request_table_add(e->requests, q);
@@ -577,7 +578,8 @@ static void post_barrier(struct engine *e, struct request *q) {
                 disk_watch_refuse(e->watch, ev);
                 return;
         }
-        engine_check_files(e);
+        if (q->kind == REQUEST_BARRIER)
+                engine_check_files(e);
         if (e->watch && become_runner_if_idle(e)) {
                 run_event(e, ev);
                 run_after_request(e);
@@ -661,6 +663,16 @@ static void backend_barrier(void *ctx, struct position upto, bool ordered, void 
         q->ordered = ordered;
         post_barrier(ctx, q);
 }
+static void backend_echo(void *ctx, bool is_member, void (*done)(void *, const struct op_result *), void *done_ctx) {
+        struct request *q = request_new(ctx, REQUEST_ECHO, done, done_ctx);
+        errint_t error = reserve(ctx, 0, true); /* the machine stands still on a full disk */
+
+        q->is_member = is_member;
+        if (error < 0)
+                engine_finish(ctx, q, &(struct op_result){.error = error});
+        else
+                post_barrier(ctx, q);
+}
 static void backend_withdraw(void *ctx, uint64_t token) {
         engine_withdraw(ctx, token);
 }
@@ -707,6 +719,8 @@ struct fs_backend engine_backend(struct engine *e) {
         return (struct fs_backend){
                 .submit = backend_submit,
                 .barrier = backend_barrier,
+                .echo = backend_echo,
+                .keep_lost = engine_keep_lost,
                 .withdraw = backend_withdraw,
                 .reserve = backend_reserve,
                 .release = backend_release,

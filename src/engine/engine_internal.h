@@ -33,7 +33,7 @@ struct request {
         uint64_t reserved; /* bytes of the store */
         struct fence *fence;
         unsigned flags;
-        bool ordered;         /* see repl_event.request */
+        bool ordered, is_member; /* see repl_event.request */
         struct position upto; /* likewise */
         /* The operation, copied, where another thread will step it: head as encoded with an empty origin. */
         uint8_t *head;
@@ -268,6 +268,7 @@ void engine_replace(struct engine *e, const struct repl_effect *f);
 void engine_save(struct engine *e, const struct repl_effect *f);
 void engine_note(struct engine *e, const struct repl_effect *f);
 void engine_keep_conflicts(struct engine *e);
+void engine_keep_lost(void *engine, const struct op *op); /* any thread: fs_backend.keep_lost */
 void engine_read_log(struct engine *e, const struct repl_log_read *read);
 /* engine_latency.c: as the runner; nothing of it where latency is NULL */
 struct engine_latency *latency_new(void);

@@ -110,6 +110,30 @@ void engine_keep_conflicts(struct engine *e) {
         engine_job_start(e, job);
 }
 
+static void keep_call(struct engine *e, void *ctx) {
+        (void)ctx;
+        engine_keep_conflicts(e);
+}
+
+/* It gets a number above those of all requests, by which the records of one position are sorted. */
+void engine_keep_lost(void *engine, const struct op *op) {
+        struct engine *e = engine;
+        const uint64_t number = (UINT64_C(1) << 62) + atomic_fetch_add(&e->next_token, 1);
+        CLEANUP(enc_done) struct enc head;
+        struct op lost = *op;
+
+        lost.origin = (struct op_origin){e->node, e->config.repl.incarnation, number, number};
+        enc_init(&head, OP_HEAD_MAX);
+        if (!e->hooks.conflict || op_encode_head(&lost, &head) < 0)
+                return;
+        const struct state *s = shared_state_read(e->config.state);
+        e->hooks.conflict(e->hooks.ctx,
+                          &(struct engine_conflict){.pos = s->pos, .head = head.data, .head_len = head.len, .payload = op->payload, .old = s});
+        shared_state_done_read(e->config.state);
+        metric_add(e->config.metrics, METRIC_CONFLICTS, 1);
+        engine_post_call(e, keep_call, NULL);
+}
+
 static errint_t save_run(struct engine *e, struct store_job *job) {
         return e->hooks.save_discarded ? e->hooks.save_discarded(e->hooks.ctx, job->discarded) : -ENOSYS;
 }

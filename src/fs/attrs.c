@@ -66,7 +66,7 @@ static errint_t type_check(struct fs *fs, uint64_t ino, bool size, struct attr *
         const struct state *s = shared_state_read(fs->config.state);
         errint_t r = tree_getattr(s->tree, ino, ret);
         shared_state_done_read(fs->config.state);
-        if (r < 0 || (S_ISREG(ret->mode) && path_is_stale(fs, ino, false)))
+        if (r < 0)
                 return -ESTALE;
         if (size && !S_ISREG(ret->mode))
                 return S_ISDIR(ret->mode) ? -EISDIR : -EINVAL;
@@ -152,7 +152,7 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
         bool may_be_opening = size && !more_than_size(s) && fh == 0 && s->size == 0;
         CLEANUP(handle_unrefp) struct handle *opening = may_be_opening ? opening_take(n, c->pid) : NULL;
         struct handle *h = fh != 0 && size ? handle_of(fh) : opening;
-        CLEANUP(sequence_unrefp) struct write_sequence *call = size && !h ? sequence_for_call(n) : NULL;
+        CLEANUP(sequence_unrefp) struct write_sequence *call = size && !h ? sequence_for_call(n, c->uid) : NULL;
         if (may_be_opening && !opening && handle_record_take_opening(fs, ino, c->pid))
                 error = -EIO;
         else if (size)
@@ -178,6 +178,12 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
                 drop_caps(fs, n, c, ino);
         struct flight *f = flight_new(fs, n, c, OP_SETATTR, r);
         fill_setattr(f, &a, s);
+        if (c->uid != 0 && c->uid == a.uid && s->uid == a.uid) /* it must not undo a chown that is ordered first */
+                f->op.setattr.mask &= ~(uint32_t)SETATTR_UID;
+        if (c->kill_sgid && !(s->set & (FS_SET_MODE | FS_SET_SIZE))) { /* SETATTR_KILL_SUID leaves this bit */
+                f->op.setattr.mask |= SETATTR_MODE;
+                f->op.setattr.mode = a.mode & 07777 & ~(uint32_t)S_ISGID;
+        }
         f->truncation = sequence_ref(h ? h->sequence : call);
         flight_go(f);
 }

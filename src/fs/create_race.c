@@ -1,9 +1,11 @@
 /* create_race.c: see create_race.h. */
 #include "create_race.h"
 
+#include "call/permit.h"
 #include "internal.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <unistd.h>
 
 static unsigned wanted_access(int flags) {
@@ -11,11 +13,6 @@ static unsigned wanted_access(int flags) {
                         : (flags & O_ACCMODE) == O_WRONLY ? W_OK
                                                           : R_OK | W_OK;
         return flags & O_TRUNC ? want | W_OK : want;
-}
-
-static bool mode_permits(const struct attr *a, const struct fs_credentials *c, unsigned want) {
-        unsigned shift = c->uid == a->uid ? 6 : fs_credentials_in_group(c, a->gid) ? 3 : 0;
-        return (a->mode >> shift & want) == want;
 }
 
 /* fs.protected_regular is checked after the reply, too late to stop a truncation. */
@@ -34,26 +31,20 @@ errint_t create_race_permit(struct fs *fs, const struct fs_caller *c, struct fs_
         errint_t error = entry_of(fs, ino, &e);
         if (error < 0)
                 return error;
-        if (c->uid == e.attr.uid && mode_permits(&e.attr, &who, want))
+        if (c->uid == e.attr.uid && permit_access(fs, &e.attr, &who, want))
                 return 0;
         if ((flags & O_TRUNC) && may_be_protected(fs, dir, &e.attr, c))
                 return -ESTALE;
-        if ((flags & O_NOATIME) || !r->ops->credentials || !r->ops->credentials(c, &who))
+        if ((flags & O_NOATIME) || !r->ops->credentials ||
+            !r->ops->credentials(c, e.attr.uid, &who))
                 return -ESTALE;
 
-        const uint8_t *acl = NULL;
-        size_t len = 0;
-        const struct state *s = shared_state_read(fs->config.state);
-        bool has_acl =
-                c->uid != e.attr.uid && (e.attr.mode & S_IRWXG) != 0 &&
-                tree_xattr_get(s->tree, ino, ACL_ACCESS, strlen(ACL_ACCESS), &acl, &len) == 0;
-        bool permitted = has_acl ? fs_acl_permits(acl, len, e.attr.gid, &who, want)
-                                 : mode_permits(&e.attr, &who, want);
-        shared_state_done_read(fs->config.state);
+        const bool permitted = permit_access(fs, &e.attr, &who, want);
+        const bool overrides = fs_is_capable(&who, CAP_DAC_OVERRIDE);
         free(who.groups);
-        if (permitted || (who.overrides && c->uid == 0))
+        if (permitted || (overrides && c->uid == 0))
                 return 0;
-        return who.overrides ? -ESTALE : -EACCES; /* a capability may be of another namespace */
+        return overrides ? -ESTALE : -EACCES; /* a capability may be of another namespace */
 }
 
 static void keep_error(struct fs_reply *r, int error) {

@@ -140,3 +140,9 @@ errint_t fs_path_now(struct fs *fs, uint64_t ino, char *ret_path, size_t size) {
         shared_state_done_read(fs->config.state);
         return error;
 }
+
+errint_t fs_name_of(struct fs *fs, uint64_t ino, uint64_t *ret_dir, char ret_name[LIMIT_NAME + 1]) {
+        errint_t error = tree_name(shared_state_read(fs->config.state)->tree, ino, ret_dir, ret_name);
+        shared_state_done_read(fs->config.state);
+        return error;
+}

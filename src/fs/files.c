@@ -50,7 +50,7 @@ static errint_t open_check(struct fs *fs, uint64_t ino, int flags) {
         if ((flags & O_ACCMODE) == O_RDONLY && !(flags & O_TRUNC))
                 return 0;
         /* Programs that ignore the result of close(2) exist: what is known to fail fails here. */
-        return path_is_stale(fs, ino, true) ? -ESTALE : fs_writable(fs);
+        return fs_writable(fs);
 }
 
 void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, bool kill_suid, struct fs_reply *r) {
@@ -59,8 +59,7 @@ void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, 
                 open_virtual(fs, c, ino, flags, r);
                 return;
         }
-        /* First, so that a removal is seen either by the use or by the check. */
-        CLEANUP(path_use_freep) struct path_use *use = (flags & O_ACCMODE) != O_RDONLY ? path_use_new(fs, ino, 0) : NULL;
+        CLEANUP(path_use_freep) struct path_use *use = (flags & O_ACCMODE) != O_RDONLY ? path_use_of_open(fs, ino, c) : NULL;
         errint_t error = open_check(fs, ino, flags);
         if (error == 0)
                 error = unlinked_admit_open(fs, c->uid, false);
@@ -306,9 +305,8 @@ void fs_fallocate(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64
                 r->ops->err(r, error);
                 return;
         }
-        /* The request does not say whether setuid has to go, as a WRITE does: root may keep it. */
         struct gather_args w = {
-                .handle = h, .kill_suid = c->uid != 0, .kill_sgid = c->kill_sgid, .now = fs_now(fs), .caller = handle_caller(h, c)};
+                .handle = h, .kill_suid = !c->keeps_setuid, .kill_sgid = c->kill_sgid, .now = fs_now(fs), .caller = handle_caller(h, c)};
         if (!fs_can_lag(fs) || mode == FALLOC_FL_KEEP_SIZE || mode == FALLOC_FL_ZERO_RANGE) {
                 r->ops->err(r, allocate(fs, h, mode, offset, length, &w));
                 return;

@@ -1,4 +1,6 @@
 /* fs.c: the request layer as a whole: start, timer, end, and what it is told of changes. */
+#include "call/admit.h"
+#include "call/recent.h"
 #include "internal.h"
 #include "lock/idle_claims.h"
 #include "lock/reclaim.h"
@@ -35,6 +37,8 @@ struct fs *fs_new(const struct fs_config *config) {
         struct crash_table *losses = config->incomplete_table ? config->incomplete_table : config->crash_table;
         fs->incomplete = incomplete_new(losses);
         fs->unreported = unreported_new(losses);
+        fs->admission = admission_new();
+        fs->recent = recent_new();
         fs->path_uses = path_uses_new();
         fs->rule_locks = rule_locks_new();
         fs->idle_claims = idle_claims_new();
@@ -145,6 +149,8 @@ void fs_free(struct fs *fs) {
         past_done(fs);
         history_done(fs);
         events_done(fs);
+        admission_free(fs->admission);
+        recent_free(fs->recent);
         path_uses_free(fs->path_uses);
         unreported_free(fs->unreported);
         incomplete_free(fs->incomplete);
@@ -255,6 +261,7 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
         mapping_changed(fs, changes);
         rule_locks_changed(fs, changes, seq);
         if (!local) {
+                recent_changed(fs->recent, changes, fs_now_ms(fs));
                 path_uses_changed(fs, changes);
                 redirect_changed(fs, changes);
                 temp_changed(fs, changes);

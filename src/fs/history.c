@@ -2,6 +2,7 @@
  *
  * A number that a lost history gave to a file may be another file's now. The kernel knows inodes by it: of one that it had, nothing is
  * asked rightly until it has seen the present one, which another generation tells apart; by then it has dropped the old one. */
+#include "call/recent.h"
 #include "internal.h"
 #include "lock/rule_locks.h"
 
@@ -217,7 +218,8 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
                         inode_is_gone(fs, ino);
         locks_replaced(fs, old);
         incomplete_replaced(fs, old->tree, lost_ino);
-        path_uses_replaced(fs, old->tree);
+        recent_replaced(fs->recent, old->tree, now, fs_now_ms(fs));
+        path_uses_replaced(fs, old->tree, lost_ino);
         sequences_replaced(fs, &fs->config.state->state, old->tree);
         rule_locks_restart(fs, fs->base.seq);
 }

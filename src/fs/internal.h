@@ -231,7 +231,8 @@ struct flight {
         uint64_t number;     /* CONTENT: of its request, once that was applied here */
         struct unchanged unchanged; /* CONTENT */
         struct path_use *use; /* of a call; a content's are those of its sequences */
-        uint64_t use_mark;
+        uint64_t use_mark, sent_ms;
+        bool submitted;      /* CONTENT: the backend has its bytes */
         uint64_t epoch, takeovers; /* where it was last applied here; see flight_epoch */
         bool kill_sgid;      /* CONTENT: the operation before it takes setgid away */
         struct gate *gate;   /* FENCE, or an UNLOCK that somebody waits for */
@@ -394,6 +395,8 @@ struct fs {
         struct temps *temps;
         struct incomplete *incomplete;
         struct unreported *unreported;
+        struct admission *admission;
+        struct recent_changes *recent;
         struct path_uses *path_uses;
         struct rule_locks *rule_locks;
         struct mapping_log mapping_log;
@@ -443,6 +446,7 @@ void past_remove(struct fs *fs, uint64_t ino, uint64_t seq); /* nobody will be t
 #define backend_of(fs) (&(fs)->config.backend)
 static inline bool fs_can_lag(const struct fs *fs) { return backend_of(fs)->standing != NULL; }
 static inline struct fs_standing fs_standing(struct fs *fs) { return backend_of(fs)->standing(backend_of(fs)->ctx); } /* if it can */
+static inline uint64_t fs_now_ms(struct fs *fs) { return backend_of(fs)->monotonic_ms(backend_of(fs)->ctx); }
 static inline void fs_count(struct fs *fs, enum metric id, uint64_t n) { metric_add(fs->config.metrics, id, n); }
 /* No lock held. budget_log; budget_refuse followed by it. */
 void fs_log_refusals(struct fs *fs);
@@ -523,7 +527,6 @@ struct acl_inherited {
 };
 errint_t fs_acl_check(const uint8_t *value, size_t len);
 bool fs_acl_mode(const uint8_t *value, size_t len, uint32_t *mode); /* permission bits of mode as the ACL says; true: they say all of it */
-bool fs_credentials_in_group(const struct fs_credentials *c, uint32_t gid);
 /* For a caller who does not own the file. gid: the file's. want: R_OK, W_OK, X_OK. */
 bool fs_acl_permits(const uint8_t *value, size_t len, uint32_t gid, const struct fs_credentials *c, unsigned want);
 errint_t fs_acl_inherit(const uint8_t *def, size_t len, uint32_t mode, struct acl_inherited *ret);

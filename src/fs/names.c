@@ -1,5 +1,6 @@
 /* names.c: looking names up, making them, taking them away. Permissions are the kernel's (default_permissions); what is checked here is
  * what it leaves to filesystems: inheritance of groups and ACLs, and our reserved name. */
+#include "call/admit.h"
 #include "create_race.h"
 #include "internal.h"
 #include "lock/rule_locks.h"
@@ -9,7 +10,6 @@
 
 void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name, struct fs_reply *r) {
         struct fs_entry e = {.cacheable = true};
-        (void)c;
         fs_count(fs, METRIC_LOOKUPS, 1);
         if (fs_lacks_tree(fs) && !fs_is_virtual(parent) && !virtual_reserved(fs, parent, name)) {
                 r->ops->err(r, -EIO);
@@ -43,6 +43,7 @@ void fs_lookup(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
         if (error < 0)
                 e.ino = 0;
         e.seq = e.ino != 0 ? e.attr.change_seq : dir.change_seq;
+        admission_looked_up(fs, c->pid, e.ino);
         r->ops->entry(r, &e);
 }
 

@@ -28,7 +28,7 @@ static errint_t target_check(struct fs *fs, uint64_t ino, const char *name, bool
         const struct state *s = shared_state_read(fs->config.state);
         r = tree_getattr(s->tree, ino, ret);
         shared_state_done_read(fs->config.state);
-        if (r < 0 || (S_ISREG(ret->mode) && path_is_stale(fs, ino, false)))
+        if (r < 0)
                 return -ESTALE;
         return removes ? fs_removable(fs) : fs_writable(fs);
 }
@@ -129,7 +129,7 @@ void fs_setxattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const c
         f->op.setxattr.flags = is_acl(name) ? 0 : (uint32_t)flags;
         f->op.setxattr.set_mode = strcmp(name, ACL_ACCESS) == 0;
         f->op.setxattr.mode = mode & 0777;
-        f->op.setxattr.kill_sgid = kill_sgid;
+        f->op.setxattr.kill_sgid = kill_sgid && f->op.setxattr.set_mode;
         flight_go(f);
 }
 

@@ -140,6 +140,7 @@ static void names_done(void *semaphore, uint64_t seq) {
 
 static void drop_inode(void *notify, uint64_t ino) {
         notify_inode_once(notify, ino, 0, 0);
+        notify_inode(notify, ino, -1);
 }
 
 /* Names first: those that cannot be invalidated yet pause their directory. Dropping pages waits for

@@ -147,6 +147,7 @@ struct fuse_edge {
         struct pauses *pauses;
         struct retries *retries;
         struct revalidator *revalidator;
+        struct refresher *refresher;
         struct replay replay;
         struct hold *hold;
         struct enc init; /* the kernel's INIT request, for a successor */

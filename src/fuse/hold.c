@@ -205,7 +205,7 @@ bool hold_is_handling(struct hold *h) {
 
 /* --- notifications */
 
-errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n) {
+bool hold_begin_notify(struct hold *h) {
         lock(h);
         while (h->gate == GATE_CLOSED)
                 (void)pthread_cond_wait(&h->opened, &h->lock);
@@ -213,12 +213,20 @@ errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n) {
         h->notifying += open;
         h->lost = h->lost || !open;
         unlock(h);
-        if (!open)
-                return -ENODEV;
-        errint_t r = writev(fd, iov, n) < 0 ? -errno : 0;
+        return open;
+}
+
+void hold_end_notify(struct hold *h) {
         lock(h);
         h->notifying--;
         unlock(h);
+}
+
+errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n) {
+        if (!hold_begin_notify(h))
+                return -ENODEV;
+        errint_t r = writev(fd, iov, n) < 0 ? -errno : 0;
+        hold_end_notify(h);
         return r;
 }
 

@@ -36,6 +36,9 @@ void hold_track(struct hold *h, const struct fuse_in_header *in);
 void hold_answered(struct hold *h, uint64_t unique);
 /* Writes a notification. Waits while the gate is closed; -ENODEV after hold_end. */
 errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n);
+/* The same gate around any other call that waits in the mount. False after hold_end. */
+bool hold_begin_notify(struct hold *h);
+void hold_end_notify(struct hold *h);
 
 /* False: `most` workers are handling changes, and one of them gets a copy of this request. Else
  * handle it, and then whatever hold_next_change copies to `buffer`, until that returns false. */

@@ -6,10 +6,10 @@
 #include "cache/moved.h"
 #include "cache/notify.h"
 #include "cache/pause.h"
+#include "fs/call.h"
 #include "replay.h"
 
 #include <fcntl.h>
-#include <linux/capability.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -373,6 +373,8 @@ static void reply_err(struct fs_reply *r, int error) {
         /* For ENOENT the kernel would drop the request's names, with their mounts. For ESTALE it tries again, behind the pause. */
         if (error == -ENOENT && q.op && (q.names_directory || moved_from(q.edge, dentries_op_name(q.op), 0) != 0))
                 error = -ESTALE;
+        if (error == -ESTALE && q.req)
+                fs_call_restarted(q.fs, fuse_req_ctx(q.req)->pid);
         dentries_op_end(q.op, error);
         if (q.edge)
                 metric_error(q.edge->config.metrics, error);
@@ -506,13 +508,17 @@ static void reply_found(struct fs_reply *r, uint64_t ino) {
 }
 
 /* The caller must still be waiting for its reply. */
-static bool edge_credentials(const struct fs_caller *caller, struct fs_credentials *ret) {
+static bool edge_credentials(const struct fs_caller *caller, uint32_t file_uid, struct fs_credentials *ret) {
         struct fs_credentials c = {.uid = caller->uid, .gid = caller->gid};
         struct proc_status status;
 
         if (proc_status_groups(caller->pid, &status, &c.groups, &c.n_groups) < 0)
                 return false;
-        c.overrides = (status.capabilities >> CAP_DAC_OVERRIDE & 1) != 0;
+        if (status.fs_uid != caller->uid) { /* the kernel acts for it with other credentials, as overlayfs and nfsd do */
+                free(c.groups);
+                return false;
+        }
+        c.capabilities = status.capabilities != 0 && proc_maps_uid(caller->pid, file_uid) ? status.capabilities : 0;
         *ret = c;
         return true;
 }

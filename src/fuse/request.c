@@ -1,13 +1,17 @@
 /* request.c: each request of the kernel becomes one call of the request layer. */
 #include "edge.h"
 
+#include "base/proc.h"
 #include "cache/moved.h"
 #include "cache/notify.h"
 #include "cache/pause.h"
 #include "replay.h"
+#include "cache/refresh.h"
 #include "cache/revalidate.h"
+#include "fs/call.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -33,25 +37,21 @@ static const void *raw_body(void) {
         return worker_self->raw + 1;
 }
 
-/* --- setuid and setgid --- */
-
-static bool is_among(const gid_t *groups, int n, gid_t gid) {
-        for (int i = 0; i < n; i++)
-                if (groups[i] == gid)
-                        return true;
-        return false;
+static void submit(struct edge_req *q, const struct fs_caller *c, struct fs_call call) {
+        call.caller = *c;
+        fs_call(q->fs, &call, &q->reply);
 }
 
-/* A request carries one group; /proc tells the others. Whoever has gone by now is taken for a stranger. */
-static bool is_of_group(fuse_req_t req, gid_t gid) {
-        gid_t few[64];
-        if (fuse_req_ctx(req)->gid == gid)
-                return true;
-        int n = fuse_req_getgroups(req, (int)ARRAY_LEN(few), few);
-        if (n <= (int)ARRAY_LEN(few))
-                return is_among(few, n, gid);
-        cleanup_free gid_t *many = xcalloc((size_t)n, sizeof(*many));
-        return is_among(many, MIN_OF(fuse_req_getgroups(req, n, many), n), gid);
+/* --- setuid and setgid --- */
+
+/* Whether the caller has CAP_FSETID for files of this owner and group, or else, if that is enough, is in the group. /proc tells. Where it
+ * does not, root is taken to have the capability. */
+static bool may_keep_setuid(const struct fs_caller *c, uint32_t uid, uint32_t gid, bool by_group) {
+        struct fs_credentials who = {.gid = c->gid};
+        bool known = edge_reply_ops.credentials(c, uid, &who);
+        bool member = by_group && fs_credentials_in_group(&who, gid);
+        free(who.groups);
+        return member || (known ? fs_is_capable(&who, CAP_FSETID) && proc_maps_gid(c->pid, gid) : c->uid == 0);
 }
 
 /* Whether a change of the content by this caller, who has no right to keep them, takes setuid or setgid away. Like Linux elsewhere: setgid
@@ -61,7 +61,7 @@ static bool takes_setuid(fuse_req_t req, uint64_t ino, struct fs_caller *c) {
         (void)edge_entry_of(fuse_req_userdata(req), ino, &entry); /* the mode stays 0 if it fails */
         const struct attr a = entry.attr;
         if ((a.mode & (S_ISGID | S_IXGRP)) == S_ISGID)
-                c->kill_sgid = !is_of_group(req, a.gid);
+                c->kill_sgid = !may_keep_setuid(c, a.uid, a.gid, true);
         return (a.mode & S_ISUID) || c->kill_sgid || (a.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP);
 }
 
@@ -71,6 +71,10 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name) {
         struct edge_req q;
         edge_sync_begin(&q, req);
         struct fs_caller c = caller_of(req);
+        if (refresher_is_caller(q.edge->refresher, c.pid)) {
+                (void)fuse_reply_err(req, ESTALE); /* if it fails, nobody waits any more */
+                return;
+        }
         track(req);
         if (strcmp(name, ".") == 0) {
                 q.reply.ops = &edge_self_ops;
@@ -114,30 +118,30 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
         struct edge_req *q = tmpfile ? edge_req_begin(req) : name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
         if (tmpfile)
-                fs_tmpfile(fs_of(req), &c, parent, mode, fi->flags, &q->reply);
+                submit(q, &c, (struct fs_call){.kind = CALL_TMPFILE, .ino = parent, .mode = mode, .flags = fi->flags});
         else
-                fs_create(fs_of(req), &c, parent, name, mode, fi->flags, &q->reply);
+                submit(q, &c, (struct fs_call){.kind = CALL_CREATE, .ino = parent, .name = name, .mode = mode, .flags = fi->flags});
         edge_req_end(q);
 }
 
 static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev) {
         struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
-        fs_mknod(fs_of(req), &c, parent, name, mode, (uint32_t)rdev, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_MKNOD, .ino = parent, .name = name, .mode = mode, .rdev = (uint32_t)rdev});
         edge_req_end(q);
 }
 
 static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode) {
         struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
-        fs_mkdir(fs_of(req), &c, parent, name, mode, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_MKDIR, .ino = parent, .name = name, .mode = mode});
         edge_req_end(q);
 }
 
 static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name) {
         struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
-        fs_symlink(fs_of(req), &c, parent, name, target, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_SYMLINK, .ino = parent, .name = name, .target = target});
         edge_req_end(q);
 }
 
@@ -145,14 +149,14 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
         struct edge_req *q = name_req_begin(req, DENTRY_ADD, parent, name);
         struct fs_caller c = caller_of(req);
         q->fleeting = true; /* the kernel would put these attributes over those of a later change */
-        fs_link(fs_of(req), &c, ino, parent, name, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_LINK, .ino = parent, .other = ino, .name = name});
         edge_req_end(q);
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name) {
         struct edge_req *q = name_req_begin(req, DENTRY_REMOVE, parent, name);
         struct fs_caller c = caller_of(req);
-        fs_unlink(fs_of(req), &c, parent, name, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_UNLINK, .ino = parent, .name = name});
         edge_req_end(q);
 }
 
@@ -161,7 +165,7 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name) {
         struct fs_caller c = caller_of(req);
         if (q->op)
                 c.victim = moved_directory_at(q->edge, dentry_name(parent, name));
-        fs_rmdir(fs_of(req), &c, parent, name, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_RMDIR, .ino = parent, .name = name});
         edge_req_end(q);
 }
 
@@ -200,7 +204,8 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
                 retries_restarted(q->edge->retries, new_parent, c.pid, q->taken_ns);
                 notify_pause(q->edge->notify, new_parent, restart_call, &q->reply);
         } else {
-                fs_rename(fs_of(req), &c, parent, name, new_parent, new_name, flags, &q->reply);
+                submit(q, &c, (struct fs_call){.kind = CALL_RENAME, .ino = parent, .name = name, .other = new_parent, .target = new_name,
+                                               .flags = (int)flags});
         }
         edge_req_end(q);
 }
@@ -230,7 +235,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         struct edge_req q;
         edge_sync_begin(&q, req);
         struct fs_caller c = caller_of(req);
-        if (pause_active(q.edge->pauses, ino) && !replay_is_caller(q.edge, c.pid)) {
+        if (pause_active(q.edge->pauses, ino) && !replay_is_caller(q.edge, c.pid) && !refresher_is_caller(q.edge->refresher, c.pid)) {
                 getattr_paused(req, ino, &c);
                 return;
         }
@@ -276,7 +281,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
         if (in->valid & FATTR_KILL_SUIDGID)
                 (void)takes_setuid(req, ino, &c); /* the answer tells the kernel */
         struct edge_req *q = edge_req_begin(req);
-        fs_setattr(fs_of(req), &c, ino, &set, fi ? fi->fh : 0, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_SETATTR, .ino = ino, .set = set, .fh = fi ? fi->fh : 0});
         edge_req_end(q);
 }
 
@@ -284,7 +289,8 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
         bool kill_sgid = worker_self->setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID;
         struct edge_req *q = edge_req_begin(req);
         struct fs_caller c = caller_of(req);
-        fs_setxattr(fs_of(req), &c, ino, name, value, size, flags, kill_sgid, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_SETXATTR, .ino = ino, .name = name, .value = value, .len = size, .flags = flags,
+                                       .kill_sgid = kill_sgid});
         edge_req_end(q);
 }
 
@@ -306,7 +312,7 @@ static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size) {
 static void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name) {
         struct edge_req *q = edge_req_begin(req);
         struct fs_caller c = caller_of(req);
-        fs_removexattr(fs_of(req), &c, ino, name, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_REMOVEXATTR, .ino = ino, .name = name});
         edge_req_end(q);
 }
 
@@ -326,7 +332,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi) {
         if (kill_suid)
                 (void)takes_setuid(req, ino, &c);
         struct edge_req *q = edge_req_begin(req);
-        fs_open(fs_of(req), &c, ino, fi->flags, kill_suid, &q->reply);
+        submit(q, &c, (struct fs_call){.kind = CALL_OPEN, .ino = ino, .flags = fi->flags, .kill_suid = kill_suid});
         edge_req_end(q);
 }
 
@@ -378,7 +384,8 @@ static void op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_f
 
 static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t length, struct fuse_file_info *fi) {
         struct fs_caller c = caller_of(req);
-        if (c.uid != 0)
+        c.keeps_setuid = may_keep_setuid(&c, 0, 0, false); /* the request does not say, as a WRITE does */
+        if (!c.keeps_setuid)
                 (void)takes_setuid(req, ino, &c);
         struct edge_req *q = edge_req_begin(req);
         fs_fallocate(fs_of(req), &c, ino, fi->fh, mode, (uint64_t)offset, (uint64_t)length, &q->reply);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/usdt.h"
 #include "cache/notify.h"
+#include "fs/call.h"
 #include "fs/crash.h"
 #include "hold.h"
 #include "replay.h"
@@ -131,6 +132,8 @@ static bool refuse_gone(const struct fuse_edge *e, const struct fuse_in_header *
         if (error == 0)
                 return false;
         metric_error(e->config.metrics, error);
+        if (error == -ESTALE)
+                fs_call_restarted(e->config.fs, (int32_t)in->pid);
         refuse(e, in, error);
         if (in->opcode == FUSE_WRITE) /* the kernel would take a page that it could not write back for clean */
                 notify_inode(e->notify, in->nodeid, 0);

@@ -12,6 +12,7 @@
  *   closes.c     notices that a writer has closed a file    share.c  writers yield to a newcomer
  *   batch.c     when concurrent writers wait for each other, to share a message
  *   early.c     answers that do not wait for the other members    founding.c  one founder among many
+ *   echo.c      finding out that this node is up to date
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
@@ -196,6 +197,7 @@ struct repl {
         struct stall *stall;
         struct debts *debts;
         struct early *early;
+        struct echoes *echoes;
         struct healing *healing; /* NULL: the state is sound */
         struct founding founding;
         struct state_cell phase;
@@ -376,6 +378,7 @@ bool join_quorum(const struct repl *r, bool (*counts)(const struct member *m));
 
 /* send.c */
 void send_message(struct repl *r, enum wire_type type, const void *body, size_t len, const void *body2, size_t len2);
+void send_empty(struct repl *r); /* TRAFFIC without content, which every version accepts */
 void send_pump(struct repl *r); /* acknowledgements and operations that are due */
 uint32_t send_under_way(const struct repl *r);
 uint64_t send_hold_end(const struct repl *r); /* until when the unsent operations wait for another one; 0: they do not */

@@ -7,6 +7,7 @@
 #include "member/election.h"
 #include "member/healing.h"
 #include "order/early.h"
+#include "order/echo.h"
 #include "base/array.h"
 
 #include <stdarg.h>
@@ -87,6 +88,7 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
         r->debts = debts_new();
         r->readmit = readmit_new();
         r->early = early_new();
+        r->echoes = echoes_new();
         r->share = share_new();
         change_set_init(&r->changes);
         stable_rebase(r, false);
@@ -134,6 +136,7 @@ void repl_free(struct repl *r) {
         free(r->debts);
         free(r->readmit);
         early_free(r->early);
+        echoes_free(r->echoes);
         free(r->share);
         free(r->recent);
         free(r->barriers);
@@ -329,6 +332,7 @@ static void settle(struct repl *r) {
         readmit_check(r);
         early_announce(r);
         send_pump(r);
+        echoes_pump(r);
         nodestatus_pump(r);
         donor_pump(r);
         bool backlog = repl_phase(r) == PHASE_ACTIVE && early_lowest(r) != 0;
@@ -559,7 +563,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .adopted = r->adopted,
                 .ring = r->ring,
                 .n_members = r->n_members,
-                .waiting = r->n_requests + r->n_barriers,
+                .waiting = r->n_requests + r->n_barriers + echoes_count(r),
                 .founded = repl_is_founded(r) || r->healing,
                 .founding = r->founding.step == FOUNDING_WRITING,
                 .damaged = r->healing != NULL,

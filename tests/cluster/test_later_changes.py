@@ -139,7 +139,8 @@ def fail_saves(c, names, meanwhile, put=False):
     """Corosync dies on node 3 during the saves. The others go on before it returns."""
     records = len(marks(c, 3)) + len(names)
     c.coterie(3, 'sync')
-    saves = [start_save(c, name, f'"{c.bin}/coterie" put f' if put else 'cat; echo failed | tee f')
+    write = 'open F, "+<f"; () = <STDIN>; truncate F, 0; syswrite F, "failed\\n"; exit !close F'
+    saves = [start_save(c, name, f'"{c.bin}/coterie" put f' if put else f"perl -e '{write}'")
              for name in names]
     for save in saves:
         save.stdin.write(LARGE.encode())  # returns once it is reading

@@ -13,6 +13,12 @@ OPTIONS = ['--ack-timeout=60s', '--gather-time=60s', '--stall-timeout=3600s',
 COUNT = 100
 BACKGROUND = 5  # operations of the daemons themselves: lines of the cluster log
 ACK_IDLE_SECONDS = 0.009  # REPL_ACK_IDLE_MS, less the clock's resolution
+WINDOW_SECONDS = 0.099  # ADMIT_WINDOW_MS, likewise
+
+
+def isolated(moments):
+    """How many of the writes between these moments may have come after a pause."""
+    return sum(b - a >= WINDOW_SECONDS for a, b in zip(moments, moments[2:]))
 
 
 def counters(c):
@@ -39,16 +45,18 @@ def check_rounds(c, write, rounds):
     path = c.mnt(1) / 'target'
     overwrite(path)
     before, began = counters(c), time.monotonic()
+    moments = [began]
     for _ in range(COUNT):
         write(path)
+        moments.append(time.monotonic())
         for n in ALL:
             eq((c.mnt(n) / 'target').read_bytes(), path.read_bytes())
     pauses = (time.monotonic() - began) // ACK_IDLE_SECONDS
     after = counters(c)
     least = rounds * COUNT
     for n in ALL:
-        # The writer acknowledges separately only after a pause.
-        idle = min(pauses, least) if n == 1 else 0
+        # The writer acknowledges separately only after a pause, and a long one costs it an echo.
+        idle = min(pauses, least) + 2 * isolated(moments) if n == 1 else 0
         for name, more in (('operations', BACKGROUND), ('messages_sent', 2 * BACKGROUND + idle)):
             at_least(after[n][name] - before[n][name], least, f'{name} of node {n}')
             at_most(after[n][name] - before[n][name], least + more, f'{name} of node {n}')
@@ -57,6 +65,24 @@ def check_rounds(c, write, rounds):
 @test(timeout=90)
 def an_overwrite_is_one_round(c):
     check_rounds(c, overwrite, 1)
+
+
+@test(timeout=90)
+def an_isolated_open_is_two_messages_and_writes_nothing(c):
+    c.wait_primary(ALL, 30, synced=3)
+    overwrite(c.mnt(1) / 'target')
+    before, opens = counters(c), 20
+    for _ in range(opens):
+        time.sleep(1.1 * WINDOW_SECONDS)
+        os.close(os.open(c.mnt(1) / 'target', os.O_WRONLY))
+    after = counters(c)
+    for n in ALL:
+        more = {name: after[n][name] - before[n][name] for name in after[n]}
+        at_most(more['operations'], BACKGROUND, f'operations of node {n}')
+        at_most(more['log_bytes'], 512 * more['operations'], f'bytes of node {n}')
+        echoes = 2 * opens if n == 1 else 0
+        at_least(more['messages_sent'], echoes, f'messages of node {n}')
+        at_most(more['messages_sent'], echoes + 2 * BACKGROUND, f'messages of node {n}')
 
 
 @test(timeout=90)
@@ -77,6 +103,7 @@ def an_overwrite_with_fsync_is_one_round(c):
     slow = sum(b - a >= ACK_IDLE_SECONDS for a, b in zip(moments, moments[1:]))
     for n in ALL:
         more = {'operations': 0, 'barriers': 0, 'messages_sent': (3 if n == 1 else 1) * slow}
+        more['messages_sent'] += 2 * isolated(moments) if n == 1 else 0
         for name, extra in more.items():
             count = after[n][name] - before[n][name]
             at_least(count, COUNT, f'{name} of node {n}')

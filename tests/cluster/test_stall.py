@@ -2,6 +2,7 @@
 import errno
 import json
 import os
+import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
@@ -77,14 +78,17 @@ def calls_fail_and_may_happen_later(c):
     eq((os.path.exists(top / 'late'), (top / 'chmod').stat().st_mode & 0o777), (False, 0o644))
     c.wait(lambda: [level for level, _ in ring_findings(c, 3)] == ['ok'], 30, 'a healthy ring')
     writer = Locker(c, 3, 'calls/closed')
+    corosync = int(c.script('pid', 3, 'corosync').stdout)
     with ThreadPoolExecutor(5) as pool:
-        c.script('stop', 3, 'corosync')
+        os.utime(top)  # the calls that follow within a moment are sent without an echo
+        os.kill(corosync, signal.SIGSTOP)
         try:
-            calls = start_calls(c, pool, (write_and_close, writer, 'new'), (os.mkdir, top / 'late'),
-                                (os.chmod, top / 'chmod', 0o600))
+            calls = start_calls(c, pool, (os.mkdir, top / 'late'), (os.chmod, top / 'chmod', 0o600),
+                                (write_and_close, writer, 'new'))
             reader = pool.submit(os.listdir, top)
             be_impatient(c)
-            eq(results(calls), ['EIO'] * 3)
+            made, changed, closed = results(calls)
+            eq(({made, changed} - {'EIO', 'EROFS'}, closed), (set(), 'EIO'))
             eq(sorted(reader.result(60 * FACTOR)), ['chmod', 'closed', 'read'])
             eq((os.path.exists(top / 'late'), (top / 'closed').read_text()), (False, 'old'))
             fails(errno.EROFS, os.mkdir, top / 'refused')
@@ -98,6 +102,7 @@ def calls_fail_and_may_happen_later(c):
         return (os.path.exists(there / 'late'), (there / 'chmod').stat().st_mode & 0o777,
                 (there / 'closed').read_text(), sorted(os.listdir(there)))
     eq(seen(3), seen(1))
+    assert (made == 'EIO' or not seen(1)[0]) and (changed == 'EIO' or seen(1)[1] == 0o644)
     eq(os.path.exists(top / 'refused'), False)
     c.notes.append(f'after the stall: {seen(3)}')
 

@@ -91,6 +91,10 @@ static void backend_barrier(void *ctx, struct position upto, bool ordered, void 
         sim_probe(((struct node *)ctx)->sim, PROBE_BARRIER);
         submit_copy(ctx, (struct request){.kind = REQUEST_BARRIER, .from_fs = true, .upto = upto, .ordered = ordered}, NULL, done, done_ctx, NULL);
 }
+static void backend_echo(void *ctx, bool is_member, void (*done)(void *, const struct op_result *), void *done_ctx) {
+        (void)is_member; /* two trips are never wrong */
+        submit_copy(ctx, (struct request){.kind = REQUEST_ECHO}, NULL, done, done_ctx, NULL);
+}
 static void backend_withdraw(void *ctx, uint64_t token) {
         struct pending_event *ev = driver_event(REPL_WITHDRAW, 0);
 
@@ -176,6 +180,7 @@ static errint_t backend_text(void *ctx, const char *name, struct enc *e) {
 void driver_backend(struct node *x, struct fs_backend *ret) {
         *ret = (struct fs_backend){.submit = backend_submit,
                                    .barrier = backend_barrier,
+                                   .echo = backend_echo,
                                    .withdraw = backend_withdraw,
                                    .reserve = backend_reserve,
                                    .release = backend_release,

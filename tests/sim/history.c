@@ -276,6 +276,8 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
         struct record *r;
         int32_t error = f->reply.result.error;
 
+        if (q->kind == REQUEST_ECHO)
+                return;
         if (q->kind == REQUEST_BARRIER) {
                 if (error == 0 && q->overtaken)
                         sim_violation(s, VERDICT_SAFETY, "fsync", "node %u confirms changes that it has discarded", x->i + 1);

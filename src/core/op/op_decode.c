@@ -318,6 +318,7 @@ errint_t op_decode(const void *head, size_t head_len, const void *payload_data, 
         op.payload.data = payload_data;
         op.payload.len = payload_len;
         decode_common(&d, &op);
+        op.as_owner = (bits & HEAD_AS_OWNER) != 0;
         errint_t r = decode_body(&d, bits, &op, &scratch);
         if (r < 0)
                 return r;

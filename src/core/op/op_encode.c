@@ -141,6 +141,7 @@ static void encode_rename(const struct op *op, struct enc *e) {
 static uint8_t head_bits(const struct op *op) {
         unsigned bits = op->payload.form == FORM_ZSTD ? HEAD_ZSTD : 0;
         bits |= op_has_victim(op) ? HEAD_VICTIM : 0;
+        bits |= op->as_owner ? HEAD_AS_OWNER : 0;
         switch (op->kind) {
         case OP_CREATE:
                 bits |= op->create.or_open ? HEAD_CREATE_OR_OPEN : 0;

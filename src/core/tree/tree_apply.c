@@ -24,6 +24,7 @@ struct change *apply_change(struct apply *a, enum change_kind kind, const struct
                 return NULL;
         struct change *c = change_set_add(a->changes, kind, in->ino);
         c->is_dir = inode_is_dir(in);
+        c->is_symlink = S_ISLNK(in->mode);
         c->size = inode_has_content(in) ? blob_size(in->content) : 0;
         return c;
 }
@@ -39,8 +40,14 @@ void apply_change_entry(struct apply *a, enum change_kind kind, const struct ino
                 versions_record_entry(a, parent, name, child, kind == CHANGE_ENTRY_DEL);
 }
 
+static uint64_t acl_hash(const struct inode *in) {
+        const uint8_t *acl = NULL;
+        size_t len = 0;
+        return in->xattrs && xattrs_find(in->xattrs, XATTR_ACL_ACCESS, sizeof(XATTR_ACL_ACCESS) - 1, &acl, &len) ? hash128_of(acl, len).lo : 0;
+}
+
 struct touched apply_touch(struct inode *in) {
-        return (struct touched){in, digest_inode(in)};
+        return (struct touched){in, digest_inode(in), in->mode, in->uid, in->gid, acl_hash(in)};
 }
 
 void apply_settle(struct apply *a, const struct touched *was) {
@@ -52,7 +59,12 @@ void apply_settle(struct apply *a, const struct touched *was) {
                 return;
         a->t->digest = hash128_add(hash128_sub(a->t->digest, was->was), now);
         in->change_seq = a->seq;
-        (void)apply_change(a, CHANGE_ATTR, in);
+        struct change *c = apply_change(a, CHANGE_ATTR, in);
+        if (!c)
+                return;
+        c->new_owner = in->uid != was->uid;
+        c->former_uid = was->uid;
+        c->rights = c->new_owner || in->mode != was->mode || in->gid != was->gid || acl_hash(in) != was->acl;
 }
 
 errint_t apply_dir(const struct apply *a, uint64_t ino, struct inode **ret) {
@@ -329,6 +341,8 @@ static errint_t apply_to_inode(struct apply *a, uint64_t ino, bool orphan) {
         struct inode *in = orphan ? inode_find_any(a->t, ino) : inode_find(a->t, ino);
         if (!in || (orphan && !inode_is_orphan(in)))
                 return -ENOENT;
+        if (a->op->as_owner && a->op->caller.uid != in->uid)
+                return -EPERM;
         a->result.ino = ino;
         versions_record_inode(a, in);
         switch (a->op->kind) {

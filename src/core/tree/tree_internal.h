@@ -174,6 +174,8 @@ static inline errint_t apply_limit(const struct apply *a, const char *setting, e
 struct touched {
         struct inode *inode;
         struct hash128 was;
+        uint32_t mode, uid, gid;
+        uint64_t acl; /* a hash */
 };
 struct touched apply_touch(struct inode *in);
 void apply_settle(struct apply *a, const struct touched *was);

@@ -7,6 +7,7 @@
  * goes.
  *
  * A node that was not primary for a while may find that its locks were given to others: grants.h and guard.h say what is refused then. */
+#include "call/admit.h"
 #include "internal.h"
 
 #include "lock_request.h"
@@ -543,6 +544,7 @@ static struct lock_request *next_settled(struct fs *fs, uint64_t seq) {
 
 void fs_locks_stable(struct fs *fs, uint64_t seq) {
         struct lock_request *q;
+        admission_primary(fs);
         reclaims_primary(fs); /* before those who wait for the same locks */
         if (atomic_exchange(&fs->review_due, false))
                 locks_review(fs, true);

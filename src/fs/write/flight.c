@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "base/log.h"
+#include "call/admit.h"
 #include "core/op_traits.h"
 #include "lock/reclaim.h"
 
@@ -29,6 +30,7 @@ struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller 
         if (c) { /* without one, the caller holds locks and knows better */
                 fill_caller(fs, c, &f->op.caller);
                 f->op.time = fs_now(fs);
+                f->op.as_owner = c->as_owner && op_kind_has(kind, OP_EDITS_INODE);
                 f->guard = op_kind_has(kind, OP_KEPT_IF_LOST) ? fs_guard_new(fs, c->pid) : NULL;
         }
         if (reply) {
@@ -257,6 +259,7 @@ static void launch_to_backend(struct flight *f) {
         }
         if (f->reserved > 0)
                 b->release(b->ctx, f->reserved);
+        f->submitted = r == 0;
         if (r < 0) {
                 flight_done(f, &(struct op_result){.error = r});
                 return;
@@ -266,6 +269,7 @@ static void launch_to_backend(struct flight *f) {
         unsigned flags = (synced ? SUBMIT_SYNCED : 0u) | (f->followed ? SUBMIT_FOLLOWED : 0u) | (f->background ? SUBMIT_BACKGROUND : 0u) |
                          (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u);
         f->use_mark = path_uses_mark(fs);
+        f->sent_ms = fs_can_lag(fs) ? fs_now_ms(fs) : 0;
         b->submit(b->ctx, &op, fence_of(f), flags, flight_done, f, &token);
         waiting_launched(fs, &f->w, token);
         payload_done(fs, &payload);
@@ -363,7 +367,7 @@ void flight_resume(struct flight *f) {
 void flight_go(struct flight *f) {
         struct node *n = f->node ? node_ref(f->node) : NULL;
         if (f->w.reply && op_kind_has(f->op.kind, OP_KEPT_IF_LOST))
-                f->use = path_use_new(f->fs, op_target(&f->op, 0).ino, op_target(&f->op, 1).ino);
+                f->use = path_use_of_call(f->fs, op_target(&f->op, 0).ino, op_target(&f->op, 1).ino, f->op.caller.uid);
         if (f->use)
                 f->fence = guard_fence_ref(f->guard);
         if (!n) {
@@ -425,6 +429,22 @@ static void fail_sequences(const struct flight *f, errint_t error) {
         for (const GSList *l = f->sequences; l; l = l->next)
                 sequence_lose(f->node, l->data, f->edit.size != BLOB_KEEP_ALL || f->unchanged.epoch != 0, error, why);
         node_flush_refused(f->node);
+}
+
+/* Shells ignore the error of close(2), so the bytes are saved. Replication does that itself if it answers EIO. Pages of a mapping are of no
+ * use on their own. */
+static void keep_lost_bytes(const struct flight *f, errint_t error) {
+        const struct fs_backend *b = backend_of(f->fs);
+        const bool unsent = error == -EROFS || error == -ESTALE || error == -ENOLCK || (error == -EIO && !f->submitted);
+        struct payload payload = {0};
+        struct op op = f->op;
+        if (!(unsent || f->stale) || !fs_can_lag(f->fs) || !b->keep_lost || f->edit.data_bytes == 0 || guard_has_stores(f->guard))
+                return;
+        if (atomic_load(&f->node->gone)) /* its number may be another file's */
+                op.write.ino += INO_RESERVED;
+        if (content_payload(f, &op, &payload) == 0)
+                b->keep_lost(b->ctx, &op);
+        payload_done(f->fs, &payload);
 }
 
 static void content_answered(struct flight *f, const struct op_result *r) {
@@ -496,6 +516,8 @@ void flight_done(void *ctx, const struct op_result *result) {
                 flight_unref(f);
                 return;
         }
+        if (f->kind == FLIGHT_CONTENT && r.error < 0)
+                keep_lost_bytes(f, r.error);
         waiting_remove(f->fs, &f->w);
         f->not_unique = r.error == -ENOTUNIQ;
         if (f->not_unique)
@@ -506,8 +528,10 @@ void flight_done(void *ctx, const struct op_result *result) {
                 r.error = -ESTALE;
         if (r.error == -EROFS && f->unchanged.state == UNCHANGED_WRONG) /* the times have changed */
                 r.error = -EIO;
-        if (flight_epoch(f) != 0 && result->error != -EIO)
+        if (flight_epoch(f) != 0 && result->error != -EIO && fs_can_lag(f->fs)) {
                 path_uses_confirm(f->fs, f->use_mark, f->epoch);
+                admission_answered(f->fs, f->epoch, f->sent_ms);
+        }
         if (f->failed < 0 && r.error == 0)
                 r.error = f->failed;
         if (r.error == 0 && !f->orphaned)

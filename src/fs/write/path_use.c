@@ -9,16 +9,19 @@ struct path_use {
         struct fs *fs;
         uint64_t inos[2];
         uint64_t serial;
-        bool confirmed;
+        char *path; /* of the first inode, if that is a regular file */
+        uint32_t uid;
+        bool strict, confirmed;
         bool moved;     /* another node has changed the path */
         uint64_t epoch; /* if so: the only one in which it may take effect; 0: none */
         struct fence *fence;
-        GList link; /* while it is not confirmed */
+        GList link; /* while it is not confirmed, or stale */
 };
 
 struct path_uses {
         pthread_mutex_t lock;    /* guards the rest, and the uses */
         GQueue waiting;          /* the uses that are not confirmed, by serial */
+        GQueue stale;            /* those that are, and have moved */
         _Atomic uint64_t serial; /* of the newest; also read without the lock */
         uint64_t due_ms;         /* when to ask for a confirmation; 0: never */
         uint64_t due_serial;     /* the newest use at the time that was set */
@@ -60,14 +63,32 @@ static void confirm_soon(struct fs *fs) {
 static uint64_t oldest_in_doubt(const struct path_uses *t, struct fs_standing now) {
         for (const GList *l = t->waiting.head; l && now.epoch != 0; l = l->next) {
                 const struct path_use *u = l->data;
-                if (u->moved ? u->epoch == now.epoch : now.early & EARLY_ELSEWHERE)
+                if (u->moved ? u->epoch == now.epoch : u->strict || now.early & EARLY_ELSEWHERE)
                         return u->serial;
         }
         return 0;
 }
 
+struct question {
+        struct fs *fs;
+        uint64_t mark;
+};
+
+static void echoed(void *ctx, const struct op_result *result) {
+        cleanup_free struct question *q = ctx;
+
+        if (result->error == 0)
+                path_uses_confirm(q->fs, q->mark, fs_standing(q->fs).epoch);
+}
+
+static void ask(struct fs *fs) {
+        struct question *q = NEW(struct question);
+
+        *q = (struct question){fs, path_uses_mark(fs)};
+        backend_of(fs)->echo(backend_of(fs)->ctx, false, echoed, q);
+}
+
 void path_uses_tick(struct fs *fs, uint64_t now_ms) {
-        static const struct fs_caller nobody;
         struct path_uses *t = fs->path_uses;
 
         (void)pthread_mutex_lock(&t->lock);
@@ -81,39 +102,69 @@ void path_uses_tick(struct fs *fs, uint64_t now_ms) {
         if (due_ms > now_ms)
                 backend_of(fs)->arm(backend_of(fs)->ctx, due_ms);
         else if (oldest != 0 && has_waited)
-                flight_go(flight_new(fs, NULL, &nobody, OP_NOTHING, NULL));
+                ask(fs);
         else if (oldest != 0)
                 confirm_soon(fs);
 }
 
 /* --- uses */
 
-struct path_use *path_use_new(struct fs *fs, uint64_t ino, uint64_t other) {
+static char *path_of_file(const struct tree *tree, uint64_t ino) {
+        char path[LIMIT_PATH];
+        struct attr a;
+
+        if (tree_getattr(tree, ino, &a) < 0 || !S_ISREG(a.mode))
+                return NULL;
+        return tree_path(tree, ino, path, sizeof(path)) < 0 ? NULL : xstrdup(path);
+}
+
+static struct path_use *use_new(struct fs *fs, uint64_t ino, uint64_t other, uint32_t uid,
+                                bool strict) {
         struct path_uses *t = fs->path_uses;
         struct path_use *u = NULL;
 
         if (!fs_can_lag(fs))
                 return NULL;
         /* The state's lock keeps a removal from coming between the look and the listing. */
-        if (!tree_is_orphan(shared_state_read(fs->config.state)->tree, ino)) {
+        const struct tree *tree = shared_state_read(fs->config.state)->tree;
+        if (!tree_is_orphan(tree, ino)) {
                 u = NEW(struct path_use);
+                *u = (struct path_use){.fs = fs,
+                                       .inos = {ino, other},
+                                       .path = path_of_file(tree, ino),
+                                       .uid = uid,
+                                       .strict = strict,
+                                       .link.data = u};
                 HOLD(&t->lock);
-                *u = (struct path_use){
-                        .fs = fs, .inos = {ino, other}, .serial = ++t->serial, .link.data = u};
+                u->serial = ++t->serial;
                 g_queue_push_tail_link(&t->waiting, &u->link);
         }
         shared_state_done_read(fs->config.state);
-        if (u && (fs_standing(fs).early & EARLY_ELSEWHERE))
+        return u;
+}
+
+struct path_use *path_use_of_call(struct fs *fs, uint64_t ino, uint64_t other, uint32_t uid) {
+        return use_new(fs, ino, other, uid, true);
+}
+
+struct path_use *path_use_of_open(struct fs *fs, uint64_t ino, const struct fs_caller *c) {
+        struct path_use *u = use_new(fs, ino, 0, c->uid, c->in_window);
+
+        if (u && (c->in_window || fs_standing(fs).early & EARLY_ELSEWHERE))
                 confirm_soon(fs);
         return u;
 }
 
 /* The lock is held. */
 static void confirm(struct path_use *u, bool valid) {
-        if (!u->confirmed)
-                g_queue_unlink(&u->fs->path_uses->waiting, &u->link);
+        struct path_uses *t = u->fs->path_uses;
+
+        if (!u->confirmed || u->moved)
+                g_queue_unlink(u->confirmed ? &t->stale : &t->waiting, &u->link);
         u->confirmed = true;
         u->moved = u->moved && !valid;
+        if (u->moved)
+                g_queue_push_tail_link(&t->stale, &u->link);
         fence_unref(steal_pointer(&u->fence));
 }
 
@@ -126,6 +177,8 @@ void path_use_succeeded(struct path_use *u) {
 
 void path_use_free(struct path_use *u) {
         path_use_succeeded(u);
+        if (u)
+                free(u->path);
         free(u);
 }
 
@@ -140,29 +193,31 @@ bool path_use_bind(struct path_use *u, struct fence *fence) {
         return u->moved || !u->confirmed;
 }
 
-static bool may_be_behind(struct fs_standing now) {
-        return now.epoch == 0 || (now.early & EARLY_ELSEWHERE);
-}
-
 bool path_use_may_be_later(struct path_use *u) {
         if (!u)
                 return false;
         HOLD(&u->fs->path_uses->lock);
-        return !u->confirmed && may_be_behind(fs_standing(u->fs));
+        return !u->confirmed && fs_standing(u->fs).epoch == 0;
 }
 
-bool path_is_stale(struct fs *fs, uint64_t ino, bool to_open) {
-        if (!fs_can_lag(fs) || !may_be_behind(fs_standing(fs)))
-                return false;
-        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
-        const struct tree *t = shared_state_read(fs->config.state)->tree;
-        bool stale = n ? node_is_unlinked(n, t) : tree_is_orphan(t, ino);
-        if (stale && n) {
-                HOLD(&n->lock);
-                stale = to_open ? !n->removed_here && !n->tmpfile : n->open == 0;
+static const char *stale_path_in(const GQueue *uses, uint64_t ino) {
+        for (const GList *l = uses->head; l; l = l->next) {
+                const struct path_use *u = l->data;
+                if (u->moved && u->inos[0] == ino)
+                        return u->path;
         }
-        shared_state_done_read(fs->config.state);
-        return stale;
+        return NULL;
+}
+
+void fs_stale_path(struct fs *fs, uint64_t ino, char **path) {
+        struct path_uses *t = fs->path_uses;
+
+        HOLD(&t->lock);
+        const char *meant = stale_path_in(&t->waiting, ino) ?: stale_path_in(&t->stale, ino);
+        if (!meant)
+                return;
+        free(*path);
+        *path = xstrdup(meant);
 }
 
 uint64_t path_uses_mark(struct fs *fs) {
@@ -210,21 +265,31 @@ static bool is_affected(const struct path_use *u, const struct tree *t, const st
         return false;
 }
 
-/* True if a use was affected. A transaction, which has steps, is never answered early. */
-static bool follow(struct fs *fs, const struct tree *tree, const struct change_set *changes) {
-        const struct fs_standing now = fs_standing(fs);
-        const bool early = (now.early & EARLY_ELSEWHERE) && changes->n_steps == 0;
+/* Root and the present owner could give themselves any permission. */
+static bool depends_on_rights(const struct path_use *u, const struct tree *t, uint64_t ino) {
+        struct attr a;
+
+        return u->uid != 0 && tree_getattr(t, ino, &a) == 0 && a.uid != u->uid;
+}
+
+static bool spoils(const struct path_use *u, const struct tree *t, const struct change *c,
+                   bool missed) {
+        const bool strict = missed && u->strict;
+
+        if (change_takes_name(c))
+                return (strict && c->is_symlink) || is_affected(u, t, c);
+        return strict && c->rights && depends_on_rights(u, t, c->ino) && is_affected(u, t, c);
+}
+
+/* True if a use was affected. `epoch` 0: this node had missed the change. */
+static bool follow(struct fs *fs, const struct tree *t, const struct change *c, uint64_t epoch) {
         bool any = false;
 
-        HOLD(&fs->path_uses->lock);
         for (const GList *l = fs->path_uses->waiting.head; l; l = l->next) {
-                for (const struct change *c = changes->items; c < changes->items + changes->n;
-                     c++) {
-                        if (!change_takes_name(c) || !is_affected(l->data, tree, c))
-                                continue;
-                        set_moved(l->data, early && c->kind == CHANGE_INODE_GONE ? 0 : now.epoch);
-                        any = true;
-                }
+                if (!spoils(l->data, t, c, epoch == 0))
+                        continue;
+                set_moved(l->data, epoch);
+                any = true;
         }
         return any;
 }
@@ -232,14 +297,45 @@ static bool follow(struct fs *fs, const struct tree *tree, const struct change_s
 void path_uses_changed(struct fs *fs, const struct change_set *changes) {
         if (!fs_can_lag(fs) || changes->n == 0 || changes->origin == self(fs, 0).node)
                 return;
-        const bool any = follow(fs, shared_state_read(fs->config.state)->tree, changes);
+        const struct tree *tree = shared_state_read(fs->config.state)->tree;
+        const uint64_t epoch = fs_standing(fs).epoch;
+        bool any = false;
+        (void)pthread_mutex_lock(&fs->path_uses->lock);
+        for (size_t i = 0; i < changes->n; i++)
+                any |= follow(fs, tree, &changes->items[i], epoch);
+        (void)pthread_mutex_unlock(&fs->path_uses->lock);
         shared_state_done_read(fs->config.state);
         if (any)
                 confirm_soon(fs);
 }
 
-void path_uses_replaced(struct fs *fs, const struct tree *old) {
+struct difference {
+        struct fs *fs;
+        uint64_t lost_ino; /* inodes from here on are this node's own */
+};
+
+static bool follow_difference(void *ctx, const struct tree_inode_state *inode) {
+        const struct difference *d = ctx;
+        const struct tree *now = d->fs->config.state->state.tree;
+        const struct attr *old = &inode->attr;
+        struct change c = {.kind = CHANGE_ATTR,
+                           .ino = old->ino,
+                           .is_dir = S_ISDIR(old->mode),
+                           .is_symlink = S_ISLNK(old->mode)};
+        struct attr a;
+
+        if (tree_getattr(now, c.ino, &a) < 0)
+                c.kind = CHANGE_INODE_GONE;
+        else
+                c.rights = a.mode != old->mode || a.uid != old->uid || a.gid != old->gid;
+        if (c.ino < d->lost_ino && (c.rights || c.is_symlink))
+                (void)follow(d->fs, now, &c, 0); /* stale uses need no confirmation */
+        return true;
+}
+
+void path_uses_replaced(struct fs *fs, const struct tree *old, uint64_t lost_ino) {
         HOLD(&fs->path_uses->lock);
+        tree_each_inode(old, 0, follow_difference, &(struct difference){fs, lost_ino});
         for (const GList *l = fs->path_uses->waiting.head; l; l = l->next) {
                 struct path_use *u = l->data;
                 for (size_t i = 0; i < ARRAY_LEN(u->inos); i++)

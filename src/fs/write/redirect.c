@@ -1,6 +1,7 @@
 /* redirect.c: see redirect.h. */
 #include "redirect.h"
 
+#include "base/hold.h"
 #include "internal.h"
 
 void opening_begin(struct handle *h) {
@@ -21,11 +22,21 @@ void opening_end(struct handle *h) {
         (void)pthread_mutex_unlock(&n->lock);
 }
 
-struct handle *opening_take(struct node *n, int32_t pid) {
-        (void)pthread_mutex_lock(&n->lock);
+static GSList *opening_of(const struct node *n, int32_t pid) {
         GSList *link = n->opening;
         while (link && ((const struct handle *)link->data)->opener.pid != pid)
                 link = link->next;
+        return link;
+}
+
+bool opening_has(struct node *n, int32_t pid) {
+        HOLD(&n->lock);
+        return opening_of(n, pid) != NULL;
+}
+
+struct handle *opening_take(struct node *n, int32_t pid) {
+        (void)pthread_mutex_lock(&n->lock);
+        GSList *link = opening_of(n, pid);
         struct handle *found = link ? handle_ref(link->data) : NULL;
         if (found)
                 n->opening = g_slist_delete_link(n->opening, link);

@@ -29,6 +29,7 @@ void opening_end(struct handle *h);
 /* The handle if thread `pid` may still be inside its open(2) of the file, once per open; else NULL.
  * A reference. */
 struct handle *opening_take(struct node *n, int32_t pid);
+bool opening_has(struct node *n, int32_t pid); /* whether there is one */
 
 /* The truncation of open(O_TRUNC) was gathered. */
 void redirect_truncated(struct node *n, const struct handle *h);

@@ -60,11 +60,11 @@ void sequence_set_use(struct write_sequence *s, struct path_use *use) {
         s->use = use;
 }
 
-struct write_sequence *sequence_for_call(struct node *n) {
+struct write_sequence *sequence_for_call(struct node *n, uint32_t uid) {
         struct write_sequence *s = sequence_new(n, 0);
 
         s->is_call = true;
-        s->use = path_use_new(n->fs, n->ino, 0);
+        s->use = path_use_of_call(n->fs, n->ino, 0, uid);
         return s;
 }
 

@@ -28,8 +28,8 @@ struct write_sequence;
 
 struct write_sequence *sequence_new(struct node *n, int open_flags);
 void sequence_set_use(struct write_sequence *s, struct path_use *use); /* of a new one; takes it */
-struct write_sequence *
-sequence_for_call(struct node *n); /* one without an open file; no lock held */
+/* One without an open file; no lock held. */
+struct write_sequence *sequence_for_call(struct node *n, uint32_t uid);
 struct write_sequence *sequence_ref(struct write_sequence *s);
 void sequence_unref(struct write_sequence *s); /* with no lock held, or the node's */
 DEFINE_FREEP(sequence_unref, struct write_sequence)

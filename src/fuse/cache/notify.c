@@ -143,7 +143,7 @@ static void want_change(struct batch *b, const struct change *c) {
         case CHANGE_ATTR:
         case CHANGE_XATTR:
         case CHANGE_INODE_GONE:
-                (void)want_inode(b, c->ino, -1, 0);
+                want_inode(b, c->ino, -1, 0)->rights = c->rights || (c->forced && c->kind == CHANGE_ATTR);
                 break;
         case CHANGE_ENTRY_ADD:
         case CHANGE_ENTRY_DEL:
@@ -170,7 +170,7 @@ static bool was_shown(const struct notify *n, const struct change *c, uint64_t s
 
 /* A file that this node had prepared, by an operation that was applied after its EIO. The kernel still has its temporary name. */
 static void want_adopted(struct notify *n, struct batch *b, const struct change_set *s, const struct change *c) {
-        (void)want_inode(b, c->ino, -1, 0);
+        want_inode(b, c->ino, -1, 0)->rights = true;
         if (c->parent != 0 && !plan_entry(n, b, s, c))
                 want_directory(b, c->parent);
 }
@@ -234,6 +234,7 @@ void notify_inode(struct notify *n, uint64_t ino, int64_t offset) {
         (void)atomic_fetch_add(&n->generation, 1);
         struct task *t = task_new(ino, NULL, NULL, 0);
         t->offset = offset;
+        t->rights = offset < 0;
         (void)pthread_mutex_lock(&n->lock);
         if (n->stopping)
                 free(t);

@@ -37,7 +37,7 @@ void notify_free(struct notify *n);
 uint64_t notify_generation(const struct notify *n); /* grows with every change set; >= 1 */
 uint64_t notify_seq(const struct notify *n);        /* of the last change set */
 void notify_changes(struct notify *n, const struct change_set *changes, uint64_t seq, bool local, void (*done)(void *ctx, uint64_t seq), void *ctx);
-void notify_inode(struct notify *n, uint64_t ino, int64_t offset); /* offset: as below, to the end */
+void notify_inode(struct notify *n, uint64_t ino, int64_t offset); /* offset: as below, to the end; -1 also refreshes it (refresh.h) */
 void notify_all(struct notify *n, void (*done)(void *ctx, uint64_t seq), void *ctx);
 /* The kernel renames a name whose invalidation may be pending. After dentries_op_begin, before the operation is submitted. */
 void notify_renaming(struct notify *n, struct dentry_name from, struct dentry_name to);

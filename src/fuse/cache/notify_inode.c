@@ -90,10 +90,22 @@ void notify_doubts(struct notify *n) {
                 queue_add(&n->doubts, queue_take(&again, &again.head));
 }
 
+static bool refresh(struct notify *n, uint64_t ino) {
+        return atomic_load(&n->recovering) || (ino != INO_ROOT && !known_has(n->known, ino)) || refresh_inode(n->edge->refresher, ino);
+}
+
+/* If the kernel cannot be made to fetch the attributes, a lookup brings them to calls by name. */
+static void forget_attributes(struct notify *n, struct batch *b, const struct task *t) {
+        notify_inode_surely(n, b, t->ino, t->offset, t->length);
+        if (t->rights && !refresh(n, t->ino) && b)
+                plan_lookup(n, b, t->ino);
+}
+
 /* --- everything: another history was taken over --- */
 
 static void forget_one(void *ctx, uint64_t ino) {
         notify_inode_surely(ctx, NULL, ino, 0, 0);
+        (void)refresh(ctx, ino); /* else the request layer still refuses a former owner */
 }
 
 static void forget_all(struct notify *n, struct batch *b) {
@@ -163,11 +175,12 @@ static void run_batch(struct notify *n, struct batch *b) {
                 if (t->content)
                         forget_content(n, b, t);
                 else
-                        notify_inode_surely(n, b, t->ino, t->offset, t->length);
+                        forget_attributes(n, b, t);
 }
 
 void *notify_inode_main(void *arg) {
         struct notify *n = arg;
+        refresher_join(n->edge->refresher);
         (void)pthread_mutex_lock(&n->lock);
         while (!n->stopping) {
                 struct task *t = queue_take(&n->inodes, &n->inodes.head);
@@ -179,7 +192,8 @@ void *notify_inode_main(void *arg) {
                 if (t->batch)
                         run_batch(n, t->batch);
                 else
-                        notify_inode_surely(n, NULL, t->ino, t->offset, t->length);
+                        forget_attributes(n, NULL, t);
+                refresh_done();
                 if (t->done)
                         t->done(t->ctx);
                 (void)pthread_mutex_lock(&n->lock);

@@ -6,11 +6,12 @@
 #include "expired.h"
 #include "known.h"
 #include "pause.h"
+#include "refresh.h"
 #include "revalidate.h"
 
 #include <glib.h>
 
-#define INODE_THREADS 2u
+#define INODE_THREADS REFRESH_THREADS
 #define NAME_THREADS 4u
 #define NOTIFY_NAME_WAIT_NS UINT64_C(5000000) /* a name that takes longer may be held up: see notify.h */
 #define NOTIFY_ROUNDABOUT_NS UINT64_C(100000000) /* one that takes longer may be held up by way of several locks */
@@ -60,6 +61,7 @@ struct task {
         bool paused;         /* it holds a pause of its directory */
         bool content; /* an inode: until it is notified, its content is shown as it was before */
         bool grows;   /* and that content is shorter */
+        bool rights;  /* an inode: the kernel has to fetch its attributes (refresh.h) */
         uint8_t name_len;
         char name[];
 };
@@ -160,3 +162,4 @@ void plan_rename(struct notify *n, struct batch *b, struct dentry_name from, str
 /* Without it: every cached name that differs from the tree; every cached name of an inode. */
 void plan_all(struct notify *n, struct batch *b);
 void plan_inode(struct notify *n, struct batch *b, uint64_t ino);
+void plan_lookup(struct notify *n, struct batch *b, uint64_t ino); /* expires one name of it, without a search */

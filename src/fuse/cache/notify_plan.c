@@ -166,6 +166,21 @@ void plan_inode(struct notify *n, struct batch *b, uint64_t ino) {
         (void)pthread_mutex_unlock(&n->lock);
 }
 
+void plan_lookup(struct notify *n, struct batch *b, uint64_t ino) {
+        struct fuse_edge *e = n->edge;
+        char text[LIMIT_NAME + 1];
+        struct fs_entry entry;
+        uint64_t dir = 0;
+
+        if (!e->expire || ino == INO_ROOT || fs_name_of(e->config.fs, ino, &dir, text) < 0 ||
+            !edge_entry_of(e, ino, &entry))
+                return;
+        (void)pthread_mutex_lock(&n->lock);
+        dentries_assume(e->dentries, dentry_name(dir, text), edge_dentry_value(&entry));
+        name_queue(n, name_task(dentry_name(dir, text), b, NAME_EXPIRE));
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
 void notify_trim(struct notify *n) {
         struct plan p = {.n = n, .job = NAME_EVICT};
         if (!dentries_over_limit(n->edge->dentries) || hold_is_on(n->edge->hold))

@@ -1,6 +1,8 @@
 /* stall.c: see stall.h. */
 #include "stall.h"
 
+#include "order/echo.h"
+
 #define PROBES_PER_TIMEOUT 8u
 #define GAPS_PER_TIMEOUT   4u /* a longer gap between two events means that this node did not run */
 
@@ -87,10 +89,12 @@ void stall_delivered(struct repl *r, uint32_t sender) {
                 s->progress_ms = s->clock_ms;
 }
 
-/* When the oldest request or barrier was submitted; UINT64_MAX if there is none. */
+/* When the oldest request, barrier or echo was submitted; UINT64_MAX if there is none. */
 static uint64_t oldest_request(const struct repl *r) {
-        return MIN_OF(r->first ? r->first->since_ms : UINT64_MAX,
-                      r->n_barriers > 0 ? r->barriers[0].since_ms : UINT64_MAX);
+        const uint64_t ms = MIN_OF(r->first ? r->first->since_ms : UINT64_MAX,
+                                   r->n_barriers > 0 ? r->barriers[0].since_ms : UINT64_MAX);
+
+        return MIN_OF(ms, echoes_oldest_ms(r));
 }
 
 static void track_messages(struct repl *r) {
@@ -153,11 +157,7 @@ static void probe_if_due(struct repl *r) {
 
         if (!s->active || r->busy || s->clock_ms - s->quiet_ms < after_ms)
                 return;
-        CLEANUP(enc_done) struct enc e;
-        enc_init(&e, WIRE_TRAFFIC_MAX);
-        wire_traffic_encode(&(struct wire_traffic){.epoch = r->choice.epoch}, &e);
-        PRE(!e.err);
-        send_message(r, WIRE_TRAFFIC, e.data, e.len, NULL, 0);
+        send_empty(r);
         s->quiet_ms = s->clock_ms;
 }
 

@@ -1,6 +1,7 @@
 /* request.c: this node's own requests, from their number to their answer. They stand in order of number: applied ones, then those under
  * way, then those that wait. What is sent again goes in that order too and before anything new. */
 #include "early.h"
+#include "echo.h"
 #include "member/stall.h"
 
 #include <inttypes.h>
@@ -168,12 +169,16 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
         bool stalled = stall_reason(r) && ev->request.token != REPL_TOKEN_OWN;
         bool unlock = stalled && ev->request.kind == REQUEST_OPERATION && is_unlock(ev->request.head, ev->request.head_len);
         bool refused = (stalled || (repl_phase(r) != PHASE_ACTIVE && r->refusing)) && !unlock;
-        if (refused || r->stopping || repl_phase(r) == PHASE_LEFT || r->n_requests + r->n_barriers >= REPL_REQUESTS_MAX) {
+        if (refused || r->stopping || repl_phase(r) == PHASE_LEFT || r->n_requests + r->n_barriers + echoes_count(r) >= REPL_REQUESTS_MAX) {
                 reply_error(r, ev->request.token, -EROFS);
                 return;
         }
         if (ev->request.kind == REQUEST_BARRIER) {
                 stable_request_barrier(r, ev);
+                return;
+        }
+        if (ev->request.kind == REQUEST_ECHO) {
+                echo_request(r, ev->request.token, ev->request.is_member);
                 return;
         }
         PRE(ev->request.head_len <= OP_HEAD_MAX && ev->request.payload.len <= OP_PAYLOAD_MAX);
@@ -390,6 +395,7 @@ void request_refuse_all(struct repl *r, const char *why) {
         if (unknown > 0)
                 repl_log(r, 4, "requests with an unknown outcome: %zu (%s)", unknown, why);
         stable_refuse_barriers(r, -EIO);
+        echoes_refuse(r);
 }
 
 /* Unlike request_refuse_all(), this may happen while the round goes on. What was handed to the transport as a whole keeps its place, and
@@ -415,6 +421,7 @@ void request_stalled(struct repl *r, const char *why) {
         if (unknown > 0)
                 repl_log(r, 4, "requests with an unknown outcome: %zu (%s)", unknown, why);
         stable_refuse_barriers(r, -EIO);
+        echoes_refuse(r);
 }
 
 void request_grace(struct repl *r) {

@@ -66,12 +66,20 @@ static void mark_begun(struct repl *r, struct request *q, uint32_t number) {
         share_charge(r, q->op->len);
 }
 
-static void send_barrier_here(struct repl *r) {
+static void send_flags(struct repl *r, uint8_t flags) {
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, WIRE_TRAFFIC_MAX);
-        wire_traffic_encode(&(struct wire_traffic){.epoch = r->choice.epoch, .flags = TRAFFIC_BARRIER, .barrier = TRAFFIC_BARRIER_HERE}, &e);
+        wire_traffic_encode(&(struct wire_traffic){.epoch = r->choice.epoch, .flags = flags, .barrier = TRAFFIC_BARRIER_HERE}, &e);
         PRE(!e.err);
         send_message(r, WIRE_TRAFFIC, e.data, e.len, NULL, 0);
+}
+
+static void send_barrier_here(struct repl *r) {
+        send_flags(r, TRAFFIC_BARRIER);
+}
+
+void send_empty(struct repl *r) {
+        send_flags(r, 0);
 }
 
 /* Pieces point into the operation itself: nothing is copied before the transport. */

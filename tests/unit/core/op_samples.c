@@ -135,6 +135,11 @@ static struct op sample_reserve_many(void) {
         return op;
 }
 
+static struct op as_owner(struct op op) {
+        op.as_owner = true;
+        return op;
+}
+
 static struct op with_victim(struct op op) {
         op.victim = 301;
         return op;
@@ -311,6 +316,8 @@ struct op_sample op_sample(size_t i) {
                 return (struct op_sample){"rename-victim", with_victim(sample_rename())};
         case 34:
                 return (struct op_sample){"txn-atime", sample_txn_atime()};
+        case 35:
+                return (struct op_sample){"setattr-as-owner", as_owner(sample_setattr())};
         default:
                 return sample_of_locks(i);
         }

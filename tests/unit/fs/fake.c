@@ -14,7 +14,7 @@ struct fake_item {
         void *ctx;
         uint64_t token;
         struct fence *fence;
-        bool barrier, withdrawn, sent;
+        bool barrier, echo, withdrawn, sent;
         struct op_result result;
 };
 
@@ -116,7 +116,7 @@ static void item_apply(struct fake *k, struct fake_item *i) {
                 i->result = (struct op_result){.error = k->refuse};
         else if (i->barrier)
                 place_barrier(k, i);
-        else
+        else if (!i->echo)
                 i->result = apply(k, i->head, i->head_len, i->payload, i->form.len, i->ctx);
 }
 
@@ -249,6 +249,16 @@ static void b_barrier(void *ctx, struct position upto, bool ordered, void (*done
         (void)pthread_mutex_unlock(&k->lock);
         hand_over(k, i);
 }
+static void b_echo(void *ctx, bool is_member, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
+        struct fake *k = ctx;
+        struct fake_item *i = NEW(struct fake_item);
+        *i = (struct fake_item){.echo = true, .done = done, .ctx = done_ctx};
+        k->echo_trips += is_member ? 1 : 2;
+        hand_over(k, i);
+}
+static void b_keep_lost(void *ctx, const struct op *op) {
+        ((struct fake *)ctx)->kept_bytes += op->payload.raw_len;
+}
 static void b_withdraw(void *ctx, uint64_t token) {
         struct fake *k = ctx;
         (void)pthread_mutex_lock(&k->lock);
@@ -369,6 +379,8 @@ void fake_fs_config(struct fake *k, void (*change)(struct fs_config *c)) {
                 .state = k->state,
                 .backend = {.submit = b_submit,
                             .barrier = b_barrier,
+                            .echo = b_echo,
+                            .keep_lost = b_keep_lost,
                             .withdraw = b_withdraw,
                             .reserve = b_reserve,
                             .release = b_release,

@@ -175,7 +175,7 @@ START_TEST(setuid_goes) {
                 ck_assert_int_eq(timestamp_cmp(after.atime, before.atime), 0);
         }
         for (uint32_t uid = 0; uid < 2; uid++) {
-                struct fs_caller c = {.uid = uid};
+                struct fs_caller c = {.uid = uid, .keeps_setuid = uid == 0};
                 struct answer a;
                 ck_assert_int_eq(do_setattr(k, f, &owned, 0, NULL), 0);
                 struct attr before = fake_attr(k, f);

@@ -209,7 +209,9 @@ START_TEST(a_missed_write_withdraws_no_redirection) {
                 ck_assert_int_eq(do_flush(s.k, s.ino, s.fh), 0);
                 if (waits)
                         idle(&s);
+                leave(&s);
                 remote_rewrite(&s, "theirs");
+                rejoin(&s);
                 ck_assert_int_eq(do_flush(s.k, s.ino, s.fh), 0);
                 expect(&s, waits ? "theirs" : "");
                 fake_free(s.k);
@@ -266,6 +268,7 @@ START_TEST(a_write_through_a_stale_path_fails) {
                         start_fsync(&s, &a);
                 ck_assert_int_eq(outcome(&s, &a), -ESTALE);
                 expect(&s, "old");
+                ck_assert_uint_eq(s.k->kept_bytes, 3);
                 fake_free(s.k);
         }
 }
@@ -291,21 +294,6 @@ START_TEST(a_call_with_a_stale_path_is_sent_back) {
         ck_assert_uint_eq(fake_attr(s.k, s.ino).mode & 0777, 0600);
         ck_assert_uint_eq(fake_lookup(s.k, s.dir, "new"), 0);
         fake_free(s.k);
-}
-END_TEST
-
-START_TEST(a_write_to_a_file_that_was_removed_early_fails) {
-        for (int sent = 0; sent < 2; sent++) {
-                struct scene s = scene_new("old", 0, EARLY_ELSEWHERE);
-                struct answer a;
-                rewrite(&s, "new");
-                start_fsync(&s, &a);
-                if (sent)
-                        fake_sent(s.k);
-                remote_move(&s, MOVE_REMOVE);
-                ck_assert_int_eq(outcome(&s, &a), -ESTALE);
-                fake_free(s.k);
-        }
 }
 END_TEST
 
@@ -408,7 +396,6 @@ static Suite *suite_behind(void) {
                                       fallocate_goes_by_the_true_size,
                                       a_write_through_a_stale_path_fails,
                                       a_call_with_a_stale_path_is_sent_back,
-                                      a_write_to_a_file_that_was_removed_early_fails,
                                       a_file_that_was_open_first_stays_writable,
                                       another_writer_does_not_get_the_error,
                                       each_writer_gets_its_own_cause,

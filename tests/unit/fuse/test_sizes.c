@@ -32,10 +32,10 @@ static struct statx attributes(int flags) {
 }
 
 /* Returns how many notifications it took. */
-static uint64_t remote_chmod(uint32_t mode) {
+static uint64_t remote_touch(int64_t seconds) {
         uint64_t before = fixture_metric(&f, METRIC_INVALIDATIONS);
         struct op op = {.kind = OP_SETATTR,
-                        .setattr = {.ino = ino, .mask = SETATTR_MODE, .mode = mode}};
+                        .setattr = {.ino = ino, .mask = SETATTR_MTIME, .mtime = {seconds}}};
         ck_assert_int_eq(fixture_remote(&f, &op).error, 0);
         return fixture_metric(&f, METRIC_INVALIDATIONS) - before;
 }
@@ -67,11 +67,21 @@ END_TEST
 
 START_TEST(expired_attributes_are_not_invalidated_again) {
         fixture_remote_write(&f, ino, "1");
-        ck_assert_uint_eq(remote_chmod(0600), 0);
-        ck_assert_uint_eq(attributes(0).stx_mode & 07777, 0600);
-        ck_assert_uint_eq(remote_chmod(0640), 1);
-        ck_assert_uint_eq(remote_chmod(0660), 0);
-        ck_assert_uint_eq(attributes(0).stx_mode & 07777, 0660);
+        ck_assert_uint_eq(remote_touch(600), 0);
+        ck_assert_int_eq(attributes(0).stx_mtime.tv_sec, 600);
+        ck_assert_uint_eq(remote_touch(640), 1);
+        ck_assert_uint_eq(remote_touch(660), 0);
+        ck_assert_int_eq(attributes(0).stx_mtime.tv_sec, 660);
+}
+END_TEST
+
+START_TEST(a_new_mode_brings_the_size_with_it) {
+        struct op op = {.kind = OP_SETATTR,
+                        .setattr = {.ino = ino, .mask = SETATTR_MODE, .mode = 0600}};
+        fixture_remote_write(&f, ino, "1");
+        ck_assert_int_eq(fixture_remote(&f, &op).error, 0);
+        ck_assert_uint_eq(attributes(AT_STATX_DONT_SYNC).stx_mode & 07777, 0600);
+        ck_assert_uint_eq(attributes(AT_STATX_DONT_SYNC).stx_size, 1);
 }
 END_TEST
 
@@ -101,10 +111,10 @@ static void (*const questions[])(void) = {ask_by_stat, ask_by_listing, ask_by_ch
 
 START_TEST(every_answer_is_invalidated) {
         for (size_t i = 0; i < ARRAY_LEN(questions); i++) {
-                (void)remote_chmod(0600);
+                (void)remote_touch(600);
                 questions[i]();
-                ck_assert_msg(remote_chmod(0640) >= 1, "after question %zu", i);
-                ck_assert_uint_eq(attributes(0).stx_mode & 07777, 0640);
+                ck_assert_msg(remote_touch(640) >= 1, "after question %zu", i);
+                ck_assert_int_eq(attributes(0).stx_mtime.tv_sec, 640);
                 if (fixture_ino(&f, INO_ROOT, "b") != 0)
                         ck_assert_int_eq(fixture_remote_unlink(&f, INO_ROOT, "b").error, 0);
         }
@@ -118,6 +128,7 @@ Suite *suite_sizes(void) {
         tcase_add_test(c, growth_is_known_without_asking);
         tcase_add_test(c, nothing_is_stored_beside_a_local_writer);
         tcase_add_test(c, expired_attributes_are_not_invalidated_again);
+        tcase_add_test(c, a_new_mode_brings_the_size_with_it);
         tcase_add_test(c, every_answer_is_invalidated);
         suite_add_tcase(s, c);
         return s;

@@ -164,6 +164,71 @@ START_TEST(an_idle_node_notices_and_probes_write_nothing) {
 }
 END_TEST
 
+static uint64_t ask_echo(struct hcluster *c, bool is_member) {
+        const struct repl_event ev = {.kind = REPL_REQUEST,
+                                      .request = {.kind = REQUEST_ECHO,
+                                                  .token = ++c->next_token,
+                                                  .is_member = is_member}};
+
+        hc_step(c, 0, &ev);
+        return ev.request.token;
+}
+
+START_TEST(an_echo_takes_its_trips_and_writes_nothing) {
+        struct hcluster c;
+
+        begin(&c, 2 * TIMEOUT_MS);
+        for (size_t trips = 1; trips <= 2; trips++) {
+                const struct hnode was[] = {c.nodes[0], c.nodes[1]};
+                const uint64_t token = ask_echo(&c, trips == 1);
+                for (size_t i = 0; i < trips; i++) {
+                        ck_assert_ptr_null(hc_reply(&c, 0, token));
+                        deliver_one(&c);
+                }
+                hc_ok(&c, 0, token);
+                for (size_t i = 0; i < ARRAY_LEN(was); i++) {
+                        ck_assert_uint_eq(c.nodes[i].n_sends - was[i].n_sends, i == 0 ? trips : 0);
+                        ck_assert_uint_eq(c.nodes[i].n_commits, was[i].n_commits);
+                        ck_assert_uint_eq(c.nodes[i].n_flushes, was[i].n_flushes);
+                }
+        }
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(an_echo_waits_for_the_kernels_caches) {
+        struct hcluster c;
+
+        begin(&c, 2 * TIMEOUT_MS);
+        c.nodes[0].hold_invalidated = true;
+        (void)hc_mkdir(&c, 1, "theirs");
+        const uint64_t token = ask_echo(&c, true);
+        hc_settle(&c);
+        ck_assert_ptr_null(hc_reply(&c, 0, token));
+        c.nodes[0].hold_invalidated = false;
+        hc_settle(&c);
+        hc_ok(&c, 0, token);
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(an_echo_ends_on_a_silent_ring_and_without_a_quorum) {
+        struct hcluster c;
+
+        begin(&c, 2 * TIMEOUT_MS);
+        uint64_t token = ask_echo(&c, false);
+        freeze(&c, 2 * TIMEOUT_MS);
+        hc_refused(&c, 0, token, -EROFS);
+        assert_recovers(&c);
+        token = ask_echo(&c, false);
+        deliver_one(&c); /* with the token of a ring that has ended */
+        hc_quorum(&c, 0, hc_view_bare(&c, HC_SET(0))->ring, false, 1);
+        hc_tick(&c, TIMEOUT_MS);
+        hc_refused(&c, 0, token, -EROFS);
+        hc_done(&c);
+}
+END_TEST
+
 START_TEST(a_slow_ring_is_no_stall) {
         struct hcluster c;
         begin(&c, 600000);
@@ -448,6 +513,9 @@ Suite *suite_stall(void) {
         tcase_add_test(t, a_request_that_was_sent_in_part_never_happens);
         tcase_add_test(t, flow_control_that_never_lifts);
         tcase_add_test(t, an_idle_node_notices_and_probes_write_nothing);
+        tcase_add_test(t, an_echo_takes_its_trips_and_writes_nothing);
+        tcase_add_test(t, an_echo_waits_for_the_kernels_caches);
+        tcase_add_test(t, an_echo_ends_on_a_silent_ring_and_without_a_quorum);
         tcase_add_test(t, a_slow_ring_is_no_stall);
         tcase_add_test(t, a_slow_member_is_left_to_ack_timeout);
         tcase_add_test(t, a_pause_of_this_node_is_no_stall);

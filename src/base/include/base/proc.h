@@ -13,6 +13,7 @@
 struct proc_status {
         pid_t thread_group, parent;
         unsigned threads;
+        uid_t fs_uid;
         char state;            /* 'R', 'S', 'D', 'T', 'Z', ... */
         bool killed;           /* by any fatal signal that writes no core */
         bool dumping;          /* its threads have stopped, and a core is being written */
@@ -24,6 +25,10 @@ errint_t proc_status(pid_t pid, struct proc_status *ret);
 /* Also returns the supplementary groups, malloc'ed. */
 errint_t proc_status_groups(pid_t pid, struct proc_status *ret, uint32_t **ret_groups,
                             size_t *ret_n);
+/* Whether its user namespace has this user, so that its capabilities apply to that user's files.
+ * True if that cannot be told. */
+bool proc_maps_uid(pid_t pid, uid_t uid);
+bool proc_maps_gid(pid_t pid, gid_t gid);
 struct proc_status proc_peek(pid_t pid); /* all zeros after an error */
 /* In clock ticks since boot. Unlike the others, this waits for a process that is in execve(2). */
 errint_t proc_start_time(pid_t pid, uint64_t *ret_ticks);

@@ -28,7 +28,10 @@ struct change {
         uint16_t name_len;
         bool whole;
         bool grows; /* the content is longer than before */
-        bool is_dir;
+        bool is_dir, is_symlink;
+        bool rights;      /* ATTR: the mode, the owner, the group or the access ACL is another */
+        bool new_owner;   /* and the owner was: */
+        uint32_t former_uid;
         bool forced;      /* by a rule: the origin's kernel does not expect it */
         bool renews_lock; /* ino is a lock directory, taken or renewed by this operation */
 };

@@ -16,6 +16,7 @@
 #define FEATURE_LEVEL_VICTIM  2u /* op.victim */
 #define FEATURE_LEVEL_ATIME   3u /* TXN_SET_ATIME */
 #define FEATURE_LEVEL_QUIET   4u /* the key `quiet` of mode rules */
+#define FEATURE_LEVEL_OWNER   4u /* op.as_owner */
 #define FEATURE_LEVEL_NAME    "feature_level"
 
 struct op;

@@ -135,6 +135,7 @@ struct op {
         /* RMDIR and RENAME; 0: none. The directory that the caller's kernel has under the name, and will treat as removed. -ESTALE if it
          * has moved to another name. Needs feature level 2. */
         uint64_t victim;
+        bool as_owner; /* SETATTR, SETXATTR and REMOVEXATTR: -EPERM unless the caller owns the inode. Needs feature level 4. */
         struct op_payload payload;
 };
 

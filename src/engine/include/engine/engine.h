@@ -31,6 +31,7 @@ struct engine_conflict {
         size_t head_len;
         struct op_payload payload;
         const struct state *old; /* that had it; NULL: not known */
+        struct fs *fs;           /* knows the paths that its writers had meant; may be NULL */
 };
 
 struct engine_operation {

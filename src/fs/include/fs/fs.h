@@ -40,6 +40,9 @@ struct fs_caller {
         int32_t pid;
         uint32_t umask; /* where the request carries one */
         bool kill_sgid; /* what it writes takes setgid away also where the group may not execute: it is not of the group */
+        bool keeps_setuid; /* fallocate: it has CAP_FSETID */
+        bool in_window; /* only the clock says that this node is up to date: see call/admit.h */
+        bool as_owner;  /* see op.as_owner */
         uint64_t victim; /* rmdir and rename: see op.victim */
 };
 
@@ -48,8 +51,10 @@ struct fs_credentials {
         uint32_t uid, gid;
         uint32_t *groups; /* supplementary; malloc'ed */
         size_t n_groups;
-        bool overrides; /* has CAP_DAC_OVERRIDE */
+        uint64_t capabilities; /* those that apply to the file in question */
 };
+bool fs_credentials_in_group(const struct fs_credentials *c, uint32_t gid);
+static inline bool fs_is_capable(const struct fs_credentials *c, unsigned capability) { return (c->capabilities >> capability & 1) != 0; }
 
 /* Attributes and how long the kernel may keep them. `seq`: the change_seq seen when this was built, for the check after the reply is written. */
 struct fs_entry {
@@ -91,7 +96,7 @@ struct fs_reply_ops {
         void (*placed)(struct fs_reply *r, struct position pos);
         /* NULL, or called before the `entry` of a lookup, under the state's read lock: a removal that follows can ask kernel_knows. */
         void (*found)(struct fs_reply *r, uint64_t ino);
-        bool (*credentials)(const struct fs_caller *c, struct fs_credentials *ret); /* false or NULL: unknown. Not a reply; no lock is held */
+        bool (*credentials)(const struct fs_caller *c, uint32_t file_uid, struct fs_credentials *ret); /* false or NULL: unknown. Not a reply; no lock is held */
 };
 /* Somebody polls a file that has nothing for him. One of the two is called, once, from any thread; the waker is gone then. */
 struct fs_waker {
@@ -122,7 +127,7 @@ struct fs_holder { /* who was granted a lock */
 };
 
 /* How far this node's copy can be trusted. If the node is primary in an epoch and nobody else answers early, it has every change that was
- * answered in that epoch. Whether a later epoch has begun without it shows only when an operation of its own is ordered. */
+ * answered in that epoch. Whether a later epoch has begun without it shows only when an operation of its own, or an echo, is answered. */
 struct fs_standing {
         uint64_t epoch; /* in which this node is primary; 0: it is not */
         unsigned early; /* enum early_answers */
@@ -141,6 +146,10 @@ struct fs_backend {
         /* For the operations up to `upto` if its epoch is still the current one, otherwise for all that have been applied.
          * ordered: one of them was submitted after the caller began, and so follows all that other nodes had answered by then. */
         void (*barrier)(void *ctx, struct position upto, bool ordered, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
+        /* Only with `standing`. done is called as for submit, once this node and its kernel have every change that was answered anywhere
+         * before. Nothing is written. is_member: the others cannot have gone on without this node, which halves the wait. */
+        void (*echo)(void *ctx, bool is_member, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
+        void (*keep_lost)(void *ctx, const struct op *op); /* saves one that was never sent as a conflict record; may be NULL */
         void (*withdraw)(void *ctx, uint64_t token);
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
         void (*release)(void *ctx, uint64_t bytes);
@@ -340,6 +349,9 @@ void fs_interrupt(struct fs *fs, uint64_t unique);
 /* After the reply was written to the kernel: true when the inode changed since it was built (seq), so that it must be invalidated again. */
 bool fs_changed_since(struct fs *fs, uint64_t ino, uint64_t seq);
 errint_t fs_path_now(struct fs *fs, uint64_t ino, char *ret_path, size_t size); /* one of its paths in the tree */
+errint_t fs_name_of(struct fs *fs, uint64_t ino, uint64_t *ret_dir, char ret_name[LIMIT_NAME + 1]); /* likewise */
+/* If a caller has reached the inode by a path that leads elsewhere by now, replaces *path by that; both malloc'ed. Under any lock. */
+void fs_stale_path(struct fs *fs, uint64_t ino, char **path);
 bool fs_is_linked(struct fs *fs, uint64_t ino); /* the inode has a name in the tree */
 /* What a name leads to right now; 0: it is not there. Open: by a process of this node. */
 uint64_t fs_name_now(struct fs *fs, uint64_t dir, const char *name, size_t len, bool *ret_is_dir, bool *ret_is_open);

@@ -74,7 +74,8 @@ enum repl_event_kind {
 
 enum repl_request_kind {
         REQUEST_OPERATION, /* op: REPLY when stable, or early (core/submit.h) */
-        REQUEST_BARRIER    /* REPLY when everything applied before it is on the medium of every member of S */
+        REQUEST_BARRIER,   /* REPLY when everything applied before it is on the medium of every member of S */
+        REQUEST_ECHO       /* REPLY when this node and its kernel have all that was answered anywhere before it; else -EROFS */
 };
 
 struct repl_event {
@@ -91,6 +92,7 @@ struct repl_event {
                          const void *head; size_t head_len; struct op_payload payload;
                          unsigned flags;       /* OPERATION: enum submit_flag */
                          bool ordered;         /* BARRIER: it covers an operation that was submitted after its caller began */
+                         bool is_member;       /* ECHO: the others cannot have gone on without this node */
                          struct position upto; /* BARRIER: if this is of the current epoch, later operations are not waited for */
                          struct fence *fence; /* once it is closed: -ENOLCK, or -EIO if the operation may have happened */ } request; /* head: encoded by op_encode_head; its origin is filled in by repl_origin */
                 struct { uint64_t token; } withdraw;

@@ -1,0 +1,27 @@
+/* refresh.h: makes the kernel fetch an inode's owner, group and mode.
+ *
+ * An invalidation only marks attributes as expired. The kernel's checks of ownership use them all
+ * the same, and a wrong refusal never reaches the daemon. So a thread of the daemon calls stat(2)
+ * on the inode. It gets there by a file handle, because a path may lead through a directory that
+ * is locked by a call that waits for this change. That needs CAP_DAC_READ_SEARCH.
+ * docs/internals/decisions/0039-present-owner.md lists the checks.
+ *
+ * Private to src/fuse. It has no lock. */
+#pragma once
+
+#include "edge.h"
+
+#define REFRESH_THREADS 2u
+
+struct refresher *refresher_new(struct fuse_edge *e);
+void refresher_free(struct refresher *r);
+
+/* Makes the calling thread one of those that refresh. It gets a working directory of its own. */
+void refresher_join(struct refresher *r);
+/* Any thread. The requests of such a thread must not wait, and its lookups must fail. */
+bool refresher_is_caller(const struct refresher *r, int32_t pid);
+
+/* Waits for a worker. False: the kernel may still have other values than the tree. */
+bool refresh_inode(struct refresher *r, uint64_t ino);
+/* After a series of those. Until then, the mount is busy. */
+void refresh_done(void);

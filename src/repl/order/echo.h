@@ -1,0 +1,21 @@
+/* echo.h (private to repl): finds out that this node is up to date, without an operation
+ * (protocol.md, rule 25).
+ *
+ * The node sends an empty TRAFFIC, which takes no position and reaches no disk. When that comes
+ * back, the node has all that its ring had delivered anywhere before. A corosync that was paused
+ * may still have the token of a ring that the others have left, and delivers its own message with
+ * it. It gets no further token, so a second trip shows that the ring is whole.
+ *
+ * The machine owns the struct. */
+#pragma once
+
+#include "machine.h"
+
+struct echoes *echoes_new(void);
+void echoes_free(struct echoes *t);
+
+void echo_request(struct repl *r, uint64_t token, bool is_member);
+void echoes_pump(struct repl *r);   /* after each event */
+void echoes_refuse(struct repl *r); /* answers all with -EROFS */
+size_t echoes_count(const struct repl *r);
+uint64_t echoes_oldest_ms(const struct repl *r); /* UINT64_MAX: there is none */
