@@ -1,0 +1,305 @@
+"""After a change of rights, each call has the same result and the same effect as on ext4.
+
+All cases of rights_cases.py first run on ext4. That also shows in which of them the change decides
+what the call does. The tests play a selection that favors those, and the nightly run many more.
+
+The sysctls fs.protected_* stay as the machine has them. tests/kernels/guest.sh turns them all on.
+"""
+import collections
+import contextlib
+import functools
+import os
+import random
+import subprocess
+import tempfile
+from pathlib import Path
+
+import daemon
+import rights
+from harness import at_least, eq, group_options, test, volume
+from machine import Image
+from rights_cases import CALLS, CHANGES, CONTENT, FD, FILE, MAGIC, USERS, all_cases
+from versions import position
+
+group_options(__name__, long=True, seconds=45)
+
+TOKEN_MS = 1500
+ALL = (1, 2, 3)
+BATCH = 4000  # cases; they fit into one transaction
+SEED = int(os.environ.get('COTERIE_SEED', 1))
+TIMEOUT = volume(150, 1500)
+
+# mnt: its mount as the test sees it. inside: the same for the command `coterie`.
+Node = collections.namedtuple('Node', 'mnt inside coterie status pid')
+
+
+def member(c, n):
+    return Node(c.mnt(n), Path('/mnt'), functools.partial(c.coterie, n), lambda: c.status(n),
+                c.init_pid(n))
+
+
+@contextlib.contextmanager
+def standalone(c):
+    daemon.BIN = c.bin
+    d = daemon.Daemon(tempfile.mkdtemp(dir=c.dir.parent)).start()
+    try:
+        yield Node(d.mnt, d.mnt, d.coterie, d.status, d.pid), d
+    finally:
+        d.stop()
+
+
+@functools.cache
+def on_ext4(work):
+    """Returns the outcome of each case, and the cases that their change decides."""
+    os.umask(0o022)
+    cases = all_cases()
+    image = Image(work / 'ext4', 1 << 30, mkfs_options=('-N', '200000', '-b', '1024'),
+                  mount_options='noatime,nosuid,nodev')
+    try:
+        top = Path(image.directory)
+        rights.build(top, cases)
+        with rights.callers(top, cases) as call:
+            rights.change(top, cases)
+            found = {case: rights.state(top, case) for case in cases}
+            outcomes = {case: {'result': result, **rights.state(top, case)}
+                        for case, result in call(cases).items()}
+    finally:
+        image.close()
+
+    def effect(case):
+        old, new = found[case], outcomes[case]
+        return {key: new.get(key) for key in old | new if old.get(key) != new.get(key)}
+
+    # Each change begins with rights that another one ends with.
+    effects = {(c.after, c.kind, c.call, c.form, c.user): effect(c) for c in cases}
+    decided = {c for c in cases if effect(c) != effects[c.before, c.kind, c.call, c.form, c.user]}
+    for field, names in (('call', CALLS), ('change', CHANGES), ('user', USERS)):
+        eq({getattr(case, field) for case in decided}, set(names), f'each {field} matters')
+    return outcomes, decided
+
+
+def select(c, *combinations, where=lambda case: True):
+    """For each combination of fields, a case with each of their values. The further field
+    `decided` is the result on ext4 if the change decides it. At night, all such cases are added."""
+    outcomes, decided = on_ext4(c.dir.parent)
+    cases = list(filter(where, outcomes))
+    random.Random(SEED).shuffle(cases)
+    cases.sort(key=lambda case: case not in decided)
+    chosen, seen = [], set()
+    for case in cases:
+        fields = {**case._asdict(), 'decided': case in decided and outcomes[case]['result']}
+        keys = {(names, *map(fields.get, names.split())) for names in combinations}
+        if keys - seen or volume(False, case in decided):
+            chosen.append(case)
+            seen |= keys
+    at_least(len(chosen), 10, 'cases')
+    return chosen
+
+
+def few(c, **options):
+    return select(c, 'call form decided', 'change kind', 'user decided', **options)
+
+
+class Trial:
+    """Cases in a new directory. `changer` is the node that changes the rights, and `caller` the one
+    on which the calls are made."""
+
+    def __init__(self, c, changer, caller, cases):
+        self.c, self.changer, self.caller, self.cases = c, changer, caller, cases
+        self.name = Path(tempfile.mkdtemp(dir=changer.mnt)).name
+        self.apply(cases)
+
+    def apply(self, cases):
+        """Gives the cases the rights that they call `before`, in a transaction."""
+        with tempfile.TemporaryDirectory(dir=self.c.dir.parent.parent) as source:
+            os.chmod(source, 0o755)
+            rights.build(Path(source), cases)
+            self.changer.coterie('apply', source, '--to', self.changer.inside / self.name)
+
+    def apply_change(self):
+        self.apply([case._replace(before=case.after) for case in self.cases])
+
+    def change(self, cases=None):
+        rights.change(self.changer.mnt / self.name, cases or self.cases)
+
+    def callers(self):
+        return rights.callers(self.caller.mnt / self.name, self.cases, self.caller.pid)
+
+    @contextlib.contextmanager
+    def changing(self):
+        """The body changes the rights. The caches are warm before it, and the calls follow it."""
+        with self.callers() as call:
+            yield self
+            results = call(self.cases)
+        self.compare(results)
+
+    def compare(self, results, with_state=True):
+        self.caller.coterie('sync')
+        wrong = []
+        for case in sorted(self.cases, key=str):
+            wanted = on_ext4(self.c.dir.parent)[0][case]
+            state = rights.state(self.changer.mnt / self.name, case) if with_state else wanted
+            got = {**state, 'result': results[case]}
+            if got != wanted:
+                wrong.append(f'{case}: ' + '; '.join(
+                    f'{key} is {got.get(key)}, not {wanted.get(key)}'
+                    for key in wanted | got if got.get(key) != wanted.get(key))[:160])
+        summary = f'{len(wrong)} of {len(self.cases)} cases differ from ext4'
+        assert not wrong, '\n'.join([summary, *wrong[::len(wrong) // 60 + 1]])
+        self.c.notes.append(summary)
+
+
+def remote(c, cases):
+    return Trial(c, member(c, 1), member(c, 2), cases)
+
+
+def by_apply(c, changer, caller):
+    with Trial(c, changer, caller, few(c)).changing() as trial:
+        trial.apply_change()
+
+
+def by_revert(c, changer, caller):
+    trial = Trial(c, changer, caller, few(c))
+    trial.apply_change()
+    changed = position(changer.status())
+    trial.apply(trial.cases)
+    with trial.changing():
+        changer.coterie('revert', changer.inside / trial.name, '--to', changed)
+
+
+def can_be_forced(case):
+    return case.change.removesuffix(', undone') in ('chown', 'chown to root', 'chgrp', 'chmod')
+
+
+def add_rule(trial, name):
+    forced = {os.path.dirname(case.path): case.after.entry for case in trial.cases}
+    lines = [f'mode /{name}/{folder}/*/x owner={r.uid} group={r.gid} '
+             f'file=0{r.mode:o} dir=0{r.mode:o}\n' for folder, r in forced.items()]
+    file = trial.c.dir.parent / 'rule'
+    file.write_text(''.join(lines))
+    trial.changer.coterie('rule', 'add', 'forced', '--file', file, '--fix')
+
+
+def by_rules(c, changer, caller):
+    """The rule is removed before the calls, since it would refuse some of them."""
+    cases = few(c, where=can_be_forced)
+    with Trial(c, changer, caller, cases).changing() as trial:
+        add_rule(trial, trial.name)
+        changer.coterie('rule', 'remove', 'forced')
+    with Trial(c, changer, caller, cases).changing() as trial:
+        old, trial.name = trial.name, trial.name + '-moved'
+        add_rule(trial, trial.name)
+        os.rename(changer.mnt / old, changer.mnt / trial.name)
+        changer.coterie('rule', 'remove', 'forced')
+
+
+@test(timeout=TIMEOUT)
+def on_another_node(c):
+    cases = volume(select(c, 'change call', 'call form kind decided', 'call user decided'),
+                   all_cases())
+    for first in range(0, len(cases), BATCH):
+        with remote(c, cases[first:first + BATCH]).changing() as trial:
+            trial.change()
+
+
+@test(timeout=TIMEOUT)
+def as_soon_as_the_change_returns(c):
+    trial, results = remote(c, few(c)), {}
+    with trial.callers() as call:
+        for case in trial.cases:
+            trial.change([case])
+            results |= call([case])
+    trial.compare(results)
+
+
+@test(timeout=TIMEOUT)
+def of_an_open_file_that_then_loses_its_name(c):
+    trial = remote(c, few(c, where=lambda case: (
+        case.kind == FILE and case.form in (FD, MAGIC) and case.change.startswith('ch')
+        and case.call in ('chmod', 'set times', 'O_TRUNC'))))
+    with trial.callers() as call:
+        trial.change()
+        for case in trial.cases:
+            os.unlink(c.mnt(1) / trial.name / case.path / 'x')
+        trial.compare(call(trial.cases), with_state=False)
+
+
+@test(timeout=TIMEOUT)
+def after_apply(c):
+    for caller in (1, 2):
+        by_apply(c, member(c, 1), member(c, caller))
+
+
+@test(timeout=TIMEOUT)
+def after_a_revert(c):
+    by_revert(c, member(c, 1), member(c, 1))
+
+
+@test(timeout=TIMEOUT)
+def after_a_rule(c):
+    for caller in (1, 2):
+        by_rules(c, member(c, 1), member(c, caller))
+
+
+@test(timeout=TIMEOUT)
+def standalone_after_put(c):
+    cases = select(c, 'call decided', where=lambda case: case.kind == FILE and can_be_forced(case))
+    with standalone(c) as (node, d), Trial(c, node, node, cases).changing() as trial:
+        for case in cases:
+            new = case.after.entry
+            subprocess.run([c.bin / 'coterie', '--run-dir', d.run_dir, 'put',
+                            d.mnt / trial.name / case.path / 'x', '--mode', f'{new.mode:o}',
+                            '--owner', f'{new.uid}:{new.gid}'], input=CONTENT, check=True)
+
+
+@test(timeout=TIMEOUT)
+def standalone_after_apply_revert_and_rules(c):
+    with standalone(c) as (node, _):
+        for way in (by_apply, by_revert, by_rules):
+            way(c, node, node)
+
+
+@test(timeout=TIMEOUT)
+def with_acknowledge_local_after_a_sync(c):
+    for n in ALL:
+        c.coterie(n, 'set', 'acknowledge=local')
+    with remote(c, few(c)).changing() as trial:
+        trial.change()
+        c.coterie(1, 'sync')
+    for n in ALL:
+        c.coterie(n, 'set', 'acknowledge=all')
+
+
+@test(timeout=TIMEOUT)
+def before_and_after_a_restart(c):
+    with remote(c, few(c)).changing() as trial:
+        trial.change(trial.cases[::2])
+        c.coterie(2, 'restart')
+        c.wait_primary(ALL, 60, synced=3)
+        trial.change(trial.cases[1::2])
+
+
+def after_an_absence(c, by):
+    with remote(c, few(c)).changing() as trial:
+        c.script('partition', '1,3', '2')
+        c.wait_primary((1, 3), 60, synced=2)
+        trial.change()
+        for n in (1, 3) if by == 'difference' else ():
+            c.coterie(n, 'sync', '--checkpoint')
+            c.coterie(n, 'restart')
+            c.wait_primary((1, 3), 60, synced=2)
+        c.script('heal')
+        c.wait_primary(ALL, 60, synced=3)
+        log = (c.mnt(2).parent / 'run/coterie/coteried.log').read_text().splitlines()
+        last = [line for line in log if 'catching' in line and ' by ' in line][-1]
+        assert f'by {by}' in last, last
+
+
+@test(timeout=TIMEOUT)
+def after_catching_up_by_log(c):
+    after_an_absence(c, 'its log')
+
+
+@test(timeout=TIMEOUT)
+def after_catching_up_by_difference(c):
+    after_an_absence(c, 'difference')
