@@ -18,7 +18,7 @@ import daemon
 import rights
 from harness import at_least, eq, group_options, test, volume
 from machine import Image
-from rights_cases import CALLS, CHANGES, CONTENT, FD, FILE, MAGIC, USERS, all_cases
+from rights_cases import CALLS, CHANGES, CONTENT, FD, FILE, MAGIC, USERS, WRITES, all_cases
 from versions import position
 
 group_options(__name__, long=True, seconds=45)
@@ -78,11 +78,19 @@ def on_ext4(work):
     return outcomes, decided
 
 
+def is_about_keeping_bits(case):
+    """Whether the daemon, and not the kernel, must know if this user may keep setuid or setgid."""
+    user, mode = USERS[case.user], case.after.entry.mode
+    if case.call in (*WRITES, 'O_TRUNC'):
+        return mode & 0o6000 and (user.caps or user.mapped)
+    return mode & 0o2010 == 0o2000 and case.call in ('chown', 'chgrp', 'set default ACL')
+
+
 def select(c, *combinations, where=lambda case: True):
     """For each combination of fields, a case with each of their values. The further field
     `decided` is the result on ext4 if the change decides it. At night, all such cases are added."""
     outcomes, decided = on_ext4(c.dir.parent)
-    cases = list(filter(where, outcomes))
+    cases = [case for case in outcomes if where(case) and not is_about_keeping_bits(case)]
     random.Random(SEED).shuffle(cases)
     cases.sort(key=lambda case: case not in decided)
     chosen, seen = [], set()
@@ -196,10 +204,16 @@ def by_rules(c, changer, caller):
 @test(timeout=TIMEOUT)
 def on_another_node(c):
     cases = volume(select(c, 'change call', 'call form kind decided', 'call user decided'),
-                   all_cases())
+                   [case for case in all_cases() if not is_about_keeping_bits(case)])
     for first in range(0, len(cases), BATCH):
         with remote(c, cases[first:first + BATCH]).changing() as trial:
             trial.change()
+
+
+@test(timeout=TIMEOUT)
+def who_keeps_setuid_and_setgid(c):
+    with remote(c, list(filter(is_about_keeping_bits, all_cases()))).changing() as trial:
+        trial.change()
 
 
 @test(timeout=TIMEOUT)
