@@ -63,10 +63,9 @@ def build(top, cases):
         set_rights(parent, DIRECTORY, CREATED, case.before.parent)
 
 
-def change(top, cases):
-    for case in cases:
-        set_rights(f'{top}/{case.path}/x', case.kind, case.before.entry, case.after.entry)
-        set_rights(f'{top}/{case.path}', DIRECTORY, case.before.parent, case.after.parent)
+def change(top, case):
+    set_rights(f'{top}/{case.path}/x', case.kind, case.before.entry, case.after.entry)
+    set_rights(f'{top}/{case.path}', DIRECTORY, case.before.parent, case.after.parent)
 
 
 def state(top, case):
@@ -162,12 +161,12 @@ def callers(top, cases, neighbor='self'):
     context, processes, pipes = multiprocessing.get_context('fork'), {}, {}
 
     def call(some):
-        results = {}
-        for name, pipe in pipes.items():
-            if own := [case for case in some if case.user == name]:
-                pipe.send([case.path for case in own])
-                results.update(zip(own, pipe.recv()))
-        return results
+        by_user = {}
+        for case in some:
+            by_user.setdefault(case.user, []).append(case)
+        for name, own in by_user.items():
+            pipes[name].send([case.path for case in own])
+        return dict(pair for name, own in by_user.items() for pair in zip(own, pipes[name].recv()))
 
     try:
         for name, user in USERS.items():

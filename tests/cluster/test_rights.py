@@ -12,6 +12,7 @@ import os
 import random
 import subprocess
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import daemon
@@ -59,7 +60,8 @@ def on_ext4(work):
         top = Path(image.directory)
         rights.build(top, cases)
         with rights.callers(top, cases) as call:
-            rights.change(top, cases)
+            for case in cases:
+                rights.change(top, case)
             found = {case: rights.state(top, case) for case in cases}
             outcomes = {case: {'result': result, **rights.state(top, case)}
                         for case, result in call(cases).items()}
@@ -104,8 +106,9 @@ def select(c, *combinations, where=lambda case: True):
     return chosen
 
 
+@functools.cache
 def few(c, **options):
-    return select(c, 'call form decided', 'change kind', 'user decided', **options)
+    return select(c, 'call decided', 'form kind', 'change', 'user', **options)
 
 
 class Trial:
@@ -128,7 +131,9 @@ class Trial:
         self.apply([case._replace(before=case.after) for case in self.cases])
 
     def change(self, cases=None):
-        rights.change(self.changer.mnt / self.name, cases or self.cases)
+        top = self.changer.mnt / self.name
+        with ThreadPoolExecutor(16) as pool:
+            list(pool.map(lambda case: rights.change(top, case), cases or self.cases))
 
     def callers(self):
         return rights.callers(self.caller.mnt / self.name, self.cases, self.caller.pid)
@@ -212,7 +217,8 @@ def on_another_node(c):
 
 @test(timeout=TIMEOUT)
 def who_keeps_setuid_and_setgid(c):
-    with remote(c, list(filter(is_about_keeping_bits, all_cases()))).changing() as trial:
+    cases = list(filter(is_about_keeping_bits, on_ext4(c.dir.parent)[0]))
+    with remote(c, cases).changing() as trial:
         trial.change()
 
 
@@ -221,14 +227,14 @@ def as_soon_as_the_change_returns(c):
     trial, results = remote(c, few(c)), {}
     with trial.callers() as call:
         for case in trial.cases:
-            trial.change([case])
+            rights.change(trial.changer.mnt / trial.name, case)
             results |= call([case])
     trial.compare(results)
 
 
 @test(timeout=TIMEOUT)
 def of_an_open_file_that_then_loses_its_name(c):
-    trial = remote(c, few(c, where=lambda case: (
+    trial = remote(c, select(c, 'change call form decided', where=lambda case: (
         case.kind == FILE and case.form in (FD, MAGIC) and case.change.startswith('ch')
         and case.call in ('chmod', 'set times', 'O_TRUNC'))))
     with trial.callers() as call:
@@ -257,7 +263,10 @@ def after_a_rule(c):
 
 @test(timeout=TIMEOUT)
 def standalone_after_put(c):
-    cases = select(c, 'call decided', where=lambda case: case.kind == FILE and can_be_forced(case))
+    """In a sticky directory, put refuses to take a file from a user."""
+    cases = select(c, 'call decided', where=lambda case: (
+        case.kind == FILE and can_be_forced(case)
+        and case.before.entry.uid in (0, case.after.entry.uid)))
     with standalone(c) as (node, d), Trial(c, node, node, cases).changing() as trial:
         for case in cases:
             new = case.after.entry
