@@ -8,8 +8,8 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 
-from repeats_model import (DIRECTORY, FILE, REFUSED, UNKNOWN, PowerCut, Step,  # noqa: E402
-                           apply_promises)
+from repeats_model import (DIRECTORY, FILE, REFUSED, ROOT, UNKNOWN, USER,  # noqa: E402
+                           PowerCut, Step, apply_promises)
 from repeats_search import Undecided, Unexplained, explain  # noqa: E402
 
 ON, OFF = b'on\n', b'off\n'
@@ -20,8 +20,8 @@ RECORDS = {'local': True, 'with_records': (1,)}
 POWER_CUT = {'local': True, 'power_cuts': [PowerCut(1, 5, 6)]}
 
 
-def file(data, mode=0o644, xattr=None):
-    return (FILE, data, mode, xattr)
+def file(data, mode=0o644, xattr=None, owner=ROOT):
+    return (FILE, data, mode, xattr, owner)
 
 
 START = (file(ON), file(OFF), None)
@@ -65,6 +65,16 @@ def apply(node, at, source, **fields):
             + step(node, at, 'equals', source, True, **fields))
 
 
+def check(node, at, right, granted, **fields):
+    return find(node, at, **fields) + step(node, at, 'permits', right, granted, **fields)
+
+
+def user_chmod(node, at, **fields):
+    return (find(node, at, **fields)
+            + step(node, at, 'permits', 'chmod', True, admits=True, **fields)
+            + step(node, at, 'chmod', 0o600, **fields))
+
+
 def slow_rewrite(gathered):
     return (find(1, 1) + step(1, 1, 'early truncation', until=5, gathered=gathered,
                               may_be_skipped=True)
@@ -80,10 +90,21 @@ MIXTURE = ends(OFF, file(ON))
 OLD_BYTES = write(1, 1, OFF) + write(3, 2, ON, waited=True, **BEHIND)
 UNSURE = write(1, 1, OFF, outcome=UNKNOWN)
 LINKED = find(1, 1) + step(1, 1.2, 'link', 'c') + write(2, 2, OFF)
-FOLDER = (DIRECTORY, b'', 0o755, None)
+FOLDER = (DIRECTORY, b'', 0o755, None, ROOT)
+GIVEN = change(1, 1, 'chown', USER)
+TAKEN = GIVEN + change(1, 3, 'chown', ROOT)
+USERS, PRIVATE = ends(file(ON, owner=USER)), ends(file(ON, 0o600))
 
 # name: the steps, the final tree, and the arguments of apply_promises()
 ACCEPTED = {
+    'the new owner changes the mode': (GIVEN + user_chmod(2, 2), ends(file(ON, 0o600, owner=USER))),
+    'the former owner is refused': (TAKEN + check(2, 4, 'chmod', False), ends(ON)),
+    'a chmod overlaps the loss of the file': (TAKEN + user_chmod(2, 3.2), PRIVATE),
+    'a node that is behind refuses the new owner': (
+        GIVEN + check(3, 2, 'chmod', False, **BEHIND), USERS),
+    'the user reads a public file': (check(2, 2, 'read', True), ends(ON)),
+    'put keeps the owner': (GIVEN + put(2, 2, ON), USERS),
+    'local: the former owner before an fsync': (TAKEN + user_chmod(2, 5), PRIVATE, LOCAL),
     'a write of the old bytes takes effect': (OLD_BYTES, ends(ON)),
     'overlapping writes, in one order': (write(1, 1, OFF) + write(2, 1, ON), ends(ON)),
     'overlapping writes, in the other': (write(1, 1, OFF) + write(2, 1, ON), ends(OFF)),
@@ -116,6 +137,15 @@ ACCEPTED = {
                                         RECORDS),
 }
 REJECTED = {
+    'the former owner changes the mode': (TAKEN + user_chmod(2, 4), PRIVATE),
+    'the same on a node that is behind': (TAKEN + user_chmod(3, 4, **BEHIND), PRIVATE),
+    'local: the same after an fsync': (TAKEN + fsync(1, 4) + user_chmod(2, 5), PRIVATE, LOCAL),
+    'the former owner opens for writing': (TAKEN + check(2, 4, 'write', True), ends(ON)),
+    'the new owner is refused': (GIVEN + check(2, 2, 'chmod', False), USERS),
+    'the user reads a private file': (
+        change(1, 1, 'chmod', 0o600) + check(2, 2, 'read', True), PRIVATE),
+    'a chown to the old owner is dropped': (GIVEN + change(3, 2, 'chown', ROOT, **BEHIND), USERS),
+    'put takes the file from its owner': (GIVEN + put(2, 2, ON), ends(ON)),
     'a write of the old bytes is dropped': (OLD_BYTES, ends(OFF)),
     'local: the same': (OLD_BYTES, ends(OFF), RECORDS),
     'local: the same without fsync': (write(1, 1, OFF) + write(3, 2, ON), ends(OFF), LOCAL),

@@ -1,7 +1,8 @@
 """A program that changes and reads the few names of one directory with the same few values.
 
 It records its calls as the steps of repeats_model.py. Each client is a process of its own: a
-child of another thread would close copies of its descriptors, and so send its writes.
+child of another thread would close copies of its descriptors, and so send its writes. It is root,
+and makes some calls as USER.
 """
 import contextlib
 import errno
@@ -12,7 +13,8 @@ import stat
 import subprocess
 import time
 
-from repeats_model import (DIRECTORY, DONE, FILE, NAMES, REFUSED, SYMLINK, UNKNOWN, Step)
+from repeats_model import (DIRECTORY, DONE, FILE, NAMES, REFUSED, ROOT, SYMLINK, UNKNOWN, USER,
+                           Step)
 
 CONTENTS = (b'on\n', b'off\n', b'')
 MODES = (0o644, 0o600)
@@ -30,29 +32,37 @@ OPEN_ERRORS = {errno.ENOENT: (None,), errno.ELOOP: (SYMLINK,), errno.EISDIR: (DI
 EXIT_NO_QUORUM, EXIT_CONDITION = 4, 5
 
 
-def source_file(data, mode=0o644):
-    return (FILE, data, mode, None)
+def source_file(data, mode=0o644, owner=USER):
+    return (FILE, data, mode, None, owner)
 
 
 ON, OFF, NOTHING = map(source_file, CONTENTS)
 # What `coterie apply` copies: an entry for each name.
-SOURCES = ((ON, OFF, None), (OFF, ON, None), (ON, ON, None), (OFF, None, None),
-           (ON, source_file(b'on\n', 0o600), NOTHING),
-           (NOTHING, (SYMLINK, TARGETS[0], 0o777, None), (DIRECTORY, b'', 0o755, None)))
+SOURCES = ((ON, OFF, None), (OFF, ON, None), (ON, ON, None),
+           (source_file(b'off\n', owner=ROOT), None, None),
+           (ON, source_file(b'on\n', 0o600, ROOT), NOTHING),
+           (NOTHING, (SYMLINK, TARGETS[0], 0o777, None, ROOT), (DIRECTORY, b'', 0o755, None, ROOT)))
+
+
+def make_directory(directory, source):
+    directory.mkdir(parents=True)
+    for name, entry in zip(NAMES, source):
+        if not entry:
+            continue
+        path, (kind, data, mode, _, owner) = directory / name, entry
+        if kind == FILE:
+            path.write_bytes(data)
+            path.chmod(mode)
+        elif kind == SYMLINK:
+            path.symlink_to(data.decode())
+        else:
+            path.mkdir(mode)
+        os.lchown(path, owner, -1)
 
 
 def make_sources(directory):
     for i, source in enumerate(SOURCES):
-        (directory / str(i)).mkdir(parents=True)
-        for name, entry in zip(NAMES, source):
-            path = directory / str(i) / name
-            if entry and entry[0] == FILE:
-                path.write_bytes(entry[1])
-                path.chmod(entry[2])
-            elif entry and entry[0] == SYMLINK:
-                path.symlink_to(entry[1].decode())
-            elif entry:
-                path.mkdir(entry[2])
+        make_directory(directory / str(i), source)
 
 
 def read_xattr(file):
@@ -74,10 +84,10 @@ def final_step(directory):
         if not st:
             seen.append(None)
         elif stat.S_ISLNK(st.st_mode):
-            seen.append((SYMLINK, os.readlink(bytes(path)), 0o777, None))
+            seen.append((SYMLINK, os.readlink(bytes(path)), 0o777, None, st.st_uid))
         else:
             kind, data = (DIRECTORY, b'') if path.is_dir() else (FILE, path.read_bytes())
-            seen.append((kind, data, stat.S_IMODE(st.st_mode), read_xattr(path)))
+            seen.append((kind, data, stat.S_IMODE(st.st_mode), read_xattr(path), st.st_uid))
     now = time.monotonic()
     return Step(0, 'final', (tuple(seen), tuple(map(inodes.index, inodes))), now, now)
 
@@ -94,6 +104,14 @@ class Call:
         self.ended = time.monotonic()
         self.outcome = OUTCOMES.get(self.error, REFUSED) if self.error else DONE
         self.note = f'{function.__name__}: {errno.errorcode[self.error]}' if self.error else ''
+
+
+def call_as_user(function, *args):
+    os.seteuid(USER)
+    try:
+        return Call(function, *args)
+    finally:
+        os.seteuid(ROOT)
 
 
 class Client:
@@ -220,6 +238,7 @@ class Client:
                 self.show(content, 'data', content.value)
             st = Call(os.fstat, opened.value)
             self.show(st, 'mode', st.value and stat.S_IMODE(st.value.st_mode))
+            self.show(st, 'owner', st.value and st.value.st_uid)
             xattr = Call(read_xattr, opened.value)
             self.show(xattr, 'xattr', xattr.value)
             return content.value
@@ -262,6 +281,37 @@ class Client:
         call = Call(os.chmod, name, mode)
         self.add_lookup(call, name, (FILE, DIRECTORY))
         self.add_change(call, 'chmod', mode, name=name, errors={errno.ENOENT: (None, SYMLINK)})
+
+    def chown(self, name):
+        owner = self.random.choice((ROOT, USER))
+        call = Call(os.chown, name, owner, -1)
+        self.add_lookup(call, name, (FILE, DIRECTORY))
+        self.add_change(call, 'chown', owner, name=name, errors={errno.ENOENT: (None, SYMLINK)})
+
+    def chmod_as_user(self, name):
+        mode = self.random.choice(MODES)
+        call = call_as_user(os.chmod, name, mode)
+        if call.error == errno.EPERM:
+            self.add_read(call, 'find', name, (FILE, DIRECTORY))
+            self.add_read(call, 'permits', 'chmod', False)
+            return
+        self.add_lookup(call, name, (FILE, DIRECTORY))
+        if not call.error:
+            self.add(call, 'permits', 'chmod', True, admits=True)
+        self.add_change(call, 'chmod', mode, name=name, errors={errno.ENOENT: (None, SYMLINK)})
+
+    def open_as_user(self, name):
+        right, flags = self.random.choice((('read', os.O_RDONLY), ('write', os.O_WRONLY)))
+        call = call_as_user(os.open, name, flags | os.O_NOFOLLOW)
+        if call.error in (0, errno.EACCES):
+            self.add_read(call, 'find', name, (FILE, DIRECTORY))
+            self.add_read(call, 'permits', right, not call.error)
+        elif call.error in OPEN_ERRORS:
+            self.add_read(call, 'kind', name, OPEN_ERRORS[call.error])
+        else:
+            self.check_error(call)
+        if not call.error:
+            Call(os.close, call.value)
 
     def xattr(self, name):
         value = self.random.choice((*CONTENTS[:2], None))
@@ -359,7 +409,7 @@ class Client:
 
     WEIGHTS = {look: 14, rewrite: 16, save_again: 22, overwrite: 8, append: 4, create: 3,
                truncate: 7, chmod: 5, xattr: 4, unlink: 4, rmdir: 2, mkdir: 1, symlink: 1,
-               rename: 4, link: 3, put: 3, apply: 4}
+               rename: 4, link: 3, put: 3, apply: 4, chown: 10, chmod_as_user: 12, open_as_user: 5}
 
     def run(self, pause, actions, name_weights, stop):
         """Acts until `stop(seconds)`, which waits, returns true. `pause`: the mean in between."""

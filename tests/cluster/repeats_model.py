@@ -15,9 +15,10 @@ NAMES = ('a', 'b', 'c')
 FILE, DIRECTORY, SYMLINK = 'file', 'directory', 'symlink'
 DONE, REFUSED, UNKNOWN = 'done', 'refused', 'unknown'
 GATHER_TIME = 1
+ROOT, USER = 0, 4001
 
 # `inode` is any value that tells inodes apart, and `data` the content or a symlink's target.
-Entry = collections.namedtuple('Entry', 'inode kind data mode xattr')
+Entry = collections.namedtuple('Entry', 'inode kind data mode xattr owner', defaults=(ROOT,))
 # The inode that a client has found. `emptied`: its O_TRUNC has taken effect already.
 Handle = collections.namedtuple('Handle', 'inode emptied', defaults=(False,))
 LOST = Handle('an inode of a history that was discarded')
@@ -40,6 +41,7 @@ class Step:
     gathered: float = 0  # of an early truncation: the seconds from the open to the write
     may_be_skipped: bool = False  # the call may have done without this step
     may_go_back: bool = False  # its mount was disconnected, or its node had lost power
+    admits: bool = False  # a check of permissions for a change that succeeded
     note: str = ''
     # Set by apply_promises():
     shown_at: float = math.inf  # from then on, members of `shown_epoch` and later ones show it
@@ -52,7 +54,7 @@ class Step:
         return self.before if self.before == self.after else 0
 
     def __str__(self):
-        flags = [name for name in ('waited', 'may_be_lost') if getattr(self, name)]
+        flags = [name for name in ('waited', 'admits', 'may_be_lost') if getattr(self, name)]
         return (f'{self.begun:.4f}-{self.ended:.4f} node {self.node} epoch {self.before}-'
                 f'{self.after} {self.what}{self.args} {self.outcome} '
                 + ' '.join([*flags, self.note])).rstrip()
@@ -81,7 +83,7 @@ def with_inode(tree, entry):
 
 
 def listing(tree):
-    """What can be seen of a tree: (kind, data, mode, xattr) or None, for each name."""
+    """What can be seen of a tree: (kind, data, mode, xattr, owner) or None, for each name."""
     return tuple(e and tuple(e[1:]) for e in tree)
 
 
@@ -108,6 +110,13 @@ def shows(tree, handle, field, value):
     return not entry or getattr(entry, field) == value
 
 
+def permits(tree, handle, right, granted):
+    """Whether USER has a right. In all modes, the owner may read and write, and no other writes."""
+    entry = entry_of(tree, handle)
+    return not entry or granted == (
+        entry.owner == USER or (right == 'read' and bool(entry.mode & 0o004)))
+
+
 def is_unlinked(tree, handle):
     return not entry_of(tree, handle)
 
@@ -126,7 +135,7 @@ def is_final(tree, _handle, seen, seen_links):
 
 READS = {'find': is_one_of,  # also gives the client its handle
          'kind': is_one_of, 'shows': shows, 'unlinked': is_unlinked, 'differs': differs,
-         'equals': equals_source, 'final': is_final,
+         'equals': equals_source, 'final': is_final, 'permits': permits,
          'unexpected': lambda *_: False}
 
 
@@ -195,6 +204,11 @@ def chmod(_entry, _handle, mode):
 
 
 @edit
+def chown(_entry, _handle, owner):
+    yield {'owner': owner}
+
+
+@edit
 def set_xattr(entry, _handle, value):
     """None removes it."""
     if value is not None or entry.xattr is not None:
@@ -230,7 +244,8 @@ def put(tree, handle, step, name, data, mode, condition):
         return
     if condition is not None and condition != (old.data if old else 'absent'):
         return
-    new = Entry(step, FILE, data, mode or (old.mode if old else 0o644), old and old.xattr)
+    new = Entry(step, FILE, data, mode or (old.mode if old else 0o644), old and old.xattr,
+                old.owner if old else ROOT)
     if old and old.data == data:  # only new content is promised a new inode
         yield Effect(with_inode(tree, new._replace(inode=old.inode)), handle, True)
     yield Effect(with_entry(tree, name, new), handle, True)
@@ -256,11 +271,12 @@ def apply(tree, handle, step, source, delete):
 CHANGES = {'make': make, 'open': open_or_create, 'overwrite': overwrite, 'rewrite': rewrite_file,
            'append': append, 'truncate': truncate, 'chmod': chmod, 'xattr': set_xattr,
            'remove': remove, 'rename': rename, 'link': link, 'put': put, 'apply': apply,
-           'early truncation': truncate_early}
+           'chown': chown, 'early truncation': truncate_early}
 TRANSACTIONS = ('put', 'apply')
 GIVE_HANDLE = ('find', 'open', 'make')
 IN_PLACE = ('overwrite', 'rewrite', 'append', 'truncate', 'early truncation')
-USE_HANDLE = ('shows', 'unlinked', *IN_PLACE, 'chmod', 'xattr', 'rename', 'link')
+USE_HANDLE = ('shows', 'permits', 'unlinked', *IN_PLACE, 'chmod', 'chown', 'xattr', 'rename',
+              'link')
 
 
 def effects(step, tree, handle):
@@ -313,13 +329,14 @@ def apply_promises(steps, local, with_records=(), power_cuts=()):
                     t.node == step.node and overlaps(t, step.begun, step.begun + step.gathered)
                     for t in transactions):
                 step.outcome = REFUSED
+        at_risk = step.node in with_records or any(cut.ended > step.begun for cut in cuts)
+        if local and at_risk:
+            step.admits = False  # its change may be one that was discarded
         if step.what not in CHANGES or step.outcome != DONE:
             continue
         shown_by = step
         if local and not step.waited:
             shown_by = next((b for b in barriers if b.begun >= step.ended), None)
-            step.may_be_lost = (
-                (step.node in with_records or any(cut.ended > step.begun for cut in cuts))
-                and not is_confirmed(step, fsyncs, cuts))
+            step.may_be_lost = at_risk and not is_confirmed(step, fsyncs, cuts)
         if shown_by and shown_by.after:
             step.shown_at, step.shown_epoch = shown_by.ended, shown_by.after

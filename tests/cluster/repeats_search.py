@@ -7,6 +7,7 @@ tree. The search is depth-first, and visits no state twice. The order must respe
 - An operation comes after every step that had ended when it began.
 - A read comes after the operations that its node had to show by then. It can come before others
   that had returned, so a node that is behind reads an old tree.
+- A check of permissions is a read. If it admits a change, being behind is no excuse.
 - A read may show an operation of another node that is still under way.
 - An operation with an unknown outcome happens at any time before its client's next one, or never.
 - Once a node has made a change that is lost or unknown, it may show a history that nobody keeps.
@@ -33,7 +34,7 @@ class Undecided(AssertionError):
 
 
 def must_show(read, operation):
-    return read.begun > operation.shown_at and read.epoch >= operation.shown_epoch
+    return read.begun > operation.shown_at and (read.admits or read.epoch >= operation.shown_epoch)
 
 
 def is_disturbed(operation):

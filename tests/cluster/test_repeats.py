@@ -19,7 +19,7 @@ from pathlib import Path
 from cluster import FACTOR
 from harness import at_least, eq, group_options, test, volume
 from nemesis import ALL, NEMESES, Behind, BehindDaemon, Lagging
-from repeats_client import SOURCES, Client, final_step, make_sources
+from repeats_client import SOURCES, Client, final_step, make_directory, make_sources
 from repeats_model import CHANGES, DONE, REFUSED, UNKNOWN, PowerCut, apply_promises
 from repeats_search import explain
 
@@ -84,6 +84,7 @@ class Run:
         self.sources = c.dir.parent / f'sources-{acknowledge}'
         self.processes = multiprocessing.get_context('fork')
         self.outcomes, self.faults, self.states = collections.Counter(), [], 0
+        self.checks = collections.Counter()
 
     def prepare(self, nemesis):
         options, preload = needs(nemesis)
@@ -102,6 +103,8 @@ class Run:
                    str(c.bin / 'coterie')]
         client = Client(node, random.Random(seed), '../.coterie/status', coterie,
                         f'/mnt/{directory}', self.sources)
+        for name in os.listdir():
+            os.lstat(name)  # the kernel caches its owner
         pipe.send('ready')
         pipe.recv()
         client.run(pace.pause, pace.actions, pace.name_weights, stop=pipe.poll)
@@ -178,7 +181,7 @@ class Run:
         self.prepare(kind)
         directories = [f'{number}-{i}' for i in range(len(PACES))]
         for directory in directories:
-            shutil.copytree(self.sources / '0', c.mnt(1) / directory)
+            make_directory(c.mnt(1) / directory, SOURCES[0])
         self.barrier()
         watch = PowerWatch(c)
         steps = self.record(kind(watch, random.Random(self.random.random())), directories)
@@ -187,6 +190,7 @@ class Run:
         local = self.acknowledge == 'local' and 'file' not in needs(kind)[0]
         apply_promises(every, local, with_records, watch.power_cuts)
         self.outcomes.update((s.what, s.outcome) for s in every if s.what in CHANGES)
+        self.checks.update(s.args for s in every if s.what == 'permits')
         for directory in directories:
             self.judge(directory, steps[directory])
             shutil.rmtree(c.mnt(1) / directory)
@@ -219,9 +223,12 @@ class Run:
         self.c.notes.append(
             f'{len(self.faults)} rounds ({", ".join(sorted(set(self.faults)))}); changes: '
             + ', '.join(f'{self.count(o)} {o}' for o in (DONE, REFUSED, UNKNOWN))
+            + f'; {self.checks.total()} checks of permissions'
             + f'; the longest search had {self.states} states')
         for what in CHANGES.keys() - {'early truncation'}:
             at_least(self.outcomes[what, DONE], 1, f'successful calls of the kind {what}')
+        for granted in (True, False):
+            at_least(self.checks['chmod', granted], 1, f'chmods by the user with {granted=}')
 
 
 @test(timeout=volume(300, 1500))
