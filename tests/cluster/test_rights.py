@@ -19,7 +19,8 @@ import daemon
 import rights
 from harness import at_least, eq, group_options, test, volume
 from machine import Image
-from rights_cases import CALLS, CHANGES, CONTENT, FD, FILE, MAGIC, USERS, WRITES, all_cases
+from rights_cases import CALLS, CHANGES, CONTENT, FD, FILE, MAGIC, NEW, USERS, WRITES, all_cases
+from syscalls import as_user
 from versions import position
 
 group_options(__name__, long=True, seconds=45)
@@ -242,6 +243,25 @@ def of_an_open_file_that_then_loses_its_name(c):
         for case in trial.cases:
             os.unlink(c.mnt(1) / trial.name / case.path / 'x')
         trial.compare(call(trial.cases), with_state=False)
+
+
+@test(timeout=TIMEOUT)
+def of_the_root_directory(c):
+    """It has no name that the kernel could look up again."""
+    def may_chmod():
+        with contextlib.suppress(PermissionError):
+            os.fchmod(fd, 0o755)
+            return True
+        return False
+
+    fd = os.open(c.mnt(2), os.O_RDONLY)
+    try:
+        for owner in (NEW, 0):
+            os.fstat(fd)
+            os.chown(c.mnt(1), owner, -1)
+            eq(as_user(NEW, may_chmod), owner == NEW, f'fchmod after a chown to {owner}')
+    finally:
+        os.close(fd)
 
 
 @test(timeout=TIMEOUT)
