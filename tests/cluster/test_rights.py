@@ -89,6 +89,15 @@ def is_about_keeping_bits(case):
     return mode & 0o2010 == 0o2000 and case.call in ('chown', 'chgrp', 'set default ACL')
 
 
+def with_known_difference(case, outcome):
+    """Before a write to a file with capabilities, the kernel sends the same requests as for
+    chown(-1, -1). The daemon cannot tell them apart, so root's write drops setuid too."""
+    if case.user == 'root' and case.after.entry.caps and case.call in (
+            'write', 'fallocate', 'copy_file_range'):
+        return {**outcome, 'x mode': outcome['x mode'].replace('s', 'x')}
+    return outcome
+
+
 def select(c, *combinations, where=lambda case: True):
     """For each combination of fields, a case with each of their values. The further field
     `decided` is the result on ext4 if the change decides it. At night, all such cases are added."""
@@ -151,7 +160,7 @@ class Trial:
         self.caller.coterie('sync')
         wrong = []
         for case in sorted(self.cases, key=str):
-            wanted = on_ext4(self.c.dir.parent)[0][case]
+            wanted = with_known_difference(case, on_ext4(self.c.dir.parent)[0][case])
             state = rights.state(self.changer.mnt / self.name, case) if with_state else wanted
             got = {**state, 'result': results[case]}
             if got != wanted:

@@ -167,7 +167,7 @@ END_TEST
 static uint64_t ask_echo(struct hcluster *c, bool is_member) {
         const struct repl_event ev = {.kind = REPL_REQUEST,
                                       .request = {.kind = REQUEST_ECHO,
-                                                  .token = ++c->next_token,
+                                                  .token = c->next_token++,
                                                   .is_member = is_member}};
 
         hc_step(c, 0, &ev);
@@ -205,7 +205,8 @@ START_TEST(an_echo_waits_for_the_kernels_caches) {
         const uint64_t token = ask_echo(&c, true);
         hc_settle(&c);
         ck_assert_ptr_null(hc_reply(&c, 0, token));
-        c.nodes[0].hold_invalidated = false;
+        hc_step(&c, 0,
+                &(struct repl_event){.kind = REPL_INVALIDATED, .seq = {c.nodes[0].state.pos.seq}});
         hc_settle(&c);
         hc_ok(&c, 0, token);
         hc_done(&c);
