@@ -7,6 +7,7 @@ The sysctls fs.protected_* stay as the machine has them. tests/kernels/guest.sh 
 """
 import collections
 import contextlib
+import ctypes
 import functools
 import os
 import random
@@ -41,9 +42,9 @@ def member(c, n):
 
 
 @contextlib.contextmanager
-def standalone(c):
+def standalone(c, **how):
     daemon.BIN = c.bin
-    d = daemon.Daemon(tempfile.mkdtemp(dir=c.dir.parent)).start()
+    d = daemon.Daemon(tempfile.mkdtemp(dir=c.dir.parent)).start(**how)
     try:
         yield Node(d.mnt, d.mnt, d.coterie, d.status, d.pid), d
     finally:
@@ -309,6 +310,24 @@ def standalone_after_apply_revert_and_rules(c):
     with standalone(c) as (node, _):
         for way in (by_apply, by_revert, by_rules):
             way(c, node, node)
+
+
+@test(timeout=TIMEOUT)
+def standalone_without_file_handles(c):
+    """As under the unit of 0.5.0. Calls by name are right, and a former owner is refused."""
+    def drop_capability():
+        pr_capbset_drop, cap_dac_read_search = 24, 2
+        eq(ctypes.CDLL(None).prctl(pr_capbset_drop, ctypes.c_ulong(cap_dac_read_search)), 0)
+
+    def is_promised(case):
+        return case.form not in (FD, MAGIC) or (
+            (case.change, case.user) == ('chown', 'the former owner')
+            and not case.call.startswith('F_SET') and 'capabilities' not in case.call)
+
+    with standalone(c, preexec_fn=drop_capability) as (node, d):
+        with Trial(c, node, node, few(c, where=is_promised)).changing() as trial:
+            trial.apply_change()
+        eq(d.log.read_text().count('cannot open files by handle'), 1)
 
 
 @test(timeout=TIMEOUT)
