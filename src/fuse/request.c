@@ -39,7 +39,11 @@ static const void *raw_body(void) {
 
 static void submit(struct edge_req *q, const struct fs_caller *c, struct fs_call call) {
         call.caller = *c;
-        fs_call(q->fs, &call, &q->reply);
+        call.unchecked = refresh_is_pending(q->edge->refresher, call.ino);
+        if (refresher_is_caller(q->edge->refresher, c->pid))
+                q->reply.ops->err(&q->reply, -EOPNOTSUPP);
+        else
+                fs_call(q->fs, &call, &q->reply);
 }
 
 /* --- setuid and setgid --- */

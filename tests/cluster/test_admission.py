@@ -130,6 +130,24 @@ def an_owner_cannot_race_with_the_chown(c):
 
 
 @test(timeout=120)
+def a_busy_writer_keeps_no_old_mode_in_force(c):
+    loop = 'open F, ">>busy"; until (-e "/run/tried") { syswrite F, 1 for 1..100 }'
+    c.write(1, 'busy', '')
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(shell, c, 2, f"perl -e '{loop}'")
+        try:
+            c.wait(lambda: (c.mnt(2) / 'busy').stat().st_size, 20, 'the writer has begun')
+            for _ in range(10):
+                os.chmod(c.mnt(1) / 'busy', 0o600)
+                assert 'denied' in shell(c, 2, f'{USER} head -c1 busy', False).stderr
+                os.chmod(c.mnt(1) / 'busy', 0o644)
+                eq(shell(c, 2, f'{USER} head -c1 busy').stdout, '1')
+        finally:
+            flag(c, 2, 'tried').touch()
+        writer.result()
+
+
+@test(timeout=120)
 def with_local_cp_does_not_fail_beside_sed(c):
     for n in ALL:
         c.coterie(n, 'set', 'acknowledge=local')

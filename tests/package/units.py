@@ -266,6 +266,17 @@ def is_fenced(m):
 
 
 @test
+def a_new_owner_is_known_at_once(m):
+    """The unit leaves the daemon what it needs to make the kernel fetch attributes."""
+    mode = m.sh('''set -e; cd %s; echo a >handed; exec 3<handed
+        setpriv --reuid 1234 --regid 1234 --clear-groups perl -e '$| = 1; print "ready\\n";
+            select undef, undef, undef, 0.1 until -e "/tmp/handed"; chmod 0604, *STDIN or die $!' <&3 |
+        { read ready; echo b | coterie put "$PWD/handed" --owner 1234:1234 >&2; touch /tmp/handed; }
+        stat -c %%a handed; rm handed''' % CLUSTER)
+    assert mode == '604\n', mode
+
+
+@test
 def a_group_may_look(m):
     """Without CAP_CHOWN, and with a group that the package has made."""
     drop = ['setpriv', '--reuid', 'nobody', '--regid', 'nogroup']

@@ -4,8 +4,11 @@
 #include "internal.h"
 #include "recent.h"
 
+#include <fcntl.h>
 #include <linux/capability.h>
 #include <unistd.h>
+
+#define OPEN_FOR_EXEC 0x20 /* the kernel's __FMODE_EXEC */
 
 enum need {
         NEED_OWNER = 1 << 0,
@@ -13,6 +16,8 @@ enum need {
         NEED_OWNER_OR_WRITE = 1 << 2,
         NEED_CHOWN = 1 << 3,
         NEED_GROUP = 1 << 4, /* the owner has to be in the new group */
+        NEED_READ = 1 << 5,
+        NEED_EXEC = 1 << 6,
 };
 
 bool permit_access(struct fs *fs, const struct attr *a, const struct fs_credentials *who,
@@ -41,10 +46,13 @@ static errint_t verdict(struct fs *fs, const struct fs_call *call, const struct 
                 need |= NEED_CHOWN;
         if ((need & NEED_OWNER && !owns) || (need & NEED_CHOWN && !fs_is_capable(who, CAP_CHOWN)))
                 return -EPERM;
-        if (!(need & NEED_WRITE) && (owns || !(need & NEED_OWNER_OR_WRITE)))
+        const bool writes = need & NEED_WRITE || (!owns && need & NEED_OWNER_OR_WRITE);
+        const unsigned want = (writes ? W_OK : 0u) | (need & NEED_READ ? R_OK : 0u) |
+                              (need & NEED_EXEC ? X_OK : 0u);
+        if (want == 0 || fs_is_capable(who, CAP_DAC_OVERRIDE) ||
+            (want == R_OK && fs_is_capable(who, CAP_DAC_READ_SEARCH)))
                 return 0;
-        return fs_is_capable(who, CAP_DAC_OVERRIDE) || permit_access(fs, a, who, W_OK) ? 0
-                                                                                       : -EACCES;
+        return permit_access(fs, a, who, want) ? 0 : -EACCES;
 }
 
 static errint_t judge(struct fs *fs, const struct fs_call *call, struct fs_reply *r,
@@ -79,7 +87,7 @@ static unsigned setattr_needs(const struct fs_call *call, const struct attr *a) 
         unsigned need = 0;
 
         if (s->set & FS_SET_SIZE)
-                return 0;
+                return call->unchecked && call->fh == 0 ? NEED_WRITE : 0u;
         if (s->set & FS_SET_MODE && !only_drops_setuid(a, s->mode))
                 need |= NEED_OWNER;
         if (s->set & (FS_SET_ATIME | FS_SET_MTIME))
@@ -114,6 +122,20 @@ static errint_t permit_edit(struct fs *fs, struct fs_call *call, struct fs_reply
         return judge(fs, call, r, &e.attr, need);
 }
 
+/* --- opening */
+
+static errint_t permit_open(struct fs *fs, const struct fs_call *call, struct fs_reply *r) {
+        const int access = call->flags & O_ACCMODE;
+        const unsigned reads = call->flags & OPEN_FOR_EXEC ? NEED_EXEC : NEED_READ;
+        struct fs_entry e;
+
+        if (!call->unchecked || entry_of(fs, call->ino, &e) < 0)
+                return 0;
+        return judge(fs, call, r, &e.attr,
+                     (access != O_WRONLY ? reads : 0u) |
+                             (access != O_RDONLY || call->flags & O_TRUNC ? NEED_WRITE : 0u));
+}
+
 /* --- sticky directories */
 
 static errint_t permit_removal(struct fs *fs, const struct fs_call *call, struct fs_reply *r,
@@ -135,6 +157,8 @@ errint_t permit_call(struct fs *fs, struct fs_call *call, struct fs_reply *r) {
         if (fs_is_virtual(call->ino))
                 return 0;
         switch (call->kind) {
+        case CALL_OPEN:
+                return permit_open(fs, call, r);
         case CALL_SETATTR:
         case CALL_SETXATTR:
         case CALL_REMOVEXATTR:

@@ -371,6 +371,7 @@ void notify_stop(struct notify *n) {
         batches_drain(n);
         (void)pthread_mutex_unlock(&n->lock);
         revalidator_stop(n->edge->revalidator);
+        refresher_stop(n->edge->refresher);
 }
 
 void notify_free(struct notify *n) {

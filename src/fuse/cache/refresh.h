@@ -6,7 +6,7 @@
  * is locked by a call that waits for this change. That needs CAP_DAC_READ_SEARCH.
  * docs/internals/decisions/0039-present-owner.md lists the checks.
  *
- * Private to src/fuse. It has no lock. */
+ * Private to src/fuse. Its lock is a leaf. */
 #pragma once
 
 #include "edge.h"
@@ -14,14 +14,19 @@
 #define REFRESH_THREADS 2u
 
 struct refresher *refresher_new(struct fuse_edge *e);
+/* Waits for what is pending. Requests must still be served. */
+void refresher_stop(struct refresher *r);
 void refresher_free(struct refresher *r);
 
 /* Makes the calling thread one of those that refresh. It gets a working directory of its own. */
 void refresher_join(struct refresher *r);
-/* Any thread. The requests of such a thread must not wait, and its lookups must fail. */
+/* Any thread. The requests of such a thread must not wait, and only GETATTR may succeed. */
 bool refresher_is_caller(const struct refresher *r, int32_t pid);
 
 /* Waits for a worker. False: the kernel may still have other values than the tree. */
 bool refresh_inode(struct refresher *r, uint64_t ino);
 /* After a series of those. Until then, the mount is busy. */
 void refresh_done(void);
+/* Any thread. The kernel takes no attributes of a file during a write, so its refresh can end after
+ * refresh_inode has returned. Until then, the kernel's checks of permission cannot be trusted. */
+bool refresh_is_pending(struct refresher *r, uint64_t ino);

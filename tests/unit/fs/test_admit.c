@@ -214,6 +214,22 @@ START_TEST(a_chown_that_is_ordered_first_wins) {
 }
 END_TEST
 
+START_TEST(an_open_that_the_kernel_could_not_check_is_judged) {
+        struct scene s = scene_new(true, 0);
+        const struct fs_call reads = {
+                .kind = CALL_OPEN, .caller = user, .ino = s.ino, .unchecked = true};
+        struct answer a;
+
+        for (int owns = 1; owns >= 0; owns--) {
+                answer_init(s.k, &a);
+                fs_call(s.k->fs, &reads, &a.reply);
+                ck_assert_int_eq(outcome(&s, &a), owns ? 0 : -EACCES);
+                remote_chown(&s, 0);
+        }
+        fake_free(s.k);
+}
+END_TEST
+
 static Suite *suite_admit(void) {
         const TTest *const tests[] = {only_the_first_call_of_a_burst_waits,
                                       an_open_fails_if_the_echo_does,
@@ -223,6 +239,7 @@ static Suite *suite_admit(void) {
                                       with_a_stopped_clock_the_write_fails_and_is_kept,
                                       an_idle_writer_outlasts_missed_symlinks_and_owners,
                                       a_file_that_was_removed_early_is_not_opened,
+                                      an_open_that_the_kernel_could_not_check_is_judged,
                                       a_chown_that_is_ordered_first_wins};
         return suite_of("admit", tests, ARRAY_LEN(tests));
 }

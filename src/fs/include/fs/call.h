@@ -37,6 +37,7 @@ struct fs_call {
         size_t len;
         uint32_t mode, rdev;
         int flags;
+        bool unchecked;            /* the kernel may have granted access by an old mode */
         bool kill_suid, kill_sgid; /* OPEN; SETXATTR */
         struct fs_set set;         /* SETATTR, as is: */
         uint64_t fh;
