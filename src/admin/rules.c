@@ -161,8 +161,7 @@ static void submit(void *ctx) {
         const unsigned level = state_feature_level(shared_state_read(q->targets->state));
 
         shared_state_done_read(q->targets->state);
-        /* Keep it out of the log, from which an older version would replay it with another error.
-         */
+        /* Keep it out of the log: an older version would replay it with another error. */
         if (level >= FEATURE_LEVEL_RULES && feature_level_needed(&q->op) > level) {
                 applied(q, &(struct op_result){.error = -EOPNOTSUPP});
                 return;

@@ -49,8 +49,7 @@ errint_t default_acl_inherit(struct default_acl *d, const char *path, struct txn
 
         if (!g_hash_table_contains(d->directories, parent) || txn_node_has_acl(node))
                 return 0;
-        /* What is older than the default ACL does not get it. The plan reports a failure to read.
-         */
+        /* Entries that predate the default ACL do not get it. The plan reports read errors. */
         if (mounted_read(d->root, path, &now) == 0 && now.node.mode == node->mode &&
             !txn_node_has_acl(&now.node))
                 return 0;
