@@ -89,7 +89,10 @@ static int want(const struct apply *a, struct default_acl *acl, const char *path
 static int make_plan(const struct apply *a) {
         CLEANUP(mounted_walk_done)
         struct mounted_walk walk = {.root = a->source_fd, .foreign = true};
-        CLEANUP(default_acl_freep) struct default_acl *acl = default_acl_new(a->root, a->target);
+        const bool exact =
+                arg_given(&a->cli->args, "--delete") && arg_given(&a->cli->args, "--times");
+        CLEANUP(default_acl_freep)
+        struct default_acl *acl = default_acl_new(a->root, a->target, exact);
         int exit = want(a, acl, "/", &walk);
 
         for (const struct mounted_entry *e; exit == 0 && (e = mounted_walk_next(&walk));)
@@ -182,7 +185,8 @@ const struct cli_command command_apply = COMMAND(
         "apply", "DIR", cli_apply, "make a subtree equal to a directory, atomically",
         .help = "Copies what differs in type, content, mode, owner or xattrs, in one "
                 "transaction of at most 16384 paths and 64 MiB. Entries named .git are "
-                "ignored. Entries without an ACL inherit the default ACL of the subtree. "
+                "ignored. Entries without an ACL inherit the default ACL of the subtree, "
+                "unless both --delete and --times are given. "
                 "If a path that DIR has, or with --delete any path in the subtree, "
                 "has changed meanwhile, nothing changes and the exit status is 5.",
         .examples = "coterie apply ./config --to /etc/cluster.d/app --delete --dry-run",

@@ -7,17 +7,19 @@
 
 struct default_acl {
         int root;
+        bool exact;
         struct mounted_state target, parent;
         GHashTable *directories; /* whose entries inherit */
         void *buffer;
 };
 
-struct default_acl *default_acl_new(int root, const char *target) {
+struct default_acl *default_acl_new(int root, const char *target, bool exact) {
         struct default_acl *d = NEW(struct default_acl);
         g_autofree char *parent = g_path_get_dirname(target);
 
         d->directories = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         d->root = root;
+        d->exact = exact;
         /* The plan reads the target too, and reports a failure. */
         (void)mounted_read(root, target, &d->target);
         if (target[1] && mounted_read(root, parent, &d->parent) == 0)
@@ -40,7 +42,7 @@ bool default_acl_is_own(const struct default_acl *d) {
         const uint8_t *acl = txn_node_default_acl(&d->target.node, &len);
         const uint8_t *above = txn_node_default_acl(&d->parent.node, &above_len);
 
-        return acl && !(above && len == above_len && memcmp(acl, above, len) == 0);
+        return acl && !d->exact && !(above && len == above_len && memcmp(acl, above, len) == 0);
 }
 
 errint_t default_acl_inherit(struct default_acl *d, const char *path, struct txn_node *node) {
@@ -61,6 +63,6 @@ errint_t default_acl_inherit(struct default_acl *d, const char *path, struct txn
 void default_acl_pass_on(struct default_acl *d, const char *path, const struct txn_node *node) {
         size_t len = 0;
 
-        if (txn_node_default_acl(node, &len))
+        if (!d->exact && txn_node_default_acl(node, &len))
                 (void)g_hash_table_add(d->directories, g_strdup(path));
 }

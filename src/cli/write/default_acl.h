@@ -8,8 +8,8 @@
 #include "core/txn.h"
 
 struct default_acl;
-/* Reads the ACL of the target or, if that has none, of its parent. */
-struct default_acl *default_acl_new(int root, const char *target);
+/* Reads the ACL of the target or, if that has none, of its parent. `exact`: nothing inherits. */
+struct default_acl *default_acl_new(int root, const char *target, bool exact);
 void default_acl_free(struct default_acl *d);
 DEFINE_FREEP(default_acl_free, struct default_acl)
 
