@@ -342,6 +342,7 @@ void fs_flush(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         struct gate *g = gate_new(fs, r, finish_gate);
         if (writes) {
                 g->handle = handle_ref(h);
+                g->closes_log = (h->flags & O_APPEND) && !unlocks;
                 gate_fail(g, node_flush_behind(h->node, g));
         } else {
                 (void)node_flush(h->node); /* what its process wrote through another handle comes before the end of its lock */

@@ -228,6 +228,7 @@ struct flight {
         struct fs_guard *guard;
         GSList *sequences;   /* CONTENT */
         struct fence *fence; /* its guard's, if it has one */
+        uint64_t kept_until_ms; /* after a close has failed; see retry.h */
         uint64_t number;     /* CONTENT: of its request, once that was applied here */
         struct unchanged unchanged; /* CONTENT */
         struct path_use *use; /* of a call; a content's are those of its sequences */
@@ -292,6 +293,7 @@ struct gate {
         _Atomic int error;
         bool barrier; /* ask for one when open */
         bool ordered; /* see fs_backend.barrier */
+        bool closes_log; /* see retry.h */
         struct position began; /* fsync of a file: its barrier covers this and the file's own flights */
         struct handle *handle; /* of a close or fsync; a reference */
         struct write_sequence *sequence; /* whose loss it reports; a reference. With neither, it reports any */

@@ -62,6 +62,22 @@ def accepted_bytes_become_a_conflict_record(c):
 
 
 @test(timeout=120)
+def a_lock_holder_with_an_open_log_goes_on(c):
+    script = f'''exec 9>open.lock 8>>open.log; flock 9; echo before >&8; {END_COROSYNC}; sleep 0.3
+        echo during >&8; sleep 0.1; touch /run/logged; until [ -e /run/on ]; do sleep 0.3; done
+        echo after >&8 && echo state | tee open.state'''
+    with ThreadPoolExecutor() as pool:
+        service = pool.submit(shell, c, 3, script)
+        try:
+            c.wait(flag(c, 3, 'logged').exists, 60, 'the line is logged')
+            start_corosync(c)
+        finally:
+            flag(c, 3, 'on').touch()
+        during = '' if 'Read-only' in service.result().stderr else 'during\n'
+    eq((c.read(1, 'open.log'), conflicts(c, 3)), (f'before\n{during}after\n', []))
+
+
+@test(timeout=120)
 def a_lock_holder_that_logs_goes_on(c):
     script = f'''exec 9>service.lock; flock 9; echo alive >>service.log; {END_COROSYNC}; sleep 0.3
         until [ -e /run/back ]; do touch /run/away; echo alive >>service.log; sleep 0.3; done

@@ -225,10 +225,12 @@ errint_t node_flush_behind(struct node *n, struct gate *g) {
         (void)pthread_mutex_lock(&n->lock);
         uint64_t seen = n->error_seq;
         (void)pthread_mutex_unlock(&n->lock);
-        errint_t r = node_flush(n);
+        errint_t r = g->closes_log ? node_flush_ahead(n) : node_flush(n); /* a refusal has to find its fence */
         (void)pthread_mutex_lock(&n->lock);
         gate_fence(g, n, seen);
         (void)pthread_mutex_unlock(&n->lock);
+        if (g->closes_log)
+                node_pump(n);
         return r;
 }
 

@@ -58,6 +58,38 @@ static bool waits_for_lock(struct flight *f) {
         return takes;
 }
 
+/* The node's lock is held. */
+static bool only_closes_of_logs_wait(const struct node *n) {
+        for (const struct flight *f = n->queue; f; f = f->next)
+                if (f->kind != FLIGHT_CONTENT && !(f->kind == FLIGHT_FENCE && f->gate->closes_log))
+                        return false;
+        return !has_only_content(n);
+}
+
+/* The node's lock is held. */
+static GSList *take_fences(struct node *n) {
+        GSList *fences = NULL;
+
+        for (n->queue_tail = &n->queue; *n->queue_tail;) {
+                struct flight *f = *n->queue_tail;
+                if (f->kind != FLIGHT_FENCE) {
+                        n->queue_tail = &f->next;
+                        continue;
+                }
+                *n->queue_tail = steal_pointer(&f->next);
+                fences = g_slist_prepend(fences, f);
+        }
+        return fences;
+}
+
+static void fail_fence(gpointer fence) {
+        struct flight *f = fence;
+
+        gate_fail(f->gate, -EIO);
+        gate_pass(f->gate);
+        flight_unref(f);
+}
+
 bool retry_takes(struct flight *f, errint_t error) {
         const struct fs_backend *b = backend_of(f->fs);
         struct node *n = f->node;
@@ -68,11 +100,16 @@ bool retry_takes(struct flight *f, errint_t error) {
                 return false;
         const uint64_t now_ms = b->monotonic_ms(b->ctx);
         (void)pthread_mutex_lock(&n->lock);
-        const bool takes = now_ms < n->retry.until_ms && requeue(f);
+        uint64_t until_ms = n->retry.until_ms;
+        if (f->guard && f->fs->config.clustered && only_closes_of_logs_wait(n))
+                until_ms = f->kept_until_ms = f->kept_until_ms ?: now_ms + RETRY_MS;
+        const bool takes = now_ms < until_ms && requeue(f);
+        GSList *fences = takes ? take_fences(n) : NULL;
         if (takes)
-                n->retry.waiting = true;
+                n->retry = (struct retry){.until_ms = until_ms, .waiting = true};
         (void)pthread_mutex_unlock(&n->lock);
         if (takes)
                 node_list_again(n, now_ms);
+        g_slist_free_full(fences, fail_fence);
         return takes;
 }

@@ -8,6 +8,9 @@
  * The next attempt is the last once a call waits for the file, as close(2) does, or after
  * RETRY_MS, which does not apply to a mapped file. So calls without a quorum still fail at once.
  *
+ * Every child of a script closes a copy of the script's log, and a lost line would cost the script
+ * its lock. So appends under a lock outlast such a close, which fails with EIO: outcome unknown.
+ *
  * A flight that is refused because its lock is pending (lock/reclaim.h) is queued again too.
  *
  * Private to fs. Any thread, with no lock held. */
