@@ -2,13 +2,15 @@
 import errno
 import json
 import os
+import signal
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import TWO_NODE, on
 from harness import eq, fails, group_options, test
 from replacing import costs, description, prepare, replace, reserve_numbers
 from syscalls import RENAME_NOREPLACE, renameat2
-from test_stall import be_impatient, recover, results, start_calls
+from test_stall import be_impatient, error_of, recover, results
 from watching import Watcher
 
 group_options(__name__, seconds=70)
@@ -157,20 +159,35 @@ def the_quorum_is_lost_before_the_rename(c):
     eq({p.name: p.read_text() for p in two.iterdir()}, {'kept': 'kept', 'meanwhile': 'x'})
 
 
-@test(timeout=300)
-def a_rename_happens_after_its_eio(c):
-    *_, three = dirs = begin(c, 'late')
-    prepare(three / 'f.tmp.1', b'bytes')
+def rename_in_a_stall(c, three):
+    corosync = int(c.script('pid', 3, 'corosync').stdout)
+
+    def stall_and_rename():
+        os.utime(three)  # a call that follows within a moment is sent without an echo
+        os.kill(corosync, signal.SIGSTOP)
+        stopped.set()
+        os.rename(three / 'f.tmp.1', three / 'f')
+    stopped = threading.Event()
     with ThreadPoolExecutor(1) as pool:
-        c.script('stop', 3, 'corosync')
         try:
-            calls = start_calls(c, pool, (os.rename, three / 'f.tmp.1', three / 'f'))
+            calls = [pool.submit(error_of, stall_and_rename)]
+            c.wait(lambda: stopped.is_set() and c.status(3)['requests'], 30, 'the rename waits')
             be_impatient(c)
-            eq(results(calls), ['EIO'])
+            (error,) = results(calls)
             eq(((three / 'f.tmp.1').read_text(), (three / 'f').exists()), ('bytes', False))
         finally:
             c.script('cont', 3, 'corosync')
     recover(c)
+    return error
+
+
+@test(timeout=300)
+def a_rename_happens_after_its_eio(c):
+    *_, three = dirs = begin(c, 'late')
+    prepare(three / 'f.tmp.1', b'bytes')
+    while (error := rename_in_a_stall(c, three)) == 'EROFS':  # too late to be admitted
+        eq((dirs[0] / 'f').exists(), False)
+    eq(error, 'EIO')
     (name,) = os.listdir(dirs[0])
     c.notes.append('after the stall: ' + name)
     for other in ('f', 'f.tmp.1'):

@@ -25,6 +25,7 @@ struct admission {
         _Atomic bool has_restarts;
         pthread_mutex_t lock;     /* guards the rest */
         uint64_t epoch, began_ms; /* in which this node was last primary, and since when */
+        uint64_t first_ms;        /* when it first was */
         uint64_t window_end_ms;
         uint64_t current_ms; /* no change before this can have been missed */
         uint64_t absence;    /* counts the epochs before which changes were missed */
@@ -40,6 +41,7 @@ struct attempt {
         uint64_t walked_ms; /* its path was resolved after this */
         uint64_t absence;   /* and after the changes of this one */
         bool may_race;      /* with a change that was answered early */
+        bool may_be_second; /* try of its call, which ESTALE would fail */
 };
 
 struct admission *admission_new(void) {
@@ -65,6 +67,8 @@ static void enter_epoch(struct fs *fs, uint64_t epoch, uint64_t now_ms) {
         if (epoch == 0 || epoch == a->epoch)
                 return;
         a->absence += recent_set_missed(fs->recent, a->current_ms, now_ms < a->began_ms + WALK_MS);
+        if (a->epoch == 0)
+                a->first_ms = now_ms;
         a->epoch = epoch;
         a->current_ms = a->began_ms = now_ms;
         a->window_end_ms = 0;
@@ -222,6 +226,9 @@ static void examine(struct attempt *t) {
         t->call.caller.in_window = now.epoch == a->epoch && t->arrived_ms < a->window_end_ms;
         prune(a, t->arrived_ms);
         struct restart *x = restart_of(a, call->caller.pid);
+        /* The restarts by the previous daemon are not known. */
+        t->may_be_second = call->caller.pid == 0 || a->epoch == 0 ||
+                           t->arrived_ms < (x ? x->at_ms : a->first_ms) + WALK_MS;
         if (!x)
                 return;
         t->walked_ms = MAX_OF(t->walked_ms, x->at_ms);
@@ -234,17 +241,27 @@ static void examine(struct attempt *t) {
 
 /* --- the verdict */
 
-static bool is_out_of_date(const struct attempt *t) {
+static bool follows_absence(const struct attempt *t) {
         struct admission *a = t->fs->admission;
+
+        HOLD(&a->lock);
+        return t->absence != a->absence && t->arrived_ms < a->began_ms + WALK_MS;
+}
+
+static bool is_out_of_date(const struct attempt *t) {
         struct recent_changes *recent = t->fs->recent;
         const struct fs_call *call = &t->call;
 
         if (t->may_race &&
             (recent_since(recent, call->ino, t->walked_ms) || !fs_is_linked(t->fs, call->ino)))
                 return true;
-        HOLD(&a->lock);
-        return t->absence != a->absence && t->arrived_ms < a->began_ms + WALK_MS &&
-               (recent_was_missed(recent, call->ino) || recent_was_missed(recent, call->other));
+        if (!follows_absence(t))
+                return false;
+        const struct tree *tree = shared_state_read(t->fs->config.state)->tree;
+        const bool missed = recent_was_missed(recent, tree, call->ino, !t->may_be_second) ||
+                            recent_was_missed(recent, tree, call->other, false);
+        shared_state_done_read(t->fs->config.state);
+        return missed;
 }
 
 static void conclude(const struct attempt *t, struct fs_reply *r) {

@@ -21,7 +21,10 @@ bool recent_since(struct recent_changes *t, uint64_t ino, uint64_t since_ms);
 /* The changes from `since_ms` until now may have been answered without this node. Returns whether
  * there are any. `keep`: those of the last call still count. */
 bool recent_set_missed(struct recent_changes *t, uint64_t since_ms, bool keep);
-bool recent_was_missed(struct recent_changes *t, uint64_t ino);
+/* Without `any_directory`, only the directories above the inode count. A path can lead through
+ * others only by a symlink, a hard link or "..". */
+bool recent_was_missed(struct recent_changes *t, const struct tree *tree, uint64_t ino,
+                       bool any_directory);
 
 /* Whether the inode was last taken away from this user. False if that is forgotten. */
 bool recent_was_owner(struct recent_changes *t, uint64_t ino, uint32_t uid);

@@ -132,6 +132,22 @@ START_TEST(a_call_is_restarted_once_if_its_path_may_have_changed) {
 }
 END_TEST
 
+START_TEST(a_second_try_fails_only_for_a_directory_on_its_path) {
+        struct scene s = scene_new(false, 0);
+        const uint64_t other = do_mkdir(s.k, INO_ROOT, "other", 0700);
+        struct answer a;
+
+        for (uint32_t i = 0; i < 3; i++) {
+                fake_advance(s.k, 100);
+                start(&s, CALL_OPEN, &a);
+                remote_chown(&(struct scene){s.k, i < 2 ? other : INO_ROOT}, i + 1);
+                s.k->epoch++;
+                ck_assert_int_eq(outcome(&s, &a), i == 1 ? 0 : -ESTALE);
+        }
+        fake_free(s.k);
+}
+END_TEST
+
 START_TEST(a_call_on_a_descriptor_is_judged_instead) {
         for (int what = MISSED_SYMLINK; what <= MISSED_OWNER; what++) {
                 struct scene s = scene_new(false, 0);
@@ -235,6 +251,7 @@ static Suite *suite_admit(void) {
                                       an_open_fails_if_the_echo_does,
                                       an_interrupted_call_never_happens,
                                       a_call_is_restarted_once_if_its_path_may_have_changed,
+                                      a_second_try_fails_only_for_a_directory_on_its_path,
                                       a_call_on_a_descriptor_is_judged_instead,
                                       with_a_stopped_clock_the_write_fails_and_is_kept,
                                       an_idle_writer_outlasts_missed_symlinks_and_owners,
