@@ -5,6 +5,7 @@ an fsync confirmed is in the tree. The other nodes keep all their promises."""
 import contextlib
 import errno
 import json
+import re
 
 from harness import eq, group_options, test
 from test_acknowledge import error_of, fsync, lose
@@ -37,6 +38,14 @@ def mix(c):
        ['local\n', 'all\n', ''])
 
 
+def listed_records(c, node):
+    """One row can stand for the records of several operations."""
+    rows = json.loads(c.coterie(node, 'conflicts', '--json').stdout)
+    folded = re.findall(r'\((\d+) operations\)', c.coterie(node, 'conflicts').stdout)
+    c.notes.append(f'node {node} lists {len(rows)} rows, {len(folded)} of several operations')
+    return len(rows) + sum(int(n) - 1 for n in folded)
+
+
 @test(timeout=600)
 def anything(c):
     seed = draw_seed(c)
@@ -59,5 +68,4 @@ def anything(c):
     c.notes.append(f'{len(lost)} of {len(early.acknowledged)} early answers were lost')
     for path, text in {**lost, '/lost': 'text'}.items():
         eq(c.coterie(1, 'conflicts', 'show', '--content', path).stdout, text, path)
-    wait_alarm(c, ALL, sum(len(json.loads(c.coterie(n, 'conflicts', '--json').stdout))
-                           for n in ALL))
+    wait_alarm(c, ALL, sum(listed_records(c, n) for n in ALL))
