@@ -26,7 +26,7 @@ nightly) labels='quick|standard|full|nightly' sanitizers=yes asan='^(quick|asan)
 esac
 
 # Most entries wait more than they compute. The limit bounds the memory of their disk images.
-jobs=$((4 * $(nproc)))
+jobs=$((3 * $(nproc) + 1))
 [ $jobs -le 8 ] || jobs=8
 ctest=(ctest)
 results=build/results # files, because phases run side by side
