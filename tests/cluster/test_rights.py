@@ -314,20 +314,15 @@ def standalone_after_apply_revert_and_rules(c):
 
 @test(timeout=TIMEOUT)
 def standalone_without_file_handles(c):
-    """As under the unit of 0.5.0. Calls by name are right, and a former owner is refused."""
+    """As under the unit, where the daemon cannot override permissions."""
     def drop_capability():
-        pr_capbset_drop, cap_dac_read_search = 24, 2
-        eq(ctypes.CDLL(None).prctl(pr_capbset_drop, ctypes.c_ulong(cap_dac_read_search)), 0)
+        pr_capbset_drop, cap_dac_override, cap_dac_read_search = 24, 1, 2
+        for cap in (cap_dac_override, cap_dac_read_search):
+            eq(ctypes.CDLL(None).prctl(pr_capbset_drop, ctypes.c_ulong(cap)), 0)
 
-    def is_promised(case):
-        return case.form not in (FD, MAGIC) or (
-            (case.change, case.user) == ('chown', 'the former owner')
-            and not case.call.startswith('F_SET') and 'capabilities' not in case.call)
-
-    with standalone(c, preexec_fn=drop_capability) as (node, d):
-        with Trial(c, node, node, few(c, where=is_promised)).changing() as trial:
+    with standalone(c, preexec_fn=drop_capability) as (node, _):
+        with Trial(c, node, node, few(c)).changing() as trial:
             trial.apply_change()
-        eq(d.log.read_text().count('cannot open files by handle'), 1)
 
 
 @test(timeout=TIMEOUT)

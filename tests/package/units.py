@@ -252,7 +252,7 @@ def is_fenced(m):
     """What the unit takes away is not there, what is needed is."""
     pid = m.outer_pid(m.show('coterie.service', 'MainPID'))
     status = Path('/proc/%d/status' % pid).read_text()
-    assert re.search(r'^CapBnd:\s+0000000000280004$', status, re.M), status  # CAP_SYS_ADMIN, CAP_SYS_PTRACE, CAP_DAC_READ_SEARCH
+    assert re.search(r'^CapBnd:\s+0000000000280000$', status, re.M), status  # CAP_SYS_ADMIN, CAP_SYS_PTRACE
     assert re.search(r'^NoNewPrivs:\s+1$', status, re.M) and re.search(r'^Seccomp:\s+2$', status, re.M), status
     assert os.readlink('/proc/%d/ns/mnt' % pid) == os.readlink('/proc/%d/ns/mnt' % m.pid), 'the mount would not be seen'
     # Devices are the manager's cgroup program's; asked from a process in the unit's cgroup.

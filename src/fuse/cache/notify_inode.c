@@ -193,7 +193,7 @@ void *notify_inode_main(void *arg) {
                         run_batch(n, t->batch);
                 else
                         forget_attributes(n, NULL, t);
-                refresh_done();
+                refresh_done(n->edge->refresher);
                 if (t->done)
                         t->done(t->ctx);
                 (void)pthread_mutex_lock(&n->lock);

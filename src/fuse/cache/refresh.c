@@ -1,10 +1,9 @@
 /* refresh.c: see refresh.h. */
 #include "refresh.h"
 
-#include "base/fusermount.h"
-#include "base/log.h"
 #include "base/thread.h"
 #include "hold.h"
+#include "revalidate.h"
 
 #include <fcntl.h>
 #include <sched.h>
@@ -14,57 +13,54 @@
 
 #define HANDLE_TYPE  0x81 /* FILEID_INO64_GEN: both halves of the number, and the generation */
 #define TRIES        8u
-#define LOCK_WAIT_MS 200u
 #define RIGHTS       (STATX_MODE | STATX_UID | STATX_GID)
+#define HELPER       REFRESH_THREADS /* its place in `threads` */
+#define FAILED_SLOTS 1024u
+#define WALK_RETRIES 100u
+#define POLL_US      100
+#define WAIT_US      1000000 /* for the helper */
+#define BLOCKED_US   10000   /* likewise, while a waiting request holds a lock */
 
 struct refresher {
         struct fuse_edge *edge;
-        _Atomic int32_t threads[REFRESH_THREADS + 1]; /* the last one works on `busy` */
+        _Atomic int32_t threads[HELPER + 1];
         _Atomic unsigned n_threads;
-        _Atomic bool forbidden;
-        pthread_mutex_t lock;
-        GArray *busy; /* inodes to refresh under their locks; the first is under way */
-        _Atomic bool any_busy;
+        _Atomic bool no_handles;
+        _Atomic uint64_t failed[FAILED_SLOTS]; /* inodes that the helper could not refresh */
+        _Atomic bool helping, late;            /* the helper runs; nobody waits for it any more */
+        pthread_mutex_t lock;                  /* guards the rest, and changes of `helping` */
+        GQueue queue;                          /* inodes for the helper */
+        GHashTable *queued;                    /* the same, as a set */
+        uint64_t current;
 };
 
-enum outcome { OUTCOME_DONE, OUTCOME_DISCARDED, OUTCOME_FAILED };
-
-static _Thread_local bool in_mount;
+static _Thread_local bool in_mount, has_queued;
 
 struct refresher *refresher_new(struct fuse_edge *e) {
         struct refresher *r = NEW(struct refresher);
 
         r->edge = e;
         (void)pthread_mutex_init(&r->lock, NULL);
-        r->busy = g_array_new(false, false, sizeof(uint64_t));
+        r->queued = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
         return r;
 }
 
 void refresher_stop(struct refresher *r) {
-        while (r->any_busy)
-                g_usleep(G_TIME_SPAN_MILLISECOND);
-        (void)pthread_mutex_lock(&r->lock); /* the thread's last use of `r` is to unlock it */
+        while (r->helping)
+                g_usleep(POLL_US);
+        (void)pthread_mutex_lock(&r->lock); /* the helper's last use of `r` is to unlock it */
         (void)pthread_mutex_unlock(&r->lock);
 }
 
 void refresher_free(struct refresher *r) {
-        g_array_unref(r->busy);
+        g_hash_table_unref(r->queued);
         (void)pthread_mutex_destroy(&r->lock);
         free(r);
 }
 
-static void forbid(struct refresher *r, int error) {
-        if (!atomic_exchange(&r->forbidden, true) && !fusermount_is_needed())
-                log_warning("cannot open files by handle (%s), so a file's new owner may be "
-                            "refused until somebody looks at it; give the daemon "
-                            "CAP_DAC_READ_SEARCH as its unit does, then stop and start it",
-                            strerror(error));
-}
-
-static void take_slot(struct refresher *r, unsigned i) {
-        r->threads[i] = gettid();
+static void own_working_directory(struct refresher *r) {
         if (unshare(CLONE_FS) < 0)
-                forbid(r, errno);
+                r->no_handles = true;
         else
                 (void)!chdir("/"); /* else it keeps the directory of the start busy */
 }
@@ -73,7 +69,8 @@ void refresher_join(struct refresher *r) {
         const unsigned i = atomic_fetch_add(&r->n_threads, 1);
 
         PRE(i < REFRESH_THREADS);
-        take_slot(r, i);
+        r->threads[i] = gettid();
+        own_working_directory(r);
 }
 
 bool refresher_is_caller(const struct refresher *r, int32_t pid) {
@@ -97,7 +94,7 @@ static bool enter_mount(const struct fuse_edge *e) {
         return in_mount;
 }
 
-void refresh_done(void) {
+static void leave_mount(void) {
         if (in_mount)
                 in_mount = chdir("/") < 0;
 }
@@ -142,94 +139,129 @@ static void fetch_locked(int fd) {
         (void)removexattr(path, "none");
 }
 
-static enum outcome refresh_in_mount(struct refresher *r, uint64_t ino, bool locked) {
-        const int opened = open_inode(r->edge, ino);
-
-        if (opened == -EPERM || opened == -ENOSYS)
-                forbid(r, -opened);
-        if (opened < 0) /* after ESTALE, the kernel has to look it up anyway */
-                return opened == -ESTALE ? OUTCOME_DONE : OUTCOME_FAILED;
-        cleanup_fd int fd = opened;
+static bool refresh_open(struct fuse_edge *e, int fd, uint64_t ino, bool may_lock) {
         for (unsigned i = 0; i < TRIES; i++) {
-                if (locked)
+                if (is_current(e, fd, ino) || fetch(fd))
+                        return true;
+                if (may_lock)
                         fetch_locked(fd);
-                if (is_current(r->edge, fd, ino) || fetch(fd))
-                        return OUTCOME_DONE;
         }
-        return OUTCOME_DISCARDED;
+        return false;
 }
 
-static enum outcome refresh(struct refresher *r, uint64_t ino, bool locked) {
-        if (r->forbidden || !hold_begin_notify(r->edge->hold))
-                return OUTCOME_FAILED;
-        const enum outcome outcome =
-                enter_mount(r->edge) ? refresh_in_mount(r, ino, locked) : OUTCOME_FAILED;
-        hold_end_notify(r->edge->hold);
-        return outcome;
+static bool refresh_by_handle(struct refresher *r, uint64_t ino, bool may_lock) {
+        if (r->no_handles || !enter_mount(r->edge))
+                return false;
+        const int opened = open_inode(r->edge, ino);
+        if (opened == -EPERM || opened == -ENOSYS)
+                r->no_handles = true;
+        if (opened < 0)
+                return opened == -ESTALE; /* the kernel has to look it up anyway */
+        cleanup_fd int fd = opened;
+        return refresh_open(r->edge, fd, ino, may_lock);
 }
 
-/* --- files that are being written */
+/* --- the helper, which may wait for the kernel's locks */
 
-static void *busy_main(void *arg) {
+/* It walks as any program does. The kernel may not have the names of the same change yet. */
+static bool walk(const struct fuse_edge *e, uint64_t ino, unsigned *retries, int *ret) {
+        errint_t error = 0;
+
+        while ((error = open_in_mount(e, ino, ret)) < 0 && error != -EACCES && *retries > 0 &&
+               fs_is_linked(e->config.fs, ino)) {
+                --*retries;
+                g_usleep(G_TIME_SPAN_MILLISECOND);
+        }
+        return error == 0;
+}
+
+static bool help(struct refresher *r, uint64_t ino, unsigned *retries) {
+        cleanup_fd int fd = -1;
+
+        if (r->no_handles && !walk(r->edge, ino, retries, &fd))
+                return false;
+        r->threads[HELPER] = gettid();
+        const bool done =
+                fd >= 0 ? refresh_open(r->edge, fd, ino, true) : refresh_by_handle(r, ino, true);
+        leave_mount();
+        r->threads[HELPER] = 0;
+        return done;
+}
+
+static void *helper_main(void *arg) {
         struct refresher *r = arg;
+        unsigned retries = WALK_RETRIES;
 
-        take_slot(r, REFRESH_THREADS);
+        own_working_directory(r);
         (void)pthread_mutex_lock(&r->lock);
-        for (; r->busy->len > 0; g_array_remove_index(r->busy, 0)) {
-                const uint64_t ino = g_array_index(r->busy, uint64_t, 0);
+        while (r->queue.head) {
+                const uint64_t ino = r->current = *(uint64_t *)g_queue_pop_head(&r->queue);
+                (void)g_hash_table_remove(r->queued, &ino);
                 (void)pthread_mutex_unlock(&r->lock);
-                (void)refresh(r, ino, true);
-                refresh_done();
+                if (hold_begin_notify(r->edge->hold)) {
+                        if (!help(r, ino, &retries))
+                                r->failed[ino % FAILED_SLOTS] = ino;
+                        hold_end_notify(r->edge->hold);
+                }
                 (void)pthread_mutex_lock(&r->lock);
         }
-        r->threads[REFRESH_THREADS] = 0;
-        r->any_busy = false;
+        r->current = 0;
+        r->helping = false;
         (void)pthread_mutex_unlock(&r->lock);
         return NULL;
 }
 
-static bool is_listed(const GArray *inodes, guint from, uint64_t ino) {
-        for (guint i = from; i < inodes->len; i++)
-                if (g_array_index(inodes, uint64_t, i) == ino)
-                        return true;
-        return false;
+static void enqueue(struct refresher *r, uint64_t ino) {
+        (void)pthread_mutex_lock(&r->lock);
+        if (!r->helping) {
+                r->late = false;
+                r->helping = thread_start("refresh", helper_main, r, NULL) == 0;
+        }
+        if (!r->helping) {
+                r->failed[ino % FAILED_SLOTS] = ino;
+        } else if (!g_hash_table_contains(r->queued, &ino)) {
+                g_queue_push_tail(&r->queue, g_memdup2(&ino, sizeof(ino)));
+                (void)g_hash_table_add(r->queued, r->queue.tail->data);
+        }
+        (void)pthread_mutex_unlock(&r->lock);
+        has_queued = true;
 }
 
 bool refresh_is_pending(struct refresher *r, uint64_t ino) {
-        if (!r->any_busy)
-                return false;
-        (void)pthread_mutex_lock(&r->lock);
-        const bool pending = is_listed(r->busy, 0, ino);
-        (void)pthread_mutex_unlock(&r->lock);
-        return pending;
-}
+        bool pending = false;
 
-/* Another thread takes the lock, since its holder may be waiting for the calling thread. */
-static bool refresh_busy(struct refresher *r, uint64_t ino) {
-        (void)pthread_mutex_lock(&r->lock);
-        const bool idle = !r->any_busy;
-        const bool runs = !idle || thread_start("refresh", busy_main, r, NULL) == 0;
-        if (runs && !is_listed(r->busy, 1, ino))
-                g_array_append_val(r->busy, ino);
-        r->any_busy = runs;
-        (void)pthread_mutex_unlock(&r->lock);
-
-        for (unsigned ms = 0; idle && ms < LOCK_WAIT_MS; ms++) {
-                if (!refresh_is_pending(r, ino) || edge_req_holds(r->edge, ino))
-                        break;
-                g_usleep(G_TIME_SPAN_MILLISECOND);
+        if (r->helping) {
+                (void)pthread_mutex_lock(&r->lock);
+                pending = r->current == ino || g_hash_table_contains(r->queued, &ino);
+                (void)pthread_mutex_unlock(&r->lock);
         }
-        return runs;
+        return pending || r->failed[ino % FAILED_SLOTS] == ino;
 }
 
 bool refresh_inode(struct refresher *r, uint64_t ino) {
+        struct fuse_edge *e = r->edge;
         struct fs_entry now;
 
-        if (fs_is_virtual(ino) || fs_is_gone(r->edge->config.fs, ino) ||
-            !edge_entry_of(r->edge, ino, &now))
+        if (fs_is_virtual(ino) || fs_is_gone(e->config.fs, ino) || !edge_entry_of(e, ino, &now))
                 return true;
-        const enum outcome outcome = refresh(r, ino, false);
-        if (outcome == OUTCOME_DISCARDED && S_ISREG(now.attr.mode))
-                return refresh_busy(r, ino);
-        return outcome == OUTCOME_DONE;
+        if (!hold_begin_notify(e->hold))
+                return false;
+        const bool done = refresh_by_handle(r, ino, false);
+        hold_end_notify(e->hold);
+        if (!done)
+                enqueue(r, ino);
+        return done;
+}
+
+/* The request whose lock the helper needs may be waiting for this thread. */
+void refresh_done(struct refresher *r) {
+        leave_mount();
+        if (!has_queued)
+                return;
+        has_queued = false;
+        for (const int64_t began = g_get_monotonic_time(); r->helping && !r->late;
+             g_usleep(POLL_US))
+                if (g_get_monotonic_time() - began >
+                    (edge_req_holds(r->edge, 0) ? BLOCKED_US : WAIT_US))
+                        r->late = true;
 }

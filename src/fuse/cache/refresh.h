@@ -2,8 +2,9 @@
  *
  * An invalidation only marks attributes as expired. The kernel's checks of ownership use them all
  * the same, and a wrong refusal never reaches the daemon. So a thread of the daemon calls stat(2)
- * on the inode. It gets there by a file handle, because a path may lead through a directory that
- * is locked by a call that waits for this change. That needs CAP_DAC_READ_SEARCH.
+ * on the inode. With CAP_DAC_READ_SEARCH, it gets there by a file handle. Otherwise a helper thread
+ * takes the path, which may lead through a directory that is locked by a call that waits for this
+ * change. The helper also takes files that are being written, for which it needs the inode's lock.
  * docs/internals/decisions/0039-present-owner.md lists the checks.
  *
  * Private to src/fuse. Its lock is a leaf. */
@@ -25,8 +26,7 @@ bool refresher_is_caller(const struct refresher *r, int32_t pid);
 
 /* Waits for a worker. False: the kernel may still have other values than the tree. */
 bool refresh_inode(struct refresher *r, uint64_t ino);
-/* After a series of those. Until then, the mount is busy. */
-void refresh_done(void);
-/* Any thread. The kernel takes no attributes of a file during a write, so its refresh can end after
- * refresh_inode has returned. Until then, the kernel's checks of permission cannot be trusted. */
+/* After a series of those. Until then, the mount is busy. Waits a bounded time for the helper. */
+void refresh_done(struct refresher *r);
+/* Any thread. The helper has not refreshed the inode, so the kernel's checks cannot be trusted. */
 bool refresh_is_pending(struct refresher *r, uint64_t ino);

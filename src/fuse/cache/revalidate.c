@@ -66,17 +66,17 @@ static void unref(struct revalidation *v) {
         free(v);
 }
 
-static errint_t open_dir(const struct fuse_edge *e, uint64_t dir, int *ret) {
+errint_t open_in_mount(const struct fuse_edge *e, uint64_t ino, int *ret) {
         char inside[LIMIT_PATH];
         struct statx st;
-        errint_t error = fs_path_now(e->config.fs, dir, inside, sizeof(inside));
+        errint_t error = fs_path_now(e->config.fs, ino, inside, sizeof(inside));
         if (error < 0)
                 return error;
         g_autofree char *path = g_strconcat(e->mountpoint, inside, NULL);
-        cleanup_fd int fd = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        cleanup_fd int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
         if (fd < 0 || statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
                 return -errno;
-        if (st.stx_ino != dir || st.stx_dev_major != e->mount.dev_major ||
+        if (st.stx_ino != ino || st.stx_dev_major != e->mount.dev_major ||
             st.stx_dev_minor != e->mount.dev_minor)
                 return -EXDEV; /* something is mounted over it */
         *ret = steal_fd(&fd);
@@ -87,7 +87,7 @@ static errint_t look_up(struct revalidation *v) {
         struct revalidator *r = v->owner;
         cleanup_fd int dir = -1;
         struct statx st;
-        errint_t error = open_dir(r->edge, v->dir, &dir);
+        errint_t error = open_in_mount(r->edge, v->dir, &dir);
         if (error < 0)
                 return error;
         (void)pthread_mutex_lock(&r->lock);

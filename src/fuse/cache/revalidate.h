@@ -26,3 +26,6 @@ void revalidation_release(struct revalidation *v); /* NULL is fine */
 enum revalidator_answer { REVALIDATOR_NOT_MINE, REVALIDATOR_PASS, REVALIDATOR_ESTALE };
 /* How to answer a GETATTR of a paused directory by thread `pid`. */
 enum revalidator_answer revalidator_getattr(struct revalidator *r, int32_t pid, uint64_t dir);
+
+/* Opens an inode by its path, with O_PATH. That can wait like any program's call. */
+errint_t open_in_mount(const struct fuse_edge *e, uint64_t ino, int *ret);
