@@ -214,7 +214,7 @@ def behind(b, name, work, bound, wipe=False):
     c.wait_primary(ALL, 60, synced=3)
     c.coterie(3, 'stop')
     if wipe:
-        c.inside(3, 'sh', '-c', 'rm -f /var/lib/coterie/tree.db*')
+        c.inside(3, 'sh', '-c', 'rm -rf /var/lib/coterie/tree.db*')
     work()
     quiet = Probe(b, 'write', 1, 'elsewhere')
     time.sleep(3)
@@ -261,7 +261,7 @@ def catchup(b):
     for i in range(100):
         os.unlink(c.mnt(1) / ('large-%d' % i))
     c.coterie(3, 'stop')
-    c.inside(3, 'sh', '-c', 'rm -f /var/lib/coterie/tree.db*')
+    c.inside(3, 'sh', '-c', 'rm -rf /var/lib/coterie/tree.db*')
     began = time.monotonic()
     many_files(b)  # by two nodes: filling is not what is measured
     figure('writing %d files' % FILES, time.monotonic() - began, 's')

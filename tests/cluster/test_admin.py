@@ -121,7 +121,7 @@ def removed_and_replaced(c):
         conf(c, n, 'conf', 'install')
     conf(c, 1, 'conf', 'reload')
     (c.dir / 'node3/etc/corosync.conf').write_text(c.inside(1, 'cat', CONF).stdout)
-    c.inside(3, 'sh', '-c', 'rm -f /var/lib/coterie/tree.db*; hostname fresh')
+    c.inside(3, 'sh', '-c', 'rm -rf /var/lib/coterie/tree.db*; hostname fresh')
     c.script('start', 3, 'corosync')
     c.script('start', 3, 'daemon')
     took = c.wait_primary(ALL, 30, synced=3)

@@ -126,7 +126,7 @@ def member_used_alone_meanwhile(c):
     eq(c.read(3, 'alone'), 'there 49', 'nothing of it is lost either')
     c.write(2, 'alone', 'goes on')
     c.coterie(3, 'stop')
-    c.inside(3, 'sh', '-c', 'rm -f /var/lib/coterie/tree.db*')
+    c.inside(3, 'sh', '-c', 'rm -rf /var/lib/coterie/tree.db*')
     c.script('start', 3, 'daemon')
     c.wait_primary(ALL, 20, synced=3)
     c.wait_equal()

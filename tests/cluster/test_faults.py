@@ -189,7 +189,7 @@ def late_and_empty(c):
     for i in range(50):
         c.write(1, 'le-large-%d' % i, ('%d ' % i) * 20000)
     c.coterie(3, 'stop')
-    c.inside(3, 'sh', '-c', 'rm -f /var/lib/coterie/tree.db*')
+    c.inside(3, 'sh', '-c', 'rm -rf /var/lib/coterie/tree.db*')
     w = Writer(c, 1, 'le')
     c.script('start', 3, 'daemon')
     took = c.wait_primary((3,), 30, synced=3)
@@ -219,7 +219,7 @@ def foreign_tree(c):
     c.wait_primary((1, 2), 20)
     c.write(1, 'while-foreign', 'x')
     c.coterie(3, 'stop')
-    c.inside(3, 'sh', '-c', 'rm -f /var/lib/coterie/tree.db*; mv /var/lib/coterie/kept/* /var/lib/coterie/; rmdir /var/lib/coterie/kept')
+    c.inside(3, 'sh', '-c', 'rm -rf /var/lib/coterie/tree.db*; mv /var/lib/coterie/kept/* /var/lib/coterie/; rmdir /var/lib/coterie/kept')
     c.script('start', 3, 'daemon')
     c.wait_primary(ALL, 20, synced=3)
     c.wait_equal()

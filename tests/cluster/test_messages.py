@@ -77,7 +77,7 @@ def gone_with_the_node(c):
     eq(c.inside(2, 'ls', '/mnt/.coterie/nodes').stdout.split(), ['node1', 'node2'])
     for i in range(5):
         c.coterie(1, 'log', '--append', '--tag', 'alone', 'while it was away %d' % i)
-    c.inside(3, 'sh', '-c', 'rm -f /var/lib/coterie/tree.db*')
+    c.inside(3, 'sh', '-c', 'rm -rf /var/lib/coterie/tree.db*')
     c.script('start', 3, 'daemon')
     c.wait_primary(ALL, 30, synced=3)
     c.wait_equal()

@@ -138,7 +138,7 @@ def an_empty_cluster_joins_the_one_with_data(c):
     work(c, 3, 'data')
     c.shutdown(1, 2)
     for n in 1, 2:
-        c.inside(n, 'sh', '-c', 'rm %s/tree.db*' % DATA)
+        c.inside(n, 'sh', '-c', 'rm -r %s/tree.db*' % DATA)
     c.coterie(1, 'cluster', 'init', '--db', DATA + '/tree.db')
     rejoin_after_idling(c)
     all_have(c, 'data')
