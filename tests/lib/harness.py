@@ -77,7 +77,10 @@ class Context:
     def close(self):
         for d in self.daemons:
             if d.pid and d.alive():
-                d.signal(signal.SIGKILL)
+                try:
+                    d.signal(signal.SIGKILL)
+                except ProcessLookupError:  # it was already exiting
+                    pass
         for d in self.daemons:
             if d.pid:
                 try:
