@@ -66,6 +66,9 @@ errint_t proc_status_groups(pid_t pid, struct proc_status *ret, uint32_t **ret_g
         ret->memory_bytes =
                 1024 * (number(text, "\nRssAnon:", 10) + number(text, "\nRssShmem:", 10) +
                         number(text, "\nVmSwap:", 10));
+        ret->group = (pid_t)number(text, "\nNSpgid:", 10);
+        ret->session = (pid_t)number(text, "\nNSsid:", 10);
+        ret->ignored_signals = number(text, "\nSigIgn:", 16);
         size_t n_uids = 0;
         cleanup_free uint32_t *uids = parse_ids(field(text, "\nUid:\t"), &n_uids);
         ret->fs_uid = uids[n_uids > 0 ? n_uids - 1 : 0];
@@ -134,6 +137,19 @@ errint_t proc_start_time(pid_t pid, uint64_t *ret_ticks) {
         if (r == 0)
                 *ret_ticks = strtoull(text, NULL, 10);
         return r;
+}
+
+errint_t proc_login_uid(pid_t pid, uid_t *ret) {
+        cleanup_fd int fd = open_file(pid, "loginuid");
+        char text[16] = "";
+
+        if (fd < 0 || read(fd, text, sizeof(text) - 1) < 0)
+                return fd < 0 ? fd : -errno;
+        const uid_t uid = (uid_t)strtoul(text, NULL, 10);
+        if (!text[0] || uid == (uid_t)-1)
+                return -ENODATA;
+        *ret = uid;
+        return 0;
 }
 
 int proc_state_open(void) {

@@ -14,7 +14,7 @@ static bool ends_short_life(const struct history_version *first,
                                 next->what == VERSION_DELETED;
 
         return (was_temporary || was_backup) && S_ISREG(next->was.mode) &&
-               first->node == next->node && first->caller.pid == next->caller.pid &&
+               history_same_process(first, next) &&
                next->at.time.sec <= first->at.time.sec + SHORT_LIFE_SECONDS;
 }
 

@@ -21,16 +21,18 @@
 static void add_row(const struct session *s, struct table *t, const struct row *row) {
         const struct history_version *v = &row->version;
         const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
-        char position[POSITION_TEXT], time[TIME_TEXT], user[64];
+        char position[POSITION_TEXT], time[TIME_TEXT], user[AUTHOR_TEXT];
         g_autofree char *program = g_strndup(v->caller.program, LIMIT_PROGRAM);
         g_autofree char *path = g_strconcat(s->mountpoint, row->path[1] ? row->path : "", NULL);
         g_autofree char *change = row_change_text(s, row);
 
         position_text(v->at.pos, position);
-        table_row(t, (const char *const[]){position, local_time_text(v->at.time.sec, time),
-                                           anonymous ? "-" : node_listed(s->cli, v->node),
-                                           anonymous ? "-" : user_text(v->caller.uid, user),
-                                           program[0] ? program : "-", path, change});
+        table_row(t,
+                  (const char *const[]){
+                          position, local_time_text(v->at.time.sec, time),
+                          anonymous ? "-" : node_listed(s->cli, v->node),
+                          anonymous ? "-" : author_text(v->caller.uid, v->caller.facts.login, user),
+                          program[0] ? program : "-", path, change});
 }
 
 static bool gap_is_listed(const struct session *s, const struct history_gap *g) {
@@ -168,6 +170,7 @@ static json_t *version_json(const struct row *row) {
         set(o, "uid", json_integer(v->caller.uid));
         (void)user_text(v->caller.uid, user);
         set_bytes(o, "user", user, strlen(user));
+        author_facts_to_json(&v->caller.facts, o);
         set(o, "pid", json_integer(v->caller.pid));
         set_bytes(o, "program", v->caller.program, strnlen(v->caller.program, LIMIT_PROGRAM));
         return o;

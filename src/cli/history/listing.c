@@ -1,8 +1,6 @@
 /* listing.c: see listing.h. */
 #include "listing.h"
 
-#include <pwd.h>
-
 struct listing listing_of(struct session *s) {
         return (struct listing){.session = s,
                                 .paths = g_string_chunk_new(64 * KIB),
@@ -107,19 +105,6 @@ char *row_other_path(const struct row *row) {
 
 char *row_source(const struct row *row) {
         return row->version.what & VERSION_MOVED_IN ? row_other_path(row) : NULL;
-}
-
-const char *user_text(uint32_t uid, char buf[64]) {
-        static uint32_t last_uid;
-        static char last[64];
-
-        if (!last[0] || uid != last_uid) {
-                const struct passwd *p = getpwuid(uid);
-                last_uid = uid;
-                if (!p || g_strlcpy(last, p->pw_name, sizeof(last)) >= sizeof(last))
-                        (void)snprintf(last, sizeof(last), "%u", uid);
-        }
-        return memcpy(buf, last, sizeof(last));
 }
 
 char *row_change_text(const struct session *s, const struct row *row) {

@@ -2,6 +2,7 @@
  * them, and the words that describe one. The rows point into the session's pages. */
 #pragma once
 
+#include "common/author.h"
 #include "session.h"
 
 struct row {
@@ -37,4 +38,3 @@ const char *row_kind_text(const struct row *row);
 char *row_other_path(const struct row *row); /* of a rename, else NULL; g_free it */
 char *row_source(const struct row *row);     /* the same, only if it was renamed from there */
 char *row_change_text(const struct session *s, const struct row *row); /* g_free it */
-const char *user_text(uint32_t uid, char buf[64]);

@@ -204,8 +204,8 @@ char *recent_change_text(const struct recent *r, const struct user_change *c) {
 char *recent_author_text(const struct recent *r, const struct row *row) {
         const struct history_version *v = &row->version;
         g_autofree char *name = g_strndup(v->caller.program, LIMIT_PROGRAM);
-        char buf[64];
-        cleanup_free char *user = cli_shown(user_text(v->caller.uid, buf)),
+        char buf[AUTHOR_TEXT];
+        cleanup_free char *user = cli_shown(author_text(v->caller.uid, v->caller.facts.login, buf)),
                           *program = cli_shown(name[0] ? name : "an unknown program");
 
         if (v->what & VERSION_CAUGHT_UP)

@@ -16,10 +16,6 @@ static bool same_directory(const char *a, const char *b) {
         return strncmp(a, b, n + 1) == 0 && !strchr(b + n + 1, '/');
 }
 
-static bool same_process(const struct history_version *a, const struct history_version *b) {
-        return a->node == b->node && a->caller.pid == b->caller.pid;
-}
-
 /* The index of the version that created the temporary file, if all its versions can be folded.
  * A file that another process has saved over an earlier one is not temporary. Neither is one that
  * has lain still before another process renames it: an undo must bring its name back. */
@@ -46,7 +42,8 @@ static bool find_creation(const struct batch *b, const char *path, const struct 
                 if (p->what & VERSION_CREATED)
                         return p->what == VERSION_CREATED &&
                                p->at.time.sec >= now.time.sec - TEMP_SECONDS &&
-                               (same_process(&step, v) || (step.step_back == 0 && !has_rested));
+                               (history_same_process(&step, v) ||
+                                (step.step_back == 0 && !has_rested));
                 next = step;
         }
         return false;

@@ -12,6 +12,8 @@
 
 struct proc_status {
         pid_t thread_group, parent;
+        pid_t group, session; /* 0: outside the reader's pid namespace */
+        uint64_t ignored_signals;
         unsigned threads;
         uid_t fs_uid;
         char state;            /* 'R', 'S', 'D', 'T', 'Z', ... */
@@ -32,6 +34,7 @@ bool proc_maps_gid(pid_t pid, gid_t gid);
 struct proc_status proc_peek(pid_t pid); /* all zeros after an error */
 /* In clock ticks since boot. Unlike the others, this waits for a process that is in execve(2). */
 errint_t proc_start_time(pid_t pid, uint64_t *ret_ticks);
+errint_t proc_login_uid(pid_t pid, uid_t *ret); /* -ENODATA: it is not part of a login */
 errint_t proc_name(pid_t pid, char ret[PROC_NAME_SIZE]);
 /* The path of its control group for a controller, "" in cgroup v2; malloc'ed, or NULL. */
 char *proc_cgroup(pid_t pid, const char *controller);

@@ -8,6 +8,7 @@
 #include "base/codec.h"
 #include "base/compress.h"
 #include "core/attr.h"
+#include "core/author.h"
 #include "core/blob.h"
 #include "core/limits.h"
 
@@ -48,8 +49,9 @@ struct op_origin {
 };
 struct op_caller {
         uint32_t uid, gid;
-        int32_t pid; /* 0: the kernel itself (writeback) */
+        int32_t pid; /* the process (up to 0.5.0, the thread); 0: the kernel itself (writeback) */
         char program[LIMIT_PROGRAM]; /* zero-terminated if shorter */
+        struct author_facts facts;
 };
 struct op_name {
         const char *text; /* not zero-terminated */

@@ -48,6 +48,11 @@ struct history_version {
         bool content_damaged; /* not encoded; see history_view_verify_contents */
 };
 
+static inline bool history_same_process(const struct history_version *a,
+                                        const struct history_version *b) {
+        return a->node == b->node && a->caller.pid == b->caller.pid;
+}
+
 /* Changes between two marks that were not recorded one by one. */
 struct history_gap {
         struct history_mark from, to;

@@ -1,0 +1,39 @@
+/* job.c: see base/job.h. */
+#include "base/job.h"
+
+#include <signal.h>
+
+#define WRAPPERS_MAX 8u
+
+static bool ignores(const struct proc_status *p, int number) {
+        return (p->ignored_signals >> (number - 1) & 1) != 0;
+}
+
+static bool controls_jobs(const struct proc_status *p) {
+        return p->thread_group == p->group && ignores(p, SIGTTOU) && ignores(p, SIGTSTP);
+}
+
+/* The group from which a wrapper has made that of `leader`, or 0. */
+static pid_t calling_group(const struct proc_status *leader) {
+        if (leader->thread_group == leader->session) /* also if it is gone */
+                return 0;
+        const struct proc_status parent = proc_peek(leader->parent);
+        if (parent.session != leader->session || controls_jobs(&parent))
+                return 0;
+        if (parent.thread_group == parent.session && ignores(&parent, SIGTTOU))
+                return proc_peek(parent.parent).group;
+        return ignores(leader, SIGTTOU) ? parent.group : 0;
+}
+
+struct proc_job proc_job_of(const struct proc_status *process) {
+        struct proc_job job = {0};
+        pid_t next = process->group;
+
+        for (unsigned i = 0; i <= WRAPPERS_MAX && next > 0 && !job.at_prompt; i++) {
+                const struct proc_status leader =
+                        next == process->thread_group ? *process : proc_peek(next);
+                job = (struct proc_job){next, controls_jobs(&leader)};
+                next = calling_group(&leader);
+        }
+        return job;
+}

@@ -1,0 +1,52 @@
+/* author.c: see author.h. */
+#include "author.h"
+
+#include <glib.h>
+#include <pwd.h>
+#include <stdio.h>
+
+const char *user_text(uint32_t uid, char buf[USER_TEXT]) {
+        static struct known_user {
+                uint32_t uid;
+                char name[USER_TEXT];
+        } users[61];
+        struct known_user *u = &users[uid % ARRAY_LEN(users)];
+
+        if (!u->name[0] || u->uid != uid) {
+                const struct passwd *p = getpwuid(uid);
+                u->uid = uid;
+                if (!p || g_strlcpy(u->name, p->pw_name, USER_TEXT) >= USER_TEXT)
+                        (void)snprintf(u->name, USER_TEXT, "%u", uid);
+        }
+        return memcpy(buf, u->name, USER_TEXT);
+}
+
+const char *author_text(uint32_t uid, struct login login, char buf[AUTHOR_TEXT]) {
+        char person[USER_TEXT], role[USER_TEXT];
+
+        if (!login.known || login.uid == uid)
+                return user_text(uid, buf);
+        (void)snprintf(buf, AUTHOR_TEXT, "%s (as %s)", user_text(login.uid, person),
+                       user_text(uid, role));
+        return buf;
+}
+
+void author_facts_to_json(const struct author_facts *f, json_t *o) {
+        char buf[USER_TEXT];
+
+        if (f->login.known) {
+                g_autofree char *name = g_utf8_make_valid(user_text(f->login.uid, buf), -1);
+                (void)json_object_set_new(o, "login_uid", json_integer(f->login.uid));
+                (void)json_object_set_new(o, "login_user", json_string(name));
+        }
+        if (f->group != 0) {
+                (void)json_object_set_new(o, "process_group", json_integer(f->group));
+                (void)json_object_set_new(o, "job", json_integer(f->job));
+        }
+}
+
+struct login login_from_json(const json_t *o) {
+        const json_t *uid = json_object_get(o, "login_uid");
+
+        return (struct login){json_is_integer(uid), (uint32_t)json_integer_value(uid)};
+}
