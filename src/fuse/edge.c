@@ -8,7 +8,6 @@
 #include "hold.h"
 #include "cache/pause.h"
 #include "replay.h"
-#include "cache/refresh.h"
 #include "cache/revalidate.h"
 
 #include <limits.h>
@@ -188,7 +187,6 @@ struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         e->retries = retries_new();
         e->pauses = pauses_new(e->retries);
         e->revalidator = revalidator_new(e);
-        e->refresher = refresher_new(e);
         replay_init(&e->replay);
         crew_init(&e->crew);
         e->hold = hold_new(config->crash_table);
@@ -215,7 +213,6 @@ void fuse_edge_free(struct fuse_edge *e) {
         if (e->notify)
                 notify_free(e->notify);
         revalidator_free(e->revalidator);
-        refresher_free(e->refresher);
         pauses_free(e->pauses);
         retries_free(e->retries);
         dentries_free(e->dentries);

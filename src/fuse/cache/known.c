@@ -2,6 +2,9 @@
  * each of a million inodes costs a slot; shrunk when it has emptied. */
 #include "known.h"
 
+#include "core/attr.h"
+
+#include <glib.h>
 #include <pthread.h>
 #include <string.h>
 
@@ -14,6 +17,7 @@ struct slot {
 };
 struct part {
         pthread_mutex_t lock; /* guards the rest */
+        GHashTable *stale;    /* a set of inode numbers; nearly always empty */
         struct slot *slots;
         size_t n_slots, used; /* n_slots: a power of two */
 };
@@ -28,6 +32,7 @@ struct known *known_new(struct crash_table *table) {
         for (unsigned i = 0; i < PARTS; i++) {
                 struct part *p = &k->parts[i];
                 (void)pthread_mutex_init(&p->lock, NULL);
+                p->stale = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
                 p->n_slots = SLOTS_MIN;
                 p->slots = xcalloc(p->n_slots, sizeof(struct slot));
         }
@@ -40,6 +45,7 @@ void known_free(struct known *k) {
         for (unsigned i = 0; i < PARTS; i++) {
                 (void)pthread_mutex_destroy(&k->parts[i].lock);
                 free(k->parts[i].slots);
+                g_hash_table_unref(k->parts[i].stale);
         }
         free(k);
 }
@@ -115,6 +121,7 @@ void known_forget(struct known *k, uint64_t ino, uint64_t n) {
                 crash_set(s->record, 1, s->count);
         } else if (s->count != 0) { /* the root is forgotten at the end without ever having been answered */
                 crash_remove(k->table, s->record);
+                (void)g_hash_table_remove(p->stale, &ino);
                 slot_remove(p, (size_t)(s - p->slots));
                 if (p->n_slots > SLOTS_MIN && 8 * p->used < p->n_slots)
                         resize(p, p->n_slots / 2);
@@ -132,6 +139,24 @@ uint64_t known_count(struct known *k, uint64_t ino) {
 
 bool known_has(struct known *k, uint64_t ino) {
         return known_count(k, ino) != 0;
+}
+
+void known_set_stale(struct known *k, uint64_t ino, bool stale) {
+        struct part *p = part_of(k, ino);
+        (void)pthread_mutex_lock(&p->lock);
+        if (stale && (ino == INO_ROOT || find(p, ino)->count != 0))
+                (void)g_hash_table_add(p->stale, g_memdup2(&ino, sizeof(ino)));
+        else
+                (void)g_hash_table_remove(p->stale, &ino);
+        (void)pthread_mutex_unlock(&p->lock);
+}
+
+bool known_is_stale(struct known *k, uint64_t ino) {
+        struct part *p = part_of(k, ino);
+        (void)pthread_mutex_lock(&p->lock);
+        bool stale = g_hash_table_contains(p->stale, &ino);
+        (void)pthread_mutex_unlock(&p->lock);
+        return stale;
 }
 
 static uint64_t *copy_part(struct part *p, size_t *ret_n) {

@@ -12,6 +12,9 @@ void known_add(struct known *k, uint64_t ino); /* before the answer is written *
 void known_forget(struct known *k, uint64_t ino, uint64_t n);
 bool known_has(struct known *k, uint64_t ino);
 uint64_t known_count(struct known *k, uint64_t ino);
+/* Whether the kernel may have an old owner or mode. That ends when it forgets the inode. */
+void known_set_stale(struct known *k, uint64_t ino, bool stale);
+bool known_is_stale(struct known *k, uint64_t ino);
 /* Calls fn for each that is known when its part is looked at; without locks. */
 void known_each(struct known *k, void (*fn)(void *ctx, uint64_t ino), void *ctx);
 /* For a restart, while no other thread uses the table. Loading adds to an empty one. */

@@ -320,6 +320,7 @@ struct notify *notify_start(struct fuse_edge *e) {
         struct notify *n = NEW(struct notify);
         n->edge = e;
         n->known = known_new(e->config.crash_table);
+        e->refresher = refresher_new(e, n->known);
         n->expired = expired_new(e);
         atomic_init(&n->generation, 1);
         atomic_init(&n->patience_ns, NOTIFY_PATIENCE_NS);
@@ -376,6 +377,7 @@ void notify_stop(struct notify *n) {
 
 void notify_free(struct notify *n) {
         queue_clear(&n->doubts);
+        refresher_free(n->edge->refresher);
         known_free(n->known);
         expired_free(n->expired);
         g_hash_table_destroy(n->lanes);

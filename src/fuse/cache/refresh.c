@@ -15,7 +15,6 @@
 #define TRIES        8u
 #define RIGHTS       (STATX_MODE | STATX_UID | STATX_GID)
 #define HELPER       REFRESH_THREADS /* its place in `threads` */
-#define FAILED_SLOTS 1024u
 #define WALK_RETRIES 100u
 #define POLL_US      100
 #define WAIT_US      1000000 /* for the helper */
@@ -23,23 +22,24 @@
 
 struct refresher {
         struct fuse_edge *edge;
+        struct known *known; /* marks the inodes that the helper could not refresh */
         _Atomic int32_t threads[HELPER + 1];
         _Atomic unsigned n_threads;
         _Atomic bool no_handles;
-        _Atomic uint64_t failed[FAILED_SLOTS]; /* inodes that the helper could not refresh */
-        _Atomic bool helping, late;            /* the helper runs; nobody waits for it any more */
-        pthread_mutex_t lock;                  /* guards the rest, and changes of `helping` */
-        GQueue queue;                          /* inodes for the helper */
-        GHashTable *queued;                    /* the same, as a set */
+        _Atomic bool helping, late; /* the helper runs; nobody waits for it any more */
+        pthread_mutex_t lock;       /* guards the rest, and changes of `helping` */
+        GQueue queue;               /* inodes for the helper */
+        GHashTable *queued;         /* the same, as a set */
         uint64_t current;
 };
 
 static _Thread_local bool in_mount, has_queued;
 
-struct refresher *refresher_new(struct fuse_edge *e) {
+struct refresher *refresher_new(struct fuse_edge *e, struct known *known) {
         struct refresher *r = NEW(struct refresher);
 
         r->edge = e;
+        r->known = known;
         (void)pthread_mutex_init(&r->lock, NULL);
         r->queued = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
         return r;
@@ -199,8 +199,7 @@ static void *helper_main(void *arg) {
                 (void)g_hash_table_remove(r->queued, &ino);
                 (void)pthread_mutex_unlock(&r->lock);
                 if (hold_begin_notify(r->edge->hold)) {
-                        if (!help(r, ino, &retries))
-                                r->failed[ino % FAILED_SLOTS] = ino;
+                        known_set_stale(r->known, ino, !help(r, ino, &retries));
                         hold_end_notify(r->edge->hold);
                 }
                 (void)pthread_mutex_lock(&r->lock);
@@ -218,7 +217,7 @@ static void enqueue(struct refresher *r, uint64_t ino) {
                 r->helping = thread_start("refresh", helper_main, r, NULL) == 0;
         }
         if (!r->helping) {
-                r->failed[ino % FAILED_SLOTS] = ino;
+                known_set_stale(r->known, ino, true);
         } else if (!g_hash_table_contains(r->queued, &ino)) {
                 g_queue_push_tail(&r->queue, g_memdup2(&ino, sizeof(ino)));
                 (void)g_hash_table_add(r->queued, r->queue.tail->data);
@@ -235,7 +234,7 @@ bool refresh_is_pending(struct refresher *r, uint64_t ino) {
                 pending = r->current == ino || g_hash_table_contains(r->queued, &ino);
                 (void)pthread_mutex_unlock(&r->lock);
         }
-        return pending || r->failed[ino % FAILED_SLOTS] == ino;
+        return pending || known_is_stale(r->known, ino);
 }
 
 bool refresh_inode(struct refresher *r, uint64_t ino) {

@@ -7,14 +7,15 @@
  * change. The helper also takes files that are being written, for which it needs the inode's lock.
  * docs/internals/decisions/0039-present-owner.md lists the checks.
  *
- * Private to src/fuse. Its lock is a leaf. */
+ * Private to src/fuse. Only the locks of known.h are taken under its lock. */
 #pragma once
 
 #include "edge.h"
+#include "known.h"
 
 #define REFRESH_THREADS 2u
 
-struct refresher *refresher_new(struct fuse_edge *e);
+struct refresher *refresher_new(struct fuse_edge *e, struct known *known);
 /* Waits for what is pending. Requests must still be served. */
 void refresher_stop(struct refresher *r);
 void refresher_free(struct refresher *r);

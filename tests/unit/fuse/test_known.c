@@ -58,10 +58,27 @@ START_TEST(counts_as_the_kernel_does) {
 }
 END_TEST
 
+START_TEST(an_inode_is_stale_until_it_is_refreshed_or_forgotten) {
+        struct known *k = known_new(NULL);
+        for (uint64_t i = 1; i <= 3000; i++) {
+                known_add(k, i * 1024);
+                known_set_stale(k, i * 1024, true);
+        }
+        known_set_stale(k, 1024, false);
+        known_forget(k, 2048, 1);
+        known_set_stale(k, 2048, true);
+        known_add(k, 2048);
+        for (uint64_t i = 1; i <= 3000; i++)
+                ck_assert_int_eq(known_is_stale(k, i * 1024), i > 2);
+        known_free(k);
+}
+END_TEST
+
 Suite *suite_known(void) {
         Suite *s = suite_create("known");
         TCase *c = tcase_create("known");
         tcase_add_test(c, counts_as_the_kernel_does);
+        tcase_add_test(c, an_inode_is_stale_until_it_is_refreshed_or_forgotten);
         suite_add_tcase(s, c);
         return s;
 }
