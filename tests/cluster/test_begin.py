@@ -30,6 +30,7 @@ def without_corosync(c):
         c.script('start', n, 'daemon')
         took.append(time.monotonic() - began)
         eq(error_of(c.write, n, 'refused', 'x'), errno.EROFS if n == 1 else errno.EIO, 'a write without corosync')
+        c.wait(lambda: 'corosync is not running' in c.reason(n), 20, 'the first attempt to connect')
         s = c.status(n)
         eq((s['primary'], s['writable'], s['cluster']['connected'], s['members']), (False, False, False, []))
         eq('corosync is not running' in s['reason'], True, s['reason'])
