@@ -136,6 +136,7 @@ if [ -e "${reports[0]}" ]; then
         if counts=$(tests/lib/count_junit.py "${skips[@]}" "${reports[@]}"); then
                 read -r passed failed skipped <<<"$counts"
                 tail -n +2 <<<"$counts"
+                grep '^FAILED' <<<"$counts" | cut -c-200 # once more, for a log of which only the end is kept
         else
                 fail "cannot count the results in $results"
         fi
