@@ -244,6 +244,8 @@ static json_t *describe_change(struct net *net, const struct setting_change *cha
         (void)json_object_set_new(o, "node", json_integer(change->node));
         set_text(o, "name", name);
         (void)json_object_set_new(o, "uid", json_integer(change->uid));
+        if (change->login.known)
+                (void)json_object_set_new(o, "login_uid", json_integer(change->login.uid));
         (void)json_object_set_new(o, "pid", json_integer(change->pid));
         char program[4 * LIMIT_PROGRAM];
         size_t len = 0;

@@ -162,6 +162,7 @@ static void submit(void *ctx) {
 
         shared_state_done_read(q->targets->state);
         /* Keep it out of the log: an older version would replay it with another error. */
+        feature_level_fit(&q->op, level);
         if (level >= FEATURE_LEVEL_RULES && feature_level_needed(&q->op) > level) {
                 applied(q, &(struct op_result){.error = -EOPNOTSUPP});
                 return;

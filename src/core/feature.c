@@ -1,6 +1,7 @@
 /* feature.c: see core/feature.h. */
 #include "core/feature.h"
 
+#include "core/lock.h"
 #include "core/op_traits.h"
 #include "core/rule.h"
 #include "core/settings.h"
@@ -13,6 +14,8 @@ static const struct setting_info *setting_of(const struct op *op) {
 
 unsigned feature_level_needed(const struct op *op) {
         const struct setting_info *info = setting_of(op);
+        if (author_facts_known(&op->caller.facts))
+                return FEATURE_LEVEL_AUTHOR;
         if (op->as_owner)
                 return FEATURE_LEVEL_OWNER;
         if ((op->kind == OP_ADOPT && op->adopt.how != ADOPT_TMPFILE) ||
@@ -28,6 +31,11 @@ unsigned feature_level_needed(const struct op *op) {
         if (txn_sets_atime(op))
                 return FEATURE_LEVEL_ATIME;
         return info ? info->level : MAX_OF(op_traits(op->kind)->level, FEATURE_LEVEL_FIRST);
+}
+
+void feature_level_fit(struct op *op, unsigned level) {
+        if (level < FEATURE_LEVEL_AUTHOR || op_is_lock(op->kind)) /* no lock keeps them */
+                op->caller.facts = (struct author_facts){0};
 }
 
 unsigned feature_level_raised(const struct op *op) {

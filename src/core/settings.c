@@ -130,6 +130,7 @@ errint_t setting_change_encode(const struct setting_change *c, struct enc *e) {
         enc_varint(e, c->gid);
         enc_svarint(e, c->pid);
         enc_text(e, c->program);
+        login_encode(c->login, e);
         return e->err;
 }
 
@@ -142,6 +143,7 @@ errint_t setting_change_decode(const void *p, size_t n, struct setting_change *r
         int64_t pid = dec_svarint(&d);
         size_t len = 0;
         const uint8_t *program = dec_bytes(&d, LIMIT_PROGRAM, &len);
+        c.login = login_decode(&d, dec_left(&d) > 0);
         if (dec_finish(&d) < 0 || c.seq == 0 || c.time.nsec > 999999999u || node > UINT32_MAX || uid > UINT32_MAX || gid > UINT32_MAX ||
             pid < INT32_MIN || pid > INT32_MAX || memchr(program, '\0', len))
                 return -EBADMSG;

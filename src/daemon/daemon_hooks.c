@@ -214,11 +214,6 @@ static bool backend_kernel_knows(void *ctx, uint64_t ino) {
         return edge && fuse_edge_knows(edge, ino);
 }
 
-static void backend_program(void *ctx, int32_t pid, char program[LIMIT_PROGRAM]) {
-        (void)ctx;
-        caller_program(pid, program);
-}
-
 static unsigned backend_record_holder(void *ctx, unsigned slot, const struct fs_holder *holder) {
         struct daemon *d = engine_hooks_ctx(ctx);
         return holder_file_record(d->holders, slot, holder);
@@ -273,7 +268,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
 
         b.invalidate_inode = backend_invalidate_inode;
         b.kernel_knows = backend_kernel_knows;
-        b.program = backend_program;
+        b.identify = caller_identify;
         b.process = process_of;
         b.has_threads = process_has_threads;
         b.record_holder = backend_record_holder;

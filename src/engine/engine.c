@@ -238,6 +238,7 @@ static void step_operation(struct engine *e, struct request *q, const struct op 
         (void)pthread_mutex_lock(&e->repl_lock);
         numbered.origin = repl_next_origin(e->repl);
         (void)pthread_mutex_unlock(&e->repl_lock);
+        feature_level_fit(&numbered, state_feature_level(e->shared));
         enc_reset(&e->head);
         errint_t error = op_encode_head(&numbered, &e->head);
         POST(error == 0); /* the submitter tried it with the longest origin */

@@ -283,8 +283,7 @@ static void load_caller(struct handle *h, struct dec *d) {
 
         if (d->err || len == 0)
                 return;
-        h->caller = (struct op_caller){
-                .uid = h->opener.uid, .gid = h->opener.gid, .pid = h->opener.pid};
+        fill_caller(h->node->fs, &h->opener, &h->caller);
         memcpy(h->caller.program, program, len);
         h->caller_known = true;
 }

@@ -219,6 +219,7 @@ struct flight {
         struct fs *fs;
         struct node *node; /* NULL: of no inode in use. A reference */
         enum flight_kind kind;
+        int32_t thread; /* that has called; op.caller has its process */
         struct op op;
         void *owned[FLIGHT_OWNED]; /* what op points to */
         unsigned n_owned;
@@ -266,6 +267,7 @@ struct flight {
 struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller *c, enum op_kind kind, struct fs_reply *reply);
 const void *flight_own(struct flight *f, const void *p, size_t n); /* a zero-terminated copy that lives as long as the flight */
 struct op_name flight_own_name(struct flight *f, const char *name);
+struct fs_caller flight_caller(const struct flight *f);
 struct flight *flight_ref(struct flight *f);
 void flight_unref(struct flight *f);
 void flight_resume(struct flight *f); /* see reclaims_hold_back; eats the caller's reference */

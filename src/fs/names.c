@@ -173,7 +173,7 @@ void fs_symlink(struct fs *fs, const struct fs_caller *c, uint64_t parent, const
 
 static struct node *open_new(struct flight *f, struct tree *t, uint64_t ino) {
         struct node *n = node_get(f->fs, ino);
-        struct fs_caller c = {.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->op.caller.pid};
+        struct fs_caller c = flight_caller(f);
         node_open_locked(n, t);
         f->handle = handle_new(n, HANDLE_FILE, f->flags, &c);
         f->handle->caller = f->op.caller;
@@ -234,7 +234,7 @@ static errint_t open_existing(struct flight *f, const struct fs_caller *c, uint6
 
 static void finish_create(struct flight *f, const struct op_result *r) {
         struct fs *fs = f->fs;
-        struct fs_caller c = {.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->op.caller.pid};
+        struct fs_caller c = flight_caller(f);
         errint_t error = r->error;
         uint64_t ino = r->ino;
         drop_lost(f);

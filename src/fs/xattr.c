@@ -61,7 +61,7 @@ static struct flight *remove_flight(struct fs *fs, struct node *n, const struct 
 }
 
 static void finish_plain_acl(struct flight *f, const struct op_result *r) {
-        const struct fs_caller c = {.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->op.caller.pid};
+        const struct fs_caller c = flight_caller(f);
         const uint8_t *value = NULL;
         size_t len = 0;
         const struct state *s = shared_state_read(f->fs->config.state);

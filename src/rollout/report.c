@@ -47,11 +47,14 @@ bool failure_is_outage(const struct failure *f) {
 
 char *failure_text(const struct failure *f) {
         const struct author *a = &f->author;
+        g_autofree char *who = login_differs(a->login, a->uid)
+                                       ? g_strdup_printf("%s (as %s)", a->login_user, a->user)
+                                       : g_strdup(a->user);
         GString *text = g_string_new(NULL);
 
         g_string_printf(text, "%s on %s %s", f->step, f->name, f->reason);
         if (a->known)
-                g_string_append_printf(text, " (changed by %s on %s%s%s at %s)", a->user, a->name,
+                g_string_append_printf(text, " (changed by %s on %s%s%s at %s)", who, a->name,
                                        a->program[0] ? " with " : "", a->program, a->position);
         if (f->outcome[0])
                 g_string_append_printf(text, "; %s", f->outcome);

@@ -164,6 +164,11 @@ static json_t *failure_basics(const struct failure *f) {
                     json_pack("{sIsssIssssss}", "node", (json_int_t)a->node, "name", a->name, "uid",
                               (json_int_t)a->uid, "user", a->user, "program", a->program,
                               "position", a->position));
+        if (a->login.known) {
+                json_t *author = json_object_get(o, "author");
+                put(author, "login_uid", json_integer(a->login.uid));
+                put(author, "login_user", json_string(a->login_user));
+        }
         return o;
 }
 
@@ -219,10 +224,13 @@ static json_t *failure_to(const struct failure *f, const struct report_codec *c)
 static struct author author_of(const json_t *o) {
         struct author a = {.known = json_is_object(o),
                            .node = number_of(o, "node"),
-                           .uid = number_of(o, "uid")};
+                           .uid = number_of(o, "uid"),
+                           .login = {json_is_integer(json_object_get(o, "login_uid")),
+                                     (uint32_t)number_of(o, "login_uid")}};
 
         REPORT_SET(a.name, text_of(o, "name"));
         REPORT_SET(a.user, text_of(o, "user"));
+        REPORT_SET(a.login_user, text_of(o, "login_user"));
         REPORT_SET(a.program, text_of(o, "program"));
         REPORT_SET(a.position, text_of(o, "position"));
         return a;

@@ -18,6 +18,7 @@ os.environ['PYTHONPATH'] = str(HERE.parent / 'lib')
 
 import failures  # noqa: E402
 import harness  # noqa: E402
+import logins  # noqa: E402
 import registry  # noqa: E402
 from cluster import Cluster, FACTOR  # noqa: E402
 from machine import Skip, need_fuse, need_loop, need_program  # noqa: E402
@@ -84,6 +85,7 @@ def run_group(name, module, tests, options, directory, counts):
 
 
 def main():
+    logins.leave_login()
     options = registry.argument_parser(__doc__).parse_args()
     chosen = registry.select(options, registry.groups_in(HERE))
     counts = {'passed': 0, 'failed': 0, 'skipped': 0}

@@ -19,6 +19,7 @@ from pathlib import Path
 from machine import Image, Skip, need_fuse, need_loop, need_program, need_root, run
 import daemon as daemon_module
 import failures
+import logins
 import registry
 from daemon import Daemon, process_state
 from registry import group_options, test, volume  # noqa: F401 - tests import them from here
@@ -343,6 +344,7 @@ def main(where):
     parser.add_argument('--on', choices=['coterie', 'ext4'], default='coterie', help='what to test: ext4 tests the tests')
     parser.add_argument('--keep', action='store_true', help='keep the directories of failed tests')
     options = parser.parse_args()
+    logins.leave_login()
     daemon_module.BIN = Path(options.bin)
     os.environ['COTERIE_BIN'] = options.bin
     sys.path.insert(0, str(where))

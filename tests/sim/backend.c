@@ -164,11 +164,8 @@ static void backend_self(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnatio
         *ret_node = x->i + 1;
         *ret_incarnation = x->repl_config.incarnation;
 }
-static void backend_program(void *ctx, int32_t pid, char program[LIMIT_PROGRAM]) {
-        (void)ctx;
-        (void)pid;
-        memset(program, 0, LIMIT_PROGRAM);
-        memcpy(program, "client", 6);
+static void backend_identify(struct op_caller *caller) {
+        memcpy(caller->program, "client", 6);
 }
 static errint_t backend_text(void *ctx, const char *name, struct enc *e) {
         (void)ctx;
@@ -191,7 +188,7 @@ void driver_backend(struct node *x, struct fs_backend *ret) {
                                    .realtime = backend_realtime,
                                    .monotonic_ms = backend_monotonic_ms,
                                    .self = backend_self,
-                                   .program = backend_program,
+                                   .identify = backend_identify,
                                    .virtual_text = backend_text,
                                    .ctx = x};
 }

@@ -272,6 +272,8 @@ static json_t *entry_object(struct messages *m, const struct clusterlog_entry *e
         name_of(m, e->node, name, sizeof(name));
         (void)json_object_set_new(o, "name", json_string(name));
         (void)json_object_set_new(o, "uid", json_integer(e->uid));
+        if (e->login.known)
+                (void)json_object_set_new(o, "login_uid", json_integer(e->login.uid));
         (void)json_object_set_new(o, "pid", json_integer(e->pid));
         (void)json_object_set_new(o, "severity", json_string(clusterlog_severity_text(e->severity)));
         (void)json_object_set_new(o, "tag", json_stringn(e->tag, e->tag_len));

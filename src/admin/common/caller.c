@@ -1,12 +1,15 @@
 /* caller.c: see admin/caller.h. */
 #include "admin/caller.h"
 
+#include "base/hold.h"
 #include "base/io.h"
+#include "base/job.h"
 #include "base/proc.h"
 #include "base/thread.h"
 
 #include <fcntl.h>
 #include <glib.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -43,6 +46,37 @@ static void keep_recent(int32_t pid, int fd) {
                 (void)close((int)(uint32_t)entry); /* only read */
 }
 
+/* What was read about a thread outlasts its descriptor. A later thread with the same id has another
+ * inode in /proc. */
+struct known_thread {
+        int32_t id;
+        ino_t ino;
+        char name[LIMIT_PROGRAM];
+        struct op_caller process; /* pid 0: not read yet */
+};
+
+static pthread_mutex_t known_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct known_thread known[509]; /* protected by known_lock */
+
+static struct known_thread recall(int32_t id) {
+        HOLD(&known_lock);
+        const struct known_thread *t = &known[(uint32_t)id % ARRAY_LEN(known)];
+
+        return t->id == id ? *t : (struct known_thread){.id = id};
+}
+
+static void remember(const struct known_thread *t) {
+        HOLD(&known_lock);
+        known[(uint32_t)t->id % ARRAY_LEN(known)] = *t;
+}
+
+static void forget_predecessor(int32_t id, int name_fd) {
+        struct stat st = {0};
+
+        if (fstat(name_fd, &st) < 0 || st.st_ino != recall(id).ino)
+                remember(&(struct known_thread){.id = id, .ino = st.st_ino});
+}
+
 void caller_program(int32_t pid, char program[LIMIT_PROGRAM]) {
         _Static_assert(LIMIT_PROGRAM >= PROC_NAME_SIZE, "a process name must fit");
 
@@ -55,14 +89,44 @@ void caller_program(int32_t pid, char program[LIMIT_PROGRAM]) {
                 fd = proc_name_open(pid);
                 if (fd < 0 || proc_name_read(fd, program) < 0)
                         return;
+                forget_predecessor(pid, fd);
         }
         keep_recent(pid, steal_fd(&fd));
+}
+
+static struct op_caller read_process(const struct known_thread *t) {
+        const struct proc_status status = proc_peek(t->id);
+        const struct proc_job job = proc_job_of(&status);
+        struct op_caller p = {
+                .pid = status.thread_group,
+                .facts = {.group = status.group, .job = job.group, .at_prompt = job.at_prompt}};
+
+        p.facts.login.known = proc_login_uid(t->id, &p.facts.login.uid) == 0;
+        if (p.pid == t->id || proc_name(p.pid, p.program) < 0)
+                memcpy(p.program, t->name, LIMIT_PROGRAM);
+        return p;
+}
+
+void caller_identify(struct op_caller *caller) {
+        caller_program(caller->pid, caller->program);
+        if (caller->program[0] == '\0')
+                return;
+        struct known_thread t = recall(caller->pid);
+        if (t.process.pid == 0 || memcmp(t.name, caller->program, LIMIT_PROGRAM) != 0) {
+                memcpy(t.name, caller->program, LIMIT_PROGRAM);
+                t.process = read_process(&t);
+                remember(&t);
+        }
+        t.process.uid = caller->uid;
+        t.process.gid = caller->gid;
+        if (t.process.pid != 0)
+                *caller = t.process;
 }
 
 struct op_caller caller_of(const struct ctl_call *c) {
         struct ctl_peer peer = ctl_call_peer(c);
         struct op_caller caller = {.uid = peer.uid, .gid = peer.gid, .pid = peer.pid};
-        caller_program(peer.pid, caller.program);
+        caller_identify(&caller);
         return caller;
 }
 

@@ -1,6 +1,8 @@
 /* author.c: see author.h. */
 #include "author.h"
 
+#include "cli.h"
+
 #include <glib.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -24,7 +26,7 @@ const char *user_text(uint32_t uid, char buf[USER_TEXT]) {
 const char *author_text(uint32_t uid, struct login login, char buf[AUTHOR_TEXT]) {
         char person[USER_TEXT], role[USER_TEXT];
 
-        if (!login.known || login.uid == uid)
+        if (!login_differs(login, uid))
                 return user_text(uid, buf);
         (void)snprintf(buf, AUTHOR_TEXT, "%s (as %s)", user_text(login.uid, person),
                        user_text(uid, role));
@@ -49,4 +51,13 @@ struct login login_from_json(const json_t *o) {
         const json_t *uid = json_object_get(o, "login_uid");
 
         return (struct login){json_is_integer(uid), (uint32_t)json_integer_value(uid)};
+}
+
+char *author_uid_shown(const json_t *o) {
+        const uint32_t uid = (uint32_t)cli_number(o, "uid");
+        const struct login login = login_from_json(o);
+        char buf[AUTHOR_TEXT];
+
+        (void)snprintf(buf, sizeof(buf), "%u", uid);
+        return cli_shown(login_differs(login, uid) ? author_text(uid, login, buf) : buf);
 }

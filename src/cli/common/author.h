@@ -14,4 +14,6 @@ const char *user_text(uint32_t uid, char buf[USER_TEXT]);
 const char *author_text(uint32_t uid, struct login login, char buf[AUTHOR_TEXT]);
 /* Sets login_uid, login_user, process_group and job, as far as they are known. */
 void author_facts_to_json(const struct author_facts *f, json_t *o);
+/* The `uid` of an object as a number, but author_text if another user has logged in. To free. */
+char *author_uid_shown(const json_t *o);
 struct login login_from_json(const json_t *o);

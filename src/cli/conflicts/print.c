@@ -2,6 +2,7 @@
 #include "print.h"
 
 #include "base/utc.h"
+#include "common/author.h"
 #include "common/nodes.h"
 #include "common/times.h"
 #include "common/unified.h"
@@ -186,6 +187,7 @@ static json_t *row_json(const struct row *row) {
 
         for (size_t i = 0; i < ARRAY_LEN(fields); i++)
                 (void)json_object_set_new(o, fields[i].key, fields[i].value); /* valid keys */
+        author_facts_to_json(&x->caller.facts, o);
         return o;
 }
 
@@ -250,6 +252,12 @@ void print_row(const struct cli *cli, const struct row *row) {
         if (x->has_caller)
                 (void)printf("by         uid %u, gid %u, pid %d on node %s\n", x->caller.uid,
                              x->caller.gid, x->caller.pid, node_listed(cli, x->node));
+        if (login_differs(x->caller.facts.login, x->caller.uid)) {
+                char buf[AUTHOR_TEXT];
+                cleanup_free char *author =
+                        cli_shown(author_text(x->caller.uid, x->caller.facts.login, buf));
+                (void)printf("author     %s\n", author);
+        }
 }
 
 void print_content(const struct discarded_item *item) {

@@ -1,5 +1,6 @@
 /* settings.c: `coterie get` and `coterie set`. */
 #include "commands.h"
+#include "common/author.h"
 #include "common/times.h"
 #include "history/exclusions.h"
 
@@ -58,11 +59,12 @@ static void setting_row(struct table *t, const json_t *o) {
 static void verbose_row(struct table *t, const json_t *o) {
         const json_t *c = json_object_get(o, "changed");
         g_autofree char *v = shown(o, "value");
-        char node[300] = "-", who[64] = "-", seq[24] = "-";
+        char node[300] = "-", who[256] = "-", seq[24] = "-";
 
         if (json_is_object(c)) {
                 (void)snprintf(node, sizeof(node), "%llu (%s)", (unsigned long long)cli_number(c, "node"), cli_text(c, "name"));
-                (void)snprintf(who, sizeof(who), "%llu %s", (unsigned long long)cli_number(c, "uid"), cli_text(c, "program"));
+                cleanup_free char *uid = author_uid_shown(c);
+                (void)snprintf(who, sizeof(who), "%s %s", uid, cli_text(c, "program"));
                 (void)snprintf(seq, sizeof(seq), "%llu", (unsigned long long)cli_number(c, "sequence"));
         }
         table_row(t, (const char *const[]){cli_text(o, "name"), v, json_is_object(c) ? reported_time(cli_text(c, "time"), (char[TIME_TEXT]){0}) : "-", node, who, seq});

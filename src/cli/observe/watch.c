@@ -3,6 +3,7 @@
 #include "commands.h"
 
 #include "base/child.h"
+#include "common/author.h"
 #include "core/feed.h"
 #include "common/interrupt.h"
 #include "common/nodes.h"
@@ -93,6 +94,10 @@ static int set_environment(void *event) {
         set_number("COTERIE_SIZE", o, "size");
         set_number("COTERIE_NODE", o, "node");
         set_number("COTERIE_UID", o, "uid");
+        if (login_from_json(o).known)
+                set_number("COTERIE_LOGIN_UID", o, "login_uid");
+        else
+                (void)setenv("COTERIE_LOGIN_UID", "", 1);
         set_number("COTERIE_GID", o, "gid");
         set_number("COTERIE_PID", o, "pid");
         set_bytes("COTERIE_PROGRAM", o, "program");
@@ -136,7 +141,7 @@ static void print_cells(const char *const c[COLUMNS]) {
 
 static void print_row(struct watch *w, const json_t *o) {
         cleanup_free char *path = shown(o, "path"), *from = shown(o, "from"), *program = shown(o, "program"), *name = shown(o, "name");
-        char uid[24], pid[24], size[24], local[TIME_TEXT];
+        char pid[24], size[24], local[TIME_TEXT];
         const char *kind = cli_text(o, "kind"), *time = strpbrk(reported_time(cli_text(o, "time"), local), "T ");
 
         if (!w->titled)
@@ -148,7 +153,7 @@ static void print_row(struct watch *w, const json_t *o) {
                 print_cells((const char *const[]){"", cli_text(o, "position"), kind, "", "", "", "", "", text});
                 return;
         }
-        (void)snprintf(uid, sizeof(uid), "%" PRIu64, cli_number(o, "uid"));
+        cleanup_free char *uid = author_uid_shown(o);
         (void)snprintf(pid, sizeof(pid), "%" PRId64, (int64_t)cli_number(o, "pid"));
         (void)snprintf(size, sizeof(size), "%" PRIu64, cli_number(o, "size"));
         g_autofree char *paths = g_strconcat(from, from[0] ? " -> " : "", path, name[0] && path[0] ? "  " : "", name, NULL);

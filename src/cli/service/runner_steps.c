@@ -2,6 +2,7 @@
 #include "runner_private.h"
 
 #include "base/env.h"
+#include "common/author.h"
 #include "common/interrupt.h"
 #include "findings.h"
 #include "rollback.h"
@@ -144,6 +145,9 @@ static struct author last_author(struct worker *w) {
         g_autofree char *node = g_strdup_printf("node %" PRIu64, a.node);
         REPORT_SET(a.name, view_node_name(&w->view, a.node) ?: node);
         REPORT_SET(a.user, user ? user->pw_name : uid);
+        a.login = login_from_json(e);
+        if (a.login.known)
+                REPORT_SET(a.login_user, user_text(a.login.uid, (char[USER_TEXT]){0}));
         REPORT_SET(a.program, cli_text(e, "program"));
         REPORT_SET(a.position, cli_text(e, "position"));
         return a;

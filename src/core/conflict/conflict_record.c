@@ -7,7 +7,7 @@
 #define MAGIC   "CoterieX"
 #define VERSION 2u
 
-enum { FLAG_CONTESTED = 1, FLAG_CALLER = 2, FLAG_INCOMPLETE = 4, FLAGS_KNOWN = 7 };
+enum { FLAG_CONTESTED = 1, FLAG_CALLER = 2, FLAG_INCOMPLETE = 4, FLAG_LOGIN = 8, FLAGS_KNOWN = 15 };
 /* Status bytes that versions up to 0.3.0 do not know, and so read as CONFLICT_OPEN. */
 enum { OPEN_KNOWN = 'w', OPEN_ESTIMATED = 'i' };
 
@@ -92,7 +92,8 @@ static void encode_entry(const struct conflict_record *r, struct enc *e) {
         enc_u8(e, (uint8_t)x->kind);
         enc_u8(e,
                (uint8_t)((x->contested ? FLAG_CONTESTED : 0) | (x->has_caller ? FLAG_CALLER : 0) |
-                         (r->incomplete ? FLAG_INCOMPLETE : 0)));
+                         (r->incomplete ? FLAG_INCOMPLETE : 0) |
+                         (x->caller.facts.login.known ? FLAG_LOGIN : 0)));
         enc_u8(e, (uint8_t)x->operation);
         enc_timestamp(e, r->saved);
         enc_varint(e, x->pos.epoch);
@@ -102,6 +103,7 @@ static void encode_entry(const struct conflict_record *r, struct enc *e) {
         enc_varint(e, x->caller.uid);
         enc_varint(e, x->caller.gid);
         enc_varint(e, (uint32_t)x->caller.pid);
+        login_encode(x->caller.facts.login, e);
         enc_text(e, x->path);
         enc_text(e, x->hard_link);
         enc_text(e, r->sources);
@@ -138,6 +140,7 @@ static errint_t decode_entry(struct dec *d, struct conflict_record *r) {
         x->caller.uid = dec_varint32(d);
         x->caller.gid = dec_varint32(d);
         x->caller.pid = (int32_t)dec_varint32(d);
+        x->caller.facts.login = login_decode(d, flags & FLAG_LOGIN);
         x->path = dec_text_or_null(d);
         x->hard_link = dec_text_or_null(d);
         r->sources = dec_text_or_null(d);

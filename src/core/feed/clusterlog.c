@@ -8,8 +8,9 @@
 
 #define VERSION 1u
 #define URGENT  4u /* warnings, and what is worse */
+#define HAS_LOGIN 128u /* in the byte of the severity */
 static_assert(CLUSTERLOG_ENTRY_MAX - LIMIT_LOG_TAG - LIMIT_LOG_TEXT >= 5 * 10 + 2 * (10 + 4) + 1 + 4, "an entry fits");
-static_assert(CLUSTERLOG_ENTRY_BYTES >= 3 * 10 + 3 * 5 + 2 * (10 + 4) + 1 + 3, "what an entry counts is no less than its encoded form");
+static_assert(CLUSTERLOG_ENTRY_BYTES >= 2 * 10 + 4 * 5 + 2 * (10 + 4) + 1 + 3, "what an entry counts is no less than its encoded form");
 
 struct item {
         struct clusterlog_entry e;
@@ -96,7 +97,8 @@ errint_t clusterlog_entry_encode(const struct clusterlog_entry *e, struct enc *o
         enc_varint(out, e->node);
         enc_varint(out, e->uid);
         enc_svarint(out, e->pid);
-        enc_u8(out, e->severity);
+        enc_u8(out, (uint8_t)(e->severity | (e->login.known ? HAS_LOGIN : 0)));
+        login_encode(e->login, out);
         enc_bytes(out, e->tag, e->tag_len);
         enc_bytes(out, e->text, e->text_len);
         return out->err;
@@ -109,7 +111,9 @@ errint_t clusterlog_entry_decode(struct dec *d, struct clusterlog_entry *ret) {
         e.count = dec_varint(d);
         uint64_t node = dec_varint(d), uid = dec_varint(d);
         int64_t pid = dec_svarint(d);
-        e.severity = dec_u8(d);
+        const uint8_t severity = dec_u8(d);
+        e.severity = (uint8_t)(severity & ~HAS_LOGIN);
+        e.login = login_decode(d, severity & HAS_LOGIN);
         e.tag = (const char *)dec_bytes(d, LIMIT_LOG_TAG, &e.tag_len);
         e.text = (const char *)dec_bytes(d, LIMIT_LOG_TEXT, &e.text_len);
         if (node > UINT32_MAX || uid > UINT32_MAX || pid < INT32_MIN || pid > INT32_MAX || e.count == 0 || e.seq == 0)

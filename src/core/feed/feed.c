@@ -191,6 +191,7 @@ bool feed_event_of(const struct op *op, const struct op_result *result, const st
         ret->uid = op->caller.uid;
         ret->gid = op->caller.gid;
         ret->pid = op->caller.pid;
+        ret->login = op->caller.facts.login;
         memcpy(ret->program, op->caller.program, LIMIT_PROGRAM);
         ret->program[LIMIT_PROGRAM] = '\0';
         ret->ino = result->ino;
@@ -211,7 +212,7 @@ bool feed_event_of(const struct op *op, const struct op_result *result, const st
 
 /* --- as bytes */
 
-enum { FLAG_DIR = 1, FLAG_REPLACED = 2, FLAG_PART = 4 };
+enum { FLAG_DIR = 1, FLAG_REPLACED = 2, FLAG_PART = 4, FLAG_LOGIN = 8 };
 
 static void enc_feed_text(struct enc *e, struct feed_text t) {
         enc_bytes(e, t.text, t.len);
@@ -219,7 +220,8 @@ static void enc_feed_text(struct enc *e, struct feed_text t) {
 
 void feed_event_encode(const struct feed_event *ev, struct enc *e) {
         enc_u8(e, (uint8_t)ev->kind);
-        enc_u8(e, (uint8_t)((ev->dir ? FLAG_DIR : 0) | (ev->replaced ? FLAG_REPLACED : 0) | (ev->parts ? FLAG_PART : 0)));
+        enc_u8(e, (uint8_t)((ev->dir ? FLAG_DIR : 0) | (ev->replaced ? FLAG_REPLACED : 0) | (ev->parts ? FLAG_PART : 0) |
+                            (ev->login.known ? FLAG_LOGIN : 0)));
         enc_varint(e, ev->pos.epoch);
         enc_varint(e, ev->pos.seq);
         enc_varint(e, ev->prev.epoch);
@@ -230,6 +232,7 @@ void feed_event_encode(const struct feed_event *ev, struct enc *e) {
         enc_varint(e, ev->uid);
         enc_varint(e, ev->gid);
         enc_svarint(e, ev->pid);
+        login_encode(ev->login, e);
         enc_text(e, ev->program);
         enc_varint(e, ev->ino);
         enc_varint(e, ev->size);
@@ -269,6 +272,7 @@ errint_t feed_event_decode(const void *p, size_t n, struct feed_event *ret) {
         ev.uid = dec_varint32(&d);
         ev.gid = dec_varint32(&d);
         ev.pid = (int32_t)dec_svarint(&d);
+        ev.login = login_decode(&d, flags & FLAG_LOGIN);
         struct feed_text program = dec_feed_text(&d, LIMIT_PROGRAM);
         ev.ino = dec_varint(&d);
         ev.size = dec_varint(&d);

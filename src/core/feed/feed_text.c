@@ -192,6 +192,8 @@ void feed_event_json(const struct feed_event *ev, struct enc *e) {
         member_number(e, "node", ev->node);
         member_number(e, "uid", ev->uid);
         member_number(e, "gid", ev->gid);
+        if (ev->login.known)
+                member_number(e, "login_uid", ev->login.uid);
         put_key(e, "pid");
         if (ev->pid < 0)
                 enc_u8(e, '-');

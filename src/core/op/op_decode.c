@@ -208,7 +208,7 @@ static void decode_locks(struct dec *d, unsigned bits, struct op *op) {
         }
 }
 
-static void decode_common(struct dec *d, struct op *op) {
+static void decode_common(struct dec *d, unsigned bits, struct op *op) {
         op->origin.node = dec_varint32(d);
         op->origin.incarnation = dec_u64(d);
         op->origin.number = dec_varint(d);
@@ -226,6 +226,8 @@ static void decode_common(struct dec *d, struct op *op) {
                 if (memchr(program, '\0', len))
                         dec_fail(d);
         }
+        if (bits & HEAD_FACTS)
+                op->caller.facts = author_facts_decode(d, op->caller.pid);
         op->time = dec_timestamp(d);
 }
 
@@ -311,13 +313,13 @@ errint_t op_decode(const void *head, size_t head_len, const void *payload_data, 
         memset(&op, 0, sizeof(op)); /* every member of the union */
         dec_init(&d, head, head_len);
         uint8_t kind = dec_u8(&d), bits = dec_u8(&d);
-        if (kind >= OP_KIND_COUNT || (bits & ~op_traits((enum op_kind)kind)->head_bits) != 0)
+        if (kind >= OP_KIND_COUNT || (bits & ~HEAD_FACTS & ~op_traits((enum op_kind)kind)->head_bits) != 0)
                 return -EBADMSG;
         op.kind = (enum op_kind)kind;
         op.payload.form = bits & HEAD_ZSTD && op_kind_has(op.kind, OP_HAS_PAYLOAD) ? FORM_ZSTD : FORM_RAW;
         op.payload.data = payload_data;
         op.payload.len = payload_len;
-        decode_common(&d, &op);
+        decode_common(&d, bits, &op);
         op.as_owner = (bits & HEAD_AS_OWNER) != 0;
         errint_t r = decode_body(&d, bits, &op, &scratch);
         if (r < 0)

@@ -5,7 +5,7 @@
  *
  *   u8 kind · u8 bits (op_internal.h)
  *   v node · u64 incarnation · v number · s number - lowest_waiting (wrapping)
- *   v uid · v gid · s pid · bytes program
+ *   v uid · v gid · s pid · bytes program · [FACTS: core/author.h]
  *   time
  * then by kind:
  *   CREATE       v parent · bytes name · v mode · v uid · v gid · [device: v rdev] · [symlink: bytes target]
@@ -141,6 +141,7 @@ static void encode_rename(const struct op *op, struct enc *e) {
 static uint8_t head_bits(const struct op *op) {
         unsigned bits = op->payload.form == FORM_ZSTD ? HEAD_ZSTD : 0;
         bits |= op_has_victim(op) ? HEAD_VICTIM : 0;
+        bits |= author_facts_known(&op->caller.facts) ? HEAD_FACTS : 0;
         bits |= op->as_owner ? HEAD_AS_OWNER : 0;
         switch (op->kind) {
         case OP_CREATE:
@@ -194,6 +195,8 @@ static void encode_common(const struct op *op, struct enc *e) {
         enc_varint(e, op->caller.gid);
         enc_svarint(e, op->caller.pid);
         enc_bytes(e, op->caller.program, strnlen(op->caller.program, LIMIT_PROGRAM));
+        if (author_facts_known(&op->caller.facts))
+                author_facts_encode(&op->caller.facts, op->caller.pid, e);
         enc_timestamp(e, op->time);
 }
 

@@ -18,6 +18,7 @@ enum {
         HEAD_RESERVE_EXTRA = 2,
         HEAD_RMDIR_LOCK = 2,
         HEAD_VICTIM = 4, /* RMDIR and RENAME */
+        HEAD_FACTS = 64, /* every kind */
         HEAD_AS_OWNER = 128, /* SETATTR, SETXATTR and REMOVEXATTR */
         HEAD_XATTR_SET_MODE = 2,
         HEAD_XATTR_KILL_SGID = 4,

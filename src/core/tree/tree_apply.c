@@ -306,7 +306,8 @@ static errint_t apply_setting(struct apply *a) {
                                        .node = op->origin.node,
                                        .uid = op->caller.uid,
                                        .gid = op->caller.gid,
-                                       .pid = op->caller.pid};
+                                       .pid = op->caller.pid,
+                                       .login = op->caller.facts.login};
         memcpy(who->program, op->caller.program, strnlen(op->caller.program, LIMIT_PROGRAM));
         clusterlog_trim(a->t->log, &a->t->settings);
         struct change *c = change_set_add(a->changes, CHANGE_SETTING, 0);
@@ -324,6 +325,7 @@ static errint_t apply_log(struct apply *a) {
                                            .node = op->origin.node,
                                            .uid = op->caller.uid,
                                            .pid = op->caller.pid,
+                                           .login = op->caller.facts.login,
                                            .severity = op->log.severity,
                                            .tag = op->log.tag,
                                            .text = op->log.text,

@@ -15,7 +15,7 @@ struct timestamp fs_now(struct fs *fs) {
 void fill_caller(struct fs *fs, const struct fs_caller *c, struct op_caller *ret) {
         *ret = (struct op_caller){.uid = c->uid, .gid = c->gid, .pid = c->pid};
         if (c->pid > 0)
-                backend_of(fs)->program(backend_of(fs)->ctx, c->pid, ret->program);
+                backend_of(fs)->identify(ret);
 }
 
 struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller *c, enum op_kind kind, struct fs_reply *reply) {
@@ -29,6 +29,7 @@ struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller 
         f->w.reply = reply;
         if (c) { /* without one, the caller holds locks and knows better */
                 fill_caller(fs, c, &f->op.caller);
+                f->thread = c->pid;
                 f->op.time = fs_now(fs);
                 f->op.as_owner = c->as_owner && op_kind_has(kind, OP_EDITS_INODE);
                 f->guard = op_kind_has(kind, OP_KEPT_IF_LOST) ? fs_guard_new(fs, c->pid) : NULL;
@@ -38,6 +39,10 @@ struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller 
                 waiting_add(fs, &f->w);
         }
         return f;
+}
+
+struct fs_caller flight_caller(const struct flight *f) {
+        return (struct fs_caller){.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->thread};
 }
 
 struct flight *flight_ref(struct flight *f) {

@@ -65,13 +65,15 @@ enum {
         HAS_TEMP_STATES = VERSION_ALL + 1,
         HAS_USER = HAS_TEMP_STATES << 1,
         HAS_OTHER = HAS_TEMP_STATES << 2,
-        HAS_STEP = HAS_TEMP_STATES << 3
+        HAS_STEP = HAS_TEMP_STATES << 3,
+        HAS_FACTS = HAS_TEMP_STATES << 4
 };
 
 void history_version_encode(const struct history_version *v, struct enc *e) {
         unsigned has = (v->temp_states_len > 0 ? HAS_TEMP_STATES : 0u) |
                        (v->other_len > 0 ? HAS_OTHER : 0u) | (v->step_back > 0 ? HAS_STEP : 0u) |
-                       (v->caller.uid != 0 || v->caller.gid != 0 ? HAS_USER : 0u);
+                       (v->caller.uid != 0 || v->caller.gid != 0 ? HAS_USER : 0u) |
+                       (author_facts_known(&v->caller.facts) ? HAS_FACTS : 0u);
 
         enc_varint(e, v->what | has);
         history_mark_encode(v->at, e);
@@ -89,10 +91,12 @@ void history_version_encode(const struct history_version *v, struct enc *e) {
                 enc_bytes(e, v->temp_states, v->temp_states_len);
         if (has & HAS_STEP)
                 enc_varint(e, v->step_back);
+        if (has & HAS_FACTS)
+                author_facts_encode(&v->caller.facts, v->caller.pid, e);
 }
 
 struct history_version history_version_decode(struct dec *d) {
-        const uint64_t has = dec_at_most(d, 2 * HAS_STEP - 1);
+        const uint64_t has = dec_at_most(d, 2 * HAS_FACTS - 1);
         struct history_version v = {.what = has & VERSION_ALL};
 
         v.at = history_mark_decode(d);
@@ -106,6 +110,8 @@ struct history_version history_version_decode(struct dec *d) {
         v.temp_states =
                 has & HAS_TEMP_STATES ? dec_bytes(d, HISTORY_VALUE_MAX, &v.temp_states_len) : NULL;
         v.step_back = has & HAS_STEP ? dec_at_most(d, v.at.pos.seq) : 0;
+        if (has & HAS_FACTS)
+                v.caller.facts = author_facts_decode(d, v.caller.pid);
         return v;
 }
 

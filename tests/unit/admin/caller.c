@@ -57,8 +57,33 @@ START_TEST(ended_processes_have_no_name_and_leak_nothing) {
 }
 END_TEST
 
+static int32_t group_of(pid_t pid) {
+        struct op_caller caller = {.pid = pid};
+
+        caller_identify(&caller);
+        ck_assert_int_eq(caller.pid, pid);
+        return caller.facts.group;
+}
+
+START_TEST(facts_are_read_once_and_end_with_their_process) {
+        const pid_t child = fork();
+
+        ck_assert_int_ge(child, 0);
+        while (child == 0)
+                (void)pause();
+        ck_assert_int_eq(setpgid(child, child), 0);
+        ck_assert_int_eq(group_of(child), child);
+        ck_assert_int_eq(setpgid(child, getpgrp()), 0);
+        ck_assert_int_eq(group_of(child), child);
+        ck_assert_int_eq(kill(child, SIGKILL), 0);
+        ck_assert_int_eq(waitpid(child, NULL, 0), child);
+        ck_assert_int_eq(group_of(child), 0);
+}
+END_TEST
+
 static Suite *suite(void) {
-        const TTest *const tests[] = {a_new_name_is_seen_at_once,
+        const TTest *const tests[] = {facts_are_read_once_and_end_with_their_process,
+                                      a_new_name_is_seen_at_once,
                                       ended_processes_have_no_name_and_leak_nothing};
         return suite_of("caller", tests, ARRAY_LEN(tests));
 }

@@ -135,6 +135,11 @@ static struct op sample_reserve_many(void) {
         return op;
 }
 
+static struct op with_facts(struct op op) {
+        op.caller.facts = (struct author_facts){.group = 4000, .job = 3990, .at_prompt = true, .login = {true, 1001}};
+        return op;
+}
+
 static struct op as_owner(struct op op) {
         op.as_owner = true;
         return op;
@@ -318,6 +323,8 @@ struct op_sample op_sample(size_t i) {
                 return (struct op_sample){"txn-atime", sample_txn_atime()};
         case 35:
                 return (struct op_sample){"setattr-as-owner", as_owner(sample_setattr())};
+        case 36:
+                return (struct op_sample){"setattr-with-facts", with_facts(sample_setattr())};
         default:
                 return sample_of_locks(i);
         }

@@ -111,7 +111,10 @@ START_TEST(golden) {
         ck_assert_mem_eq(golden_bytes, again.data, n);
         ck_assert_int_eq(back.kind, s.op.kind);
         ck_assert_mem_eq(&back.origin, &s.op.origin, sizeof(back.origin));
-        ck_assert_mem_eq(&back.caller, &s.op.caller, sizeof(back.caller));
+        ck_assert_mem_eq(&back.caller, &s.op.caller, offsetof(struct op_caller, facts)); /* which have padding */
+        const struct author_facts *x = &back.caller.facts, *y = &s.op.caller.facts;
+        ck_assert(x->group == y->group && x->job == y->job && x->at_prompt == y->at_prompt);
+        ck_assert(x->login.known == y->login.known && x->login.uid == y->login.uid);
         ck_assert_int_eq(timestamp_cmp(back.time, s.op.time), 0);
         ck_assert_uint_eq(back.payload.raw_len, s.op.payload.raw_len);
         ck_assert_str_ne(op_kind_text(back.kind), "unknown");

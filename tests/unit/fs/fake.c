@@ -315,9 +315,8 @@ static void b_realtime(void *ctx, struct timestamp *ret) {
 static uint64_t b_monotonic(void *ctx) {
         return ((struct fake *)ctx)->now_ms;
 }
-static void b_program(void *ctx, int32_t pid, char program[LIMIT_PROGRAM]) {
-        (void)ctx;
-        (void)snprintf(program, LIMIT_PROGRAM, "prog%d", (int)pid);
+static void b_identify(struct op_caller *caller) {
+        (void)snprintf(caller->program, LIMIT_PROGRAM, "prog%d", (int)caller->pid);
 }
 static errint_t b_virtual(void *ctx, const char *name, struct enc *e) {
         (void)ctx;
@@ -390,7 +389,7 @@ void fake_fs_config(struct fake *k, void (*change)(struct fs_config *c)) {
                             .arm = b_arm,
                             .realtime = b_realtime,
                             .monotonic_ms = b_monotonic,
-                            .program = b_program,
+                            .identify = b_identify,
                             .virtual_text = b_virtual,
                             .say = b_say,
                             .members = b_members,

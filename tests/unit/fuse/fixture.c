@@ -186,9 +186,8 @@ static uint64_t monotonic_ms(void *ctx) {
         (void)ctx;
         return now_ms();
 }
-static void program(void *ctx, int32_t pid, char name[LIMIT_PROGRAM]) {
-        (void)ctx, (void)pid;
-        memset(name, 0, LIMIT_PROGRAM);
+static void identify(struct op_caller *caller) {
+        (void)caller;
 }
 static errint_t virtual_text(void *ctx, const char *name, struct enc *e) {
         (void)ctx;
@@ -303,7 +302,7 @@ void fixture_prepare(struct fixture *f) {
                 .gather_bytes_max = 64 * MIB,
                 .backend = {.submit = submit, .barrier = barrier, .withdraw = withdraw, .reserve = reserve, .release = release,
                             .writable = writable, .invalidate_inode = invalidate_inode, .arm = arm, .realtime = realtime,
-                            .monotonic_ms = monotonic_ms, .program = program, .virtual_text = virtual_text, .ctx = f,
+                            .monotonic_ms = monotonic_ms, .identify = identify, .virtual_text = virtual_text, .ctx = f,
                             .kernel_knows = kernel_knows},
         };
         f->fs = fs_new(&config);

@@ -1,4 +1,6 @@
 /* history_block.c: the checks in a block of versions: their bytes, and what they save. */
+#include "core/clusterlog.h"
+#include "core/conflict_record.h"
 #include "history/history_format.h"
 #include "unit.h"
 
@@ -38,6 +40,48 @@ START_TEST(the_bytes_are_those_of_the_golden_file) {
 
         encode_sample(&e);
         assert_golden(&e, TEST_DATA_DIR "/history/block-checks-1.hex");
+}
+END_TEST
+
+/* A version, an entry of the cluster log, a conflict record and a setting's change, in a row. */
+START_TEST(authors_have_the_bytes_of_the_golden_file) {
+        const struct login alice = {true, 1000};
+        const struct op_caller caller = {.pid = 310, .facts = {310, 300, false, alice}};
+        struct history_version v = {.at.pos = {3, 7}, .what = VERSION_CREATED, .caller = caller};
+        struct clusterlog_entry entry = {.seq = 7,
+                                         .count = 1,
+                                         .login = alice,
+                                         .severity = 6,
+                                         .tag = "t",
+                                         .tag_len = 1,
+                                         .text = "x",
+                                         .text_len = 1};
+        char path[] = "/conf";
+        const struct conflict_record lost = {.item = {.kind = DISCARDED_ENTRY,
+                                                      .path = path,
+                                                      .has_caller = true,
+                                                      .caller = caller}};
+        struct setting_change change = {.seq = 7, .login = alice};
+        CLEANUP(conflict_record_done) struct conflict_record record = {0};
+        CLEANUP(enc_done) struct enc e;
+        struct dec d;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_version_encode(&v, &e);
+        ck_assert_int_eq(clusterlog_entry_encode(&entry, &e), 0);
+        ck_assert_int_eq(conflict_record_encode(&lost, &e), 0);
+        ck_assert_int_eq(setting_change_encode(&change, &e), 0);
+        assert_golden(&e, TEST_DATA_DIR "/history/authors-level-4.hex");
+
+        dec_init(&d, e.data, e.len);
+        const struct author_facts f = history_version_decode(&d).caller.facts;
+        ck_assert(f.group == 310 && f.job == 300 && f.login.uid == alice.uid);
+        ck_assert_int_eq(clusterlog_entry_decode(&d, &entry), 0);
+        ck_assert(entry.severity == 6 && entry.login.uid == alice.uid);
+        ck_assert_int_eq(conflict_record_decode(&d, &record), 0);
+        ck_assert_uint_eq(record.item.caller.facts.login.uid, alice.uid);
+        ck_assert_int_eq(setting_change_decode(d.p, dec_left(&d), &change), 0);
+        ck_assert_uint_eq(change.login.uid, alice.uid);
 }
 END_TEST
 
@@ -96,7 +140,8 @@ START_TEST(a_damaged_byte_costs_one_content_or_is_refused) {
 END_TEST
 
 static Suite *history_block_suite(void) {
-        const TTest *const tests[] = {the_bytes_are_those_of_the_golden_file,
+        const TTest *const tests[] = {authors_have_the_bytes_of_the_golden_file,
+                                      the_bytes_are_those_of_the_golden_file,
                                       saves_have_the_bytes_of_the_golden_file,
                                       a_damaged_byte_costs_one_content_or_is_refused};
 

@@ -10,6 +10,14 @@ struct login {
         uint32_t uid;
 };
 
+static inline bool login_differs(struct login login, uint64_t uid) {
+        return login.known && login.uid != uid;
+}
+
+/* One that is not known takes no bytes, so the enclosing format must tell which it is. */
+void login_encode(struct login login, struct enc *e);
+struct login login_decode(struct dec *d, bool known);
+
 /* All zeros: nothing is known. */
 struct author_facts {
         int32_t group, job; /* process groups; both 0, or neither */

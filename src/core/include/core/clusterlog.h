@@ -4,7 +4,7 @@
  * old one moves to the end under its new position, and counts. Beyond the limits (settings log_entries_max, log_bytes_max) the oldest entry goes
  * of whichever half has more bytes: warnings and worse, or the rest. So a flood of one leaves the other its half.
  *
- * An entry, encoded: v sequence · time first · time last · v count · v node · v uid · s pid · u8 severity · bytes tag · bytes text (v, s, time as in
+ * An entry, encoded: v sequence · time first · time last · v count · v node · v uid · s pid · u8 severity · [its bit 128: v login uid] · bytes tag · bytes text (v, s, time as in
  * op_encode.c). The log: u8 version 1 · v entries · entries in their order. */
 #pragma once
 
@@ -19,8 +19,9 @@ struct clusterlog_entry {
         uint64_t seq;                 /* of the operation that brought it last */
         struct timestamp first, last; /* by the clock of its node */
         uint64_t count;               /* how often it came */
-        uint32_t node, uid;           /* uid, pid: of the last one */
+        uint32_t node, uid;           /* uid, pid, login: of the last one */
         int32_t pid;
+        struct login login;
         uint8_t severity; /* as syslog(3): 0 emerg .. 7 debug */
         const char *tag, *text; /* not zero-terminated */
         size_t tag_len, text_len;

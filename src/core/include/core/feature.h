@@ -17,10 +17,13 @@
 #define FEATURE_LEVEL_ATIME   3u /* TXN_SET_ATIME */
 #define FEATURE_LEVEL_QUIET   4u /* the key `quiet` of mode rules */
 #define FEATURE_LEVEL_OWNER   4u /* op.as_owner */
+#define FEATURE_LEVEL_AUTHOR  4u /* op.caller.facts */
 #define FEATURE_LEVEL_NAME    "feature_level"
 
 struct op;
 /* The level that a tree must have for this operation. */
 unsigned feature_level_needed(const struct op *op);
+/* Takes out what the operation can do without, and a tree of this level cannot record. */
+void feature_level_fit(struct op *op, unsigned level);
 /* The level that this operation raises the tree to; 0 if it does something else. */
 unsigned feature_level_raised(const struct op *op);

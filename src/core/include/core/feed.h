@@ -4,7 +4,7 @@
  * same positions. An event names paths as they were right after the operation. Pure; the caller locks the tree as for reading.
  *
  * Encoded: u8 kind · u8 flags · v epoch · v sequence · v epoch and v sequence of what came before · s seconds · v nanoseconds · v node · v uid · v gid ·
- * s pid · bytes program · v inode · v size · v links · bytes name · bytes from · v count and bytes each of paths · [of a transaction: v part · v parts]. It stays in memory: it has no versions. */
+ * s pid · [v login uid] · bytes program · v inode · v size · v links · bytes name · bytes from · v count and bytes each of paths · [of a transaction: v part · v parts]. It stays in memory: it has no versions. */
 #pragma once
 
 #include "core/state.h"
@@ -42,6 +42,7 @@ struct feed_event {
         struct timestamp time;     /* the clock of its node */
         uint32_t node, uid, gid;
         int32_t pid;
+        struct login login;
         char program[LIMIT_PROGRAM + 1];
         uint64_t ino, size; /* size: of the content afterwards */
         uint32_t links;     /* names that the inode has afterwards; of a directory: 0 */

@@ -4,6 +4,7 @@
 
 #include "base/codec.h"
 #include "core/attr.h"
+#include "core/author.h"
 #include "core/feature.h"
 #include "core/history_settings.h"
 #include "core/limits.h"
@@ -61,12 +62,13 @@ errint_t settings_set(struct settings *s, const char *name, size_t name_len, con
 uint64_t settings_get(const struct settings *s, const struct setting_info *info); /* of a text: its hash; 0 if it is empty */
 void settings_text(const struct settings *s, const struct setting_info *info, char ret[SETTING_TEXT_MAX]); /* as settings_set takes it */
 
-/* Who set a setting last. Encoded: v sequence · s seconds, u32 nanoseconds · v node · v uid · v gid · s pid · bytes program. */
+/* Who set a setting last. Encoded: v sequence · s seconds, u32 nanoseconds · v node · v uid · v gid · s pid · bytes program · [v login uid]. */
 struct setting_change {
         uint64_t seq;          /* of the operation; 0: nobody did */
         struct timestamp time; /* by the clock of its node */
         uint32_t node, uid, gid;
         int32_t pid;
+        struct login login;
         char program[LIMIT_PROGRAM + 1];
 };
 #define SETTING_CHANGE_MAX 96u /* encoded */

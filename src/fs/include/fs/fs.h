@@ -162,7 +162,7 @@ struct fs_backend {
         void (*arm)(void *ctx, uint64_t at_ms); /* fs_tick wanted at this monotonic time */
         void (*realtime)(void *ctx, struct timestamp *ret);
         uint64_t (*monotonic_ms)(void *ctx);
-        void (*program)(void *ctx, int32_t pid, char program[LIMIT_PROGRAM]); /* name of the calling process; "" if unknown */
+        void (*identify)(struct op_caller *caller); /* turns its pid from a thread into the process, and adds what is known of that */
         /* Text of virtual files and commands behind them: appended to e. name as in "status". */
         errint_t (*virtual_text)(void *ctx, const char *name, struct enc *e);
         void *ctx;

@@ -5,6 +5,7 @@
  * Pure, any thread. */
 #pragma once
 
+#include "core/author.h"
 #include "core/state.h"
 #include "rollout/command.h"
 #include "rollout/decision.h"
@@ -34,7 +35,8 @@ const char *phase_name(enum phase phase);
 struct author {
         bool known;
         uint64_t node, uid;
-        char name[REPORT_NAME], user[64], program[80], position[48];
+        struct login login;
+        char name[REPORT_NAME], user[64], login_user[64], program[80], position[48];
 };
 
 /* The files that a revert has changed. */

@@ -1,0 +1,123 @@
+"""A change records its process, its job and its login user, and every display shows them."""
+import json
+import os
+import pty
+import shlex
+import subprocess
+import sys
+
+from daemon import BIN
+from harness import eq, group_options, test
+from history_queries import now
+from logins import LOGIN, LOGIN_UID, SHOWN
+from released_files import unpack
+from service_stage import Stage
+
+group_options(__name__, labels=['asan-nightly'])
+
+FACTS = {'login_uid', 'login_user', 'process_group', 'job'}
+THREADS = '''
+import os, pathlib, threading
+def save(first):
+    pathlib.Path('/proc/thread-self/comm').write_text(f'worker{first}')
+    for i in range(first, 20, 4):
+        pathlib.Path(f'app/{i}.part').write_text('new')
+        os.rename(f'app/{i}.part', f'app/{i}')
+for first in range(4):
+    threading.Thread(target=save, args=(first,)).start()
+'''
+
+
+def logged_in(d, script):
+    """Runs the script in the tree, and returns its process group."""
+    env = dict(os.environ, PATH=f'{BIN}:{os.environ["PATH"]}', COTERIE_RUN_DIR=str(d.run_dir))
+    return int(subprocess.run(['bash', '-ec', f'{LOGIN}; echo $$; exec >&2; {script}'], cwd=d.mnt,
+                              env=env, check=True, start_new_session=True,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE).stdout)
+
+
+def last_rows(d):
+    rows = json.loads(d.coterie('history', '--json', d.mnt).stdout)['versions']
+    return {row['path'][1:]: row for row in rows}
+
+
+def at_level_3(t):
+    unpack(t.dir, '0.3.0')
+    return t.daemon(db=t.dir / 'db/tree.db')
+
+
+@test
+def threads_count_as_their_process_also_at_level_3(t):
+    d = at_level_3(t)
+    logged_in(d, 'mkdir app; for i in {0..19}; do echo old >app/$i; done')
+    pid = logged_in(d, 'exec ' + shlex.join([sys.executable, '-c', THREADS]))
+    rows = last_rows(d)
+    eq({(rows[f'app/{i}']['pid'], rows[f'app/{i}']['program']) for i in range(20)},
+       {(pid, os.path.basename(sys.executable))})
+
+
+@test
+def facts_begin_with_the_upgrade(t):
+    d = at_level_3(t)
+    logged_in(d, 'mkdir early; coterie log --append early; coterie set locks_max=1234')
+    d.coterie('cluster', 'upgrade')
+    logged_in(d, 'mkdir late')
+    rows = last_rows(d)
+    eq((FACTS & set(rows['early']), FACTS & set(rows['late'])), (set(), FACTS))
+    for command in 'log', 'get':
+        eq('login_uid' in d.coterie(command, '--json').stdout, False)
+
+
+@test
+def the_login_user_is_shown_and_stored(t):
+    d = t.daemon()
+    (d.mnt / 'service').mkdir()
+    watch = 'watch', '--since', now(d), '--count', '1'
+    group = logged_in(d, 'echo a >mount; echo b | coterie put "$PWD/socket"; '
+                         'coterie log --append hello; coterie set locks_max=1234')
+    eq(SHOWN in d.coterie(*watch).stdout, True)
+    eq(d.coterie(*watch, '--exec', 'echo $COTERIE_UID $COTERIE_LOGIN_UID').stdout,
+       f'0 {LOGIN_UID}\n')
+    for end in d.kill, d.stop:  # from the log, then from the database
+        end()
+        rows = last_rows(d.start())
+        for name in 'mount', 'socket':
+            eq([rows[name][key] for key in ('uid', 'user', 'login_uid', 'login_user', 'job')],
+               [0, 'root', LOGIN_UID, 'nobody', group])
+            eq(SHOWN in d.coterie('history', d.mnt / name).stdout, True)
+        eq('login_uid' in rows['service'], False)
+        eq(SHOWN in d.coterie('get', '--verbose').stdout, True)
+        eq(f'"login_uid": {LOGIN_UID}' in d.coterie('log', '--json').stdout, True)
+
+
+@test
+def a_failed_rollout_names_the_login_user(t):
+    s = Stage(t)
+    with s.runner():
+        s.run('service', 'wait', 'app')
+        subprocess.run(['sh', '-ec', f'{LOGIN}; echo BAD >>conf'], cwd=s.app, check=True)
+        said = s.run('service', 'wait', 'app', status=1)
+        eq(f'changed by {SHOWN}' in said, True, said)
+        author = s.status()['app']['failure']['author']
+        eq((author['user'], author['login_uid']), ('root', LOGIN_UID))
+
+
+@test
+def a_job_reaches_through_sudo_and_timeout(t):
+    d = t.daemon()
+    commands = ['sh -c "mkdir a1; sudo mkdir a2; timeout 99 mkdir a3; sudo timeout 99 mkdir a4; '
+                'timeout 99 sh -c \'mkdir a5; :\'; setsid -w mkdir b1; :"',
+                'mkdir c1 | sudo mkdir c2', 'sudo mkdir d1', 'timeout 99 mkdir e1', '/bin/echo >f1',
+                'echo >g1', 'echo >g2']
+    keyboard, terminal = pty.openpty()
+    subprocess.run(['setsid', '-cw', 'env', '--default-signal', 'bash', '--norc', '-ic',
+                    '\n'.join(commands)], cwd=d.mnt, check=True, timeout=100, stdin=terminal,
+                   stdout=terminal, stderr=terminal)
+    os.close(terminal)
+    os.close(keyboard)
+    rows, jobs = last_rows(d), {}
+    for name, row in sorted(rows.items()):
+        jobs.setdefault(row['job'], []).append(name)
+    eq([' '.join(names) for names in jobs.values()],
+       ['a1 a2 a3 a4 a5', 'b1', 'c1 c2', 'd1', 'e1', 'f1', 'g1 g2'])
+    eq(rows['a3']['process_group'] == rows['a3']['job'], False)
