@@ -3,6 +3,7 @@
 
 #include "base/nearest.h"
 #include "base/wrap.h"
+#include "core/history_settings.h"
 #include "core/settings.h"
 
 #include <glib.h>
@@ -159,6 +160,11 @@ errint_t options_set(struct options *o, const char *name, const char *value, cha
                 return -EINVAL;
         }
         struct option_value *to = value_of(o, info);
+        const char *fault = to == &o->lazy_paths ? history_exclude_fault(value, strlen(value)) : NULL;
+        if (fault) {
+                (void)snprintf(reason, OPTIONS_REASON, "%s: %s", info->name, fault);
+                return -EINVAL;
+        }
         to->number = v;
         to->set = true;
         if (has_text(info)) {
@@ -266,6 +272,8 @@ static errint_t set_word(struct options *o, char *word, char reason[OPTIONS_REAS
         }
         if (value) {
                 *value++ = '\0';
+                if (options_find(word) == options_find("lazy_paths") && value[0] == '"' && g_str_has_suffix(value + 1, "\""))
+                        *strrchr(++value, '"') = '\0'; /* a context keeps its quotes, for the kernel */
                 return options_set(o, word, value, reason);
         }
         info = options_find(word);

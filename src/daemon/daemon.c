@@ -84,6 +84,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                 note_read(config.note_db, config.repl.note);
         }
         d->engine = engine_new(&config);
+        engine_set_lazy(d->engine, o->lazy_paths.text, o->mountpoint, o->lazy_interval.number);
         daemon_set_hooks(d);
 }
 

@@ -82,6 +82,7 @@ static struct store_config store_config_of(const struct daemon *d) {
         const struct options *o = d->options;
         struct store_config config = {
                 .path = o->db.text,
+                .run_dir = rundir_path(d->rundir),
                 .level = (enum sync_level)o->sync_level.number,
                 .method = (enum sync_method)o->sync_method.number,
                 .direct = o->direct.number != 0,

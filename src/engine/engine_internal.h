@@ -6,6 +6,7 @@
 
 #include "disk_watch.h"
 #include "engine/engine.h"
+#include "lazy_paths.h"
 #include "request_table.h"
 
 #include <glib.h>
@@ -112,6 +113,13 @@ struct waiter {
         void *ctx;
 };
 
+/* Lazy operations have a deadline of their own, and start none by commit_interval. */
+struct lazy_flush {
+        struct lazy_paths *paths;
+        _Atomic uint64_t last_lazy, last_other; /* sequences; written by the runner */
+        uint64_t since_ms, interval_ms;         /* under the engine's lock; since_ms 0: none waits */
+};
+
 struct engine {
         struct engine_config config;
         struct engine_hooks hooks;
@@ -140,6 +148,7 @@ struct engine {
         uint64_t group;          /* level file: operations that the last flush answered */
         uint64_t flush_ns;       /* and how long it took */
         uint64_t commit_interval_ms;
+        struct lazy_flush lazy;
         enum sync_level level;
         bool quiescing;
         bool waits_for_room; /* stalled until a checkpoint finds room */

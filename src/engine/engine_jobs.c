@@ -183,7 +183,9 @@ static void replace_over(struct engine *e) {
         engine_lock(e);
         e->pending_written = e->pending_flushed = e->pending_invalidated = 0;
         e->flushed_seq = job->seq;
-        e->dirty_since_ms = 0;
+        e->dirty_since_ms = e->lazy.since_ms = 0;
+        atomic_store(&e->lazy.last_lazy, 0);
+        atomic_store(&e->lazy.last_other, 0);
         atomic_store(&e->appended_seq, job->seq);
         atomic_store(&e->written_seq, job->seq);
         watermark_set_seq(e->config.watermark, job->seq);

@@ -14,6 +14,7 @@ struct engine *engine_new(const struct engine_config *config) {
         e->node = config->repl.node;
         e->level = config->level;
         e->commit_interval_ms = config->commit_interval_ms;
+        e->lazy.paths = lazy_paths_new();
         queue_init(&e->urgent);
         queue_init(&e->queue);
         e->unsent_tail = &e->unsent;
@@ -280,6 +281,7 @@ void engine_free(struct engine *e) {
         refuse_leftovers(e); /* never started */
         effects_drop_unsent(e);
         repl_free(e->repl);
+        lazy_paths_free(e->lazy.paths);
         request_table_free(e->requests);
         disk_watch_free(e->watch);
         enc_done(&e->head);

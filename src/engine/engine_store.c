@@ -2,7 +2,8 @@
  *
  * Level none and filesystem: the runner writes out by itself, once the queue is empty: a page cache write. Level file: the store's thread
  * does, one flush for all that came meanwhile. Barriers: when asked for (fsync), after commit_interval with something unflushed, or
- * after commit_bytes. Nothing is written while nothing changes.
+ * after commit_bytes. For lazy operations (lazy_paths.h), lazy_interval counts instead, at level none too.
+ * Nothing is written while nothing changes.
  *
  * Trouble: the first failed call stops stepping (the machine's deadlines show it to the others); a rescue checkpoint brings all home from
  * memory. If that fails for want of room, it is tried again until there is some. If it fails otherwise, the store is damaged, and a repair
@@ -28,22 +29,34 @@ static void wake_store(struct engine *e) {
 
 /* --- what is known to be written and flushed; lock held */
 
+/* For operations up to `written` that are not flushed. True: there is a new deadline. */
+static bool start_intervals(struct engine *e, uint64_t written) {
+        const bool other = e->dirty_since_ms == 0 && e->level == LEVEL_FILESYSTEM && MIN_OF(written, atomic_load(&e->lazy.last_other)) > e->flushed_seq;
+        const bool lazy = e->lazy.since_ms == 0 && MIN_OF(written, atomic_load(&e->lazy.last_lazy)) > e->flushed_seq;
+
+        if (other)
+                e->dirty_since_ms = engine_now_ms(e);
+        if (lazy)
+                e->lazy.since_ms = engine_now_ms(e);
+        return other || lazy;
+}
+
 void engine_mark_flushed(struct engine *e, uint64_t seq) {
         e->flushed_seq = MAX_OF(e->flushed_seq, seq);
         e->pending_flushed = MAX_OF(e->pending_flushed, seq);
-        e->dirty_since_ms = seq < atomic_load(&e->written_seq) && e->level == LEVEL_FILESYSTEM ? engine_now_ms(e) : 0;
+        e->dirty_since_ms = 0;
+        if (e->flushed_seq >= atomic_load(&e->lazy.last_lazy))
+                e->lazy.since_ms = 0;
+        (void)start_intervals(e, atomic_load(&e->written_seq)); /* none is earlier than before */
 }
 
-/* True: the store's thread must be woken, as it sleeps without a deadline. */
+/* True: the store's thread must be woken, as it sleeps without this deadline. */
 static bool mark_written(struct engine *e, uint64_t seq) {
         if (seq > atomic_load(&e->written_seq))
                 atomic_store(&e->written_seq, seq);
         watermark_set_seq(e->config.watermark, atomic_load(&e->written_seq));
         e->pending_written = MAX_OF(e->pending_written, seq);
-        if (e->level != LEVEL_FILESYSTEM || e->dirty_since_ms != 0 || seq <= e->flushed_seq)
-                return false;
-        e->dirty_since_ms = engine_now_ms(e);
-        return true;
+        return start_intervals(e, seq);
 }
 
 void engine_mark_written(struct engine *e, uint64_t seq) {
@@ -474,7 +487,7 @@ static void thread_barrier(struct engine *e) {
         uint64_t seq = 0;
 
         e->want_barrier = false;
-        e->dirty_since_ms = 0;
+        e->dirty_since_ms = e->lazy.since_ms = 0;
         e->barrier_moves++;
         engine_unlock(e);
         uint64_t began = env_monotonic_ns(env_system());
@@ -504,12 +517,16 @@ static void thread_job(struct engine *e) {
 
 /* A twentieth early: so the flush is over within the interval. And ext4 commits its journal five seconds after the first write, too: what a
  * flush adds to that commit before it begins costs no second one, which a flush at the same moment does (12 KiB). */
+static uint64_t due_ms(uint64_t since_ms, uint64_t interval_ms) {
+        return since_ms == 0 ? UINT64_MAX : since_ms + interval_ms - interval_ms / 20u;
+}
+
 static uint64_t barrier_due_ms(const struct engine *e) {
-        return e->dirty_since_ms + e->commit_interval_ms - e->commit_interval_ms / 20u;
+        return MIN_OF(due_ms(e->dirty_since_ms, e->commit_interval_ms), due_ms(e->lazy.since_ms, e->lazy.interval_ms));
 }
 
 static bool interval_over(const struct engine *e) {
-        return e->dirty_since_ms != 0 && engine_now_ms(e) >= barrier_due_ms(e);
+        return engine_now_ms(e) >= barrier_due_ms(e);
 }
 
 static bool thread_work(struct engine *e) {
@@ -543,7 +560,7 @@ void *engine_store_main(void *arg) {
                 }
                 if (e->store_ending)
                         break;
-                if (e->dirty_since_ms == 0 || atomic_load(&e->troubled) || atomic_load(&e->failed)) {
+                if (barrier_due_ms(e) == UINT64_MAX || atomic_load(&e->troubled) || atomic_load(&e->failed)) {
                         (void)pthread_cond_wait(&e->store_cond, &e->lock);
                 } else {
                         struct timespec until = engine_deadline(barrier_due_ms(e));
@@ -573,6 +590,16 @@ void engine_set_commit_interval(struct engine *e, uint64_t ms) {
         e->commit_interval_ms = ms;
         (void)pthread_cond_signal(&e->store_cond);
         engine_unlock(e);
+}
+
+void engine_set_lazy(struct engine *e, const char *patterns, const char *mountpoint, uint64_t interval_ms) {
+        const bool changed = lazy_paths_set(e->lazy.paths, patterns, mountpoint);
+
+        engine_lock(e);
+        e->lazy.interval_ms = interval_ms;
+        e->want_barrier |= changed && e->lazy.since_ms != 0; /* what waits may not be lazy any more */
+        engine_unlock(e);
+        wake_store(e);
 }
 
 static void checkpoint_call(struct engine *e, void *ctx) {

@@ -2,6 +2,7 @@
 #include "local_mode.h"
 
 #include "base/io.h"
+#include "base/user_dirs.h"
 #include "core/cluster_id.h"
 #include "local_record.h"
 #include "site.h"
@@ -64,6 +65,7 @@ static errint_t restore(const struct local_record *m) {
 
         (void)g_file_get_contents("/proc/sys/kernel/random/boot_id", &boot_id, NULL, NULL);
         struct store_config config = {.path = SITE_DATABASE,
+                                      .run_dir = RUN_DIR_SYSTEM,
                                       .level = LEVEL_FILESYSTEM,
                                       .history = true,
                                       .boot_id = boot_id ? g_strchomp(boot_id) : "",

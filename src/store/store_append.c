@@ -65,7 +65,7 @@ static enum placement place_payload(struct sqlite_store *s, const struct store_r
         if (r->changes->n == 0 || (r->op->kind == OP_WRITE && !size_after(r->changes, r->op->write.ino, &size)))
                 return PLACE_INLINE;
         (void)pthread_mutex_lock(&s->lock);
-        bool bulk = s->level != LEVEL_FILE && burst_is_on(&s->burst, s->record_max, r->now_ms); /* level file would flush twice */
+        bool bulk = !r->lazy && s->level != LEVEL_FILE && burst_is_on(&s->burst, s->record_max, r->now_ms); /* level file would flush twice */
         (void)pthread_mutex_unlock(&s->lock);
         return placement_on_append(size, p->raw_len, p->len, bulk);
 }
@@ -124,6 +124,7 @@ errint_t store_append_record(struct store *base, const struct store_record *r) {
         struct oplog_record rec = {
                 .kind = OPLOG_OP,
                 .pos = r->pos,
+                .lazy = r->lazy,
                 .head = r->head,
                 .head_len = r->head_len,
                 .form = r->op->payload.form,
@@ -147,7 +148,7 @@ errint_t store_append_record(struct store *base, const struct store_record *r) {
         if (error == 0) {
                 index_add(s, s->half, &rec);
                 count_record(s, r, &rec);
-                burst_add(&s->burst, rec.payload_len, r->now_ms);
+                burst_add(&s->burst, r->lazy ? 0 : rec.payload_len, r->now_ms);
                 s->since_barrier += rec.log_len + (rec.n_extents > 0 ? rec.payload_len : 0);
         } else if (s->trouble == 0) {
                 s->trouble = error;

@@ -1,6 +1,7 @@
 /* store_sqlite.c: the store of store.h: log, content file and home put together; see store_private.h for how. Opening. */
 #include "cut_copy.h"
 #include "history/history_scan.h"
+#include "oplog/oplog_lazy.h"
 #include "store_private.h"
 
 #include "base/log.h"
@@ -286,10 +287,22 @@ static void log_size_fits(struct opening *o, bool *ret_any_size) {
                                                         : "is shorter than the database expects: operations may be lost");
 }
 
+static char *lazy_path(const struct store_config *config) {
+        return config->run_dir ? g_build_filename(config->run_dir, STORE_LAZY_NAME, NULL) : NULL;
+}
+
+static errint_t load_lazy(struct opening *o) {
+        g_autofree char *path = lazy_path(o->config);
+        errint_t r = oplog_lazy_load(o->s->log);
+        return r < 0 ? refuse(o, r, path, strerror(-r)) : 0;
+}
+
 static errint_t open_log(struct opening *o) {
         struct sqlite_store *s = o->s;
+        g_autofree char *lazy = lazy_path(o->config);
         struct oplog_config config = {
                 .path = s->log_path,
+                .lazy_path = lazy,
                 .level = s->level,
                 .method = o->config->method,
                 .direct = s->direct,
@@ -484,6 +497,7 @@ static errint_t start(struct opening *o, const struct state *state, const struct
         r = s->disk->ops->sync_dir(s->disk, s->path); /* the names of all files */
         if (r < 0)
                 return refuse(o, r, s->path, strerror(-r));
+        oplog_lazy_remove(s->log);
         store_stamp(s, s->pos.seq);
         if (content_is_sparse(s->content))
                 (void)content_shrink(s->content); /* any free unit may be a hole, which a reservation must not count on */
@@ -541,6 +555,8 @@ static errint_t open_all(struct opening *o, struct state *state) {
                 r = load(o, state, &out->damaged, &out->n_damaged);
         if (r == 0 && o->config->history && s->content && o->faults == 0)
                 r = store_open_history(s, state);
+        if (r == 0 && s->log)
+                r = load_lazy(o);
         if (r == 0)
                 r = replay(o, state, &x);
         if (r < 0)

@@ -18,6 +18,8 @@ static const struct mount_setting settings[] = {
         {"padding", "pad log records to this size at sync level file"},
         {"commit_interval", "at sync level filesystem, flush at least this often"},
         {"commit_bytes", "at sync level filesystem, also flush after this many bytes"},
+        {"lazy_paths", "comma-separated patterns of names or /paths whose changes may reach the disk late"},
+        {"lazy_interval", "flush changes to lazy_paths at least this often"},
         {"gather_time", "commit writes to an open file after this long, or at close"},
         {"acknowledge", "which nodes an ordinary change waits for: all, local"},
         {"ack_timeout", "expel a member that makes no progress for this long"},
@@ -186,6 +188,7 @@ errint_t mount_setting_set(struct mount_settings *s, const char *name, const cha
         uint64_t ack_timeout_ms = o->ack_timeout.number;
         uint64_t interval = o->commit_interval.number, bytes = o->commit_bytes.number, log_level = o->log_level.number;
         uint64_t gather = o->gather_time.number;
+        engine_set_lazy(s->config.engine, o->lazy_paths.text, o->mountpoint, o->lazy_interval.number);
         (void)pthread_mutex_unlock(&s->lock);
         if (error < 0) {
                 free(c);

@@ -61,6 +61,8 @@ static void begin_at(struct oplog *l, unsigned half, uint64_t end, const struct 
         struct oplog_span *p = &l->pending;
         l->half = p->half = half;
         p->base = p->from = p->end = p->counted = from;
+        p->waiting = 0;
+        p->urgent = false;
         p->walk = l->walk_written = *walk;
         l->end_written = end;
         l->restart = restart;
@@ -142,6 +144,7 @@ errint_t oplog_append(struct oplog *l, struct oplog_record *r) {
         r->log_offset = oplog_half_at(l, l->half) + at;
         if (op)
                 l->pending.seq = r->pos.seq;
+        l->pending.urgent |= !r->lazy;
         oplog_count(l, METRIC_LOG_RECORDS, 1);
         return 0;
 }
@@ -178,6 +181,8 @@ static void take(struct oplog *l, bool fresh) {
                 memcpy(p->data, l->inflight.data + (p->base - l->inflight.base), next - p->base);
         }
         p->from = p->end = next;
+        p->waiting = 0;
+        p->urgent = false;
 }
 
 static enum sync_method flush_method(const struct oplog *l) {
@@ -227,6 +232,8 @@ static errint_t write_inflight(struct oplog *l) {
                 oplog_count(l, METRIC_LOG_BYTES, end - counted);
         if (r == 0 && l->level == LEVEL_FILE)
                 r = flush_file(l, write_is_flush(l));
+        if (r == 0)
+                oplog_lazy_remove(l);
         HOLD(&l->lock);
         l->writes++;
         if (r < 0) {
@@ -285,7 +292,7 @@ errint_t oplog_write_out(struct oplog *l, uint64_t *ret_seq) {
         uint64_t seq, writes;
         PRE(!l->read_only);
         HOLD(&l->writing);
-        errint_t r = write_pending(l, false, &seq, &writes);
+        errint_t r = oplog_lazy_write(l, &seq) ? 0 : write_pending(l, false, &seq, &writes);
         if (r == 0 && ret_seq)
                 *ret_seq = seq;
         return r;

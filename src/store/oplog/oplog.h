@@ -45,6 +45,7 @@ struct oplog_record {
         uint32_t payload_crc;  /* CRC-32C of the stored payload; 0 when there is none. With extents the caller gives it, else it is computed */
         const struct oplog_extent *extents; /* lengths add up to payload_len */
         size_t n_extents;
+        bool lazy; /* for append: see oplog_lazy.h */
         /* set by replay and append: where it lies */
         uint64_t log_offset;
         uint32_t log_len;
@@ -53,6 +54,7 @@ struct oplog_record {
 struct oplog;
 struct oplog_config {
         const char *path;
+        const char *lazy_path; /* may be NULL */
         uint8_t id[OPLOG_ID_SIZE]; /* of the database; the file's first page carries it */
         uint64_t life;   /* random, another one at each open: makes the chain after a restart another one than any before; 0: drawn inside */
         enum sync_level level;
@@ -88,7 +90,8 @@ void oplog_start(struct oplog *l, unsigned half, uint64_t salt, uint64_t at, uin
 /* Into memory; sequences of operations follow each other (-EINVAL). -ENOSPC: does not fit in this half any more; -EMSGSIZE: longer than
  * OPLOG_RECORD_MAX. After a failed write_out or flush every append, write_out and flush returns that error until start or drop_pending. */
 errint_t oplog_append(struct oplog *l, struct oplog_record *r);
-/* To the file; at level file durably. ret_seq: last operation there, or dropped by a start after an error; 0: none since open; may be NULL. */
+/* To the file, or to the lazy one; at level file durably.
+ * ret_seq: last operation there, or dropped by a start after an error; 0: none since open; may be NULL. */
 errint_t oplog_write_out(struct oplog *l, uint64_t *ret_seq);
 errint_t oplog_flush(struct oplog *l, uint64_t *ret_seq);       /* writes out, then makes that durable; next record on a fresh page */
 errint_t oplog_error(const struct oplog *l);                    /* of the write or flush that failed, until start or drop_pending; 0: none */

@@ -184,6 +184,8 @@ errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog
         l->disk = config->disk;
         l->metrics = config->metrics;
         l->path = xstrdup(config->path);
+        l->lazy.path = config->lazy_path ? xstrdup(config->lazy_path) : NULL;
+        memcpy(l->lazy.id, config->id, OPLOG_ID_SIZE);
         l->read_only = config->read_only;
         l->half_size = config->size / 2;
         l->life = config->life ? config->life : env_random64(env_system());
@@ -240,6 +242,7 @@ errint_t oplog_write_again(struct oplog *l, unsigned half, uint64_t end) {
                 size_t got = 0;
                 n = MIN_OF(FILL_STEP, round_up(end, OPLOG_PAGE) - at);
                 r = disk_pread(l->reader, buf, n, oplog_half_at(l, half) + at, &got);
+                oplog_add_replayed(l, half, at, at + n, buf);
                 if (r == 0)
                         r = got == n ? disk_pwrite(l->writer, buf, n, oplog_half_at(l, half) + at) : -EBADMSG;
         }
@@ -255,6 +258,7 @@ errint_t oplog_write_again(struct oplog *l, unsigned half, uint64_t end) {
 void oplog_close(struct oplog *l) {
         if (!l)
                 return;
+        oplog_lazy_close(l);
         disk_close(l->writer);
         disk_close(l->reader);
         free(l->pending.data);

@@ -15,6 +15,7 @@ errint_t oplog_create_like(struct oplog *l, const char *path, const uint8_t id[O
                            struct oplog **ret) {
         (void)pthread_mutex_lock(&l->lock);
         struct oplog_config config = {.path = path,
+                                      .lazy_path = l->lazy.path,
                                       .level = l->level,
                                       .method = l->method,
                                       .direct = l->direct,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "oplog_format.h"
+#include "oplog_lazy.h"
 #include "oplog_stamp.h"
 #include <pthread.h>
 
@@ -16,6 +17,8 @@ struct oplog_span {
         uint64_t counted;         /* page-cache bytes before this offset are in METRIC_LOG_BYTES */
         uint64_t seq;             /* of the last operation in or before it */
         struct oplog_walk walk;   /* behind its last record */
+        uint64_t waiting;         /* so many bytes from `from` on are in the lazy file */
+        bool urgent;              /* it has a record that is not lazy */
 };
 
 /* For each page of a half in which a record begins: the first one, and the walk before it. Lets one record be read back with its chain. */
@@ -33,6 +36,8 @@ struct oplog {
         uint8_t header[OPLOG_HEADER_SIZE + PAIRING_SIZE]; /* as it was read */
         struct disk_file *writer; /* as level and method want it */
         struct disk_file *reader; /* page cache, read only */
+        struct oplog_lazy lazy;
+        struct oplog_span left; /* found in the lazy file; becomes `inflight` if replay takes a record of it */
 
         /* Lock order: flushing, writing, lock. Disk calls are made under the first two only. */
         pthread_mutex_t flushing; /* one flush at a time */
@@ -66,6 +71,8 @@ static inline void oplog_count(struct oplog *l, enum metric id, uint64_t n) {
                 metric_add(l->metrics, id, n);
 }
 void oplog_mark_record(struct oplog *l, unsigned half, uint64_t at, const struct oplog_walk *before); /* under lock */
+/* `to` has the pages [at, end) of a half as the file has them: adds what replay took from the lazy file. */
+void oplog_add_replayed(struct oplog *l, unsigned half, uint64_t at, uint64_t end, uint8_t *to);
 void oplog_marks_reset(struct oplog *l, unsigned half);
 /* Finds out how level and method can be had; opens the descriptor. Changes nothing in `l`. */
 struct oplog_writer {

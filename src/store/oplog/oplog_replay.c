@@ -86,6 +86,8 @@ static errint_t next_record(struct view *v, uint64_t end, struct oplog_walk *w, 
                 const uint8_t *p;
                 size_t n, len;
                 bool ours;
+                if (v->fixed && at < v->at)
+                        continue;
                 errint_t r = view_get(v, at, &p, &n);
                 if (r < 0)
                         return r;
@@ -108,6 +110,32 @@ static errint_t next_record(struct view *v, uint64_t end, struct oplog_walk *w, 
         return -ENODATA;
 }
 
+/* As next_record; where the log ends, the view moves to the lazy file if that has the next record. */
+static errint_t next_to_replay(struct view *v, uint64_t end, struct oplog_walk *w, struct oplog_extent *extents, struct found *ret) {
+        struct oplog *l = v->l;
+        struct found f;
+        errint_t r = next_record(v, end, w, extents, ret);
+        if (r == -ENODATA && v->fixed) { /* a part of a record may follow, which nobody was told of */
+                l->inflight.end = end;
+                ret->damaged = false;
+        }
+        if (r != -ENODATA || !l->left.data || l->left.half != v->half)
+                return r;
+        struct view lazy = {.l = l, .half = v->half, .data = l->left.data, .at = l->left.base, .len = l->left.end - l->left.base, .fixed = true};
+        r = next_record(&lazy, end, w, extents, &f);
+        if (r < 0)
+                return r;
+        PRE(!l->inflight.data);
+        l->inflight = l->left;
+        l->left.data = NULL;
+        memmove(lazy.data, lazy.data + (f.at - lazy.at), l->inflight.end - f.at); /* what precedes it is unverified */
+        lazy.at = l->inflight.base = f.at;
+        lazy.len = l->inflight.end - f.at;
+        *v = lazy;
+        *w = f.before;
+        return next_record(v, end, w, extents, ret);
+}
+
 errint_t oplog_replay(struct oplog *l, unsigned half, uint64_t salt, oplog_replay_fn fn, void *ctx, uint64_t *ret_end, uint32_t *ret_chain,
                       char *ret_torn, size_t torn_size) {
         PRE(half < 2 && torn_size > 0);
@@ -120,7 +148,7 @@ errint_t oplog_replay(struct oplog *l, unsigned half, uint64_t salt, oplog_repla
         errint_t r;
         oplog_walk_init(&w, salt);
         oplog_marks_reset(l, half);
-        while ((r = next_record(&v, end, &w, extents, &f)) == 0) {
+        while ((r = next_to_replay(&v, end, &w, extents, &f)) == 0) {
                 oplog_mark_record(l, half, f.at, &f.before);
                 end = f.at + f.record.log_len;
                 f.record.log_offset = oplog_half_at(l, half) + f.at;
@@ -150,6 +178,13 @@ static void overlay(const struct oplog_span *s, unsigned half, uint64_t at, uint
         uint64_t from = MAX_OF(at, s->base), upto = MIN_OF(end, s->end);
         memcpy(to + (from - at), s->data + (from - s->base), upto - from);
         *covered = MIN_OF(*covered, from);
+}
+
+void oplog_add_replayed(struct oplog *l, unsigned half, uint64_t at, uint64_t end, uint8_t *to) {
+        uint64_t covered = end;
+        overlay(&l->inflight, half, at, end, to, &covered);
+        if (covered < end && l->inflight.end < end)
+                memset(to + (l->inflight.end - at), 0, end - l->inflight.end);
 }
 
 /* Bytes [at, end) of a half: from memory what is not in the file yet, the rest from the file. */

@@ -35,6 +35,8 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(log_size, OPTION_BYTES, "log_size", "16M", MIB, GIB, NULL, "total size of a newly created operation log")            \
         X(commit_interval, OPTION_DURATION, "commit_interval", "5s", 100, 3600000, NULL, "at sync level filesystem, flush at least this often") \
         X(commit_bytes, OPTION_BYTES, "commit_bytes", "8M", 64 * KIB, GIB, NULL, "at sync level filesystem, also flush after this many bytes")             \
+        X(lazy_paths, OPTION_TEXT, "lazy_paths", "", 0, LIMIT_NAME, NULL, "comma-separated patterns of names or /paths whose changes may reach the disk late; ignored at sync level file") \
+        X(lazy_interval, OPTION_DURATION, "lazy_interval", "60s", 100, 3600000, NULL, "flush changes to lazy_paths at least this often") \
         X(gather_time, OPTION_DURATION, "gather_time", "1s", 10, 60000, NULL, "commit writes to an open file after this long, or at close") \
         X(feed_size, OPTION_BYTES, "feed_size", "2M", 64 * KIB, 256 * MIB, NULL, "memory for recent change feed events, so that readers can resume; each takes about 80 bytes plus its paths") \
         X(threads, OPTION_NUMBER, "threads", "0", 0, 64, NULL, "threads that serve kernel requests; 0: based on the number of processors")            \

@@ -158,6 +158,8 @@ void engine_force(struct engine *e);
 void engine_set_healing(struct engine *e, const char *obstacle); /* see repl_set_healing */
 struct store *engine_store(const struct engine *e); /* the one in use: healing replaces it. Any thread */
 void engine_set_commit_interval(struct engine *e, uint64_t ms);
+/* The options lazy_paths and lazy_interval. A pattern may begin with the mount point. Copies the texts. */
+void engine_set_lazy(struct engine *e, const char *patterns, const char *mountpoint, uint64_t interval_ms);
 void engine_set_bounds(struct engine *e, const struct repl_bounds *bounds);
 
 /* What this node says of itself (core/nodestatus.h) from now on; calls in order. Never becomes the runner. */

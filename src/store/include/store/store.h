@@ -31,6 +31,7 @@ const char *sync_method_text(enum sync_method m);
 
 struct store_config {
         const char *path; /* of the database; "-oplog" and "-content" beside it */
+        const char *run_dir; /* where lazy records wait, in the file STORE_LAZY_NAME; NULL: they go to the log like others */
         enum sync_level level;
         enum sync_method method; /* of the log */
         bool direct;             /* O_DIRECT at level file; falls back with one log line where refused */
@@ -57,6 +58,7 @@ struct store_config {
         void *replayed_ctx; /* for both */
         const struct store_progress *progress; /* of store_check; else NULL */
 };
+#define STORE_LAZY_NAME "lazy-log"
 #define CLUSTER_ID_SIZE 16
 #define STORE_RESERVE_UNIT 4096u /* reserve and release round up to this; anything smaller goes to the log and is not counted */
 #define STORE_REASON (4096u + 256u) /* room for a path */
@@ -92,6 +94,7 @@ struct store_record {
         size_t head_len;
         const struct change_set *changes;
         enum arrival arrival;
+        bool lazy;                 /* write_out may leave it in the run directory, until a barrier or a record that is not lazy */
         uint64_t now_ms;           /* monotonic; tells a burst from a trickle */
         const struct state *state; /* after the operation, not locked: of it, position and checksums are looked at, during the call only */
 };

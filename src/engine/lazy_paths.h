@@ -1,0 +1,22 @@
+/* lazy_paths.h: which operations the option lazy_paths allows to reach the disk late.
+ *
+ * An operation is lazy if every path that it changes is. So a rename needs two lazy names, and a
+ * file with several links is never lazy. Nor is making, moving or removing a directory: a lock
+ * directory is taken and released as durably as ever, and only its renewals wait. An operation
+ * that changes nothing is lazy, or the attempts to take such a lock would keep the disk busy.
+ *
+ * Any thread. The object's lock comes after the state's. */
+#pragma once
+
+#include "fs/fs.h"
+#include "repl/repl.h"
+
+struct lazy_paths;
+
+struct lazy_paths *lazy_paths_new(void); /* without patterns, nothing is lazy */
+void lazy_paths_free(struct lazy_paths *z);
+/* Copies both. Returns whether the patterns have changed. */
+bool lazy_paths_set(struct lazy_paths *z, const char *patterns, const char *mountpoint);
+/* `f` is an EFFECT_COMMIT. Takes the state's lock. */
+bool lazy_paths_cover(struct lazy_paths *z, struct shared_state *state,
+                      const struct repl_effect *f);
