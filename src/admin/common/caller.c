@@ -1,6 +1,7 @@
 /* caller.c: see admin/caller.h. */
 #include "admin/caller.h"
 
+#include "base/env.h"
 #include "base/hold.h"
 #include "base/io.h"
 #include "base/job.h"
@@ -10,6 +11,7 @@
 #include <fcntl.h>
 #include <glib.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -94,13 +96,40 @@ void caller_program(int32_t pid, char program[LIMIT_PROGRAM]) {
         keep_recent(pid, steal_fd(&fd));
 }
 
-static struct op_caller read_process(const struct known_thread *t) {
-        const struct proc_status status = proc_peek(t->id);
-        const struct proc_job job = proc_job_of(&status);
-        struct op_caller p = {
-                .pid = status.thread_group,
-                .facts = {.group = status.group, .job = job.group, .at_prompt = job.at_prompt}};
+#define JOB_KEPT_MS 1000u /* too short for an id to be used again */
 
+/* The many short processes of a script share one answer. */
+static struct proc_job job_of_group(pid_t group) {
+        static struct known_job {
+                pid_t group;
+                struct proc_job job;
+                uint64_t until_ms;
+        } jobs[61]; /* protected by known_lock */
+        struct known_job *slot = &jobs[(uint32_t)group % ARRAY_LEN(jobs)];
+        const uint64_t now_ms = env_now_ms();
+
+        (void)pthread_mutex_lock(&known_lock);
+        const struct known_job kept = *slot;
+        (void)pthread_mutex_unlock(&known_lock);
+        if (kept.group == group && now_ms < kept.until_ms)
+                return kept.job;
+        const struct proc_job job = proc_job_of(&(struct proc_status){.group = group});
+        HOLD(&known_lock);
+        *slot = (struct known_job){group, job, now_ms + JOB_KEPT_MS};
+        return job;
+}
+
+/* Avoids the status file where it can: that costs as much as all the rest. */
+static struct op_caller read_process(const struct known_thread *t) {
+        const bool is_first_thread = tgkill(t->id, t->id, 0) == 0 || errno == EPERM;
+        struct op_caller p = {.pid = is_first_thread ? t->id : proc_peek(t->id).thread_group};
+        const pid_t group = getpgid(t->id);
+
+        if (group > 0) {
+                const struct proc_job job = job_of_group(group);
+                p.facts = (struct author_facts){
+                        .group = group, .job = job.group, .at_prompt = job.at_prompt};
+        }
         p.facts.login.known = proc_login_uid(t->id, &p.facts.login.uid) == 0;
         if (p.pid == t->id || proc_name(p.pid, p.program) < 0)
                 memcpy(p.program, t->name, LIMIT_PROGRAM);
