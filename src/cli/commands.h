@@ -3,14 +3,14 @@
 
 #include "cli.h"
 
-extern const struct cli_command command_apply, command_backup, command_bench, command_check,
-        command_cluster, command_completion, command_conflicts, command_diff, command_doctor,
-        command_dump, command_edit, command_export, command_get, command_history, command_import,
-        command_load, command_lock, command_locks, command_log, command_members, command_metrics,
-        command_node, command_nodes, command_probe_sync, command_put, command_repo, command_restart,
-        command_restore, command_revert, command_rule, command_scrub, command_service, command_set,
-        command_show, command_status, command_stop, command_sync, command_top, command_trace,
-        command_undo, command_usage, command_version, command_watch;
+extern const struct cli_command command_apply, command_backup, command_bench, command_changes,
+        command_check, command_cluster, command_completion, command_conflicts, command_diff,
+        command_doctor, command_dump, command_edit, command_export, command_get, command_history,
+        command_import, command_load, command_lock, command_locks, command_log, command_members,
+        command_metrics, command_node, command_nodes, command_probe_sync, command_put, command_repo,
+        command_restart, command_restore, command_revert, command_rule, command_scrub,
+        command_service, command_set, command_show, command_status, command_stop, command_sync,
+        command_top, command_trace, command_undo, command_usage, command_version, command_watch;
 extern const struct cli_command command_coterie; /* the options before the command */
 
 struct command_group {

@@ -15,7 +15,7 @@ ASK = {'status': [], 'members': [], 'nodes': [], 'usage': [], 'locks': [], 'lock
        'log': [], 'node': ['get'], 'backup': ['FILE'], 'dump': [], 'load': [], 'conflicts': [], 'top': [], 'watch': [], 'metrics': [], 'trace': [],
        'put': ['PATH'], 'edit': ['PATH'], 'service': ['status'], 'apply': ['DIR'],
        'restart': [], 'scrub': [], 'stop': [], 'rule': ['list'], 'export': ['pmxcfs', 'FILE'],
-       'history': [], 'show': ['x', '--at', '1.1'], 'diff': ['x'], 'undo': ['x'], 'revert': ['x', '--to', '1.1']}
+       'changes': [], 'history': [], 'show': ['x', '--at', '1.1'], 'diff': ['x'], 'undo': ['x'], 'revert': ['x', '--to', '1.1']}
 ALONE = {'import', 'check', 'restore', 'doctor', 'bench', 'probe-sync', 'completion', 'version', 'repo'}
 # Arguments that are none, beside an option and a row of words.
 WRONG = {'lock': [['x'], ['x', '--'], ['x', '--ttl', 'y', '--', 'true']], 'cluster': [['init', '--db'], ['rename', '1'], ['conf'], ['conf', 'put'], ['remove'],

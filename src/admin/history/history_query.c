@@ -1,6 +1,7 @@
 /* history_query.c: see history_query.h, history_page.h and ctl/history_protocol.h. */
 #include "history_page.h"
 
+#include "base/job.h"
 #include "base/log.h"
 #include "base/utc.h"
 #include "core/feed.h"
@@ -9,6 +10,8 @@
 
 #include <glib.h>
 #include <sys/stat.h>
+
+#define ANCESTORS_MAX 64u
 
 void query_done(struct query *q) {
         history_view_close(q->view);
@@ -298,7 +301,7 @@ void history_answer_known(const struct history_sources *s, struct ctl_call *c) {
         query_send_page(&q, r == -ENOENT ? 0 : r);
 }
 
-/* --- content */
+/* --- recent and content */
 
 static bool number(const struct ctl_call *c, size_t word, uint64_t *ret) {
         guint64 value = 0;
@@ -307,6 +310,28 @@ static bool number(const struct ctl_call *c, size_t word, uint64_t *ret) {
 
         *ret = value;
         return valid;
+}
+
+void history_answer_recent(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
+        pid_t pid = ctl_call_peer(c).pid;
+        uint64_t count = 0;
+
+        if (!number(c, 2, &count)) {
+                ctl_call_fail(c, CTL_USAGE, "usage: history recent PATH COUNT");
+                return;
+        }
+        if (!query_open(&q))
+                return;
+        q.from.at = history_view_back(q.view, count);
+        query_begin_page(&q);
+        for (unsigned i = 0; pid > 0 && i < ANCESTORS_MAX; i++) {
+                const struct proc_status process = proc_peek(pid);
+                query_begin_item(&q, HISTORY_JOB, "/", 1);
+                enc_u32(&q.page, (uint32_t)proc_job_of(&process).group);
+                pid = process.parent;
+        }
+        query_send_page(&q, 0);
 }
 
 void history_answer_content(const struct history_sources *s, struct ctl_call *c) {

@@ -35,11 +35,17 @@ static const struct query_kind {
         size_t words;
         void (*answer)(const struct history_sources *s, struct ctl_call *c);
 } kinds[] = {
-        {"list", 4, history_answer_list},   {"compare", 5, history_answer_compare},
-        {"state", 3, history_answer_state}, {"arrivals", 4, history_answer_arrivals},
-        {"known", 2, history_answer_known}, {"content", 6, history_answer_content},
-        {"hold", 2, answer_hold},           {"release", 2, answer_hold},
-        {"size", 1, answer_size},           {"unfinished", 4, history_answer_unfinished},
+        {"list", 4, history_answer_list},
+        {"compare", 5, history_answer_compare},
+        {"state", 3, history_answer_state},
+        {"arrivals", 4, history_answer_arrivals},
+        {"known", 2, history_answer_known},
+        {"content", 6, history_answer_content},
+        {"hold", 2, answer_hold},
+        {"release", 2, answer_hold},
+        {"size", 1, answer_size},
+        {"unfinished", 4, history_answer_unfinished},
+        {"recent", 3, history_answer_recent},
 };
 
 static const struct query_kind *kind_of(const struct ctl_call *c) {

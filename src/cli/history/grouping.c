@@ -6,18 +6,18 @@
 
 #include <sys/stat.h>
 
-/* The pauses that end a change. The short one is for a process that has only written files in
- * place, which is all that a shell does itself, and for processes that the daemon cannot see. The
- * long one outlasts the loss of a node. */
+/* Ends the change of a process that has only written files in place, which is all that a shell does
+ * itself, and of processes that the daemon cannot see. */
 #define SHORT_PAUSE_NS INT64_C(1000000000)
-#define LONG_PAUSE_NS  (30 * SHORT_PAUSE_NS)
+/* More than a loop or a playbook usually takes from one program to the next. */
+#define STEP_PAUSE_NS (4 * SHORT_PAUSE_NS)
 
 #define OF_NAME (VERSION_CREATED | VERSION_DELETED | VERSION_REPLACED)
 
 /* A piece saves files, or else renames some, or does neither. */
 enum role { WRITER, RENAMER, HELPER };
 
-/* Consecutive rows of one process. */
+/* Consecutive rows of one process, or after join_jobs of one job. */
 struct piece {
         GPtrArray *rows;
         GHashTable *first, *last; /* path -> its row */
@@ -27,6 +27,7 @@ struct piece {
         struct position floor;    /* where the process's previous piece ended; zeros: it has none */
         struct user_change *change; /* NULL if it left nothing different */
         enum role role;
+        unsigned more_processes;
 };
 
 struct grouper {
@@ -95,7 +96,38 @@ static guint process_hash(gconstpointer row) {
 }
 
 static gboolean same_process(gconstpointer a, gconstpointer b) {
-        return same_program(a, b) && pid_of(a) == pid_of(b);
+        return same_program(a, b) && history_same_process(&((const struct row *)a)->version,
+                                                          &((const struct row *)b)->version);
+}
+
+static const struct author_facts *facts_of(const struct row *row) {
+        return &row->version.caller.facts;
+}
+
+static bool has_command(const struct row *row) {
+        return facts_of(row)->job != 0 && !facts_of(row)->at_prompt && !row->by_caller;
+}
+
+/* Without a login, an account on another node may be used by somebody else. */
+static bool same_person(const struct row *a, const struct row *b) {
+        const struct login x = facts_of(a)->login, y = facts_of(b)->login;
+
+        if (x.known || y.known)
+                return x.known == y.known && x.uid == y.uid;
+        return a->version.node == b->version.node && a->version.caller.uid == b->version.caller.uid;
+}
+
+static bool same_job(const struct row *a, const struct row *b) {
+        return a->version.node == b->version.node && facts_of(a)->job == facts_of(b)->job;
+}
+
+static guint job_hash(gconstpointer row) {
+        return (guint)facts_of(row)->job;
+}
+
+/* A file server works for several people in one job. */
+static gboolean same_command(gconstpointer a, gconstpointer b) {
+        return same_job(a, b) && same_person(a, b);
 }
 
 /* The part of the path that the user has not named, with its first slash. */
@@ -332,13 +364,92 @@ static void split_if_void(struct grouper *g, struct piece *p) {
         }
 }
 
-/* --- processes of one command */
+/* --- pieces of one job */
+
+static gint by_row(gconstpointer a, gconstpointer b) {
+        return position_cmp((*(struct row *const *)a)->version.at.pos,
+                            (*(struct row *const *)b)->version.at.pos);
+}
+
+static gint by_first_row(gconstpointer a, gconstpointer b) {
+        return by_row((*(struct piece *const *)a)->rows->pdata,
+                      (*(struct piece *const *)b)->rows->pdata);
+}
+
+/* `saves`: path -> the row of the command that last gave it a content. */
+static int64_t pause_allowed(GHashTable *saves, const struct piece *next) {
+        for (guint i = 0; i < next->rows->len; i++) {
+                const struct row *row = next->rows->pdata[i];
+                const struct row *save = g_hash_table_lookup(saves, row->path);
+                if (save && same_program(save, row))
+                        return same_process(save, row) ? SHORT_PAUSE_NS : STEP_PAUSE_NS;
+        }
+        return LONG_PAUSE_NS;
+}
+
+/* Joins the job's pieces from `begin` to its next pause, and returns the index after them. If they
+ * add up to nothing they stay apart, so that what the job wrote and deleted can be brought back. */
+static guint join_command(struct grouper *g, const GPtrArray *job, guint begin) {
+        g_autoptr(GHashTable) saves = g_hash_table_new(g_str_hash, g_str_equal);
+        g_autoptr(GHashTable) pids = g_hash_table_new(g_int_hash, g_int_equal);
+        g_autoptr(GPtrArray) rows = g_ptr_array_new();
+        const struct row *last = NULL;
+        guint end = begin;
+
+        for (; end < job->len; end++) {
+                const struct piece *p = job->pdata[end];
+                if (last && ns_between(last, first_of(p)) > pause_allowed(saves, p))
+                        break;
+                last = is_later(last_of(p), last) ? last_of(p) : last;
+                for (guint i = 0; i < p->rows->len; i++) {
+                        struct row *row = p->rows->pdata[i];
+                        g_ptr_array_add(rows, row);
+                        g_hash_table_add(pids, &row->version.caller.pid);
+                        if (g_hash_table_contains(p->saved, row->path))
+                                g_hash_table_insert(saves, (char *)row->path, row);
+                }
+        }
+        if (end == begin + 1)
+                return end;
+        struct piece *whole = piece_new(g, ((struct piece *)job->pdata[begin])->floor);
+        whole->more_processes = g_hash_table_size(pids) - 1;
+        g_ptr_array_sort(rows, by_row);
+        for (guint i = 0; i < rows->len; i++)
+                piece_add(g, whole, rows->pdata[i]);
+        for (guint i = has_result(g, whole) ? begin : end; i < end; i++)
+                g_ptr_array_set_size(((struct piece *)job->pdata[i])->rows, 0);
+        return end;
+}
+
+static void join_jobs(struct grouper *g) {
+        g_autoptr(GHashTable) jobs = g_hash_table_new_full(job_hash, same_command, NULL,
+                                                           (GDestroyNotify)g_ptr_array_unref);
+        GHashTableIter all;
+
+        for (guint i = 0; i < g->pieces->len; i++) {
+                struct piece *p = g->pieces->pdata[i];
+                if (p->rows->len == 0 || !has_command(first_of(p)))
+                        continue;
+                if (!g_hash_table_contains(jobs, first_of(p)))
+                        g_hash_table_insert(jobs, p->rows->pdata[0], g_ptr_array_new());
+                g_ptr_array_add(g_hash_table_lookup(jobs, first_of(p)), p);
+        }
+        g_hash_table_iter_init(&all, jobs);
+        for (void *job; g_hash_table_iter_next(&all, NULL, &job);) {
+                g_ptr_array_sort(job, by_first_row);
+                for (guint i = 0; i < ((GPtrArray *)job)->len;)
+                        i = join_command(g, job, i);
+        }
+}
+
+/* --- processes of one command, where the job does not tell */
 
 /* Our own commands run in one process. */
 static bool stands_alone(const struct piece *p) {
         const struct history_version *v = &first_of(p)->version;
 
-        return v->what & VERSION_CAUGHT_UP || v->caller.pid == 0 || row_is_by_us(first_of(p));
+        return v->what & VERSION_CAUGHT_UP || v->caller.pid == 0 || row_is_by_us(first_of(p)) ||
+               has_command(first_of(p));
 }
 
 static enum role role_of(const struct grouper *g, const struct piece *p) {
@@ -461,7 +572,7 @@ static void assign(const struct grouper *g, struct grouping *ret, struct piece *
                 g_ptr_array_add(ret->changes, c);
         }
         p->change = c;
-        c->processes++;
+        c->processes += 1 + p->more_processes;
         if (!c->first || is_later(c->first, first_of(p)))
                 c->first = first_of(p);
         c->continues = c->continues || p->floor.seq != 0;
@@ -475,6 +586,8 @@ static void assign(const struct grouper *g, struct grouping *ret, struct piece *
                         c->before = before;
                 if (!is_result(p, row))
                         continue;
+                if (has_command(row) && has_created(p, row->path) && !(row->version.what & OF_NAME))
+                        row->version.what = VERSION_CREATED; /* also if a chmod came last */
                 if (is_later(row, g_hash_table_lookup(c->paths, row->path)))
                         g_hash_table_insert(c->paths, (char *)row->path, row);
                 if (is_later(row, c->last))
@@ -499,7 +612,7 @@ static void make_changes(const struct grouper *g, struct grouping *ret) {
                         GPtrArray *same = g_hash_table_lookup(writers, first_of(p));
                         const struct piece *w = role == WRITER ? NULL : find_writer(same, p);
                         assign(g, ret, p, w ? w->change : NULL);
-                        if (!w && role != HELPER)
+                        if (!w && role != HELPER && !has_command(first_of(p)))
                                 g_ptr_array_add(same, p);
                 }
 }
@@ -523,6 +636,7 @@ struct grouping grouping_make(const GPtrArray *rows, const char *top) {
                 take_row(&g, rows->pdata[i]);
         for (guint i = 0, n = pieces->len; i < n; i++)
                 split_if_void(&g, pieces->pdata[i]);
+        join_jobs(&g);
         make_changes(&g, &ret);
         g_ptr_array_sort(ret.changes, by_last_row);
         return ret;
@@ -536,8 +650,10 @@ void grouping_done(struct grouping *g) {
 bool change_may_be_part(const struct grouping *g, const struct user_change *c) {
         if (c->continues && g_hash_table_size(c->paths) > 1)
                 return true;
-        for (guint i = 0; i < g->changes->len; i++) {
+        for (guint i = 0; g->changes->pdata[i] != c; i++) {
                 const struct user_change *other = g->changes->pdata[i];
+                if (has_command(c->first) && same_job(other->last, c->first))
+                        return true;
                 const bool adjoins = same_program(other->last, c->first) &&
                                      !row_is_by_us(c->first) &&
                                      ns_between(other->last, c->first) <= LONG_PAUSE_NS;
@@ -550,6 +666,43 @@ bool change_may_be_part(const struct grouping *g, const struct user_change *c) {
                                 return true;
         }
         return false;
+}
+
+GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c) {
+        GPtrArray *found = g_ptr_array_new();
+        const struct row *first = c->first;
+        guint i = 0;
+
+        g_ptr_array_add(found, c);
+        if (facts_of(first)->job != 0)
+                (void)g_ptr_array_find(g->changes, c, &i); /* it is there */
+        while (i-- > 0) {
+                struct user_change *other = g->changes->pdata[i];
+                if (ns_between(other->last, first) > STEP_PAUSE_NS)
+                        break;
+                const bool in_background = is_later(other->last, first) &&
+                                           ns_between(other->first, first) > STEP_PAUSE_NS;
+                if (in_background || facts_of(other->last)->job == 0 ||
+                    !(same_person(other->last, c->first) || same_job(other->last, c->first)))
+                        continue;
+                g_ptr_array_add(found, other);
+                first = is_later(first, other->first) ? other->first : first;
+        }
+        return found;
+}
+
+void change_absorb(struct user_change *c, struct user_change *earlier) {
+        GHashTableIter all;
+
+        earlier->absorbed_by = c;
+        c->processes += earlier->processes;
+        if (position_cmp(earlier->before, c->before) < 0)
+                c->before = earlier->before;
+        g_hash_table_iter_init(&all, earlier->paths);
+        for (void *path, *row; g_hash_table_iter_next(&all, &path, &row);)
+                if (!g_hash_table_contains(c->paths, path) ||
+                    ((struct row *)row)->version.what & OF_NAME)
+                        g_hash_table_insert(c->paths, path, row);
 }
 
 bool change_concerns(const struct user_change *c, const char *path) {

@@ -1,7 +1,10 @@
 /* grouping.h: which rows of the history make one change, as a person means it.
  *
- * A row has its process and its time, but nothing records where a command ends. These rules stand
- * in for that. Whoever acts on the result has to show it, and ask.
+ * A change is what one job (base/job.h) of one person does on one node, until it pauses. The pause
+ * is shorter if a program then saves the same file again, as an editor or a heartbeat does.
+ *
+ * The job does not delimit a command if it is unknown, if it is an interactive shell's own, or if
+ * this command was called from it. These rules then stand in for it:
  *
  * - The rows of one process are one change, until it pauses, or saves or deletes a file that it has
  *   already saved. Removing its own temporary file, placeholder or backup does not count as that.
@@ -15,11 +18,15 @@
 
 #include "listing.h"
 
+/* No change has a longer pause. It outlasts the loss of a node. */
+#define LONG_PAUSE_NS INT64_C(30000000000)
+
 struct user_change {
         GHashTable *paths;       /* that it left different: path -> its last struct row */
         const struct row *last;  /* of those; NULL in a range (range.h) */
         const struct row *first; /* of all its rows */
         struct position before;  /* its first step */
+        const struct user_change *absorbed_by;
         unsigned processes;
         bool continues; /* its process had made an earlier change */
 };
@@ -33,9 +40,15 @@ struct grouping {
  * path that the user asks about. */
 struct grouping grouping_make(const GPtrArray *rows, const char *top);
 void grouping_done(struct grouping *g);
-/* Whether the rules may have cut a command in two: the process has made another change, or its
- * program has just before. Repeated saves of one file do not count. */
+/* Whether the rules may have cut a command in two: the job or process has made another change, or
+ * its program has just before. Outside a job, repeated saves of one file do not count. */
 bool change_may_be_part(const struct grouping *g, const struct user_change *c);
+
+/* The changes that the same person made just before, each within seconds of the next: perhaps one
+ * loop or one playbook. Newest first, beginning with `c`. Unref the array. */
+GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c);
+/* Makes `c` stand for an earlier change too. */
+void change_absorb(struct user_change *c, struct user_change *earlier);
 
 bool row_changes_nothing(const struct row *row);
 bool row_is_by_us(const struct row *row); /* by a command of coterie */

@@ -176,6 +176,41 @@ static json_t *version_json(const struct row *row) {
         return o;
 }
 
+static gint by_path(gconstpointer a, gconstpointer b) {
+        return strcmp(((const struct row *)a)->path, ((const struct row *)b)->path);
+}
+
+GList *list_change_rows(const struct user_change *c) {
+        return g_list_sort(g_hash_table_get_values(c->paths), by_path);
+}
+
+json_t *list_change_json(const struct user_change *c) {
+        static const char *const of_path[] = {"path",    "path_hex", "change",
+                                              "changed", "other",    "other_hex"};
+        g_autoptr(GList) rows = list_change_rows(c);
+        json_t *o = version_json(c->last), *paths = json_array();
+
+        for (size_t i = 0; i < ARRAY_LEN(of_path); i++)
+                (void)json_object_del(o, of_path[i]); /* some are optional */
+        for (const GList *l = rows; l; l = l->next)
+                (void)json_array_append_new(paths, version_json(l->data));
+        set(o, "before", position_json(c->before));
+        set(o, "paths", paths);
+        return o;
+}
+
+json_t *list_range_json(const struct session *s, struct position from) {
+        json_auto_t *now =
+                cli_ask_quietly(s->cli, s->cli->timeout_ms, 1, (const char *const[]){"status"});
+        const struct position to = {cli_number(now, "epoch"), cli_number(now, "sequence")};
+
+        if (!now)
+                return NULL;
+        json_t *o = json_pack("{s:o, s:o}", "from", position_json(from), "to", position_json(to));
+        set_bytes(o, "path", s->path, strlen(s->path));
+        return o;
+}
+
 static void dump(json_t *value) {
         (void)json_dumpf(value, stdout, JSON_ENCODE_ANY); /* main checks the stream */
         json_decref(value);
@@ -410,7 +445,8 @@ const struct cli_command command_history = COMMAND(
         .help = "Lists the versions that this node keeps of PATH and everything below it, or "
                 "of the whole tree, oldest first. PATH need not exist any more. WHEN is a "
                 "position (3.1042), a time (2026-11-30 18:05, today 09:00), or a duration (10m ago). Only "
-                "root and the daemon's user can read the history.",
+                "root and the daemon's user can read the history. For a list of whole commands, "
+                "newest first, use coterie changes.",
         .examples = "coterie history /etc/cluster.d/app --since '2h ago'\n"
                     "coterie history forget /etc/cluster.d/app/password",
         .options = OPTIONS(OPTION_SINCE("list only changes"),

@@ -1,8 +1,13 @@
-/* list.h: hints from the list of versions, on standard error. They print nothing if the history
- * cannot be read. */
+/* list.h: parts of `coterie history` for other commands. The hints go to standard error, and print
+ * nothing if the history cannot be read. */
 #pragma once
 
-#include "session.h"
+#include "grouping.h"
+
+json_t *list_change_json(const struct user_change *c); /* with the keys of `history --json` */
+/* The session's path, from that position to the present; NULL if the daemon does not answer. */
+json_t *list_range_json(const struct session *s, struct position from);
+GList *list_change_rows(const struct user_change *c); /* one per path, sorted; g_list_free it */
 
 /* Names the target of the session's path, if that is a symlink and the target has changed after
  * `since` (a WHEN, or ""). With `entries`, does so for the symlinks in a directory too. False: it

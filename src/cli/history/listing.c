@@ -57,7 +57,7 @@ int listing_add_results(struct listing *l) {
         g_autoptr(GTree) states = NULL;
         char begin[POSITION_TEXT], end[POSITION_TEXT];
 
-        position_text(s->span.begin.pos, begin);
+        position_text(s->from.pos.seq != 0 ? s->from.pos : s->span.begin.pos, begin);
         position_text(s->span.end.pos, end);
         s->aside = true;
         int exit = session_compare(s, begin, end, &states);

@@ -10,6 +10,7 @@ struct row {
         struct history_version version; /* of what is pruned or damaged: only `at` */
         struct timestamp written;       /* by its node's clock, if that was skewed; else zeros */
         struct path_state after;        /* only with listing_add_results; without xattrs */
+        bool by_caller;                 /* by a job that this command was called from */
         bool temporary;
         bool only_content; /* is damaged */
 };
@@ -25,7 +26,7 @@ struct listing listing_of(struct session *s);
 void listing_done(struct listing *l);
 /* Adds the versions after `since` (a WHEN, or ""), oldest first. Returns an exit status. */
 int listing_fetch(struct listing *l, const char *since);
-/* After listing_fetch of all versions: sets their `after`. */
+/* After listing_fetch since a position, or of all versions: sets their `after`. */
 int listing_add_results(struct listing *l);
 
 struct position version_before(const struct history_version *v); /* the first step of its save */

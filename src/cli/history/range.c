@@ -83,6 +83,25 @@ int range_read(struct session *s, const char *from, const char *to, GHashTable *
         return 0;
 }
 
+int range_changed_since(struct session *s, const struct user_change *change, struct position at,
+                        char **ret_path) {
+        g_autoptr(GTree) later = NULL;
+        const char *path = NULL;
+        char from[POSITION_TEXT];
+
+        position_text(at, from);
+        const int exit = session_compare(s, from, "", &later);
+        if (exit != 0)
+                return exit;
+        for (GTreeNode *n = g_tree_node_first(later); n && !path; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (change_concerns(change, c->path) && !look_alike(&c->from, &c->to))
+                        path = c->path;
+        }
+        *ret_path = g_strdup(path);
+        return 0;
+}
+
 char *range_undo_line(const struct session *s, struct position from, struct position to,
                       bool (*is_meant)(const void *ctx, const char *path), const void *ctx,
                       bool *ret_wider) {

@@ -12,6 +12,10 @@
  * status, after printing one line if it is not 0. */
 int range_read(struct session *s, const char *from, const char *to, GHashTable **ret_paths);
 
+/* A path of the change that is no longer as it was at that position, or NULL; g_free it. */
+int range_changed_since(struct session *s, const struct user_change *change, struct position at,
+                        char **ret_path);
+
 /* The command that undoes a range; g_free it. A `to` of zeros is the present. *ret_wider: it also
  * changes paths for which `is_meant` is false, or the history could not be read to rule that out.
  */

@@ -4,10 +4,14 @@
 #include "unfinished.h"
 
 #include "common/nodes.h"
+#include "rollout/paths.h"
+#include "store/timeline.h"
 
 #include <sys/stat.h>
 
 #define CHANGES_SHOWN 5u
+#define FIRST_READ    1024u /* versions */
+#define READ_GROWTH   8u
 
 static void forget_changes(struct recent *r) {
         g_clear_pointer(&r->changes, g_ptr_array_unref);
@@ -50,6 +54,8 @@ static bool is_within_any(const char *path, GHashTable *tops) {
 
 /* `others`: the paths outside the user's whose rows count too. */
 static void group(struct recent *r, GHashTable *others, unsigned n) {
+        g_autoptr(GHashTable) wanted = g_hash_table_new(NULL, NULL);
+
         forget_changes(r);
         r->rows = g_ptr_array_new();
         r->changes = g_ptr_array_new();
@@ -60,15 +66,28 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
                         g_ptr_array_add(r->rows, row);
         }
         r->grouping = grouping_make(r->rows, r->path);
+        for (guint i = 0; i < r->rows->len; i++)
+                if (!r->wants || r->wants(r->rows->pdata[i], r->ctx))
+                        g_hash_table_add(
+                                wanted, g_hash_table_lookup(r->grouping.owners, r->rows->pdata[i]));
         for (guint i = r->grouping.changes->len; r->changes->len < n && i-- > 0;) {
                 struct user_change *c = r->grouping.changes->pdata[i];
-                if (g_hash_table_find(c->paths, is_within, r->path))
+                if (g_hash_table_contains(wanted, c) &&
+                    g_hash_table_find(c->paths, is_within, r->path))
                         g_ptr_array_add(r->changes, c);
         }
 }
 
-static bool is_listed(const struct recent *r, const struct row *row) {
-        return g_ptr_array_find(r->changes, g_hash_table_lookup(r->grouping.owners, row), NULL);
+/* The set of changes that must be read whole. */
+static GHashTable *needed_changes(const struct recent *r) {
+        GHashTable *needed = g_hash_table_new(NULL, NULL);
+        g_autoptr(GPtrArray) all = r->with_adjoining && r->changes->len > 0
+                                           ? change_adjoining(&r->grouping, r->changes->pdata[0])
+                                           : g_ptr_array_ref(r->changes);
+
+        for (guint i = 0; i < all->len; i++)
+                g_hash_table_add(needed, all->pdata[i]);
+        return needed;
 }
 
 /* A revert undoes a rename over a file by linking, and by then replacing the other name. If the row
@@ -87,13 +106,15 @@ static uint64_t *linked_inode(struct row *row) {
 static bool add_other_names(struct recent *r, GHashTable *others) {
         struct session *s = r->listing.session;
         const size_t known = g_hash_table_size(others), length = strlen(s->path);
+        g_autoptr(GHashTable) needed = needed_changes(r);
         g_autoptr(GHashTable) renames = g_hash_table_new(g_int64_hash, g_int64_equal);
         g_autoptr(GHashTable) links = g_hash_table_new(g_int64_hash, g_int64_equal);
 
         for (guint i = 0; i < r->rows->len; i++) {
                 struct row *row = r->rows->pdata[i];
                 g_autofree char *other = row_other_path(row);
-                if (!is_listed(r, row) && i + 1 < r->rows->len) /* the last may hide a change */
+                if (!g_hash_table_contains(needed, g_hash_table_lookup(r->grouping.owners, row)) &&
+                    i + 1 < r->rows->len) /* the last may hide a change */
                         continue;
                 if (!other && linked_inode(row)) {
                         widen(s, "/");
@@ -116,23 +137,106 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
         return g_hash_table_size(others) > known || strlen(s->path) < length;
 }
 
-int recent_read(struct recent *r, unsigned n) {
+/* The part of the history that is read. */
+struct window {
+        struct history_mark since; /* zeros: all of it */
+        GHashTable *jobs;          /* that this command was called from */
+        uint64_t node;             /* on which they run */
+};
+
+static void take_job(void *jobs, enum history_item kind, const char *path, struct dec *d) {
+        const uint32_t job = dec_u32(d);
+
+        (void)path;
+        if (kind != HISTORY_JOB)
+                dec_fail(d);
+        g_hash_table_add(jobs, g_memdup2(&job, sizeof(job)));
+}
+
+static int open_window(struct session *s, uint64_t versions, struct window *w) {
+        g_autofree char *count = g_strdup_printf("%ju", (uintmax_t)versions);
+        const char *const words[] = {"recent", s->path, count};
+
+        w->since = (struct history_mark){0};
+        s->quiet = true;
+        int exit = session_ask(s, words, 3, true, take_job, w->jobs);
+        s->quiet = false;
+        if (exit == CTL_USAGE) /* an older daemon */
+                return 0;
+        if (exit != 0) /* aloud */
+                exit = session_ask(s, words, 3, true, take_job, w->jobs);
+        /* A catch-up can take the sequence back, and such a position would count as future. */
+        if (position_cmp(s->from.pos, s->span.begin.pos) > 0 &&
+            s->from.pos.seq <= s->span.end.pos.seq)
+                w->since = s->from;
+        return exit;
+}
+
+static int fetch(struct recent *r, const struct window *w) {
         struct session *s = r->listing.session;
+        char since[POSITION_TEXT] = "";
+
+        if (w->since.pos.seq != 0)
+                position_text(w->since.pos, since);
+        listing_done(&r->listing);
+        r->listing = listing_of(s);
+        int exit = listing_fetch(&r->listing, since) ?: listing_add_results(&r->listing);
+        for (guint i = 0; i < r->listing.versions->len; i++) {
+                struct row *row = &g_array_index(r->listing.versions, struct row, i);
+                row->by_caller = row->version.node == w->node &&
+                                 g_hash_table_contains(w->jobs, &row->version.caller.facts.job);
+        }
+        return exit;
+}
+
+/* A save, and the life of a swap file, can have longer pauses than a change. */
+static bool has_read_enough(const struct recent *r, const struct window *w, unsigned n) {
+        if (w->since.pos.seq == 0 || r->changes->len < n)
+                return w->since.pos.seq == 0;
+        g_autoptr(GHashTable) needed = needed_changes(r);
+        g_autoptr(GHashTable) cut = unfinished_at(r->listing.session, w->since.pos);
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
+                if (g_hash_table_contains(needed, g_hash_table_lookup(r->grouping.owners, row)) &&
+                    (timeline_ns(row->version.at.time) - timeline_ns(w->since.time) <=
+                             LONG_PAUSE_NS ||
+                     g_hash_table_contains(cut, row->path) ||
+                     paths_is_swap(strrchr(row->path, '/') + 1)))
+                        return false;
+        }
+        return true;
+}
+
+static int read_window(struct recent *r, const struct window *w, unsigned n) {
+        const struct session *s = r->listing.session;
         g_autoptr(GHashTable) others = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         size_t listed = 0; /* the length of the path that the listing is of */
         int exit = 0;
 
-        r->path = g_strdup(s->path);
         do {
                 if (strlen(s->path) != listed) {
                         listed = strlen(s->path);
-                        listing_done(&r->listing);
-                        r->listing = listing_of(s);
-                        exit = listing_fetch(&r->listing, "") ?: listing_add_results(&r->listing);
+                        exit = fetch(r, w);
                 }
                 if (exit == 0)
                         group(r, others, n);
         } while (exit == 0 && add_other_names(r, others));
+        return exit;
+}
+
+int recent_read(struct recent *r, unsigned n) {
+        struct session *s = r->listing.session;
+        g_autoptr(GHashTable) jobs = g_hash_table_new_full(g_int_hash, g_int_equal, g_free, NULL);
+        json_auto_t *status = NULL;
+        int exit = cli_ask_json(s->cli, 1, (const char *const[]){"status"}, &status);
+        struct window w = {.jobs = jobs, .node = cli_number(status, "node")};
+
+        r->path = g_strdup(s->path);
+        for (uint64_t versions = MAX_OF(n, FIRST_READ); exit == 0; versions *= READ_GROWTH) {
+                exit = open_window(s, versions, &w) ?: read_window(r, &w, n);
+                if (exit == 0 && has_read_enough(r, &w, n))
+                        break;
+        }
         memcpy(s->path, r->path, strlen(r->path) + 1); /* it has only been shortened */
         s->lost = (struct history_mark){0}; /* a comparison says again if that concerns it */
         return exit;
@@ -151,7 +255,7 @@ struct position recent_previous(const struct recent *r, const struct user_change
 
 /* The row that says most about a change: that of the highest path, and of those the last. */
 static const struct row *main_row(const struct recent *r, const struct user_change *c) {
-        const struct row *best = NULL;
+        const struct row *best = c->last;
         unsigned best_depth = UINT_MAX;
 
         for (guint i = 0; i < r->rows->len; i++) {

@@ -1,13 +1,20 @@
-/* recent.h: the last changes of a path (grouping.h), for `coterie undo` and for the list that
- * `coterie revert` prints without --to. */
+/* recent.h: the last changes of a path (grouping.h), for `changes`, `diff`, `undo` and the list
+ * that `revert` prints without --to.
+ *
+ * It reads the newest versions, and then eight times as many, until the wanted changes begin more
+ * than a pause after the oldest of them. A daemon before 0.6.0 can only list all versions. */
 #pragma once
 
 #include "grouping.h"
 
 struct recent {
         struct listing listing; /* set it with listing_of; the rest begins as zeros */
-        char *path;             /* that the user has named */
-        GPtrArray *rows;        /* of that path, and of the other names in those changes' renames */
+        /* Optional: only a change with such a row is wanted. */
+        bool (*wants)(const struct row *row, const void *ctx);
+        const void *ctx;
+        bool with_adjoining; /* read the changes that adjoin the wanted ones too */
+        char *path;          /* that the user has named */
+        GPtrArray *rows;     /* of that path, and of the other names in those changes' renames */
         struct grouping grouping;
         GPtrArray *changes; /* the last ones that concern the path, newest first */
 };

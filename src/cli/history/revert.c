@@ -455,8 +455,11 @@ static void print_notes(const struct revert *r) {
 static void print_result(const struct revert *r) {
         const size_t count = plan_count(r->plan);
 
+        if (r->request->report && count > 0 && !r->request->dry_run)
+                (void)json_object_set_new(r->request->report, "redo",
+                                          list_range_json(r->session, r->before));
         if (!r->request->listed)
-                plan_print(r->plan);
+                plan_print_with(r->plan, r->request->report);
         if (r->cli->json || r->request->dry_run)
                 return;
         if (count == 0) {

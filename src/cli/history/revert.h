@@ -11,6 +11,7 @@ struct revert_request {
         /* For an undo. It leaves alone what that change does not concern, and fails if the rest has
          * changed since `seen`. */
         const struct user_change *only;
+        json_t *report; /* further keys for --json; the revert adds "redo" */
         struct position seen;
         struct position from, to; /* the range (range.h) that holds the change */
 };

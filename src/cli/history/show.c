@@ -1,6 +1,8 @@
 /* show.c: `coterie show` and `coterie diff`. */
+#include "show.h"
 #include "commands.h"
 #include "list.h"
+#include "recent.h"
 #include "renamed.h"
 
 #include "base/text.h"
@@ -10,7 +12,9 @@
 
 #include <sys/stat.h>
 
-#define EMPTY_BLOB "e69de29" /* git's name for it, by which patch(1) knows an empty file */
+#define BRIEF_PATHS 20
+#define BRIEF_BYTES (256 * KIB)
+#define EMPTY_BLOB  "e69de29" /* git's name for it, by which patch(1) knows an empty file */
 
 static int refuse_away(const struct session *s, struct history_mark m) {
         const struct history_gap *gap = session_away_at(s, m);
@@ -211,30 +215,96 @@ static gboolean visit(gpointer path, gpointer change, gpointer ctx) {
         return d->exit != 0 || pager_was_quit();
 }
 
+static void print_all(struct differ *d, GTree *changes) {
+        g_autoptr(GPtrArray) empty = g_ptr_array_new();
+        CLEANUP(renamed_freep)
+        struct renamed *renamed =
+                cli_terminal_width() > 0 ? renamed_find(d->session, changes) : NULL;
+
+        d->renamed = renamed;
+        d->empty = empty;
+        g_tree_foreach(changes, visit, d);
+        g_ptr_array_foreach(empty, print_empty_file, NULL);
+}
+
+/* Without what others have changed beside it meanwhile. */
+static int compare_change(struct session *s, const struct user_change *c, struct position end,
+                          GTree **ret) {
+        g_autoptr(GPtrArray) others = g_ptr_array_new();
+        char from[POSITION_TEXT], to[POSITION_TEXT];
+
+        position_text(c->before, from);
+        position_text(end, to);
+        const int exit = session_compare(s, from, to, ret);
+        for (GTreeNode *n = exit == 0 ? g_tree_node_first(*ret) : NULL; n; n = g_tree_node_next(n))
+                if (!change_concerns(c, g_tree_node_key(n)))
+                        g_ptr_array_add(others, g_tree_node_key(n));
+        for (guint i = 0; i < others->len; i++)
+                g_tree_remove(*ret, others->pdata[i]);
+        return exit;
+}
+
+static bool is_brief(GTree *changes) {
+        uint64_t bytes = 0;
+
+        for (GTreeNode *n = g_tree_node_first(changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                bytes += c->from.state.size + c->to.state.size;
+        }
+        return g_tree_nnodes(changes) <= BRIEF_PATHS && bytes <= BRIEF_BYTES;
+}
+
+int show_change(struct session *s, const struct user_change *c, struct position to, bool brief) {
+        const guint pages = s->pages->len;
+        g_autoptr(GTree) changes = NULL;
+        struct differ d = {.session = s, .exit = compare_change(s, c, to, &changes)};
+
+        if (d.exit == 0 && brief && !is_brief(changes))
+                (void)puts("The difference is too large to show here; see coterie changes -p.");
+        else if (d.exit == 0)
+                print_all(&d, changes);
+        g_ptr_array_set_size(s->pages, (gint)pages);
+        return d.exit ?: d.incomplete ? CTL_FAILED : 0;
+}
+
+/* Where the versions make no change or are incomplete, the daemon takes the last operation. */
+static int compare_last(struct session *s, GTree **ret) {
+        CLEANUP(recent_done) struct recent r = {.listing = listing_of(s)};
+        const int exit = recent_read(&r, 1);
+
+        if (exit != 0)
+                return exit;
+        const struct user_change *c = r.changes->len > 0 ? r.changes->pdata[0] : NULL;
+        for (guint i = 0; c && i < r.listing.damaged->len; i++)
+                if (position_cmp(g_array_index(r.listing.damaged, struct row, i).version.at.pos,
+                                 c->last->version.at.pos) > 0)
+                        c = NULL;
+        if (!c || c->last->version.what & VERSION_CAUGHT_UP)
+                return session_compare(s, "", "", ret);
+        return compare_change(s, c, c->last->version.at.pos, ret);
+}
+
 static int print_diff(struct cli *cli) {
         SESSION(s, cli);
         g_autoptr(GTree) changes = NULL;
         char from[WHEN_TEXT] = "", to[WHEN_TEXT] = "", mark[MARK_TEXT];
-        g_autoptr(GPtrArray) empty = g_ptr_array_new();
-        struct differ d = {.session = &s, .empty = empty};
+        struct differ d = {.session = &s};
 
         int exit = session_when(cli, "--from", from) ?: session_when(cli, "--to", to);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0]);
-        if (exit != 0 || (exit = session_compare(&s, from, to, &changes)) != 0 ||
-            (from[0] && (exit = refuse_away(&s, s.from)) != 0) ||
+        if (exit == 0)
+                exit = from[0] || to[0] ? session_compare(&s, from, to, &changes)
+                                        : compare_last(&s, &changes);
+        if (exit != 0 || (from[0] && (exit = refuse_away(&s, s.from)) != 0) ||
             (exit = refuse_away(&s, s.to)) != 0)
                 return exit;
         const struct history_gap *gap = session_away_at(&s, s.from);
         g_autofree char *away = gap ? session_away_text(gap) : NULL;
         if (away)
                 (void)cli_fail(cli, 0, "%s; the changes in between are shown combined", away);
-        CLEANUP(renamed_freep)
-        struct renamed *renamed = cli_terminal_width() > 0 ? renamed_find(&s, changes) : NULL;
-        d.renamed = renamed;
         pager_begin();
-        g_tree_foreach(changes, visit, &d);
-        g_ptr_array_foreach(empty, print_empty_file, NULL);
+        print_all(&d, changes);
         (void)list_check_links(&s, from[0] ? from : to, 0);
         list_changed_targets(&s, from, !d.differs);
         if (d.exit == 0 && !from[0] && session_may_be_directory(&s, changes) &&
@@ -269,7 +339,8 @@ const struct cli_command command_show = COMMAND(
 
 const struct cli_command command_diff = COMMAND(
         "diff", "PATH", cli_diff, "show how a file or directory changed",
-        .help = "Prints a unified diff, and changes of type, mode, owner and xattrs. WHEN is "
+        .help = "Prints a unified diff, and changes of type, mode, owner and xattrs. Without "
+                "options, it shows the change that coterie undo would take back. WHEN is "
                 "as for coterie history.",
         .examples = "coterie diff /etc/cluster.d/app/app.conf\n"
                     "coterie diff /etc/cluster.d/app --from '1d ago'",

@@ -1,13 +1,27 @@
-/* undo.c: `coterie undo`, a revert of only the paths of the last change, to just before it. */
+/* undo.c: `coterie undo`, a revert of only the paths of one change, to just before it. */
 #include "commands.h"
 #include "list.h"
 #include "range.h"
 #include "recent.h"
 #include "revert.h"
+#include "show.h"
 
 #include "txn/submit.h"
 
 #include <unistd.h>
+
+#define ADJOINING_SHOWN 10u
+
+/* The value of --change, or NULL for the last change. */
+static const char *chosen(const struct recent *r) {
+        return arg_text(&r->listing.session->cli->args, "--change");
+}
+
+/* For a chosen change, refuse_changed_since judges these. */
+static bool is_afterwards(const struct recent *r, const struct user_change *c,
+                          const struct row *row) {
+        return chosen(r) && position_cmp(row->version.at.pos, c->last->version.at.pos) > 0;
+}
 
 static int refuse_no_change(const struct recent *r) {
         const struct session *s = r->listing.session;
@@ -15,6 +29,11 @@ static int refuse_no_change(const struct recent *r) {
         char mark[MARK_TEXT];
 
         list_changed_targets(s, "", true);
+        if (chosen(r))
+                return cli_fail(s->cli, CTL_FAILED,
+                                "%s has no change at %s; nothing was changed; `coterie changes` "
+                                "with this path lists the positions",
+                                shown, chosen(r));
         return cli_fail(s->cli, CTL_FAILED,
                         "nothing to undo: this node's history, which begins at %s, has no change "
                         "to %s%s",
@@ -31,7 +50,8 @@ static int refuse_entangled(const struct recent *r, const struct user_change *c)
                 const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
                 if (position_cmp(row->version.at.pos, c->before) <= 0)
                         break;
-                if (!owner || owner == c || !change_concerns(c, row->path))
+                if (!owner || owner == c || owner->absorbed_by == c || is_afterwards(r, c, row) ||
+                    !change_concerns(c, row->path))
                         continue;
                 cleanup_free char *shown = session_shown(s, row->path);
                 g_autofree char *author = recent_author_text(r, row);
@@ -45,6 +65,27 @@ static int refuse_entangled(const struct recent *r, const struct user_change *c)
         return 0;
 }
 
+/* `undone`: a second position whose state the paths may have, or zeros. */
+static int refuse_changed_since(struct session *s, const struct user_change *c,
+                                struct position undone) {
+        g_autofree char *path = NULL;
+        int exit = range_changed_since(s, c, c->last->version.at.pos, &path);
+
+        if (path && undone.seq != 0) {
+                g_clear_pointer(&path, g_free);
+                exit = range_changed_since(s, c, undone, &path);
+        }
+        if (!path)
+                return exit;
+        cleanup_free char *shown = session_shown(s, path);
+        g_autofree char *line = session_revert_line(s, c->before);
+        return cli_fail(s->cli, CTL_FAILED,
+                        "this change cannot be undone alone, because %s has changed since; nothing "
+                        "was changed; undo the later changes first, or all that came after its "
+                        "beginning: %s",
+                        shown, line);
+}
+
 /* A version that is gone may be part of the change, or later than it. With its path among those of
  * the change, the revert finds it missing. */
 static void add_missing(const struct recent *r, struct user_change *c, GArray *missing) {
@@ -55,7 +96,7 @@ static void add_missing(const struct recent *r, struct user_change *c, GArray *m
         for (guint i = 0; i < missing->len; i++) {
                 struct row *row = &g_array_index(missing, struct row, i);
                 if (position_cmp(row->version.at.pos, c->before) > 0 && !row->only_content &&
-                    history_path_within(row->path, r->path) &&
+                    !is_afterwards(r, c, row) && history_path_within(row->path, r->path) &&
                     !g_hash_table_contains(listed, row->path) &&
                     !g_hash_table_contains(c->paths, row->path))
                         g_hash_table_insert(c->paths, (char *)row->path, row);
@@ -77,15 +118,57 @@ static bool follows_pruned(const struct recent *r, const struct user_change *c) 
         return false;
 }
 
-static void describe(const struct recent *r, const struct user_change *c) {
+static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, const char *path,
+                            FILE *out) {
+        const struct cli *cli = r->listing.session->cli;
+        const struct user_change *newest = adjoining->pdata[0],
+                                 *oldest = adjoining->pdata[adjoining->len - 1];
+        char first[POSITION_TEXT], last[POSITION_TEXT];
+
+        (void)fputs(
+                oldest->absorbed_by
+                        ? "Together with:\n"
+                        : "It may be the end of a larger change. These came just before, and are not undone:\n",
+                out);
+        for (guint i = 1; i < adjoining->len && i <= ADJOINING_SHOWN; i++) {
+                const struct user_change *c = adjoining->pdata[i];
+                g_autofree char *text = recent_change_text(r, c),
+                                *author = recent_author_text(r, c->last);
+                (void)fprintf(out, "  %s, by %s\n", text, author);
+        }
+        if (adjoining->len - 1 > ADJOINING_SHOWN)
+                (void)fprintf(out, "  and %u more\n", adjoining->len - 1 - ADJOINING_SHOWN);
+        if (oldest->absorbed_by)
+                return;
+        position_text(oldest->last->version.at.pos, first);
+        position_text(newest->last->version.at.pos, last);
+        g_autofree char *range = g_strconcat(first, "..", last, NULL);
+        g_autofree char *line =
+                cli_command_line(cli, "undo", path, "--change", range,
+                                 arg_given(&cli->args, "--no-follow") ? "--no-follow" : NULL, NULL);
+        (void)fprintf(out, "To undo all %u: %s%s\n", adjoining->len, line,
+                      arg_given(&cli->args, "--yes") ? " --yes" : "");
+}
+
+/* The last change may then be a background job's, and not the one that the user means. */
+static bool overlaps_another(const struct recent *r, const struct user_change *c) {
+        const GPtrArray *all = r->grouping.changes;
+        const struct user_change *previous = all->len > 1 ? all->pdata[all->len - 2] : c;
+
+        return previous != c && position_cmp(previous->last->version.at.pos, c->before) > 0;
+}
+
+static void describe(const struct recent *r, const struct user_change *c,
+                     const GPtrArray *adjoining) {
         const struct cli *cli = r->listing.session->cli;
         FILE *out = cli->json ? stderr : stdout;
         g_autofree char *text = recent_change_text(r, c), *author = recent_author_text(r, c->last);
         g_autofree char *whole = g_strconcat(r->listing.session->mountpoint, r->path, NULL);
-        g_autofree char *list = cli_command_line(cli, "revert", whole, NULL);
+        g_autofree char *list = cli_command_line(cli, "changes", whole, NULL);
         const struct row *newest = r->rows->pdata[r->rows->len - 1];
 
-        (void)fprintf(out, "Last change: %s\nMade by %s", text, author);
+        (void)fprintf(out, "%s: %s\nMade by %s", chosen(r) ? "Change" : "Last change", text,
+                      author);
         if (c->processes > 1)
                 (void)fprintf(out, " (%u processes)", c->processes);
         (void)fputs(".\n", out);
@@ -93,7 +176,7 @@ static void describe(const struct recent *r, const struct user_change *c) {
                 (void)fputs("The daemon could not see the process, so commands that followed each "
                             "other within a second may count as one.\n",
                             out);
-        if (row_changes_nothing(newest) &&
+        if (!chosen(r) && row_changes_nothing(newest) &&
             position_cmp(newest->version.at.pos, c->last->version.at.pos) > 0)
                 (void)fputs("Later saves have changed nothing.\n", out);
         if (follows_pruned(r, c))
@@ -101,7 +184,13 @@ static void describe(const struct recent *r, const struct user_change *c) {
                         "The version before it was pruned or forgotten. If that was part of this "
                         "change, it is not undone.\n",
                         out);
-        if (change_may_be_part(&r->grouping, c))
+        if (!chosen(r) && overlaps_another(r, c))
+                (void)fprintf(out,
+                              "Other changes were made meanwhile, and are not undone; see: %s\n",
+                              list);
+        if (adjoining->len > 1)
+                print_adjoining(r, adjoining, whole, out);
+        else if (change_may_be_part(&r->grouping, c))
                 (void)fprintf(out,
                               "It may be the end of a larger change, whose rest is not undone; "
                               "for earlier ones: %s\n",
@@ -115,6 +204,12 @@ static int refuse_link(const struct session *s, const char *since) {
         return cli_fail(s->cli, CTL_USAGE,
                         "nothing was changed; to undo the last change of the symlink itself, add "
                         "--no-follow");
+}
+
+/* It comes first, so that the warnings stay on the screen with the question. */
+static void show_content(struct session *s, const struct revert_request *request) {
+        if (!request->confirmed && !s->cli->json && isatty(STDOUT_FILENO))
+                (void)show_change(s, request->only, request->to, true); /* the revert fails too */
 }
 
 static int ask_and_revert(struct session *s, struct revert_request request) {
@@ -154,59 +249,118 @@ static int undo_range(struct session *s, struct revert_request request) {
         request.when = from;
         request.only = &(struct user_change){.paths = paths, .before = request.from};
         request.seen = s->span.end.pos;
+        show_content(s, &request);
         return ask_and_revert(s, request);
+}
+
+static bool is_at(const struct row *row, const void *position) {
+        return position_cmp(row->version.at.pos, *(const struct position *)position) == 0;
+}
+
+/* POSITION, or FIRST..LAST. */
+static bool parse_choice(const char *text, struct position *first, struct position *last) {
+        const char *dots = strstr(text, "..");
+        g_autofree char *head = dots ? g_strndup(text, (size_t)(dots - text)) : NULL;
+
+        return position_parse(dots ? dots + 2 : text, last) >= 0 &&
+               (!head || (position_parse(head, first) >= 0 && first->seq != 0 &&
+                          position_cmp(*first, *last) <= 0));
+}
+
+/* Makes one change of those back to `first`, and drops the rest. False: none has that position. */
+static bool absorb_back_to(GPtrArray *adjoining, struct position first) {
+        for (guint i = 0; i < adjoining->len; i++) {
+                struct user_change *c = adjoining->pdata[i];
+                if (i > 0)
+                        change_absorb(adjoining->pdata[0], c);
+                if (is_at(c->last, &first)) {
+                        g_ptr_array_set_size(adjoining, (gint)i + 1);
+                        return true;
+                }
+        }
+        return false;
+}
+
+static int undo_change(struct recent *r, struct position first, struct revert_request request) {
+        struct session *s = r->listing.session;
+        struct user_change *c = r->changes->pdata[0];
+        g_autoptr(GPtrArray) adjoining = change_adjoining(&r->grouping, c);
+        /* The undo that has printed FIRST..LAST may have taken LAST back already. */
+        const struct position undone = first.seq != 0 ? c->before : (struct position){0};
+        char before[POSITION_TEXT], last[POSITION_TEXT];
+
+        if (c->last->version.what & VERSION_CAUGHT_UP)
+                return cli_fail(s->cli, CTL_FAILED,
+                                "this node was offline during %s change, and knows only the "
+                                "result of all that it missed; run this on another node",
+                                chosen(r) ? "that" : "the last");
+        if (first.seq != 0 && !absorb_back_to(adjoining, first))
+                return cli_fail(s->cli, CTL_FAILED,
+                                "%s are not adjoining changes of one user; nothing was changed; "
+                                "undo them one by one, or use --from and --to",
+                                chosen(r));
+        request.only = c;
+        request.when = before;
+        request.seen = s->span.end.pos;
+        request.to = c->last->version.at.pos;
+        position_text(c->before, before);
+        position_text(request.to, last);
+        int exit = chosen(r) ? 0 : refuse_link(s, last);
+        if (exit != 0)
+                return exit;
+        if (request.report)
+                (void)json_object_set_new(request.report, "undone", list_change_json(c));
+        (void)recent_widen(r, c); /* only the change's paths are reverted in any case */
+        show_content(s, &request);
+        describe(r, c, adjoining);
+        request.from = recent_beginning(r, c);
+        add_missing(r, c, r->listing.pruned);
+        add_missing(r, c, r->listing.damaged);
+        exit = chosen(r) ? refuse_changed_since(s, c, undone) : 0;
+        return exit ?: refuse_entangled(r, c) ?: ask_and_revert(s, request);
 }
 
 static int cli_undo(struct cli *cli) {
         SESSION(s, cli);
-        CLEANUP(recent_done) struct recent r = {.listing = listing_of(&s)};
-        char before[POSITION_TEXT], last[POSITION_TEXT];
-        struct revert_request request = {.when = before,
-                                         .dry_run = arg_given(&cli->args, "--dry-run"),
-                                         .partial = arg_given(&cli->args, "--partial"),
-                                         .confirmed = arg_given(&cli->args, "--yes")};
+        struct position first = {0}, last = {0};
+        CLEANUP(recent_done)
+        struct recent r = {.listing = listing_of(&s), .ctx = &last, .with_adjoining = true};
+        json_auto_t *report = cli->json ? json_object() : NULL;
+        const struct revert_request request = {.report = report,
+                                               .dry_run = arg_given(&cli->args, "--dry-run"),
+                                               .partial = arg_given(&cli->args, "--partial"),
+                                               .confirmed = arg_given(&cli->args, "--yes")};
 
         if (cli->json && !request.dry_run && !request.confirmed)
                 return cli_usage(cli, "--json needs --yes or --dry-run");
         if (arg_given(&cli->args, "--from") || arg_given(&cli->args, "--to"))
-                return undo_range(&s, request);
+                return chosen(&r) ? cli_usage(cli, "give either --change, or --from and --to")
+                                  : undo_range(&s, request);
+        if (chosen(&r) && !parse_choice(chosen(&r), &first, &last))
+                return cli_usage(cli,
+                                 "--change takes a position such as 3.1042, or 3.1030..3.1042");
+        r.wants = chosen(&r) ? is_at : NULL;
         int exit = request.dry_run ? 0 : submit_catch_up(cli);
         exit = exit ?: session_open(&s, cli->args.words[0]) ?: recent_read(&r, 1);
-        if (exit != 0 || r.changes->len == 0)
-                return exit != 0 ? exit : refuse_no_change(&r);
-
-        struct user_change *c = r.changes->pdata[0];
-        request.only = c;
-        request.seen = s.span.end.pos;
-        position_text(c->before, before);
-        position_text(c->last->version.at.pos, last);
-        if (c->last->version.what & VERSION_CAUGHT_UP)
-                return cli_fail(cli, CTL_FAILED,
-                                "this node was offline during the last change, and knows only the "
-                                "result of all that it missed; run this on another node");
-        if ((exit = refuse_link(&s, last)) != 0)
+        if (exit != 0)
                 return exit;
-        describe(&r, c);
-        (void)recent_widen(&r, c); /* only the change's paths are reverted in any case */
-        request.from = recent_beginning(&r, c);
-        request.to = c->last->version.at.pos;
-        add_missing(&r, c, r.listing.pruned);
-        add_missing(&r, c, r.listing.damaged);
-        return refuse_entangled(&r, c) ?: ask_and_revert(&s, request);
+        return r.changes->len == 0 ? refuse_no_change(&r) : undo_change(&r, first, request);
 }
 
 const struct cli_command command_undo = COMMAND(
         "undo", "PATH", cli_undo, "take back the last change of a file or directory",
-        .help = "A change is one save, one transaction, or all that one command such as rm -r, "
-                "rsync or git pull has done at or below PATH. Shows who made it and what would "
-                "change, asks, and then reverts the paths of that change. What others have changed "
-                "beside them stays. An undo is a change too, so a second one takes it back; to go "
-                "further back, use coterie revert.",
+        .help = "A change is what one typed command, such as a script or git pull, has done at or "
+                "below PATH until it paused. Within a script, and below feature level 4, it is "
+                "what one program has done. Shows the change and its author, asks, and then "
+                "reverts its paths. What others have changed beside them stays. An undo is a "
+                "change too, so a second one takes it back; coterie changes lists earlier ones.",
         .examples = "coterie undo /etc/cluster.d/app/app.conf\n"
                     "coterie undo /etc/cluster.d/app --yes",
         .options = OPTIONS(
                 OPTION("--yes", "do not ask; required without a terminal"),
                 OPTION("--dry-run", "only show the change and list what would change"),
+                OPTION("--change POSITION",
+                       "undo this change instead of the last; FIRST..LAST undoes adjoining changes of one user"),
                 OPTION("--from POSITION", "instead of the last change, undo what came after this"),
                 OPTION("--to POSITION", "with --from: the end of what is undone"),
                 OPTION("--partial",

@@ -333,6 +333,10 @@ static void print_item(const struct item *x) {
 }
 
 void plan_print(struct plan *p) {
+        plan_print_with(p, NULL);
+}
+
+void plan_print_with(struct plan *p, json_t *more) {
         json_t *changes = json_array(), *all = json_pack("{s:o}", "changes", changes);
         const size_t notes = p->notes->len;
 
@@ -345,6 +349,7 @@ void plan_print(struct plan *p) {
                         print_item(x);
         }
         (void)json_object_set_new(all, "changed", json_boolean(json_array_size(changes) > 0));
+        (void)json_object_update(all, more); /* fails for NULL */
         if (p->cli->json)
                 cli_print_json(all);
         json_decref(all);

@@ -66,8 +66,9 @@ void plan_note_earlier(struct plan *p, struct plan *earlier);
 size_t plan_count(const struct plan *p); /* paths that differ */
 /* One line per path that differs; with cli->json, one object: {"changes": [...]}. */
 void plan_print(struct plan *p);
-GArray *plan_entries(struct plan *p); /* the changes: struct txn_entry, borrowed */
-bool plan_may_split(struct plan *p);  /* false: it fits one transaction */
+void plan_print_with(struct plan *p, json_t *more); /* further keys of that object, or NULL */
+GArray *plan_entries(struct plan *p);               /* the changes: struct txn_entry, borrowed */
+bool plan_may_split(struct plan *p);                /* false: it fits one transaction */
 /* Call it once. An empty plan changes nothing, but needs a quorum. CTL_CONDITION: a path changed
  * meanwhile. If it takes several transactions, a line on standard error says so, and how far they
  * got. */

@@ -251,6 +251,18 @@ const struct timeline *history_view_timeline(const struct history_view *v) {
         return v->timeline;
 }
 
+struct history_mark history_view_back(struct history_view *v, uint64_t count) {
+        CLEANUP(history_row_done) struct history_row row = {0};
+
+        if (count < v->marks->len)
+                return g_array_index(v->marks, struct history_mark, v->marks->len - 1 - count);
+        count -= v->marks->len;
+        HOLD(v->history->config.home_lock);
+        if (count >= v->end_id || history_rows_next(&v->stored, v->end_id - 1 - count, &row) < 0)
+                return (struct history_mark){0};
+        return row.version.at;
+}
+
 errint_t history_view_position(struct history_view *v, const struct history_moment *m,
                                struct position *ret) {
         struct history_mark found = v->span.begin;

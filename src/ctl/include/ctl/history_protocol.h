@@ -7,6 +7,8 @@
  *   state PATH AT                 as compare, for PATH alone
  *   arrivals PATH FROM CURSOR     what was renamed there from an excluded path since FROM
  *   unfinished PATH AT CURSOR     the saves there that had begun but not ended at AT
+ *   recent PATH COUNT             as FROM, the mark about COUNT versions of any path before the
+ *                                 newest, or zeros; and the jobs that the client was called from
  *   known PATH                    whether PATH or anything below it has a history
  *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on;
  *                                 none if it is gone, with HISTORY_DAMAGED_TEXT if by damage
@@ -14,7 +16,7 @@
  *   size                          {"bytes": NUMBER}, as history_size counts
  *   forget PATH
  *
- * The first six answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
+ * The first seven answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
  * then items, each a u8 kind, bytes path, and what its kind says. */
 #pragma once
 
@@ -40,6 +42,7 @@ enum history_item {
         HISTORY_DAMAGED = 7,
         HISTORY_DAMAGED_CONTENT = 8, /* the mark of a version whose old content is damaged */
         HISTORY_LOST = 9,            /* history_view_lost, if it is after FROM; first item */
+        HISTORY_JOB = 18,            /* u32 job (base/job.h) of the client or an ancestor */
         HISTORY_ARRIVAL = 19,        /* u64 inode number; the path is the excluded one */
         /* Before a version whose node had a skewed clock: its mark, with the time by that clock. */
         HISTORY_WRITER_TIME = 20,

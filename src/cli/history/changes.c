@@ -1,0 +1,110 @@
+/* changes.c: `coterie changes`, the list of changes (grouping.h), newest first. */
+#include "commands.h"
+#include "list.h"
+#include "recent.h"
+#include "show.h"
+
+#include "common/color.h"
+#include "common/pager.h"
+
+#define PATHS_SHOWN 10u /* of one change, on a terminal */
+
+static bool is_by(const struct row *row, const void *user) {
+        const struct op_caller *who = &row->version.caller;
+        char name[USER_TEXT];
+
+        return !(row->version.what & VERSION_CAUGHT_UP) &&
+               (strcmp(user_text(who->uid, name), user) == 0 ||
+                (who->facts.login.known &&
+                 strcmp(user_text(who->facts.login.uid, name), user) == 0));
+}
+
+static void print_change(const struct recent *r, const struct user_change *c) {
+        const struct session *s = r->listing.session;
+        g_autofree char *author = recent_author_text(r, c->last);
+        g_autoptr(GList) rows = list_change_rows(c);
+        unsigned room = cli_terminal_width() > 0 ? PATHS_SHOWN : UINT_MAX;
+        char position[POSITION_TEXT], time[TIME_TEXT];
+        GList *l = rows;
+
+        position_text(c->last->version.at.pos, position);
+        (void)printf("%s%s%s  %s  %s", color_on(COLOR_YELLOW), position, color_off(COLOR_YELLOW),
+                     local_time_text(c->last->version.at.time.sec, time), author);
+        if (c->processes > 1)
+                (void)printf(" (%u processes)", c->processes);
+        (void)putchar('\n');
+        for (; l && room > 0; l = l->next, room--) {
+                const struct row *row = l->data;
+                g_autofree char *text = row_change_text(s, row);
+                cleanup_free char *path = session_shown(s, row->path), *what = cli_shown(text);
+                (void)printf("    %s  %s\n", path, what);
+        }
+        if (l)
+                (void)printf("    and %u more\n", g_list_length(l));
+}
+
+static int print_list(const struct recent *r) {
+        struct session *s = r->listing.session;
+        int exit = 0;
+
+        pager_begin();
+        if (r->changes->len == 0)
+                (void)puts("No changes.");
+        for (guint i = 0; i < r->changes->len && exit <= CTL_FAILED && !pager_was_quit(); i++) {
+                const struct user_change *c = r->changes->pdata[i];
+                print_change(r, c);
+                if (!arg_given(&s->cli->args, "-p"))
+                        continue;
+                exit = show_change(s, c, c->last->version.at.pos, false) ?: exit;
+                (void)putchar('\n');
+        }
+        return exit;
+}
+
+/* One by one, since a single value for all of them would take too much memory. */
+static int print_json(const struct recent *r) {
+        (void)fputs("{\"changes\": [\n", stdout);
+        for (guint i = 0; i < r->changes->len; i++) {
+                json_auto_t *change = list_change_json(r->changes->pdata[i]);
+                (void)fputs(i > 0 ? "," : " ", stdout);
+                cli_dump_json(change, stdout, 0);
+        }
+        (void)puts("]}");
+        return 0;
+}
+
+static int cli_changes(struct cli *cli) {
+        SESSION(s, cli);
+        const char *user = arg_text(&cli->args, "--user");
+        const uint64_t count = arg_number(&cli->args, "-n") ?: UINT_MAX;
+        CLEANUP(recent_done)
+        struct recent r = {.listing = listing_of(&s), .wants = user ? is_by : NULL, .ctx = user};
+
+        if (cli->json && arg_given(&cli->args, "-p"))
+                return cli_usage(cli, "-p has no JSON form; give only one of -p and --json");
+        int exit = session_open(&s, cli->args.words[0])
+                           ?: recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
+        if (exit != 0)
+                return exit;
+        exit = cli->json ? print_json(&r) : print_list(&r);
+        (void)fflush(stdout); /* main checks the stream */
+        if (r.listing.pruned->len + r.listing.damaged->len > 0)
+                (void)cli_fail(cli, 0, "some versions are missing; `coterie history` says which");
+        list_changed_targets(&s, "", r.changes->len == 0);
+        session_warn_if_behind(&s);
+        return pager_end(cli, exit);
+}
+
+const struct cli_command command_changes = COMMAND(
+        "changes", "[PATH]", cli_changes, "list what each command has changed, newest first",
+        .help = "Lists the changes at or below PATH, or in the whole tree, each with its position, "
+                "time, author, last program and paths. A change is what one typed command has "
+                "done. To take one back, give the same PATH and its position to coterie undo "
+                "--change.",
+        .examples = "coterie changes -n 10\n"
+                    "coterie changes /etc/cluster.d/app -p --user root",
+        .options = OPTIONS(
+                OPTION("-n N", "list only the newest N changes", POSITIVE_COUNT),
+                OPTION("-p", "also print each change as coterie diff does"),
+                OPTION("--user NAME", "list only this user's changes, also those made with sudo"),
+                OPTION_NO_FOLLOW, OPTION_JSON));
