@@ -141,7 +141,7 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
 struct window {
         struct history_mark since; /* zeros: all of it */
         GHashTable *jobs;          /* that this command was called from */
-        uint64_t node;             /* on which they run */
+        uint64_t node;             /* on which they run; 0: standalone */
 };
 
 static void take_job(void *jobs, enum history_item kind, const char *path, struct dec *d) {
@@ -183,7 +183,7 @@ static int fetch(struct recent *r, const struct window *w) {
         int exit = listing_fetch(&r->listing, since) ?: listing_add_results(&r->listing);
         for (guint i = 0; i < r->listing.versions->len; i++) {
                 struct row *row = &g_array_index(r->listing.versions, struct row, i);
-                row->by_caller = row->version.node == w->node &&
+                row->by_caller = (w->node == 0 || row->version.node == w->node) &&
                                  g_hash_table_contains(w->jobs, &row->version.caller.facts.job);
         }
         return exit;
@@ -229,7 +229,7 @@ int recent_read(struct recent *r, unsigned n) {
         g_autoptr(GHashTable) jobs = g_hash_table_new_full(g_int_hash, g_int_equal, g_free, NULL);
         json_auto_t *status = NULL;
         int exit = cli_ask_json(s->cli, 1, (const char *const[]){"status"}, &status);
-        struct window w = {.jobs = jobs, .node = cli_number(status, "node")};
+        struct window w = {.jobs = jobs, .node = cli_number(json_object_get(status, "cluster"), "node")};
 
         r->path = g_strdup(s->path);
         for (uint64_t versions = MAX_OF(n, FIRST_READ); exit == 0; versions *= READ_GROWTH) {

@@ -1,0 +1,161 @@
+"""`coterie changes` lists what each job has done, and `undo --change` takes one of them back."""
+import json
+import os
+import re
+import struct
+import subprocess
+
+import releases
+from daemon import BIN
+from harness import eq, group_options, test
+from logins import LOGIN, LOGIN_UID, SHOWN
+from machine import preloading
+from versions import refused, state
+
+group_options(__name__, labels=['asan-nightly'])
+
+
+def job(d, script):
+    subprocess.run(['bash', '-ec', script], cwd=d.mnt, check=True, start_new_session=True)
+
+
+def listed(d, *words):
+    return json.loads(d.coterie('changes', '--json', *words).stdout)['changes']
+
+
+def paths(changes):
+    return [' '.join(row['path'] for row in change['paths']) for change in changes]
+
+
+def undo(d, *words):
+    return d.coterie('undo', d.mnt, '--yes', *words, check=False)
+
+
+def with_clock(t):
+    """A daemon, and a function that sets its clock so many seconds ahead."""
+    d, file = t.daemon(start=False), t.dir / 'clock'
+    file.write_bytes(bytes(8))
+    d.start(env=dict(os.environ, **preloading('libclockjump.so'), COTERIE_CLOCK_FILE=str(file)))
+
+    def set_clock(seconds):
+        with open(file, 'r+b') as f:
+            f.write(struct.pack('=q', seconds))
+    return d, set_clock
+
+
+@test
+def all_commands_show_the_same_last_change(t):
+    d = t.daemon()
+    eq((listed(d), d.coterie('changes').stdout), ([], 'No changes.\n'))
+    job(d, 'echo 1 | tee a b >c')
+    job(d, f'{LOGIN}; sed -i s/1/2/ a; setsid -w mkdir beside; rm b')
+    eq(paths(listed(d)), ['/a /b', '/beside', '/a /b /c'])
+    eq(paths(listed(d, '--user', 'nobody')), ['/a /b', '/beside'])
+    eq(paths(listed(d, d.mnt / 'c')), ['/c'])
+    last, = listed(d, '-n', 1)
+    eq((last['login_uid'], last['program']), (LOGIN_UID, 'rm'))
+    diff, text = d.coterie('diff', d.mnt).stdout, d.coterie('changes', '-p', '-n', 1).stdout
+    eq(re.findall(r'(?m)^diff a(\S+)', diff), ['/a', '/b'])
+    assert text.startswith(last['position']) and SHOWN in text and diff in text, text
+    offer = d.coterie('revert', d.mnt, check=False).stderr
+    eq(re.search(r'(?m)^  (\d\S+) .*and 1 more path', offer)[1], last['position'])
+    after, done = state(d.mnt), undo(d, '--json')
+    report = json.loads(done.stdout)
+    eq((report['undone'], sorted(os.listdir(d.mnt))), (last, ['a', 'b', 'beside', 'c']))
+    assert 'Other changes were made meanwhile' in done.stderr, done
+    undo(d, '--from', report['redo']['from'], '--to', report['redo']['to'])
+    eq(state(d.mnt), after)
+
+
+@test
+def an_earlier_change_is_undone_unless_its_paths_have_changed(t):
+    d = t.daemon()
+    job(d, 'echo 1 | tee a b >c')
+    before = state(d.mnt)
+    for mine, theirs in (('sed -i s/1/2/ a; rm b', 'echo 3 >>a'), ('mv a x', 'mv x y'),
+                         ('rm a', 'echo 3 >a'), ('mkdir x; chmod 700 x', 'touch x/theirs')):
+        job(d, mine)
+        job(d, f'{LOGIN}; {theirs}')
+        second, first = (change['position'] for change in listed(d, '-n', 2))
+        job(d, 'echo later >>c')
+        now = state(d.mnt)
+        for choice, words in (first, 'has changed since'), (f'{first}..{second}', 'of one user'):
+            done = undo(d, '--change', choice)
+            eq((done.returncode, words in done.stderr, state(d.mnt)), (1, True, now), done)
+        eq([undo(d, '--change', at).returncode for at in (second, first)], [0, 0], mine)
+        eq(state(d.mnt), before | {'c': now['c']}, mine)
+
+
+@test
+def a_colleagues_change_amid_a_job_is_not_undone(t):
+    d = t.daemon()
+    job(d, f'touch a; setsid -w sh -c "{LOGIN}; echo theirs >>a"; chmod 600 a')
+    for words in (), ('--change', listed(d)[0]['position']):
+        done = undo(d, *words)
+        eq((done.returncode, (d.mnt / 'a').read_text()), (1, 'theirs\n'))
+        assert f'also changed by {SHOWN}' in done.stderr, done
+
+
+@test
+def wrong_choices_are_refused(t):
+    d = t.daemon()
+    job(d, 'mkdir a')
+    for text in 'today', '1', '..', '1.1..', '..1.1', '1.2..1.1', '1.1...1.2', '1.1..1.2..1.3':
+        refused(undo(d, '--change', text), 2, 'a position such as')
+    refused(undo(d, '--change', '1.999'), 1, 'has no change at 1.999')
+    refused(undo(d, '--change', '1.1', '--from', '1.1'), 2, 'either')
+    refused(d.coterie('changes', '-p', '--json', check=False), 2, 'no JSON')
+
+
+@test
+def a_job_that_saves_again_makes_another_change(t):
+    d, set_clock = with_clock(t)
+    for n, save in enumerate(('echo $x >0', 'echo $x | tee 1 >/dev/null')):
+        with subprocess.Popen(['sh', '-c', f'while read x; do {save}; echo; done'], cwd=d.mnt,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                              start_new_session=True) as writer:
+            for beat in range(3):
+                set_clock(100 * n + 5 * beat)
+                print(beat, file=writer.stdin, flush=True)
+                writer.stdout.readline()
+        undo(d)
+        eq((d.mnt / str(n)).read_text(), '1\n')
+
+
+@test(programs=['strace'])
+def only_the_newest_versions_are_read(t):
+    d, set_clock = with_clock(t)
+    (t.dir / 'many').mkdir()
+    for n in range(1500):
+        (t.dir / f'many/{n}').touch()
+    for name in 'old', 'older':
+        d.coterie('apply', t.dir / 'many', '--to', d.mnt / name)
+    set_clock(100)
+    job(d, 'echo 1 >a')
+    for _ in 'from the log', 'from the database':
+        for words in ('changes', '-n', '1'), ('diff', d.mnt), ('undo', d.mnt, '--dry-run'):
+            trace = subprocess.run(['strace', '-e', 'read,recvfrom,recvmsg', '-y', '-s0',
+                                    '-E', 'ASAN_OPTIONS=detect_leaks=0', BIN / 'coterie',
+                                    '--run-dir', d.run_dir, *words],
+                                   check=True, capture_output=True, text=True).stderr
+            received = sum(map(int, re.findall(r'(?m)<socket:.* = (\d+)$', trace)))
+            assert 0 < received < 20000, (words, received)
+        eq([len(change['paths']) for change in listed(d, '-n', 2)], [1, 1501])
+        d.coterie('sync', '--checkpoint')
+    job(d, 'rm -r old')  # it begins before the first versions that are read
+    eq(len(listed(d, '-n', 1)[0]['paths']), 1501)
+
+
+@test
+def without_jobs_each_program_makes_a_change(t):
+    """With the daemon of 0.5.0, and then with ours on its tree."""
+    d = t.daemon(start=False)
+    ours, old = d.command, releases.programs(BIN.parent, '0.5.0') / 'coteried'
+    for d.command in (lambda: [old, *ours()[1:]]), ours:
+        d.start()
+        job(d, 'echo 1 | tee a b >/dev/null; sed -i s/1/2/ a; rm b')
+        changes = listed(d, '-n', 2)
+        eq((paths(changes), d.coterie('diff', d.mnt).stdout.count('diff a/')), (['/b', '/a'], 1))
+        eq(undo(d, '--change', changes[1]['position']).returncode, 0)
+        eq((os.listdir(d.mnt), (d.mnt / 'a').read_text()), (['a'], '1\n'))
+        d.stop()

@@ -1,0 +1,224 @@
+"""Commands typed into interactive shells are undone whole, or `undo` says that they are not.
+
+Each situation has a directory of its own, which is compared with its state from before. `pause N`
+sets the daemons' clocks forward instead of sleeping. A stall of the machine is a pause too, so a
+situation that ends otherwise than expected is typed again if its recorded times show one.
+"""
+import contextlib
+import datetime
+import itertools
+import os
+import pty
+import re
+import struct
+import subprocess
+
+from harness import eq, test
+from logins import LOGIN, SHOWN
+from versions import listing, position, state
+
+PRELOAD = 'libclockjump.so'
+TOKEN_MS = 20000
+OPTIONS = ['--ack-timeout=60s']
+PROGRAMS = ('sudo', 'rsync', 'git', 'vim.tiny', 'perl', 'patch', 'ed')
+
+SETUP = r'''
+mkdir -p /run/t/bin /run/t/old/sub /run/t/new/more; cd /run/t
+echo 'port 80' | tee old/a old/b old/c >old/sub/d; ln -sf a old/link
+echo 'port 8081' | tee new/a new/b new/n >new/more/m; tar -C new -cf new.tar .
+diff -u old/a new/a >patch || true
+{ for n in $(seq 80); do printf 'Goserver %s\033:preserve\r' $n; done; printf ':wq\r'; } >long
+printf 'Goone\033:preserve\r:!pause 400\r\rGotwo\033:wq\r' >slow
+printf 'Goone\033:n\rGotwo\033:wqa\r' >two
+printf '#!/bin/sh\necho "<pause $1>"; read -r line\n' >bin/pause
+printf '#!/bin/sh\nexec vim.tiny -N -u NONE -i NONE --cmd "set hid nofs sws=" "$@"\n' >bin/vi
+printf '#!/bin/sh\nrm -r ./*; cp -r /run/t/new/. .; chmod 640 a\n' >bin/deploy
+printf '#!/bin/sh\necho 4242 >/proc/self/loginuid; exec setsid -w sh -c "$1"\n' >bin/bob
+printf '[user]\nname=a\nemail=a@example.org\n[init]\ntemplateDir=\n' >.gitconfig
+chmod +x bin/*
+'''
+GIT = 'git init -q; git add .; git commit -qm 1'
+
+# What stands before " ## " is typed a minute earlier, and stays. So does the file `beside`.
+WHOLE = rf'''
+echo new >a
+echo more >>a
+: >a
+cat $T/new/a >a
+echo 1 >a; echo 2 >b
+for f in a b c; do echo x >>$f; done
+(echo 1 >a; echo 2 >>a; rm b)
+sed s/80/81/ a >a.tmp && mv a.tmp a
+sed -i s/80/81/ a b c
+sed -i.bak s/80/81/ a
+perl -pi -e s/80/81/ a b
+printf '1d\nw\n' | ed -s a
+patch a $T/patch
+rm -r ./*
+mv a z
+mv a b
+mv sub other
+cp -a $T/new/. .
+install -m 600 $T/new/a a
+ln -sfn b link
+chmod -R go-r .
+tar -xf $T/new.tar
+echo x | tee a | tee b >c
+find . -type f -exec sed -i s/80/81/ {{}} \;
+find . -type f -exec mv {{}} {{}}.off \;
+ls a b c | xargs -I@ cp $T/new/a @
+ls a b c | xargs -P3 -n1 sed -i s/80/81/
+rsync -a --delete $T/new/ .
+rsync -ab --delete $T/new/ .
+deploy
+deploy & wait
+timeout 900 deploy
+sh -c 'cp $T/new/a a; chmod 640 a'
+sh -c 'echo "# generated" >a; echo port >>a'
+sh -c ': >a; for n in $(seq 100); do echo $n >>a; done; coterie sync --checkpoint'
+sh -c 'sed -i s/80/81/ a; sed -i s/81/82/ a; sed -i s/82/83/ a'
+sh -c 'mv a t; mv sub/d a; mv t sub/d; echo >>a'
+sh -c 'cp -r $T/new next; mv sub last; mv next sub; rm -r last'
+sh -c 'mkdir lock; sed -i s/80/81/ a; rmdir lock'
+sh -c 'rm -r sub; echo file >sub; rm a; mkdir a'
+sh -c 'echo 1 | coterie put a; echo 2 | coterie put b'
+sh -c 'cp $T/new/a a; pause 10; sed -i s/80/90/ a b'
+sh -c 'echo 1 >a; pause 10; echo 2 >b'
+sh -c 'rm a; bob "date >beside"; rm b; bob "date >>beside"; rm c'
+sh -c 'rm a; setsid -w touch beside; rm b'
+bob 'date >beside'; rm a
+coterie apply $T/new --to . --delete
+sudo sed -i s/80/81/ a b
+sudo $T/bin/deploy
+echo x | sudo tee a | sudo tee -a b
+sh -c 'sudo rm a; sudo cp $T/new/b b; chmod 600 c'
+sudo find . -type f -exec chmod 600 {{}} \;
+vi -s $T/long a
+sudo $T/bin/vi -s $T/long a
+vi -s $T/slow a
+vi -s $T/two a b
+echo 1 >a ## echo 2 >a
+deploy ## sed -i s/80/90/ a
+{GIT}; echo x | tee a >b ## git stash -q
+{GIT}; echo x >a; echo y >z ## sh -c 'git checkout -q .; git clean -qf'
+sh -c 'git init -q; git add a'
+'''.strip().splitlines()
+# Several jobs: the command that `undo` prints takes back the rest.
+ADJOINING = r'''
+for f in a b c; do sudo sed -i s/80/81/ $f; bob 'date >>beside'; done; rm link
+echo 1 >a; echo 2 >>a; mv a z; mkdir a && mv z a
+for f in a b c; do setsid -w cp $T/new/a $f; pause 2; done
+'''.strip().splitlines()
+PAUSED = "sh -c 'rm a; pause 60; chmod 600 b'"
+
+
+class Terminal:
+    """A login on a node."""
+
+    def __init__(self, c, node):
+        self.c = c
+        self.keyboard, terminal = pty.openpty()
+        env = {'PATH': f'/run/t/bin:{c.bin}:{os.environ["PATH"]}', 'T': '/run/t', 'HOME': '/run/t',
+               'TERM': 'dumb'}
+        self.shell = subprocess.Popen(
+            ['nsenter', '-t', str(c.init_pid(node)), '-m', '-n', '-p', 'setsid', '-cw', 'sh', '-ec',
+             f"{LOGIN}; exec env --default-signal PS1='<ready $?>' bash --norc --noediting -i"],
+            env=os.environ | env, stdin=terminal, stdout=terminal, stderr=terminal)
+        os.close(terminal)
+        self.read()
+
+    def close(self):
+        os.close(self.keyboard)
+        self.c.wait_ended(self.shell, 'the shell ends')
+
+    def read(self):
+        """Up to the next prompt. It agrees to every question."""
+        said, seen = '', 0
+        while True:
+            while not (found := re.search(r'<(ready|pause) (\d+)>|\[y/N\]', said[seen:])):
+                said += os.read(self.keyboard, 65536).decode(errors='replace').replace('\r', '')
+            seen += found.end()
+            if found[1] == 'ready':
+                return int(found[2]), said
+            if found[1]:
+                advance_clocks(self.c, int(found[2]))
+            os.write(self.keyboard, b'y\n')
+
+    def type(self, line, check=True):
+        os.write(self.keyboard, line.encode() + b'\n')
+        status, said = self.read()
+        assert status == 0 or not check, said
+        return said
+
+
+def advance_clocks(c, seconds):
+    for node in 1, 2, 3:
+        with open(c.dir / f'node{node}/clock', 'r+b', buffering=0) as f:
+            offset, = struct.unpack('=q', f.read(8))
+            os.pwrite(f.fileno(), struct.pack('=q', offset + seconds), 0)
+
+
+def has_stalled(c, name, since, command):
+    rows = listing(c.coterie(1, 'history', f'/mnt/{name}', '--json', '--since', since))['versions']
+    times = [datetime.datetime.fromisoformat(row['time']).timestamp() for row in rows]
+    planned = sum(map(int, re.findall(r'pause (\d+)', command)))
+    gaps = [b - a for a, b in itertools.pairwise(times)]
+    was_temporary = not any(row['path'].endswith('.tmp') for row in rows)
+    return not was_temporary or any(gap > 0.8 and abs(gap - planned) > 0.8 for gap in gaps)
+
+
+def outcome(terminal, top, before, undo):
+    wanted = before | {name: entry for name, entry in state(top).items() if name == 'beside'}
+    said = terminal.type(undo, check=False)
+    assert f'Made by {SHOWN}' in said, said
+    if state(top) == wanted:
+        return 'whole', said
+    if offer := re.search(r'^To undo all \d+: (.*)', said, re.M):
+        said += terminal.type(offer[1], check=False)
+        return 'adjoining' if state(top) == wanted else 'wrong', said
+    return 'warned' if 'the end of a larger change' in said else 'wrong', said
+
+
+def try_situation(c, terminal, number, line, expected):
+    """Returns what went wrong, if anything did."""
+    earlier, _, command = line.rpartition(' ## ')
+    undo = ('coterie undo .', 'coterie undo . --yes', f'sudo -E {c.bin}/coterie undo .')[number % 3]
+    for attempt in range(8):
+        name = f'{number}-{attempt}'
+        terminal.type(f'bob "coterie apply $T/old --to /mnt/{name}" && cd /mnt/{name}')
+        if earlier:
+            terminal.type(f'{earlier}; pause 60')
+        before, since = state(c.mnt(1) / name), position(c.status(1))
+        terminal.type(command)
+        assert state(c.mnt(1) / name) != before, line
+        found, said = outcome(terminal, c.mnt(1) / name, before, undo)
+        if found == expected:
+            return None
+        if not has_stalled(c, name, since, command):
+            break
+    return f'{line}: {found}\n{said}'
+
+
+@test(timeout=900, programs=PROGRAMS)
+def typed_commands_are_undone(c):
+    situations = [*((line, 'whole') for line in WHOLE),
+                  *((line, 'adjoining') for line in ADJOINING), (PAUSED, 'warned')]
+    c.inside(1, 'sh', '-ec', SETUP)
+    with contextlib.closing(Terminal(c, 1)) as terminal, contextlib.closing(Terminal(c, 2)) as far:
+        far.type('while sleep 0.5; do date >/mnt/heartbeat; done &')
+        faults = [try_situation(c, terminal, n, *each) for n, each in enumerate(situations)]
+        far.type('kill %1; wait')
+    assert not any(faults), '\n'.join(filter(None, faults))
+    c.notes.append(f'{len(WHOLE)} of {len(situations)} were undone at once')
+    c.wait_equal()
+
+
+@test(timeout=240, programs=PROGRAMS)
+def a_script_that_calls_undo_gets_its_last_program(c):
+    with contextlib.closing(Terminal(c, 1)) as terminal:
+        for n, wrapper in enumerate(('', 'sudo -E', 'timeout 900', 'setsid -w')):
+            terminal.type(f"mkdir /mnt/own{n}; cd /mnt/own{n}; sh -ec 'echo 1 >a; sed -i s/1/2/ a; "
+                          f"sudo sed -i s/2/3/ a; {wrapper} {c.bin}/coterie undo . --yes; :'")
+            eq(c.read(2, f'own{n}/a'), '2\n', wrapper)
+        said = terminal.type('coterie undo .')
+        assert said.index('\n-3\n+2\n') < said.index('[y/N]'), said
