@@ -6,10 +6,9 @@ import struct
 import subprocess
 
 import releases
-from daemon import BIN
+from daemon import BIN, preloading
 from harness import eq, group_options, test
 from logins import LOGIN, LOGIN_UID, SHOWN
-from machine import preloading
 from versions import refused, state
 
 group_options(__name__, labels=['asan-nightly'])

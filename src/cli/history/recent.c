@@ -3,8 +3,8 @@
 #include "list.h"
 #include "unfinished.h"
 
+#include "base/scratch.h"
 #include "common/nodes.h"
-#include "rollout/paths.h"
 #include "store/timeline.h"
 
 #include <sys/stat.h>
@@ -201,7 +201,7 @@ static bool has_read_enough(const struct recent *r, const struct window *w, unsi
                     (timeline_ns(row->version.at.time) - timeline_ns(w->since.time) <=
                              LONG_PAUSE_NS ||
                      g_hash_table_contains(cut, row->path) ||
-                     paths_is_swap(strrchr(row->path, '/') + 1)))
+                     scratch_is_swap(strrchr(row->path, '/') + 1)))
                         return false;
         }
         return true;
