@@ -88,10 +88,10 @@ def an_earlier_change_is_undone_unless_its_paths_have_changed(t):
 @test
 def a_colleagues_change_amid_a_job_is_not_undone(t):
     d = t.daemon()
-    job(d, f'touch a; setsid -w sh -c "{LOGIN}; echo theirs >>a"; chmod 600 a')
+    job(d, f'echo 1 >a; setsid -w sh -c "{LOGIN}; echo theirs >>a"; chmod 600 a')
     for words in (), ('--change', listed(d)[0]['position']):
         done = undo(d, *words)
-        eq((done.returncode, (d.mnt / 'a').read_text()), (1, 'theirs\n'))
+        eq((done.returncode, (d.mnt / 'a').read_text()), (1, '1\ntheirs\n'))
         assert f'also changed by {SHOWN}' in done.stderr, done
 
 
@@ -121,6 +121,14 @@ def a_job_that_saves_again_makes_another_change(t):
         eq((d.mnt / str(n)).read_text(), '1\n')
 
 
+def received(d, *words):
+    """The bytes that the command reads from the daemon."""
+    trace = subprocess.run(['strace', '-e', 'read,recvfrom,recvmsg', '-y', '-s0', '-E',
+                            'ASAN_OPTIONS=detect_leaks=0', BIN / 'coterie', '--run-dir', d.run_dir,
+                            *words], check=True, capture_output=True, text=True).stderr
+    return sum(map(int, re.findall(r'(?m)<socket:.* = (\d+)$', trace)))
+
+
 @test(programs=['strace'])
 def only_the_newest_versions_are_read(t):
     d, set_clock = with_clock(t)
@@ -133,12 +141,7 @@ def only_the_newest_versions_are_read(t):
     job(d, 'echo 1 >a')
     for _ in 'from the log', 'from the database':
         for words in ('changes', '-n', '1'), ('diff', d.mnt), ('undo', d.mnt, '--dry-run'):
-            trace = subprocess.run(['strace', '-e', 'read,recvfrom,recvmsg', '-y', '-s0',
-                                    '-E', 'ASAN_OPTIONS=detect_leaks=0', BIN / 'coterie',
-                                    '--run-dir', d.run_dir, *words],
-                                   check=True, capture_output=True, text=True).stderr
-            received = sum(map(int, re.findall(r'(?m)<socket:.* = (\d+)$', trace)))
-            assert 0 < received < 20000, (words, received)
+            assert received(d, *words) < received(d, 'history') / 3, words
         eq([len(change['paths']) for change in listed(d, '-n', 2)], [1, 1501])
         d.coterie('sync', '--checkpoint')
     job(d, 'rm -r old')  # it begins before the first versions that are read

@@ -18,7 +18,7 @@ from logins import LOGIN, SHOWN
 from versions import listing, position, state
 
 PRELOAD = 'libclockjump.so'
-TOKEN_MS = 20000
+TOKEN_MS = 10000
 OPTIONS = ['--ack-timeout=60s']
 PROGRAMS = ('sudo', 'rsync', 'git', 'vim.tiny', 'perl', 'patch', 'ed')
 
@@ -170,7 +170,8 @@ def has_stalled(c, name, since, command):
 def outcome(terminal, top, before, undo):
     wanted = before | {name: entry for name, entry in state(top).items() if name == 'beside'}
     said = terminal.type(undo, check=False)
-    assert f'Made by {SHOWN}' in said, said
+    if f'Made by {SHOWN}' not in said:
+        return 'wrong', said
     if state(top) == wanted:
         return 'whole', said
     if offer := re.search(r'^To undo all \d+: (.*)', said, re.M):
@@ -186,8 +187,8 @@ def try_situation(c, terminal, number, line, expected):
     for attempt in range(8):
         name = f'{number}-{attempt}'
         terminal.type(f'bob "coterie apply $T/old --to /mnt/{name}" && cd /mnt/{name}')
-        if earlier:
-            terminal.type(f'{earlier}; pause 60')
+        terminal.type(earlier)
+        advance_clocks(c, 60)
         before, since = state(c.mnt(1) / name), position(c.status(1))
         terminal.type(command)
         assert state(c.mnt(1) / name) != before, line

@@ -327,8 +327,10 @@ void history_answer_recent(const struct history_sources *s, struct ctl_call *c) 
         query_begin_page(&q);
         for (unsigned i = 0; pid > 0 && i < ANCESTORS_MAX; i++) {
                 const struct proc_status process = proc_peek(pid);
+                const struct proc_job job = proc_job_of(&process);
                 query_begin_item(&q, HISTORY_JOB, "/", 1);
-                enc_u32(&q.page, (uint32_t)proc_job_of(&process).group);
+                enc_u32(&q.page, (uint32_t)job.group);
+                enc_u32(&q.page, job.at_prompt ? 0 : (uint32_t)pid);
                 pid = process.parent;
         }
         query_send_page(&q, 0);

@@ -108,6 +108,10 @@ static bool has_command(const struct row *row) {
         return facts_of(row)->job != 0 && !facts_of(row)->at_prompt && !row->by_caller;
 }
 
+bool row_has_other_job(const struct row *row) {
+        return has_command(row) || facts_of(row)->at_prompt;
+}
+
 /* Without a login, an account on another node may be used by somebody else. */
 static bool same_person(const struct row *a, const struct row *b) {
         const struct login x = facts_of(a)->login, y = facts_of(b)->login;
@@ -562,6 +566,17 @@ static void change_free(void *change) {
         free(change);
 }
 
+/* Makes a path's last row say what all have done, so that mkdir and chmod count as a creation. */
+static void sum_up(const struct row *first, struct row *last) {
+        struct path_state after = last->after;
+
+        after.xattrs_len = 0; /* a listing has none */
+        const unsigned what = version_what(&first->version.was, &after);
+        if (first != last && what != 0 && !is_rename(last))
+                last->version.what =
+                        what | (last->version.what & (VERSION_XATTRS | VERSION_TOO_DEEP));
+}
+
 /* `c` is NULL for a change of its own. */
 static void assign(const struct grouper *g, struct grouping *ret, struct piece *p,
                    struct user_change *c) {
@@ -586,8 +601,8 @@ static void assign(const struct grouper *g, struct grouping *ret, struct piece *
                         c->before = before;
                 if (!is_result(p, row))
                         continue;
-                if (has_command(row) && has_created(p, row->path) && !(row->version.what & OF_NAME))
-                        row->version.what = VERSION_CREATED; /* also if a chmod came last */
+                if (has_command(row))
+                        sum_up(g_hash_table_lookup(p->first, row->path), row);
                 if (is_later(row, g_hash_table_lookup(c->paths, row->path)))
                         g_hash_table_insert(c->paths, (char *)row->path, row);
                 if (is_later(row, c->last))
@@ -674,7 +689,7 @@ GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c) {
         guint i = 0;
 
         g_ptr_array_add(found, c);
-        if (facts_of(first)->job != 0)
+        if (row_has_other_job(first))
                 (void)g_ptr_array_find(g->changes, c, &i); /* it is there */
         while (i-- > 0) {
                 struct user_change *other = g->changes->pdata[i];

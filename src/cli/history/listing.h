@@ -11,6 +11,7 @@ struct row {
         struct timestamp written;       /* by its node's clock, if that was skewed; else zeros */
         struct path_state after;        /* only with listing_add_results; without xattrs */
         bool by_caller;                 /* by a job that this command was called from */
+        bool by_script;                 /* by the very process of such a script */
         bool temporary;
         bool only_content; /* is damaged */
 };

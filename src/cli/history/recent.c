@@ -139,18 +139,21 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
 
 /* The part of the history that is read. */
 struct window {
-        struct history_mark since; /* zeros: all of it */
-        GHashTable *jobs;          /* that this command was called from */
-        uint64_t node;             /* on which they run; 0: standalone */
+        struct history_mark since;  /* zeros: all of it */
+        GHashTable *jobs, *scripts; /* that this command was called from */
+        uint64_t node;              /* on which they run; 0: standalone */
 };
 
-static void take_job(void *jobs, enum history_item kind, const char *path, struct dec *d) {
-        const uint32_t job = dec_u32(d);
+static void take_job(void *window, enum history_item kind, const char *path, struct dec *d) {
+        const struct window *w = window;
+        const uint32_t job = dec_u32(d), pid = dec_u32(d);
 
         (void)path;
         if (kind != HISTORY_JOB)
                 dec_fail(d);
-        g_hash_table_add(jobs, g_memdup2(&job, sizeof(job)));
+        g_hash_table_add(w->jobs, g_memdup2(&job, sizeof(job)));
+        if (pid != 0)
+                g_hash_table_add(w->scripts, g_memdup2(&pid, sizeof(pid)));
 }
 
 static int open_window(struct session *s, uint64_t versions, struct window *w) {
@@ -159,12 +162,12 @@ static int open_window(struct session *s, uint64_t versions, struct window *w) {
 
         w->since = (struct history_mark){0};
         s->quiet = true;
-        int exit = session_ask(s, words, 3, true, take_job, w->jobs);
+        int exit = session_ask(s, words, 3, true, take_job, w);
         s->quiet = false;
         if (exit == CTL_USAGE) /* an older daemon */
                 return 0;
         if (exit != 0) /* aloud */
-                exit = session_ask(s, words, 3, true, take_job, w->jobs);
+                exit = session_ask(s, words, 3, true, take_job, w);
         /* A catch-up can take the sequence back, and such a position would count as future. */
         if (position_cmp(s->from.pos, s->span.begin.pos) > 0 &&
             s->from.pos.seq <= s->span.end.pos.seq)
@@ -183,8 +186,10 @@ static int fetch(struct recent *r, const struct window *w) {
         int exit = listing_fetch(&r->listing, since) ?: listing_add_results(&r->listing);
         for (guint i = 0; i < r->listing.versions->len; i++) {
                 struct row *row = &g_array_index(r->listing.versions, struct row, i);
-                row->by_caller = (w->node == 0 || row->version.node == w->node) &&
-                                 g_hash_table_contains(w->jobs, &row->version.caller.facts.job);
+                if (w->node != 0 && row->version.node != w->node)
+                        continue;
+                row->by_caller = g_hash_table_contains(w->jobs, &row->version.caller.facts.job);
+                row->by_script = g_hash_table_contains(w->scripts, &row->version.caller.pid);
         }
         return exit;
 }
@@ -227,9 +232,13 @@ static int read_window(struct recent *r, const struct window *w, unsigned n) {
 int recent_read(struct recent *r, unsigned n) {
         struct session *s = r->listing.session;
         g_autoptr(GHashTable) jobs = g_hash_table_new_full(g_int_hash, g_int_equal, g_free, NULL);
+        g_autoptr(GHashTable) scripts =
+                g_hash_table_new_full(g_int_hash, g_int_equal, g_free, NULL);
         json_auto_t *status = NULL;
         int exit = cli_ask_json(s->cli, 1, (const char *const[]){"status"}, &status);
-        struct window w = {.jobs = jobs, .node = cli_number(json_object_get(status, "cluster"), "node")};
+        struct window w = {.jobs = jobs,
+                           .scripts = scripts,
+                           .node = cli_number(json_object_get(status, "cluster"), "node")};
 
         r->path = g_strdup(s->path);
         for (uint64_t versions = MAX_OF(n, FIRST_READ); exit == 0; versions *= READ_GROWTH) {

@@ -11,6 +11,7 @@
 #include "common/unified.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define BRIEF_PATHS 20
 #define BRIEF_BYTES (256 * KIB)
@@ -267,6 +268,16 @@ int show_change(struct session *s, const struct user_change *c, struct position 
         return d.exit ?: d.incomplete ? CTL_FAILED : 0;
 }
 
+/* Since 0.2.0, scripts get the last version of a file, and the last of their own writes. */
+static bool is_for_script(const struct session *s, const struct user_change *c) {
+        const struct row *row = g_hash_table_lookup(c->paths, s->path);
+
+        if (c->last->by_script)
+                return true;
+        return row && !S_ISDIR(row->after.mode) && !S_ISDIR(row->version.was.mode) &&
+               !row_has_other_job(row) && !isatty(STDOUT_FILENO);
+}
+
 /* Where the versions make no change or are incomplete, the daemon takes the last operation. */
 static int compare_last(struct session *s, GTree **ret) {
         CLEANUP(recent_done) struct recent r = {.listing = listing_of(s)};
@@ -279,7 +290,7 @@ static int compare_last(struct session *s, GTree **ret) {
                 if (position_cmp(g_array_index(r.listing.damaged, struct row, i).version.at.pos,
                                  c->last->version.at.pos) > 0)
                         c = NULL;
-        if (!c || c->last->version.what & VERSION_CAUGHT_UP)
+        if (!c || c->last->version.what & VERSION_CAUGHT_UP || is_for_script(s, c))
                 return session_compare(s, "", "", ret);
         return compare_change(s, c, c->last->version.at.pos, ret);
 }

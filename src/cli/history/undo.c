@@ -112,7 +112,7 @@ static bool follows_pruned(const struct recent *r, const struct user_change *c) 
                 if (position_cmp(row->version.at.pos, previous) > 0 &&
                     position_cmp(row->version.at.pos, c->before) <= 0 &&
                     history_path_within(row->path, r->path) &&
-                    !g_hash_table_contains(c->paths, row->path))
+                    (!g_hash_table_contains(c->paths, row->path) || row_has_other_job(c->first)))
                         return true;
         }
         return false;

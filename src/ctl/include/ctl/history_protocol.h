@@ -42,8 +42,9 @@ enum history_item {
         HISTORY_DAMAGED = 7,
         HISTORY_DAMAGED_CONTENT = 8, /* the mark of a version whose old content is damaged */
         HISTORY_LOST = 9,            /* history_view_lost, if it is after FROM; first item */
-        HISTORY_JOB = 18,            /* u32 job (base/job.h) of the client or an ancestor */
-        HISTORY_ARRIVAL = 19,        /* u64 inode number; the path is the excluded one */
+        /* Of the client or an ancestor: u32 job (base/job.h); u32 pid, or 0 at a prompt. */
+        HISTORY_JOB = 18,
+        HISTORY_ARRIVAL = 19, /* u64 inode number; the path is the excluded one */
         /* Before a version whose node had a skewed clock: its mark, with the time by that clock. */
         HISTORY_WRITER_TIME = 20,
         HISTORY_UNFINISHED = 21, /* a mark with the position just before the save's first step */
