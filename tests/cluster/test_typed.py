@@ -18,7 +18,7 @@ from logins import LOGIN, SHOWN
 from versions import listing, position, state
 
 PRELOAD = 'libclockjump.so'
-TOKEN_MS = 10000
+TOKEN_MS = 10000  # a stall must not make the nodes read-only
 OPTIONS = ['--ack-timeout=60s']
 PROGRAMS = ('sudo', 'rsync', 'git', 'vim.tiny', 'perl', 'patch', 'ed')
 
@@ -180,15 +180,26 @@ def outcome(terminal, top, before, undo):
     return 'warned' if 'the end of a larger change' in said else 'wrong', said
 
 
+def prepare(c, names):
+    """A jump of the clock causes a checkpoint, which must not divide a later save."""
+    c.inside(1, 'sh', '-ec', 'd=$(mktemp -dp /run/t); for n; do cp -a /run/t/old $d/$n; done; '
+             'chmod 755 $d; "$0" apply $d --to /mnt', c.bin / 'coterie', *names)
+    advance_clocks(c, 60)
+    c.write(1, 'prepared', names[0])
+    c.coterie(1, 'sync', '--checkpoint')
+
+
 def try_situation(c, terminal, number, line, expected):
     """Returns what went wrong, if anything did."""
     earlier, _, command = line.rpartition(' ## ')
     undo = ('coterie undo .', 'coterie undo . --yes', f'sudo -E {c.bin}/coterie undo .')[number % 3]
     for attempt in range(8):
         name = f'{number}-{attempt}'
-        terminal.type(f'bob "coterie apply $T/old --to /mnt/{name}" && cd /mnt/{name}')
-        terminal.type(earlier)
-        advance_clocks(c, 60)
+        if attempt > 0:
+            prepare(c, [name])
+        terminal.type(f'cd /mnt/{name}')
+        if earlier:
+            terminal.type(f'{earlier}; pause 60')
         before, since = state(c.mnt(1) / name), position(c.status(1))
         terminal.type(command)
         assert state(c.mnt(1) / name) != before, line
@@ -205,6 +216,7 @@ def typed_commands_are_undone(c):
     situations = [*((line, 'whole') for line in WHOLE),
                   *((line, 'adjoining') for line in ADJOINING), (PAUSED, 'warned')]
     c.inside(1, 'sh', '-ec', SETUP)
+    prepare(c, [f'{n}-0' for n in range(len(situations))])
     with contextlib.closing(Terminal(c, 1)) as terminal, contextlib.closing(Terminal(c, 2)) as far:
         far.type('while sleep 0.5; do date >/mnt/heartbeat; done &')
         faults = [try_situation(c, terminal, n, *each) for n, each in enumerate(situations)]
