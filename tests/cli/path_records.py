@@ -15,7 +15,7 @@ ACL = struct.pack('<I' + 'HHi' * 5, 2, 1, 6, -1, 2, 4, 77, 4, 4, -1, 16, 4, -1, 
 def item(path, content=b'', **fields):
     return {'path': path, 'content': content, 'kind': ENTRY, 'status': b'o', 'ino': 0, 'uid': 0,
             'gid': 0, 'mode': stat.S_IFREG | 0o644, 'names': [path], 'xattrs': {}, 'link': '',
-            'value': 0, 'flags': 0, **fields}
+            'value': 0, 'flags': 0, 'caller': bytes(3), **fields}
 
 
 def directory_of(d):
@@ -35,8 +35,8 @@ def save(d, *items, when=1):
         attributes = x['ino'], x['mode'], x['uid'], x['gid'], len(x['names']), 0, len(x['content'])
         entry = b''.join([
             bytes([x['kind'], x['flags'], 7]), time_(when), varint(7), varint(when),
-            struct.pack('<I', tag),
-            bytes(4), bytes_(x['path']), bytes_(x['link']), bytes_(''), *map(varint, attributes),
+            struct.pack('<I', tag), varint(0), x['caller'],
+            bytes_(x['path']), bytes_(x['link']), bytes_(''), *map(varint, attributes),
             time_(5), time_(6, 7),
             bytes_(b''.join(bytes_(k) + bytes_(v) for k, v in sorted(x['xattrs'].items()))),
             varint(x['value']), varint(28 + len(body)), varint(len(content)), checksum(content)])

@@ -6,10 +6,11 @@ import shlex
 import subprocess
 import sys
 
-from daemon import BIN
+from daemon import BIN, varint
 from harness import eq, group_options, test
 from history_queries import now
 from logins import LOGIN, LOGIN_UID, SHOWN
+from path_records import item, listed, save
 from released_files import unpack
 from service_stage import Stage
 
@@ -100,6 +101,14 @@ def a_failed_rollout_names_the_login_user(t):
         eq(f'changed by {SHOWN}' in said, True, said)
         author = s.status()['app']['failure']['author']
         eq((author['user'], author['login_uid']), ('root', LOGIN_UID))
+
+
+@test
+def a_conflict_record_names_the_login_user(t):
+    d = t.daemon()
+    save(d, item('/conf', b'lost', flags=2 | 8, caller=bytes(3) + varint(LOGIN_UID)))
+    eq([(r['uid'], r['login_uid']) for r in listed(d)], [(0, LOGIN_UID)])
+    eq(SHOWN in d.coterie('conflicts', 'show', '/conf').stdout, True)
 
 
 @test

@@ -4,7 +4,6 @@ import re
 
 from cluster import TWO_NODE, on
 from harness import eq, test
-from logins import LOGIN, LOGIN_UID, SHOWN
 from machine import run
 from path_states import CONFLICT_DATA, assert_states, states
 
@@ -50,7 +49,6 @@ def the_losing_side_is_restored(c):
     run(CONFLICT_DATA / 'losing.sh', cwd=c.mnt(2))
     c.coterie(2, 'set', 'locks_max=1234')
     c.coterie(2, 'sync', '--checkpoint')
-    run('sh', '-ec', f'{LOGIN}; mkdir by-sudo', cwd=c.mnt(2))
     c.write(1, 'conf', 'changed on both sides')
     losing, winning = states(c.mnt(2)), states(c.mnt(1))
     c.script('heal')
@@ -59,8 +57,6 @@ def the_losing_side_is_restored(c):
 
     records = json.loads(c.coterie(2, 'conflicts', '--json').stdout)
     eq([r['path'] for r in records if r['contested']], ['/conf'])
-    eq([r['login_uid'] for r in records if r['path'] == '/by-sudo'], [LOGIN_UID])
-    eq(SHOWN in c.coterie(2, 'conflicts', 'show', '/by-sudo').stdout, True)
     wait_alarm(c, BOTH, len(records))
     for command in ('status', 'doctor', 'conflicts', 'log'):
         out = c.coterie(1, command, check=False).stdout
