@@ -239,8 +239,8 @@ static void scan(struct herald *h) {
 }
 
 bool herald_is_watched(const struct herald *h, uint64_t ino) {
-        return ino != 0 &&
-               (h->unknown ? ino == INO_ROOT || fuse_edge_knows(h->config.edge, ino) : g_hash_table_contains(h->watched, herald_key(ino)));
+        return ino != 0 && (h->unknown || h->assumes ? ino == INO_ROOT || fuse_edge_knows(h->config.edge, ino)
+                                                     : g_hash_table_contains(h->watched, herald_key(ino)));
 }
 
 /* --- the thread --- */
@@ -420,7 +420,9 @@ static bool work(struct herald *h) {
         uint64_t moved_seq = e->kind == HERALD_MOVE && e->is_dir ? e->seq : 0;
         if (failpoint("herald.taken") < 0)
                 (void)poll(NULL, 0, 1000);
+        h->assumes = herald_note_heartbeat(h, e) && !h->unsure.head; /* it must not overtake those */
         consider(h, e);
+        h->assumes = false;
         (void)pthread_mutex_lock(&h->lock);
         h->queue.current.ino = 0;
         (void)pthread_mutex_unlock(&h->lock);
@@ -463,6 +465,7 @@ errint_t herald_start(const struct herald_config *config, struct herald **ret) {
         g_queue_init(&h->unsure);
         (void)pthread_mutex_init(&h->lock, NULL);
         herald_queue_init(&h->queue);
+        h->heartbeats = heartbeats_new();
         h->writers = herald_writers_new(h);
         h->parking = herald_parking_new(h);
         h->door = -1;
@@ -503,6 +506,7 @@ void herald_free(struct herald *h) {
                 free(l->data);
         herald_door_close(h->config.run_dir, &h->door);
         herald_queue_done(&h->queue);
+        heartbeats_free(h->heartbeats);
         herald_writers_free(h->writers);
         herald_parking_free(h->parking);
         g_hash_table_destroy(h->watched);

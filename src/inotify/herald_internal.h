@@ -2,6 +2,7 @@
 #pragma once
 
 #include "inotify/herald.h"
+#include "heartbeats.h"
 #include "herald_caller.h"
 #include "herald_parking.h"
 #include "herald_queue.h"
@@ -34,8 +35,10 @@ struct herald {
         uint64_t scanned_ms, scan_at_ms;              /* when the last look began; before when there is no other */
         GHashTable *watched;                          /* inode numbers */
         bool unknown;                                 /* the last look was incomplete */
+        bool assumes;                                 /* a heartbeat is being replayed, as if it were watched */
         GQueue unsure;                                /* changes that wait for a look */
         _Atomic size_t n_unsure;
+        struct heartbeats *heartbeats;
         struct herald_writers *writers;
         struct herald_parking *parking;
         struct herald_command command;
@@ -61,6 +64,7 @@ bool herald_wait_if_paused(struct herald *h);
 /* herald_replay.c */
 enum herald_interest { INTEREST_NONE, INTEREST_UNSURE, INTEREST_SURE };
 enum herald_interest herald_interest(struct herald *h, const struct herald_entry *e);
+bool herald_note_heartbeat(struct herald *h, const struct herald_entry *e); /* see heartbeats_note; once per entry */
 void herald_replay(struct herald *h, const struct herald_entry *e);
 struct herald_place {
         uint64_t dir;

@@ -6,6 +6,7 @@
  *
  * Only what somebody watches is replayed. The caller looks for that in /proc/PID/fdinfo, when something changed in a directory that the kernel
  * knows and of which the last look says nothing, at most once in SCAN_MS and never for more than a fiftieth of the time.
+ * Heartbeats are replayed without a search (heartbeats.h).
  *
  * The queue is bounded. A change that is in it already is not put in again: the later one counts. What finds no room is dropped, and when
  * the queue has run empty, IN_ATTRIB of every watched inode tells that something was missed.
