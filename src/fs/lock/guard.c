@@ -137,17 +137,34 @@ bool guard_has_stores(const struct fs_guard *g) {
         return g && guard_has(g, (struct lock_id){.ino = g->ino, .owner = MAPPING_OWNER});
 }
 
+/* Successive writes are mostly made under the same locks, which are then listed in the same order.
+ */
+static void add_missing(GArray *into, const GArray *from) {
+        guint i = 0;
+
+        while (i < into->len && i < from->len &&
+               lock_id_equal(g_array_index(into, struct lock_id, i),
+                             g_array_index(from, struct lock_id, i)))
+                i++;
+        if (i == from->len)
+                return;
+        g_autoptr(GHashTable) missing = g_hash_table_new(lock_id_hash, lock_ids_equal);
+        for (guint k = i; k < from->len; k++)
+                (void)g_hash_table_add(missing, &g_array_index(from, struct lock_id, k));
+        for (guint k = i; k < into->len; k++)
+                (void)g_hash_table_remove(missing, &g_array_index(into, struct lock_id, k));
+        for (; i < from->len; i++)
+                if (g_hash_table_contains(missing, &g_array_index(from, struct lock_id, i)))
+                        (void)g_array_append_vals(into, &g_array_index(from, struct lock_id, i), 1);
+}
+
 void guard_merge(struct fs_guard **into, const struct fs_guard *from) {
         if (!from)
                 return;
         (void)pthread_mutex_lock(&from->fs->handles_lock);
         if (!*into)
                 *into = guard_add(from->fs, from->ino, g_array_copy(from->locks));
-        for (guint i = 0; i < from->locks->len; i++) {
-                struct lock_id id = g_array_index(from->locks, struct lock_id, i);
-                if (!guard_has(*into, id))
-                        (void)g_array_append_vals((*into)->locks, &id, 1);
-        }
+        add_missing((*into)->locks, from->locks);
         if (guard_is_fenced(from))
                 fence_close((*into)->fence);
         (*into)->unlocked |= from->unlocked;

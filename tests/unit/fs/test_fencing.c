@@ -17,6 +17,22 @@ START_TEST(a_gathered_write_of_a_child_is_dropped) {
 }
 END_TEST
 
+START_TEST(gathered_writes_depend_on_the_locks_of_each) {
+        struct scene s = scene_new();
+
+        ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), 0);
+        ck_assert_int_eq(
+                lock_range_as(&s, &stranger, s.lock, open_as(&s, &stranger, s.lock), F_WRLCK, 0, 9),
+                0);
+        ck_assert_int_eq(write_as(&s, &stranger, s.data_fh, "two"), 0);
+        exclude_node(s.k);
+        lock_elsewhere(s.k, s.lock, LOCK_EXCLUSIVE, 0, 9); /* the flock comes back */
+        ck_assert_int_eq(do_fsync(s.k, s.data, s.data_fh), -EIO);
+        expect_data(&s, "old");
+        fake_free(s.k);
+}
+END_TEST
+
 START_TEST(submitted_changes_are_fenced_even_if_the_lock_is_back) {
         struct scene s = scene_new();
         struct answer closed;
@@ -289,6 +305,7 @@ END_TEST
 
 static Suite *suite_fencing(void) {
         const TTest *const tests[] = {a_gathered_write_of_a_child_is_dropped,
+                                      gathered_writes_depend_on_the_locks_of_each,
                                       submitted_changes_are_fenced_even_if_the_lock_is_back,
                                       other_processes_are_not_fenced,
                                       a_new_lock_on_the_file_supersedes_a_lost_one,
