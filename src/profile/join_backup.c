@@ -9,13 +9,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define LINK SITE_DATABASE "-link"
-
 void join_backup_prepare(void) {
         if (access(SITE_DATABASE, F_OK) < 0) /* the link may be all that is left */
                 return;
-        if ((unlink(LINK) < 0 && errno != ENOENT) || link(SITE_DATABASE, LINK) < 0)
-                log_error("cannot create the link %s: %s", LINK, strerror(errno));
+        if ((unlink(SITE_LINK) < 0 && errno != ENOENT) || link(SITE_DATABASE, SITE_LINK) < 0)
+                log_error("cannot create the link %s: %s", SITE_LINK, strerror(errno));
 }
 
 static char *unused_name(long long seconds) {
@@ -30,14 +28,14 @@ static char *unused_name(long long seconds) {
  * chooses the same name, and the files stay together. */
 errint_t join_backup_collect(void) {
         struct stat st;
-        bool linked = stat(LINK, &st) == 0;
+        bool linked = stat(SITE_LINK, &st) == 0;
         g_autofree char *to = unused_name(linked ? st.st_ctime : time(NULL));
 
         if (mkdir(SITE_BACKUP_DIR, 0700) < 0 && errno != EEXIST)
                 return -errno;
         errint_t r = store_files_move(SITE_DATABASE, to);
         if (r == 0 && linked)
-                r = io_rename_noreplace(AT_FDCWD, LINK, AT_FDCWD, to);
+                r = io_rename_noreplace(AT_FDCWD, SITE_LINK, AT_FDCWD, to);
         (void)rmdir(SITE_BACKUP_DIR); /* only if there was nothing to keep */
         return r;
 }

@@ -2,6 +2,7 @@
 #include "profile/launcher.h"
 
 #include "daemon/daemon.h"
+#include "first_start.h"
 #include "join_backup.h"
 #include "local_mode.h"
 #include "profile.h"
@@ -13,8 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define PROGRAM     "coteried-pmxcfs"
-#define CONFIG_FILE "/etc/coterie/pmxcfs.conf"
+#define PROGRAM "coteried-pmxcfs"
 
 static const char usage[] =
         "usage: " PROGRAM " [-f] [-d] [-l]\n"
@@ -26,7 +26,7 @@ static const char usage[] =
         "  -h, --help        show this text\n"
         "      --version     show the version\n"
         "\n"
-        "Further options of coteried(8) are read from " CONFIG_FILE ".\n";
+        "Further options of coteried(8) are read from " SITE_CONFIG ".\n";
 
 struct flags {
         bool foreground, debug, local;
@@ -93,6 +93,8 @@ static int choose_mode(bool *local) {
         bool absent = stat(SITE_DATABASE, &st) < 0 && errno == ENOENT;
 
         state_init(&state);
+        if (absent)
+                first_start_configure();
         errint_t r = absent ? join_backup_collect()
                             : store_open_sqlite(&config, &state, &loaded, &store);
         if (store)
@@ -106,6 +108,8 @@ static int choose_mode(bool *local) {
                                       : "");
                 return 1;
         }
+        if (!absent && state.pos.seq == 1) /* as an import leaves it */
+                first_start_configure();
         struct tree_usage usage_of_tree;
         tree_usage(state.tree, &usage_of_tree);
         /* It is about to join, or `coterie cluster init --db` has prepared it to found. */
@@ -129,8 +133,8 @@ static int run(const struct flags *flags, char **shown) {
                 g_strv_builder_add(words, "--foreground");
         if (flags->debug)
                 g_strv_builder_add(words, "--log-level=debug");
-        if (access(CONFIG_FILE, F_OK) == 0)
-                g_strv_builder_add(words, "--config=" CONFIG_FILE);
+        if (access(SITE_CONFIG, F_OK) == 0)
+                g_strv_builder_add(words, "--config=" SITE_CONFIG);
         g_auto(GStrv) argv = g_strv_builder_end(words);
         return daemon_program_run((int)g_strv_length(argv), argv, shown, &pmxcfs_profile);
 }

@@ -2,6 +2,7 @@
 #include "profile.h"
 
 #include "base/waker.h"
+#include "first_start.h"
 #include "host_config.h"
 #include "ipc.h"
 #include "join_backup.h"
@@ -336,6 +337,7 @@ static errint_t start(void *profile, char reason[EXTENSION_REASON]) {
         errint_t r = 0;
 
         join_backup_prepare();
+        first_start_done();
         introduce(p);
         if (p->host.cluster->standalone)
                 finish_setup(p);

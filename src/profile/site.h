@@ -1,9 +1,12 @@
-/* site.h: the paths and numbers that Proxmox VE expects. */
+/* site.h: the paths and numbers that Proxmox VE expects, and the profile's own files. */
 #pragma once
 
 #define SITE_MOUNT        "/etc/pve"
 #define SITE_STATE_DIR    "/var/lib/pve-cluster"
 #define SITE_DATABASE     SITE_STATE_DIR "/config.db"
+#define SITE_LINK         SITE_DATABASE "-link"
+#define SITE_CONFIG_DIR   "/etc/coterie"
+#define SITE_CONFIG       SITE_CONFIG_DIR "/pmxcfs.conf"
 #define SITE_BACKUP_DIR   SITE_STATE_DIR "/backup"
 #define SITE_PID_FILE     "/run/pve-cluster.pid"
 #define SITE_RUN_DIR      "/run/pve-cluster"

@@ -1,0 +1,54 @@
+/* first_start.c: see first_start.h. */
+#include "first_start.h"
+
+#include "base/io.h"
+#include "core/limits.h"
+#include "site.h"
+
+#include <glib.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MARK    SITE_STATE_DIR "/.coterie-started"
+#define SETTING "lazy_paths = /nodes/*/lrm_status,/ha/manager_status,/priv/lock/ha_*"
+#define EFFECT  "A power cut of all nodes can lose the last minute of HA status and lock renewals."
+
+static errint_t append_setting(const char *old) {
+        g_autofree char *text =
+                g_strconcat(old, old[0] ? "\n" : "", "# " EFFECT "\n" SETTING "\n", NULL);
+        cleanup_free char *target = realpath(SITE_CONFIG, NULL);
+        struct stat st;
+
+        (void)mkdir(SITE_CONFIG_DIR, 0755); /* it mostly exists */
+        return io_replace(AT_FDCWD, target ?: SITE_CONFIG, text, strlen(text),
+                          stat(SITE_CONFIG, &st) == 0 ? (struct io_options){.like = &st}
+                                                      : (struct io_options){.mode = 0644});
+}
+
+void first_start_configure(void) {
+        cleanup_free char *old = NULL;
+        size_t len = 0;
+
+        if (access(MARK, F_OK) == 0 || access(SITE_LINK, F_OK) == 0) /* 0.5.0 left only the link */
+                return;
+        errint_t r = io_read_file(AT_FDCWD, SITE_CONFIG, MIB, &old, &len);
+        if (r == 0 &&
+            (strlen(old) != len || g_regex_match_simple("lazy[-_]paths", old, G_REGEX_RAW, 0)))
+                return;
+        if (r == 0 || r == -ENOENT)
+                r = append_setting(old ?: "");
+        if (r < 0)
+                (void)fprintf(stderr,
+                              "coteried-pmxcfs: cannot update " SITE_CONFIG
+                              ": %s; to reduce disk writes, add `" SETTING "`\n",
+                              strerror(-r));
+        else
+                (void)fputs("coteried-pmxcfs: added `" SETTING "` to " SITE_CONFIG
+                            " to reduce disk writes. " EFFECT "\n",
+                            stderr);
+}
+
+void first_start_done(void) {
+        (void)mknod(MARK, S_IFREG | 0600, 0); /* it exists, or the next start tries again */
+}

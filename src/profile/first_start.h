@@ -1,0 +1,9 @@
+/* first_start.h: sets lazy_paths for Proxmox VE's HA manager on a node that has just switched from
+ * pmxcfs. A node on which the profile has run before keeps its durability, even if its database is
+ * removed or restored. Main thread only. */
+#pragma once
+
+/* For a start with no database or a newly imported one, before join_backup_collect. Adds the
+ * option to the profile's configuration file unless that mentions it, and says so on stderr. */
+void first_start_configure(void);
+void first_start_done(void); /* records that the profile has run on this node */
