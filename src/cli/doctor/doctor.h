@@ -47,6 +47,8 @@ void check_clock(struct doctor *d);
 void check_kernel(struct doctor *d);
 /* doctor_history.c */
 void check_exclusions(struct doctor *d);
+/* doctor_wear.c */
+void check_wear(struct doctor *d);
 /* doctor_hidden.c */
 void check_hidden(struct doctor *d);
 /* doctor_disk.c */
