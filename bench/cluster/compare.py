@@ -205,13 +205,18 @@ class Bench:
         contenders: list[Filesystem] = [
             Coterie(report.COTERIE, o.bin, o.daemon_option),
             Coterie(report.LOCAL, o.bin, [*o.daemon_option, LOCAL]),
-            Coterie(report.MINUTE, o.bin, [*o.daemon_option, '--commit-interval=60s'])]
+            Coterie(report.MINUTE, o.bin, [*o.daemon_option, '--commit-interval=60s']),
+            Coterie(report.LAZY, o.bin, [*o.daemon_option, idle_day.LAZY]),
+            Coterie(report.SMALL_LOG, o.bin, [*o.daemon_option, idle_day.LAZY], log_mib=1)]
         if o.pmxcfs:
             contenders.append(Pmxcfs(report.PMXCFS, o.pmxcfs))
         with ExitStack() as stack:
             for contender in contenders:
                 stack.enter_context(contender).start(self.init_pids, self.work, list(FILESYSTEMS))
                 contender.prepare()
+            for pid in self.init_pids:
+                stack.enter_context(subprocess.Popen(
+                    [*enter(pid), 'bash', '-c', idle_day.BYSTANDERS], stdin=subprocess.PIPE))
             phase.idle_day = idle_day.measure(contenders, o.idle_minutes)
 
     def phase(self, nodes: int) -> Phase:

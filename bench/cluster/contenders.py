@@ -223,12 +223,12 @@ class Filesystem(Contender):
 class Coterie(Filesystem):
     mountpoint = '/etc/coterie'
     DATABASE = '/var/lib/coterie/tree.db'
-    LOG_HALF = 8 << 20  # of the default log_size
 
     def __init__(self, name: str, binaries: Path, options: Sequence[str] = (),
-                 settings: Sequence[str] = ()) -> None:
+                 settings: Sequence[str] = (), log_mib: int = 16) -> None:
         super().__init__(name)
         self.binaries, self.options, self.settings = binaries, options, settings
+        self.log_size = log_mib << 20
 
     def launch(self, box: Sandbox) -> None:
         box.run('mkdir', '-p', self.mountpoint, '/var/lib/coterie', '/run/coterie')
@@ -236,8 +236,8 @@ class Coterie(Filesystem):
         if not alone and box.node == 1:
             box.run(self.binaries / 'coterie', 'cluster', 'init', '--db', self.DATABASE)
         box.spawn(self.binaries / 'coteried', '--foreground', '--db', self.DATABASE,
-                  '--standalone' if alone else f'--group={self.name}', *self.options,
-                  self.mountpoint)
+                  '--standalone' if alone else f'--group={self.name}',
+                  f'--log-size={self.log_size}', *self.options, self.mountpoint)
 
     def prepare(self) -> None:
         super().prepare()
@@ -249,7 +249,7 @@ class Coterie(Filesystem):
             box.run(self.binaries / 'coterie', 'sync', '--checkpoint')
 
     def checkpoints_due(self) -> float:
-        return self.counter('log_bytes') / len(self.boxes) / self.LOG_HALF
+        return self.counter('log_bytes') / len(self.boxes) / (self.log_size / 2)
 
     def counter(self, name: str) -> int:
         """The sum over all nodes."""

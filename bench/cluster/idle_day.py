@@ -1,4 +1,4 @@
-"""Bytes to disk in a day of an idle three-node HA cluster, extrapolated from a few minutes.
+"""Disk writes and processor time of an idle three-node HA cluster, extrapolated to a day.
 
 Every 5 s, each node replaces its status file and renews its lock. The manager on the first node
 does the same every 10 s. Every node stores all of that, so each gets another filesystem."""
@@ -8,12 +8,17 @@ import time
 from collections.abc import Sequence
 
 import writeback
-from contenders import FILESYSTEMS, Filesystem
+from contenders import FILESYSTEMS, Filesystem, cpu_seconds
 from rows import KIB
 
 PERIOD = 10
 WARM_UP = 40  # until the filesystems have written back what the preparation changed
 DAY = 24 * 3600
+CPU = 'CPU ms per node and second'
+LAZY = '--lazy-paths=/*/status,/priv/lock/*'
+# The other programs of a node: 300 sleeping processes with 43 descriptors each.
+BYSTANDERS = '''for _ in {1..40}; do exec {fd}</dev/null; done
+for _ in {1..300}; do sleep infinity & done; read -r _; kill $(jobs -p)'''
 # (second of the period, node, writer). The writers of a real cluster are not in step.
 BEATS = sorted([(3.0, 0, 'manager'), *((half + node * 5 / 3, node, f'agent{node}')
                                        for half in (0, 5) for node in range(3))])
@@ -41,7 +46,7 @@ def run(contenders: Sequence[Filesystem], seconds: int) -> None:
 
 
 def measure(contenders: Sequence[Filesystem], minutes: int) -> dict[tuple[str, str], float]:
-    """MiB per node and day, by filesystem and contender.
+    """MiB per node and day, by filesystem and contender, and the row CPU.
 
     The checkpoint after the run is charged by the share of it that the run has made necessary."""
     def written(contender: Filesystem) -> list[int]:
@@ -53,12 +58,14 @@ def measure(contenders: Sequence[Filesystem], minutes: int) -> dict[tuple[str, s
     with writeback.as_by_default([box.root / 'var/lib' for c in contenders for box in c.boxes]):
         run(contenders, WARM_UP)
         before = [(written(c), c.checkpoints_due()) for c in contenders]
+        used = {c: cpu_seconds(c.pids()) for c in contenders}
         run(contenders, minutes * 60)
+        result = {(CPU, c.name): (cpu_seconds(c.pids()) - used[c]) * 1000 / (minutes * 60)
+                  / len(c.boxes) for c in contenders}
         after = [(written(c), c.checkpoints_due()) for c in contenders]
-    result = {}
     for contender, (first, due_first), (last, due_last) in zip(contenders, before, after):
         contender.checkpoint()
         for name, start, end, final in zip(FILESYSTEMS, first, last, written(contender)):
-            total = end - start + (final - end) * (due_last - due_first)
+            total = end - start + (final - end) * min(1, due_last - due_first)
             result[name, contender.name] = total * DAY / (minutes * 60) / KIB / KIB
     return result

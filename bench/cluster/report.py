@@ -6,12 +6,14 @@ from pathlib import Path
 
 import rows
 from contenders import FILESYSTEMS, Failure
+from idle_day import CPU
 from rows import Phase, Result, Row, Traffic
 
 COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
     'coterie', 'temp_names', 'baseline', 'pmxcfs', 'etcd', 'corosync')
 FLOOR, TEMP_FLOOR, LEVEL_FILE, MINUTE = 'floor', 'temp_floor', 'level_file', 'minute'
 LOCAL, LOCAL_TEMP, BASELINE_LOCAL = 'local', 'local_temp', 'baseline_local'
+LAZY, SMALL_LOG = 'lazy', 'small_log'
 TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
 PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
 HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC,
@@ -187,7 +189,9 @@ def daily(phase: Phase, filesystem: str, name: str) -> str:
 def idle_day_table(phase: Phase) -> str:
     return table({'MiB per node and day': fs, 'Coterie': daily(phase, fs, COTERIE),
                   'with `commit_interval=60s`': daily(phase, fs, MINUTE),
-                  'pmxcfs': daily(phase, fs, PMXCFS)} for fs in FILESYSTEMS)
+                  'with `lazy_paths`': daily(phase, fs, LAZY),
+                  'and `log_size=1M`': daily(phase, fs, SMALL_LOG),
+                  'pmxcfs': daily(phase, fs, PMXCFS)} for fs in (*FILESYSTEMS, CPU))
 
 
 def zfs_figures(page: Path) -> dict[str, float]:
@@ -213,13 +217,15 @@ def headline_table(phase: Phase, zfs: dict[str, float]) -> str:
         keys = ((row, COTERIE), (row, LOCAL), (row, PMXCFS), (ETCD_ROWS.get(row, row), ETCD))
         return [phase.results[key].rate if key in phase.results else None for key in keys]
 
-    days = [line(f'idle HA cluster on {fs}: MiB to disk per node and day',
+    days = [line(f'idle HA cluster on {fs}, defaults: MiB to disk per node and day',
                  [phase.idle_day.get((fs, name)) for name in PEERS], True)
             for fs in FILESYSTEMS]
-    on_zfs = line(f'one node on ZFS, replace {ZFS_HEADLINE}: KiB to disk each time',
+    lazy = line('idle HA cluster on ext4, `lazy_paths`: MiB to disk per node and day',
+                [phase.idle_day.get(('ext4', name)) for name in (LAZY, '', PMXCFS, ETCD)], True)
+    on_zfs = line(f'one node on ZFS, defaults, replace {ZFS_HEADLINE}: KiB to disk each time',
                   [zfs.get(name) for name in PEERS], True)
     speeds = [line(f'{row.name}: per second', rates(row), False) for row in HEADLINES]
-    return table([*days, on_zfs, *speeds])
+    return table([lazy, *days, on_zfs, *speeds])
 
 
 def sections(phases: Sequence[Phase], zfs: dict[str, float]) -> dict[str, str]:
