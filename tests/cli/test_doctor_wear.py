@@ -32,11 +32,13 @@ def only_heartbeats_are_added_to_the_setting(t):
         (d.mnt / 'app/new').rename(d.mnt / "app/it's up")
         for name in ('lock', 'app'):
             os.utime(d.mnt / name, (second, second))
+        (d.mnt / 'turn').mkdir()
+        (d.mnt / 'turn').rmdir()
         if second == 300:
             eq(advice(d), [])
     [finding] = advice(d)
     command = shlex.split(finding['remedy'].split('`')[1])
-    eq(command[-1], "lazy_paths=/known*,/app/it's up,/lock")
+    eq(command[-1], "lazy_paths=/known*,/app/it's up,/lock,/turn")
     subprocess.run([BIN / command[0], *command[1:]], check=True, capture_output=True)
     eq(advice(d), [])
 

@@ -6,7 +6,8 @@ from hosts import DATABASE, Host
 
 CONFIG = '/etc/coterie/pmxcfs.conf'
 MARK = '/var/lib/pve-cluster/.coterie-started'
-SET = (True, '/nodes/*/lrm_status,/ha/manager_status,/priv/lock/ha_*')
+SET = (True, '/nodes/*/lrm_status,/ha/manager_status,/ha/crm_commands,'
+             '/priv/lock/ha_*,/priv/lock/domain-ha')
 
 
 def start(host, *flags):

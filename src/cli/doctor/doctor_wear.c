@@ -19,9 +19,12 @@ struct streak { /* of changes without a longer pause */
 static void note_event(GHashTable *streaks, const json_t *event) {
         g_autoptr(GDateTime) time = g_date_time_new_from_iso8601(cli_text(event, "time"), NULL);
         const char *path = cli_text(event, "path");
+        /* A lock directory comes and goes, but a removed file is likely to be a temporary one. */
+        const bool ends =
+                strcmp(cli_text(event, "kind"), "delete") == 0 && !cli_flag(event, "directory");
 
         (void)g_hash_table_remove(streaks, cli_text(event, "from"));
-        if (!time || !path[0] || strcmp(cli_text(event, "kind"), "delete") == 0) {
+        if (!time || !path[0] || ends) {
                 (void)g_hash_table_remove(streaks, path);
                 return;
         }
@@ -60,8 +63,7 @@ static bool matches_only_itself(const struct doctor *d, const char *path) {
         g_autofree char *whole = g_strconcat(d->mountpoint, path, NULL);
         g_autoptr(GDir) dir = g_dir_open(whole, 0, NULL);
 
-        return (dir ? !g_dir_read_name(dir) : g_file_test(whole, G_FILE_TEST_IS_REGULAR)) &&
-               !strpbrk(path, ",*?[\\");
+        return !(dir && g_dir_read_name(dir)) && !strpbrk(path, ",*?[\\");
 }
 
 void check_wear(struct doctor *d) {
