@@ -11,7 +11,7 @@ configure_file(pmxcfs/pmxcfs_rules.h.in generated/pmxcfs_rules.h @ONLY)
 add_library(coterie_pmxcfs_rules INTERFACE)
 target_include_directories(coterie_pmxcfs_rules INTERFACE ${CMAKE_CURRENT_BINARY_DIR}/generated)
 
-# The examples of services, as initializers for service/draft.c and service/examples.c.
+# The examples of services, as initializers for adopt/draft.c and adopt/examples.c.
 function(embed_examples directory header)
   file(GLOB examples CONFIGURE_DEPENDS ${directory}/*.conf)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${examples})
@@ -25,7 +25,7 @@ function(embed_examples directory header)
   file(CONFIGURE OUTPUT generated/${header} CONTENT "@initializers@" @ONLY)
 endfunction()
 embed_examples(${CMAKE_SOURCE_DIR}/docs/services.d service_examples.h)
-embed_examples(${CMAKE_CURRENT_SOURCE_DIR}/service/examples-0.4 service_examples_0_4.h)
+embed_examples(${CMAKE_CURRENT_SOURCE_DIR}/adopt/examples-0.4 service_examples_0_4.h)
 
 add_executable(coterie ${cli_sources})
 target_include_directories(coterie PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})

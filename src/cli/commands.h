@@ -27,7 +27,7 @@ extern const struct command_group command_groups[]; /* ended by one without a ti
 const struct cli_command *command_find(const char *name); /* NULL if there is none */
 
 int cluster_status(struct cli *cli); /* observe/status.c */
-/* What `cluster enroll` runs for `service adopt`; see service/adopt_node.h. */
+/* What `cluster enroll` runs for `service adopt`; see adopt/adopt_node.h. */
 char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *reply);
 
 /* help/help.c */

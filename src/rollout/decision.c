@@ -10,7 +10,7 @@ static int rank(enum health health, bool defers, bool first) {
         return health != HEALTH_SOUND ? 3 : defers ? 2 : !first;
 }
 
-bool decision_yields(struct standing s, const struct facts *f) {
+bool decision_yields(struct runner_standing s, const struct facts *f) {
         FOR_PEERS (p, f) {
                 if (p->awaited &&
                     rank(p->health, p->defers, p->first) < rank(s.health, s.defers, s.first))
@@ -37,7 +37,7 @@ static enum action follow_failure(const struct facts *f) {
         return f->may_recheck && !f->has_turn ? ACTION_RECHECK : ACTION_REST_BLOCKED;
 }
 
-enum action decision_next(struct standing s, const struct facts *f) {
+enum action decision_next(struct runner_standing s, const struct facts *f) {
         const bool sound = s.health == HEALTH_SOUND;
         const bool due = sound ? !f->loaded : !s.tried;
 
@@ -56,11 +56,12 @@ enum action decision_next(struct standing s, const struct facts *f) {
         return f->has_turn ? ACTION_LOAD : ACTION_TAKE_TURN;
 }
 
-struct standing decision_after(struct standing s, const struct facts *f, enum event e) {
+struct runner_standing decision_after(struct runner_standing s, const struct facts *f,
+                                      enum event e) {
         switch (e) {
         case EVENT_CHANGED:
-                return (struct standing){s.health == HEALTH_SUSPECT ? HEALTH_SOUND : s.health,
-                                         .first = s.first};
+                return (struct runner_standing){
+                        s.health == HEALTH_SUSPECT ? HEALTH_SOUND : s.health, .first = s.first};
         case EVENT_RETRY_DUE:
                 s.tried = f->loaded;
                 break;
@@ -90,7 +91,8 @@ struct standing decision_after(struct standing s, const struct facts *f, enum ev
                 s.first = s.health == HEALTH_SOUND;
                 break;
         case EVENT_LOADED:
-                return (struct standing){.verified = true, .tried = true, .retried = s.retried};
+                return (struct runner_standing){
+                        .verified = true, .tried = true, .retried = s.retried};
         case EVENT_CONDEMNED:
                 s.first |= s.health == HEALTH_SUSPECT;
                 s.health = s.health == HEALTH_SUSPECT ? HEALTH_SOUND : s.health;
@@ -103,15 +105,16 @@ struct standing decision_after(struct standing s, const struct facts *f, enum ev
         return s;
 }
 
-bool decision_condemns(struct standing s, const struct facts *f, enum health symptom) {
+bool decision_condemns(struct runner_standing s, const struct facts *f, enum health symptom) {
         if (f->fallback || (s.health != HEALTH_SOUND && runs_elsewhere(f)))
                 return false;
         /* A check needs no running service. */
         return symptom == HEALTH_FAILS_CHECK ? s.health != symptom : s.health <= HEALTH_SUSPECT;
 }
 
-struct standing decision_after_own_fault(struct standing s, enum health symptom) {
-        return (struct standing){symptom, .verified = true, .tried = true, .retried = s.retried};
+struct runner_standing decision_after_own_fault(struct runner_standing s, enum health symptom) {
+        return (struct runner_standing){symptom, .verified = true, .tried = true,
+                                        .retried = s.retried};
 }
 
 bool decision_is_good(const struct facts *f) {

@@ -457,7 +457,7 @@ bool report_decode(const char *text, const struct report_codec *codec, struct re
         r.phase = phase_of(o);
         r.standby = flag_of(o, "standby");
         r.stopped = flag_of(o, "stopped");
-        r.standing = (struct standing){
+        r.standing = (struct runner_standing){
                 .health = (enum health)MIN_OF(number_of(o, "health"), (uint64_t)HEALTH_FAILS_CHECK),
                 .first = flag_of(o, "first"),
                 .defers = flag_of(o, "defers")};

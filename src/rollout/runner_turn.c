@@ -358,7 +358,7 @@ static void set_problem(const struct steps *s) {
 }
 
 static void blame_node(const struct steps *s) {
-        struct standing *standing = &s->runner->report.standing;
+        struct runner_standing *standing = &s->runner->report.standing;
 
         *standing = decision_after_own_fault(*standing, symptom_of(s));
         plan_retry(s);

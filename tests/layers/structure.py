@@ -14,8 +14,8 @@ ORDER = {
     'admin': ['common', 'cluster', 'feed', 'history', 'images', 'leases', 'scrub', 'settings',
               'report', ''],
     'cli': ['options', 'common', 'txn', 'history', 'conflicts', 'archive', 'pmxcfs', 'repo',
-            'measure', 'cluster', 'service', 'write', 'observe', 'control', 'locks', 'rule',
-            'doctor', 'help', ''],
+            'measure', 'cluster', 'service', 'runner', 'adopt', 'write', 'observe', 'control',
+            'locks', 'rule', 'doctor', 'help', ''],
 }
 # A public header counts for the folder of the source with its name, except for these.
 HOMES = {'cli/cli.h': 'common', 'cli/commands.h': 'common',

@@ -234,7 +234,7 @@ def a_reboot_during_a_held_typo_stops_nothing(net: Network, one: Node, two: Node
 def definitions_of_0_4_work_and_are_updated(net: Network, one: Node, two: Node) -> None:
     path = f'{DEFINITIONS}/haproxy.conf'
     current = two.run('cat ' + path)
-    old = (SOURCE / 'src/cli/service/examples-0.4/haproxy.conf').read_text()
+    old = (SOURCE / 'src/cli/adopt/examples-0.4/haproxy.conf').read_text()
     two.write(path[1:], re.sub(r'(?m)^(check|standby|reload|health) = .*',
                                lambda line: re.search(f'(?m)^{line[1]} = .*', old)[0], current))
     two.run(f'! grep coterie-adapter {path}; systemctl restart coterie-service')

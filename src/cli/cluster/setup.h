@@ -21,7 +21,7 @@
  * Later ones add, and prefer, `named_key` and `named_key_digest`: of the file that corosync.conf
  * names. Their reply to "describe" has `takes_named_key`.
  *
- * `service adopt` uses enroll too; see service/adopt_node.h.
+ * `service adopt` uses enroll too; see adopt/adopt_node.h.
  *
  * A request names its kind in "request". `key` is base64. Each of `links` has `peer`, an address of
  * the cluster, and `address` if one was given. A reply has "reply", which is ENROLL_VERSION, and

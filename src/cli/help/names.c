@@ -1,9 +1,9 @@
 /* names.c: see names.h. */
 #include "names.h"
 
+#include "adopt/draft.h"
 #include "base/resolve.h"
 #include "rollout/definition.h"
-#include "service/draft.h"
 
 #define ANSWER_MS 500u /* somebody has pressed a key, and waits */
 

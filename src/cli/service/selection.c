@@ -1,8 +1,8 @@
 /* selection.c: see selection.h. */
 #include "selection.h"
 
+#include "adopt/draft.h"
 #include "base/resolve.h"
-#include "draft.h"
 #include "rollout/target_disk.h"
 #include "txn/tree_path.h"
 

@@ -3,8 +3,8 @@
 
 #include "cli.h"
 
-int service_adopt(struct cli *cli);  /* adopt.c */
-int service_run(struct cli *cli);    /* run.c */
+int service_adopt(struct cli *cli);  /* adopt/adopt.c */
+int service_run(struct cli *cli);    /* runner/run.c */
 int service_status(struct cli *cli); /* status.c */
 int service_wait(struct cli *cli);
 int service_diff(struct cli *cli); /* target_commands.c */

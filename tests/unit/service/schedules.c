@@ -23,7 +23,7 @@ enum variant {
 };
 
 struct node {
-        struct standing standing;
+        struct runner_standing standing;
         enum action last;
         int change, loaded, copy, taken_back;
         bool dead, reloading, trial;
@@ -251,7 +251,7 @@ static void kill_runner(struct service *s, struct node *n, bool boot) {
         n->reloading = false;
         n->change = n->taken_back = 0;
         if (boot) {
-                n->standing = (struct standing){0};
+                n->standing = (struct runner_standing){0};
                 n->loaded = -1;
         }
 }

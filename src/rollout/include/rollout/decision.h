@@ -15,7 +15,7 @@ enum health {
 };
 
 /* What a runner carries from one decision to the next. It begins as zeros. */
-struct standing {
+struct runner_standing {
         enum health health;
         bool first;    /* a change may have broken the service, so the next one is tried here */
         bool defers;   /* its turn with this change found the service on standby */
@@ -73,12 +73,13 @@ enum event {
         EVENT_RESTORED,
 };
 
-enum action decision_next(struct standing s, const struct facts *f);
-struct standing decision_after(struct standing s, const struct facts *f, enum event e);
+enum action decision_next(struct runner_standing s, const struct facts *f);
+struct runner_standing decision_after(struct runner_standing s, const struct facts *f,
+                                      enum event e);
 /* Whether a failed step counts against the change. `symptom` is what it says of the node if not. */
-bool decision_condemns(struct standing s, const struct facts *f, enum health symptom);
-struct standing decision_after_own_fault(struct standing s, enum health symptom);
-bool decision_yields(struct standing s, const struct facts *f); /* another node goes first */
+bool decision_condemns(struct runner_standing s, const struct facts *f, enum health symptom);
+struct runner_standing decision_after_own_fault(struct runner_standing s, enum health symptom);
+bool decision_yields(struct runner_standing s, const struct facts *f); /* another node goes first */
 /* For a node that is current: whether its state becomes the last good one. */
 bool decision_is_good(const struct facts *f);
 

@@ -108,7 +108,7 @@ struct findings {
 struct report {
         enum phase phase;
         bool standby, stopped;
-        struct standing standing; /* only `health`, `first` and `defers` are published */
+        struct runner_standing standing; /* only `health`, `first` and `defers` are published */
         char problem[REPORT_TEXT];
         char detail[REPORT_TEXT]; /* private: of the problem */
 

@@ -5,7 +5,7 @@
  * Main thread only. */
 #pragma once
 
-#include "view.h"
+#include "service/view.h"
 
 struct reporter {
         struct view *view; /* the caller sets these two; the rest begins as zeros */

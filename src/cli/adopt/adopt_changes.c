@@ -4,10 +4,10 @@
 #include "base/resolve.h"
 #include "cli.h"
 #include "draft.h"
-#include "links.h"
 #include "rollout/paths.h"
 #include "rollout/target.h"
 #include "rollout/target_disk.h"
+#include "service/links.h"
 
 #include <grp.h>
 #include <pwd.h>

@@ -15,7 +15,7 @@
 #include "config/options.h"
 #include "mounted/mounted.h"
 #include "repl/repl.h"
-#include "service.h"
+#include "service/service.h"
 #include "txn/submit.h"
 
 #include <string.h>

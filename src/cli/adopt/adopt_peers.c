@@ -2,7 +2,7 @@
 #include "adopt_peers.h"
 
 #include "rollout/definition_digest.h"
-#include "view.h"
+#include "service/view.h"
 
 #include <string.h>
 #include <unistd.h>

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "rollout/runner.h"
-#include "view.h"
+#include "service/view.h"
 
 bool turn_take(int *fd, const struct view *v, uint64_t ttl_ms); /* waits for a second at most */
 enum renewal turn_renew(int fd);

@@ -1,10 +1,10 @@
 /* run.c: `coterie service run`: one process per service, so that none can hold up another. */
 #include "base/child.h"
 #include "common/interrupt.h"
-#include "roster.h"
 #include "runner.h"
-#include "service.h"
-#include "view.h"
+#include "service/roster.h"
+#include "service/service.h"
+#include "service/view.h"
 
 #include <fcntl.h>
 #include <poll.h>

@@ -3,7 +3,7 @@
 
 #include "base/env.h"
 #include "core/feed.h"
-#include "record.h"
+#include "service/record.h"
 
 #include <string.h>
 

@@ -6,8 +6,8 @@
 #include "common/interrupt.h"
 #include "rollout/definition_digest.h"
 #include "rollout/target.h"
-#include "roster.h"
 #include "runner_private.h"
+#include "service/roster.h"
 #include "turn.h"
 
 #include <string.h>

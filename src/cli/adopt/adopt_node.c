@@ -8,12 +8,12 @@
 #include "base/io.h"
 #include "base/program.h"
 #include "cluster/host.h"
-#include "links.h"
 #include "mounted/mounted.h"
 #include "rollout/definition_digest.h"
 #include "rollout/paths.h"
 #include "rollout/target_disk.h"
-#include "target_commands.h"
+#include "service/links.h"
+#include "service/target_commands.h"
 #include "txn/tree_path.h"
 
 #include <string.h>

@@ -4,9 +4,9 @@
 #include "base/env.h"
 #include "common/author.h"
 #include "common/interrupt.h"
-#include "findings.h"
 #include "rollback.h"
 #include "rollout/target.h"
+#include "service/findings.h"
 #include "turn.h"
 
 #include <inttypes.h>
