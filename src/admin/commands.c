@@ -8,6 +8,7 @@
 #include "base/utc.h"
 #include "core/changed_since.h"
 #include "core/feed.h"
+#include "core/settings_units.h"
 #include "report/report_locks.h"
 
 #include <jansson.h>
@@ -128,27 +129,10 @@ static void set_replicated(struct ctl_call *c, const struct setting_info *info, 
         engine_submit(targets_of(c)->cluster->engine, &op, setting_done, c, NULL);
 }
 
-/* Operations carry plain numbers, which every version reads alike. Other text is returned as it is. */
-static const char *without_unit(const struct setting_info *info, const char *value, char number[SETTING_TEXT_MAX]) {
-        bool seconds = strcmp(info->unit, "seconds") == 0;
-        uint64_t n = 0;
-
-        if (info->fault)
-                return value;
-        if (info->max == 1 && (strcmp(value, "on") == 0 || strcmp(value, "yes") == 0))
-                return "1";
-        if (info->max == 1 && (strcmp(value, "off") == 0 || strcmp(value, "no") == 0))
-                return "0";
-        if (seconds ? parse_duration(value, &n) < 0 || n % 1000 != 0 : parse_bytes(value, &n) < 0)
-                return value;
-        (void)snprintf(number, SETTING_TEXT_MAX, "%llu", (unsigned long long)(seconds ? n / 1000 : n));
-        return number;
-}
-
 static bool replicated_takes(struct ctl_call *c, const struct setting_info *info, const char *value) {
         struct settings tried;
         char quoted[96], number[SETTING_TEXT_MAX];
-        const char *plain = without_unit(info, value, number);
+        const char *plain = settings_without_unit(info, value, number);
 
         settings_default(&tried);
         if (settings_set(&tried, info->name, strlen(info->name), plain, strlen(plain)) == 0)
@@ -224,7 +208,7 @@ static void run_set(struct ctl_call *c) {
         else if (ctl_call_count(c) > 2)
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
         else if (info)
-                set_replicated(c, info, without_unit(info, value, number));
+                set_replicated(c, info, settings_without_unit(info, value, number));
         else if (mount_setting_set(targets_of(c)->settings, name, value, set_done, c, reason) < 0)
                 ctl_call_fail(c, CTL_USAGE, "%s", reason);
 }

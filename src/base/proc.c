@@ -81,6 +81,13 @@ errint_t proc_status(pid_t pid, struct proc_status *ret) {
         return proc_status_groups(pid, ret, NULL, NULL);
 }
 
+char *proc_arguments(pid_t pid, size_t *ret_len) {
+        cleanup_fd int fd = open_file(pid, "cmdline");
+        char *text = NULL;
+
+        return fd < 0 || io_read_fd(fd, STATUS_MAX, &text, ret_len) < 0 ? NULL : text;
+}
+
 static char *read_map(pid_t pid, const char *file) {
         cleanup_fd int fd = open_file(pid, file);
         char *text = NULL;

@@ -7,7 +7,11 @@
 static const struct {
         const char *pattern;
         size_t prefix_len, suffix_len;
-} swap_names[] = {{".*.sw[a-px]", 1, 4}, {".*.kate-swp", 1, 9}, {".#*", 2, 0}, {"#*#", 1, 1}};
+} swap_names[] = {{".*.sw[a-px]", 1, 4},
+                  {".*.swpx", 1, 5},
+                  {".*.kate-swp", 1, 9},
+                  {".#*", 2, 0},
+                  {"#*#", 1, 1}};
 
 /* NAME.git may be a bare repository, or a checkout with a Cargo.lock. */
 static const char *const git_locks[] = {"*/.git/*.lock", "*.git/refs/*.lock", "*.git/HEAD.lock",

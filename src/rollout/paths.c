@@ -2,6 +2,7 @@
 #include "rollout/paths.h"
 
 #include "base/resolve.h"
+#include "base/scratch.h"
 #include "base/text.h"
 #include "core/feed.h"
 #include "mounted/links.h"
@@ -51,15 +52,6 @@ bool path_set_overlaps(const struct path_set *paths, const char *path) {
         return paths_overlap(list, path);
 }
 
-bool paths_is_swap(const char *name) {
-        static const char *const patterns[] = {".*.sw[a-px]", ".*.kate-swp", ".#*", "#*#"};
-
-        for (size_t i = 0; i < ARRAY_LEN(patterns); i++)
-                if (fnmatch(patterns[i], name, 0) == 0)
-                        return true;
-        return false;
-}
-
 bool paths_ignore_below(const char *relative, bool direct) {
         if (!strpbrk(relative, "#~") && relative[0] != '.' && !strstr(relative, "/."))
                 return false;
@@ -67,7 +59,7 @@ bool paths_ignore_below(const char *relative, bool direct) {
         for (char **name = names; *name; name++)
                 if ((!direct || **name == '.') &&
                     (strcmp(*name, ".git") == 0 || g_str_has_suffix(*name, "~") ||
-                     paths_is_swap(*name)))
+                     scratch_is_swap(*name)))
                         return true;
         return false;
 }

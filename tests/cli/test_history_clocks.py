@@ -1,17 +1,15 @@
 """No clock can erase or hide history. Only the daemon's clock is moved (cluster/clockjump.c)."""
 import contextlib
-import datetime
-import os
 import random
 import re
 import sqlite3
-import struct
 import subprocess
 import time
 import uuid
 
 import releases
-from daemon import BIN, preloading, wait_until
+from clocked import Clocked
+from daemon import BIN, wait_until
 from harness import eq, group_options, test, volume
 from history_queries import history, now, shown
 from versions import changes, refused, state
@@ -22,28 +20,6 @@ group_options(__name__, long=True)
 HOUR, YEAR = 3600, 365 * 86400
 SEEDS = volume(1, 20)
 BOOT_ID = '/proc/sys/kernel/random/boot_id'
-
-
-class Clocked:
-    """A daemon whose wall clock can be set."""
-
-    def __init__(self, t, name='d', **options):
-        self.d = t.daemon(name, start=False, **options)
-        self.file, self.offset = self.d.base / 'clock', 0
-        self.file.write_bytes(bytes(8))
-        self.env = dict(os.environ, **preloading('libclockjump.so'),
-                        COTERIE_CLOCK_FILE=str(self.file))
-
-    def start(self):
-        return self.d.start(env=self.env)
-
-    def set(self, offset):
-        self.offset = offset
-        with open(self.file, 'r+b') as f:
-            f.write(struct.pack('=q', offset))
-
-    def read(self):
-        return datetime.datetime.fromtimestamp(time.time() + self.offset, datetime.UTC).isoformat()
 
 
 @contextlib.contextmanager

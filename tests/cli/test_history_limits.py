@@ -42,6 +42,7 @@ def defaults(t):
 def versions_per_path(t):
     """And a revert across pruned versions is refused, or says that it is partial."""
     d = t.daemon()
+    d.coterie('set', 'history_versions_max=4')  # too low for gaps; see test_history_gaps
     hot, calm = d.mnt / 'hot', d.mnt / 'calm'
     hot.write_text('first')
     calm.write_text('good')
@@ -53,12 +54,12 @@ def versions_per_path(t):
         if i == 40:
             d.sync(checkpoint=True)
     for _ in ('partly in memory', 'on disk'):
-        eq((count(d, hot), count(d, calm), count(d, d.mnt)), (64, 2, 66))
+        eq((count(d, hot), count(d, calm), count(d, d.mnt)), (4, 2, 6))
         eq([(p['path'], p['position']) for p in listing(history(d))['pruned']],
-           [('/hot', positions[85])])
+           [('/hot', positions[145])])
         eq('were pruned or forgotten' in d.coterie('history', hot).stdout, True)
-        eq(shown(d, hot, positions[85]), b'85')
-        refused(d.coterie('show', hot, '--at', positions[84], check=False), 1, 'pruned')
+        eq(shown(d, hot, positions[145]), b'145')
+        refused(d.coterie('show', hot, '--at', positions[144], check=False), 1, 'pruned')
         refused(d.coterie('diff', hot, '--from', good, check=False), 1, 'pruned')
         for extra in ([], ['--dry-run']):
             refused(d.coterie('revert', d.mnt, '--to', good, *extra, check=False), 1,
@@ -91,7 +92,8 @@ def bytes_go_from_the_largest_path_and_deleted_files_last(t):
         if i % 10 == 9:
             d.sync(checkpoint=True)
     eq(count(d, calm), 30)
-    at_most(count(d, d.mnt / 'hot'), 7, 'versions of the busy file')
+    hot = listing(history(d, d.mnt / 'hot'))['versions']
+    at_most(sum(v['change'] == 'replaced' for v in hot), 7, 'contents of the busy file')
     at_most(on_disk(d), 12 * MIB, 'bytes on disk after 40 MB of versions')
     eq(shown(d, gone, before) == lost, True)
 
@@ -129,7 +131,8 @@ def contents_under_other_names_go_before_deleted_files(t):
                 d.sync(checkpoint=True)
         eq([shown(d, path, before) == files[path] for path in (gone, moved)], [True, True])
         eq(shown(d, hot, at) == previous, True)
-        refused(d.coterie('show', hot, '--at', before, check=False), 1, 'pruned')
+        whole = [v for v in listing(history(d, hot))['versions'] if 'after_pruned' not in v]
+        at_most(len(whole), 12, 'versions of the busy file')
 
 
 @test

@@ -215,13 +215,17 @@ def versions_outlast_an_interruption(t):
         eq(interrupted(d, at, 1), True)
         d.kill()
         d.start()
+        positions = [at]
         for _ in range(8):
             (d.mnt / 'g').write_bytes(random.randbytes(100000))
+            positions.append(now(d))
         d.sync(checkpoint=True)
         d.coterie('revert', d.mnt, '--to', at)
         eq(difference(state(d.mnt), wanted), '', limit)
         d.sync(checkpoint=True)  # the limit holds again
-        eq(d.coterie('show', d.mnt / 'g', '--at', at, check=False).returncode, 1, limit)
+        kept = [p for p in positions
+                if d.coterie('diff', d.mnt / 'g', '--from', p, check=False).returncode == 0]
+        assert len(kept) <= 3, (limit, kept)
 
 
 @test

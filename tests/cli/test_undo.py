@@ -311,10 +311,10 @@ def an_editors_session(t):
     vim = 'vim.tiny -u NONE -i NONE -N -es -c "set backupskip= updatecount=1" -c "e app/conf" '
     shell(d, vim + '-c s/1/2/ -c preserve -c w -c s/2/3/ -c w -c preserve -c q')
     shell(d, vim + '-c preserve -c w -c q')  # this changes nothing
-    assert '.conf.swp' in d.coterie('history', d.mnt / 'app').stdout
+    assert '.conf.swp' not in d.coterie('history', d.mnt / 'app').stdout
     d.coterie('undo', d.mnt / 'app', '--yes')
     eq((os.listdir(d.mnt / 'app'), (d.mnt / 'app/conf').read_text()), (['conf'], '2\n'))
-    shell(d, 'echo left | tee app/.conf.swp >app/conf~')
+    shell(d, 'echo left >app/conf~')
     undoes(d, 'rm -r app', 'app', 'rm')
 
 

@@ -4,6 +4,21 @@
  * Checked: what is decoded encodes to something that decodes again; a patch between the input's
  * halves gives the first from the second; a flipped bit in a block is corrected. */
 #include "history/history_format.h"
+#include "history/history_patches.h"
+
+/* A joined patch does what its two parts do. */
+static void check_join(const uint8_t *data, size_t size) {
+        CLEANUP(blob_unrefp) struct blob *next = NULL, *middle = NULL, *old = NULL, *made = NULL;
+        const size_t half = size / 2;
+        cleanup_free uint8_t *joined = memcpy(xmalloc(half + 1), data, half);
+        uint64_t len = half;
+
+        POST(blob_from_bytes(data, size, &next) == 0);
+        if (patches_join(&joined, &len, data + half, size - half) &&
+            history_patch_apply(data + half, size - half, next, &middle) == 0 &&
+            history_patch_apply(data, half, middle, &old) == 0)
+                POST(history_patch_apply(joined, len, next, &made) == 0 && blob_equal(made, old));
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -127,6 +142,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_values(data, size);
         check_timeline(data, size);
         check_patches(data, size);
+        check_join(data, size);
         g_autofree char *text = g_strndup((const char *)data, size);
         if (!history_exclude_fault((const char *)data, size))
                 (void)history_excludes(text, "/a/b.log");

@@ -1,7 +1,10 @@
 /* history_compare.c: the requests `compare`, `state` and `arrivals`; see ctl/history_protocol.h. */
 #include "history_page.h"
 
+#include "base/scratch.h"
+
 #include <glib.h>
+#include <sys/stat.h>
 
 /* The top as the view has it, or as a path without a row. */
 static errint_t find_top(struct query *q, struct history_path *ret) {
@@ -66,7 +69,10 @@ static void put_state(struct query *q, const struct history_path *p, const struc
                 first = &p->versions[i];
                 known = known && (first->what == VERSION_LOST || !(first->what & VERSION_TOO_DEEP));
         }
-        known = known && !(first && first->what == VERSION_LOST);
+        known = known && !(first && (first->what == VERSION_LOST || history_follows_gap(first)));
+        /* Of a scratch file, only what an earlier release has recorded is known. */
+        if (!first && !m->present && strcmp(p->path, q->top) == 0 && !S_ISDIR(q->live.mode))
+                known = known && !scratch_matches(p->path);
         /* The step before it was dropped from a long save. */
         known = known && !(first && first->step_back > 0 &&
                            m->at.pos.seq < first->at.pos.seq - first->step_back);

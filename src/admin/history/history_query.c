@@ -234,8 +234,8 @@ static unsigned net_change(struct query *q, const struct history_path *p, size_t
         shared_state_done_read(q->sources->state);
         if (p->versions[first].was.mode == 0)
                 return VERSION_CREATED;
-        /* The state after it is lost, or the view is older than the tree. */
-        if (after.mode == 0 || (last + 1 < p->n && p->versions[last + 1].what == VERSION_LOST))
+        /* The state after it is lost or pruned, or the view is older than the tree. */
+        if (after.ino == 0 || (last + 1 < p->n && p->versions[last + 1].what == VERSION_LOST))
                 return VERSION_CONTENT;
         return what != 0 ? what : VERSION_CONTENT;
 }

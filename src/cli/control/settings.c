@@ -2,7 +2,9 @@
 #include "commands.h"
 #include "common/author.h"
 #include "common/times.h"
+#include "common/typed.h"
 #include "history/exclusions.h"
+#include "history/retention.h"
 
 #include "base/nearest.h"
 #include "base/units.h"
@@ -220,8 +222,11 @@ static int cli_set(struct cli *cli) {
         int exit = 0;
         for (int i = 0; i < argc && exit == 0; i++)
                 exit = root_exclusions(cli, &argv[i]);
-        for (int i = 0; i < argc && exit == 0 && (argc > 1 || cli->json); i++) /* a wrong one changes nothing */
+        const bool asks = !arg_given(&cli->args, "--yes") && cli_is_typed(cli);
+        for (int i = 0; i < argc && exit == 0 && (argc > 1 || cli->json || asks); i++) /* a wrong one changes nothing */
                 exit = set_one(cli, argv[i], true);
+        for (int i = 0; i < argc && exit == 0 && asks; i++)
+                exit = retention_confirm(cli, argv[i]);
         if (exit != 0)
                 return exit;
         return cli->json ? set_and_compare(cli, argv) : set_all(cli, argc, argv);
@@ -246,4 +251,4 @@ const struct cli_command command_set = COMMAND(
                     "coterie set file_size_max=32M\n"
                     "coterie set temp_names=common",
         .hint = {"NAME=VALUE", OFFER_ASSIGNMENTS},
-        .options = OPTIONS(OPTION_CHANGED));
+        .options = OPTIONS(OPTION("--yes", "do not ask before lowering a limit of the history"), OPTION_CHANGED));

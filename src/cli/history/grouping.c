@@ -1,7 +1,7 @@
 /* grouping.c: see grouping.h. */
 #include "grouping.h"
 
-#include "rollout/paths.h"
+#include "base/scratch.h"
 #include "store/timeline.h"
 
 #include <sys/stat.h>
@@ -147,7 +147,7 @@ static bool is_in_git(const struct grouper *g, const char *path) {
 static bool is_own_swap(struct grouper *g, const struct row *row) {
         const char *name = strrchr(unnamed_part(g, row->path), '/');
 
-        if (!name || !paths_is_swap(name + 1))
+        if (!name || !scratch_is_swap(name + 1))
                 return false;
         if (row->version.was.mode == 0)
                 g_hash_table_insert(g->swap, (char *)row->path, (struct row *)row);

@@ -161,6 +161,8 @@ static json_t *version_json(const struct row *row) {
         set(o, "changed", changed);
         if (other)
                 set_bytes(o, "other", other, strlen(other));
+        if (history_follows_gap(v))
+                set(o, "after_pruned", json_true());
         set(o, "away", json_boolean(anonymous));
         if (anonymous)
                 return o;
@@ -370,7 +372,10 @@ static void print_not_forgotten(const struct listing *l, const char *shown) {
                 (void)printf("%s is a symlink; the history of its target is not forgotten.\n",
                              shown);
         print_live_names(l);
-        if (l->pruned->len > 0 && s->path[1])
+        bool pruned = l->pruned->len > 0;
+        for (guint i = 0; i < l->versions->len; i++)
+                pruned |= history_follows_gap(&g_array_index(l->versions, struct row, i).version);
+        if (pruned && s->path[1])
                 (void)puts("Its older versions were already gone, so a name that it had back then "
                            "may keep its content.");
         (void)puts("Existing files keep their content, and copies need their own forget.\n"

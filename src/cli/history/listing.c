@@ -123,6 +123,8 @@ char *row_change_text(const struct session *s, const struct row *row) {
         }
         if (row->version.what & VERSION_CAUGHT_UP)
                 g_string_append(text, " (while this node was offline)");
+        if (history_follows_gap(&row->version))
+                g_string_append(text, " (after pruned versions)");
         if (row->written.sec != 0)
                 g_string_append_printf(text, " (at %s by that node's clock)",
                                        local_time_text(row->written.sec, time));

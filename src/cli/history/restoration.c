@@ -1,6 +1,8 @@
 /* restoration.c: see restoration.h. */
 #include "restoration.h"
+#include "gaps.h"
 
+#include "base/scratch.h"
 #include "mounted/mounted.h"
 
 #include <sys/stat.h>
@@ -408,6 +410,30 @@ int restoration_make(struct restoration *r) {
         return exit;
 }
 
+bool restoration_empties(const struct restoration *r) {
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = r->session->root};
+        bool deletes = false;
+
+        for (GTreeNode *n = g_tree_node_first(r->changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (c->from.state.mode != 0 && !S_ISDIR(c->from.state.mode))
+                        return false;
+        }
+        (void)mounted_walk_enter(&walk, r->session->path); /* it may be no directory */
+        for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
+                if (restoration_leaves_alone(r->session->exclude, r->rules, e->path,
+                                             e->is_directory))
+                        continue;
+                if (e->is_directory)
+                        (void)mounted_walk_enter(&walk, e->path);
+                else if (g_tree_lookup(r->changes, e->path))
+                        deletes = true;
+                else if (!scratch_matches(e->path))
+                        return false;
+        }
+        return deletes;
+}
+
 /* --- what is missing */
 
 const char *restoration_first_difference(const struct restoration *r) {
@@ -460,5 +486,9 @@ char *restoration_shortfall(const struct restoration *r, bool listed) {
         }
         if (r->missing->len > MISSING_SHOWN)
                 g_string_append_printf(text, " and %u more", r->missing->len - MISSING_SHOWN);
+        g_autofree char *neighbors =
+                r->missing->len == 1 ? gaps_neighbors_text(s, r->missing->pdata[0]) : NULL;
+        if (neighbors)
+                g_string_append_printf(text, "; %s", neighbors);
         return g_string_free(text, FALSE);
 }

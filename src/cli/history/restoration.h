@@ -54,6 +54,8 @@ bool restoration_leaves_alone(const char *exclude, const struct rule_shaper *rul
 
 /* Replaces an earlier result. Returns an exit status, after printing one line if it is not 0. */
 int restoration_make(struct restoration *r);
+/* Whether the path is a directory that has files now, and had none then. */
+bool restoration_empties(const struct restoration *r);
 /* Why the result will not be the state of that time; NULL if it will. `listed`: the missing paths
  * were printed before. g_free it. */
 char *restoration_shortfall(const struct restoration *r, bool listed);

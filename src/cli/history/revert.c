@@ -18,7 +18,11 @@
 #include "restoration.h"
 #include "unfinished.h"
 
+#include "base/scratch.h"
+#include "common/typed.h"
 #include "mounted/links.h"
+#include "mounted/mounted.h"
+#include "store/timeline.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
 
@@ -108,7 +112,8 @@ static bool is_meant(const void *revert, const char *path) {
 
 /* Whether somebody else may change the path while the revert runs. */
 static bool ignores(void *revert, const char *path, bool is_directory) {
-        return keeps(revert, path, is_directory) || !is_meant(revert, path);
+        return keeps(revert, path, is_directory) || !is_meant(revert, path) ||
+               (!is_directory && scratch_matches(path));
 }
 
 /* The user has agreed to undo one change, and not one that came while the question was open. */
@@ -177,9 +182,12 @@ static int prepare(struct revert *r) {
                 r->request->dry_run ? NULL : session_read_only_reason(r->session);
         if (read_only)
                 return cli_fail(r->cli, CTL_NO_QUORUM, "the node is read-only: %s", read_only);
-        return cli_fail(r->cli, CTL_FAILED, "%s: %s; %s, or restore the rest with --partial",
+        g_autofree char *line = session_revert_line(r->session, r->session->from.pos);
+        g_autofree char *partial = g_strdup_printf(": %s --partial", line);
+        return cli_fail(r->cli, CTL_FAILED, "%s: %s; %s, or restore the rest with%s",
                         r->started ? "incomplete" : "nothing was changed", r->incomplete,
-                        x->obstacle ? "move it back yourself first" : "try another node or time");
+                        x->obstacle ? "move it back yourself first" : "try another node or time",
+                        r->request->only ? " --partial" : partial);
 }
 
 static int get_setting(const struct cli *cli, const char *name, uint64_t *ret) {
@@ -270,6 +278,16 @@ static int check_whole_saves(const struct revert *r) {
         return r->request->dry_run ? 0 : confirm(r);
 }
 
+static int check_emptying(const struct revert *r) {
+        if (r->request->only || r->request->dry_run || r->request->confirmed ||
+            !cli_is_typed(r->cli) || !restoration_empties(&r->restoration))
+                return 0;
+        cleanup_free char *shown = session_shown(r->session, r->session->path);
+        (void)cli_fail(r->cli, 0, "%s had no files at that time, so this deletes all of them",
+                       shown);
+        return confirm(r);
+}
+
 /* --- changing the tree */
 
 static struct plan *new_plan(struct revert *r, bool is_step) {
@@ -328,17 +346,40 @@ static int make_moves(struct revert *r) {
         return 0;
 }
 
+/* After an undo, make and rsync must see that such a file has changed. */
+static bool gets_present_time(const struct revert *r, const struct path_change *c) {
+        return r->request->only && c && S_ISREG(c->from.state.mode) && c->to.state.mode != 0 &&
+               version_what(&c->from.state, &c->to.state) & VERSION_CONTENT;
+}
+
+/* For the contents that came back by a rename. */
+static void touch_renamed(const struct revert *r) {
+        for (GTreeNode *n = g_tree_node_first(r->restoration.changes); n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                cleanup_fd int parent = -1;
+                const char *name = NULL;
+                if (gets_present_time(r, c) &&
+                    mounted_parent(r->session->root, c->path, &parent, &name) == 0 &&
+                    utimensat(parent, name, NULL, AT_SYMLINK_NOFOLLOW) < 0)
+                        (void)submit_fail_path(r->cli, 0, c->path, "it keeps its old time");
+        }
+}
+
 static int fill_plan(struct revert *r) {
+        const struct timestamp now = timeline_timestamp(1000 * g_get_real_time());
         const GArray *paths = r->restoration.paths;
         int exit = 0;
 
         for (guint i = 0; exit == 0 && i < paths->len; i++) {
                 const struct restored *x = &g_array_index(paths, struct restored, i);
+                struct txn_node node = x->node;
+                if (gets_present_time(r, g_tree_lookup(r->restoration.changes, x->path)))
+                        node.mtime = now;
                 if (r->request->dry_run &&
                     count_moves(r) > 0) /* the mount does not show these paths yet */
                         plan_note(r->plan, x->verb, NULL, x->path, x->is_directory);
                 else if (!x->implied)
-                        exit = plan_want(r->plan, x->path, &x->node);
+                        exit = plan_want(r->plan, x->path, &node);
         }
         return exit;
 }
@@ -414,6 +455,8 @@ static int carry_out(struct revert *r) {
                         say_how_to_finish(r);
         }
         exit = plan_submit(r->plan);
+        if (exit == 0 && count_moves(r) > 0)
+                touch_renamed(r);
         return exit != 0 || r->incomplete || plan_is_confirmed(r->plan) ? exit : compare_again(r);
 }
 
@@ -477,7 +520,7 @@ static void print_result(const struct revert *r) {
 static int run(struct revert *r) {
         r->plan = new_plan(r, false);
         plan_cover(r->plan, r->session->path, ignores);
-        int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_undoable(r);
+        int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_emptying(r) ?: check_undoable(r);
         if (exit != 0)
                 return exit;
         r->before = r->session->span.end.pos;
@@ -540,7 +583,8 @@ static int cli_revert(struct cli *cli) {
         char when[WHEN_TEXT];
         const struct revert_request request = {.when = when,
                                                .dry_run = arg_given(&cli->args, "--dry-run"),
-                                               .partial = arg_given(&cli->args, "--partial")};
+                                               .partial = arg_given(&cli->args, "--partial"),
+                                               .confirmed = arg_given(&cli->args, "--yes")};
 
         if (!arg_given(&cli->args, "--to")) {
                 int usage = cli_usage(cli, "--to WHEN is missing");
@@ -566,6 +610,7 @@ const struct cli_command command_revert = COMMAND(
         .options = OPTIONS(
                 OPTION("--to WHEN", "the point in time, as for coterie history", .ago = true,
                        .required = true, .self_checked = true),
+                OPTION("--yes", "do not ask on a terminal"),
                 OPTION("--dry-run", "only list what would change"),
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),

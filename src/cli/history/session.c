@@ -1,6 +1,7 @@
 /* session.c: see session.h. */
 #include "session.h"
 
+#include "base/scratch.h"
 #include "base/text.h"
 #include "exclusions.h"
 #include "mounted/mounted.h"
@@ -291,6 +292,9 @@ static void take_change(void *ctx, enum history_item kind, const char *path, str
 
         if (history_excludes(c->session->exclude, path) && !history_path_is_merged(path))
                 return;
+        if (!S_ISDIR(from.state.mode) && !S_ISDIR(to.state.mode) && scratch_matches(path) &&
+            strcmp(path, c->session->path) != 0)
+                return; /* an earlier release has recorded it */
         if (!change) {
                 change = NEW(struct path_change);
                 *change = (struct path_change){
@@ -318,7 +322,9 @@ int session_compare(struct session *s, const char *from, const char *to, GTree *
 
         if (exit == 0)
                 exit = refuse_excluded(s, s->path);
-        if (exit == 0 && session_excluded_since(s, s->path) && !g_tree_lookup(changes, s->path)) {
+        if (exit == 0 && !g_tree_lookup(changes, s->path) &&
+            (session_excluded_since(s, s->path) ||
+             (scratch_matches(s->path) && !S_ISDIR(mounted_type(s->root, s->path))))) {
                 struct path_change *unknown = NEW(struct path_change); /* it has no versions */
                 unknown->path = g_strdup(s->path);
                 g_tree_insert(changes, unknown->path, unknown);

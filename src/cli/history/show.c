@@ -1,10 +1,12 @@
 /* show.c: `coterie show` and `coterie diff`. */
 #include "show.h"
 #include "commands.h"
+#include "gaps.h"
 #include "list.h"
 #include "recent.h"
 #include "renamed.h"
 
+#include "base/scratch.h"
 #include "base/text.h"
 #include "common/color.h"
 #include "common/pager.h"
@@ -32,10 +34,12 @@ static int say_unknown(const struct session *s, const char *path) {
                                 "%s: its version from that time is damaged on this node; try "
                                 "another node or time",
                                 shown);
-        return cli_fail(
-                s->cli, CTL_FAILED,
-                "%s: its version from that time was %s; `coterie history` lists what is left",
-                shown, session_excluded_since(s, path) ? "not recorded" : "pruned or forgotten");
+        g_autofree char *neighbors = gaps_neighbors_text(s, path);
+        return cli_fail(s->cli, CTL_FAILED, "%s: its version from that time was %s; %s", shown,
+                        session_excluded_since(s, path) || scratch_matches(path)
+                                ? "not recorded"
+                                : "pruned or forgotten",
+                        neighbors ?: "`coterie history` lists what is left");
 }
 
 static int cli_show(struct cli *cli) {

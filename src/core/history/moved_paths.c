@@ -3,6 +3,8 @@
 
 #include "core/limits.h"
 
+#include <sys/stat.h>
+
 /* One growing buffer would leave its smaller copies behind in the heap. */
 #define CHUNK_BYTES (32 * KIB)
 
@@ -115,6 +117,7 @@ static errint_t each_of_side(const struct moved_paths *m, bool old, moved_item_f
                         memcpy(from + from_len + shared, rest, len);
                         memcpy(to + to_len + shared, rest, len);
                         from[from_len + shared + len] = to[to_len + shared + len] = '\0';
+                        n.of_directory = S_ISDIR(was.mode);
                         if (old)
                                 n.was = was;
                         r = fn(ctx, &n);

@@ -362,6 +362,7 @@ static void pair_moves(struct version_list *l) {
 static void compare_with_tree(struct version_item *n, const struct tree *t) {
         const struct path_state now = state_of(find_path(t, n->path));
 
+        n->of_directory = S_ISDIR(n->was.mode) || S_ISDIR(now.mode);
         if (n->placeholder_) {
                 n->what |= VERSION_TOO_DEEP;
                 return;

@@ -1,5 +1,6 @@
 /* history_commit.c: the history's part of a checkpoint. */
 #include "history_contents.h"
+#include "history_gaps.h"
 
 #include "base/env.h"
 
@@ -58,15 +59,20 @@ static guint end_of_path(const GPtrArray *sorted, guint from) {
 static void choose_of_path(const GPtrArray *sorted, guint from, guint to, uint64_t versions_max) {
         uint64_t saves = 0, steps = 0, in_save = 0;
 
+        gaps_choose_pending((struct pending *const *)sorted->pdata + from, to - from, versions_max);
         for (guint i = to; i-- > from;) {
                 struct pending *v = sorted->pdata[i];
-                const bool within =
-                        v->path_len > 0 && saves < versions_max && steps < HISTORY_STEPS_MAX;
-                in_save = v->continues ? in_save + 1 : 0;
-                v->ref = (struct history_ref){.id = within && in_save <= SAVE_STEPS_MAX,
-                                              .continues = v->continues};
+                const bool continues = v->continues && v->fate == THIN_KEPT;
+                /* What thinning has left is judged together with the stored versions. */
+                const bool within = v->path_len > 0 && steps < HISTORY_STEPS_MAX &&
+                                    (saves < versions_max || versions_max >= THIN_VERSIONS_MIN);
+                in_save = continues ? in_save + 1 : 0;
+                v->ref = (struct history_ref){.id = within && in_save <= SAVE_STEPS_MAX &&
+                                                    v->fate != THIN_GONE,
+                                              .continues = continues};
                 v->too_old = !within;
-                saves += !v->continues;
+                v->held = false;
+                saves += !continues;
                 steps += v->ref.id;
         }
 }
@@ -152,7 +158,7 @@ errint_t history_write_contents(struct history *h) {
                 const struct batch *b = h->captured->pdata[i];
                 for (guint k = 0; r == 0 && k < b->versions->len; k++) {
                         const struct pending *v = b->versions->pdata[k];
-                        if ((v->ref.id != 0 || v->held) && v->content && !v->content->written)
+                        if ((pending_is_kept(v) || v->held) && v->content && !v->content->written)
                                 r = write_content(h, v->content);
                 }
         }
@@ -171,9 +177,19 @@ static errint_t put_version(struct pruning *p, struct pending *v) {
         struct history_new_row row = {.id = p->meta.next_id++,
                                       .ino = v->ino,
                                       .version = pending_encoded(v),
-                                      .place.borrows = v->borrows};
+                                      .place.borrows = v->borrows && v->fate == THIN_KEPT};
+        CLEANUP(enc_done) struct enc e;
 
-        if (v->content && v->content->place.kind != CONTENT_NONE) {
+        enc_init(&e, HISTORY_VALUE_MAX);
+        if (v->fate == THIN_ENDS_GAP) {
+                const struct history_version whole = pending_version(v),
+                                             rest = gaps_placeholder(&whole);
+                history_version_encode(&rest, &e);
+                dec_init(&row.version, e.data, e.len);
+        }
+        if (v->fate == THIN_ENDS_GAP && !v->held) {
+                discard(p, v);
+        } else if (v->content && v->content->place.kind != CONTENT_NONE) {
                 row.place = v->content->place;
                 row.inlined = v->content->data;
         }
@@ -218,6 +234,7 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
                 else
                         discard(p, v);
         }
+        r = r < 0 ? r : history_rows_flush(&p->rows);
         for (guint from = 0, to = 0; r == 0 && from < sorted->len; from = to) {
                 to = end_of_path(sorted, from);
                 if (all[from]->path_len > 0)
@@ -257,6 +274,8 @@ struct pruning *pruning_new(struct history *h) {
 
         p->home = p->rows.home = h->config.home;
         p->freed = g_array_set_size(h->freed, 0);
+        p->content = h->config.content;
+        p->unneeded = g_array_new(FALSE, FALSE, sizeof(uint64_t));
         h->abandons = false;
         p->early = memset(&h->early, 0, sizeof(h->early));
         return p;
@@ -264,6 +283,7 @@ struct pruning *pruning_new(struct history *h) {
 
 void pruning_free(struct pruning *p) {
         history_rows_done(&p->rows);
+        g_array_unref(p->unneeded);
         free(p);
 }
 

@@ -1,5 +1,7 @@
 /* history_contents.c: see history_contents.h. */
 #include "history_contents.h"
+#include "history_gaps.h"
+#include "history_patches.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,6 +62,28 @@ static bool has_stored_borrower(struct history *h, struct history_rows *rows, ui
         }
 }
 
+static bool may_join(const struct history_place *a, const struct history_place *b) {
+        return a->kind == CONTENT_PATCH && b->kind == CONTENT_PATCH &&
+               a->raw_len + b->raw_len <= PATCHES_JOIN_MAX;
+}
+
+static bool is_raw(const struct pending_content *c) {
+        return !c->written && c->place.form == FORM_RAW;
+}
+
+/* `last`: by inode, the held content that no other row follows. Readers may still apply both. */
+static void join_pending(GHashTable *last, struct pending *v) {
+        struct pending_content *a = g_hash_table_lookup(last, &v->ino), *b = v->content;
+
+        if (a && may_join(&a->place, &b->place) && is_raw(a) && is_raw(b) &&
+            patches_join(&a->data, &a->place.raw_len, b->data, b->place.raw_len)) {
+                a->place.stored_len = a->place.raw_len;
+                v->held = false;
+        } else {
+                g_hash_table_replace(last, &v->ino, b);
+        }
+}
+
 void contents_choose(struct history *h, guint first) {
         CLEANUP(history_rows_done) struct history_rows rows = {.home = h->config.home};
         g_autoptr(GHashTable) borrowed = by_inode_new();
@@ -67,17 +91,22 @@ void contents_choose(struct history *h, guint first) {
 
         for (guint i = first; i < h->captured->len; i++) {
                 const struct batch *b = h->captured->pdata[i];
+                g_autoptr(GHashTable) last = g_hash_table_new(g_int64_hash, g_int64_equal);
                 for (guint k = 0; k < b->versions->len; k++) {
                         struct pending *v = b->versions->pdata[k];
-                        if (v->ref.id != 0 && v->borrows)
-                                by_inode_set(borrowed, v->ino, true);
-                        if (v->ref.id != 0 || !v->content)
+                        const bool patch = v->content && v->content->place.kind == CONTENT_PATCH;
+                        if (pending_is_kept(v) && (v->borrows || v->content)) {
+                                by_inode_set(borrowed, v->ino, v->borrows || patch);
+                                (void)g_hash_table_remove(last, &v->ino);
+                        }
+                        if (pending_is_kept(v) || !v->content)
                                 continue;
                         const struct by_inode *known = g_hash_table_lookup(borrowed, &v->ino);
                         v->held = known ? known->value
                                         : moved || has_stored_borrower(h, &rows, v->ino);
-                        by_inode_set(borrowed, v->ino,
-                                     v->held && v->content->place.kind == CONTENT_PATCH);
+                        by_inode_set(borrowed, v->ino, v->held && patch);
+                        if (v->held)
+                                join_pending(last, v);
                 }
                 moved = moved || b->move;
                 if (b->move)
@@ -90,7 +119,13 @@ void contents_choose(struct history *h, guint first) {
 struct held {
         uint64_t ino;
         struct history_ref ref;
+        uint8_t *patch; /* if later ones were joined to it */
+        uint64_t patch_len;
 };
+
+static void held_clear(void *held) {
+        free(((struct held *)held)->patch);
+}
 
 struct settling {
         struct pruning *pruning;
@@ -105,18 +140,12 @@ static const char *held_path(uint64_t ino, char buf[HELD_PATH]) {
         return buf;
 }
 
-/* Dissolves the held entry of the row's inode. What is still needed gets a new one. */
-static errint_t release(struct settling *s, uint64_t id) {
-        CLEANUP(history_row_done) struct history_row row = {0};
+/* Dissolves the held entry of the inode. What is still needed gets a new one. */
+static errint_t release(struct settling *s, uint64_t ino) {
         struct pruning *p = s->pruning;
         char path[HELD_PATH];
-        errint_t r = history_rows_get(&p->rows, id, &row);
-        const uint64_t ino = row.version.was.ino;
+        errint_t r = history_db_get_entry(p->home, held_path(ino, path), &p->entry);
 
-        if (r < 0 || !history_place_is_indexed(&row.place) ||
-            g_hash_table_contains(s->floors, &ino))
-                return r;
-        r = history_db_get_entry(p->home, held_path(ino, path), &p->entry);
         if (r < 0)
                 return r == -ENOENT ? 0 : r;
         by_inode_set(s->floors, ino, p->entry.floor.pos.seq);
@@ -129,8 +158,14 @@ static errint_t release_all(struct settling *s) {
 
         if (r < 0 || !history_path_is_held(path))
                 return r == -ENOENT ? 0 : r;
-        for (guint i = 0, n = s->ids->len; r == 0 && i < n; i++)
-                r = release(s, g_array_index(s->ids, uint64_t, i));
+        for (guint i = 0; r == 0 && i < s->ids->len; i++) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                r = history_rows_get(&s->pruning->rows, g_array_index(s->ids, uint64_t, i), &row);
+                if (r == 0 && history_place_is_indexed(&row.place))
+                        r = release(s, row.version.was.ino);
+        }
+        for (guint i = 0; r == 0 && i < s->pruning->unneeded->len; i++)
+                r = release(s, g_array_index(s->pruning->unneeded, uint64_t, i));
         g_autoptr(GArray) more = g_steal_pointer(&s->pruning->rows.released);
         if (more)
                 g_array_sort(g_array_append_vals(s->ids, more->data, more->len), by_number);
@@ -148,6 +183,40 @@ static errint_t strand_dependents(struct settling *s, uint64_t ino, uint64_t id)
         }
 }
 
+/* False: the row is still needed. */
+static bool join_stored(struct settling *s, const struct history_row *older,
+                        const struct history_row *row) {
+        struct history_place place = older->place;
+        guint i = may_join(&place, &row->place) && has_number(s->ids, older->id) ? s->held->len : 0;
+
+        while (i > 0 && g_array_index(s->held, struct held, i - 1).ref.id != older->id)
+                i--;
+        if (i == 0)
+                return false;
+        struct held *x = &g_array_index(s->held, struct held, i - 1);
+        place.raw_len = x->patch_len;
+        if (!may_join(&place, &row->place))
+                return false;
+        cleanup_free uint8_t *newer = history_read_patch(s->pruning->content, row);
+        x->patch = x->patch ?: history_read_patch(s->pruning->content, older);
+        return newer && x->patch &&
+               patches_join(&x->patch, &x->patch_len, newer, row->place.raw_len);
+}
+
+static errint_t put_joined(struct pruning *p, struct held *x) {
+        CLEANUP(history_row_done) struct history_row row = {0};
+        errint_t r = history_rows_get(&p->rows, x->ref.id, &row);
+        struct history_row next = {.version = row.version,
+                                   .place = {.kind = CONTENT_PATCH,
+                                             .raw_len = x->patch_len,
+                                             .stored_len = x->patch_len},
+                                   .inlined = x->patch};
+
+        r = r ?: history_rows_replace(&p->rows, &row, &next, p->freed);
+        x->ref.bytes = history_row_ref(&next).bytes;
+        return r;
+}
+
 /* The rows with lower ids are settled already. */
 static errint_t settle(struct settling *s, uint64_t id) {
         CLEANUP(history_row_done) struct history_row row = {0}, dependent = {0};
@@ -161,7 +230,9 @@ static errint_t settle(struct settling *s, uint64_t id) {
                                            : contents_get_dependent(&p->rows, ino, id, &dependent);
         const struct by_inode *floor = g_hash_table_lookup(s->floors, &ino);
         if (r == 0 && (!floor || row.version.at.pos.seq > floor->value)) {
-                const struct held held = {ino, history_row_ref(&row)};
+                if (join_stored(s, &dependent, &row))
+                        return history_rows_remove(&p->rows, &row, p->freed);
+                const struct held held = {ino, history_row_ref(&row), NULL, row.place.raw_len};
                 g_array_append_val(s->held, held);
                 p->held++;
                 return 0;
@@ -176,6 +247,9 @@ static errint_t put_held(struct pruning *p, GArray *held) {
         char path[HELD_PATH];
         errint_t r = 0;
 
+        for (guint i = 0; r == 0 && i < held->len; i++)
+                if (g_array_index(held, struct held, i).patch)
+                        r = put_joined(p, &g_array_index(held, struct held, i));
         g_array_sort(held, by_number); /* stable */
         for (guint i = 0, end = 0; r == 0 && i < held->len;) {
                 const struct held *all = (const void *)held->data;
@@ -218,7 +292,9 @@ static errint_t settle_all(struct pruning *p, GArray *ids) {
         struct settling s = {p, ids, floors, held, stranded};
 
         g_array_sort(ids, by_number);
+        g_array_set_clear_func(held, held_clear);
         errint_t r = release_all(&s);
+        g_array_set_size(p->unneeded, 0);
         for (guint i = 0; r == 0 && i < ids->len; i++)
                 r = settle(&s, g_array_index(ids, uint64_t, i));
         if (r == 0)
@@ -231,8 +307,9 @@ static errint_t settle_all(struct pruning *p, GArray *ids) {
 errint_t contents_flush(struct pruning *p) {
         errint_t r = history_rows_flush(&p->rows);
 
-        while (r == 0 && p->rows.released) {
+        while (r == 0 && (p->rows.released || p->unneeded->len > 0)) {
                 g_autoptr(GArray) ids = g_steal_pointer(&p->rows.released);
+                ids = ids ?: g_array_new(FALSE, FALSE, sizeof(uint64_t));
                 r = settle_all(p, ids) ?: history_rows_flush(&p->rows);
         }
         return r;
@@ -264,7 +341,14 @@ static bool had_name(const char *request, const char *path, const struct history
 struct later_name {
         uint64_t arrival; /* the id of its last version, if that brought a forgotten file; else 0 */
         struct by_inode oldest; /* the file that its oldest version removed, until another comes */
+        bool in_gap, has_arrivals;
+        GArray *after_gaps; /* struct by_inode: the files whose arrivals were pruned likewise */
 };
+
+static void later_name_free(void *name) {
+        g_array_unref(((struct later_name *)name)->after_gaps);
+        free(name);
+}
 
 struct forgetting {
         struct pruning *pruning;
@@ -304,6 +388,7 @@ static void follow_renames(const struct forgetting *f, const char *path,
 
         if (!name) {
                 name = NEW(struct later_name);
+                name->after_gaps = g_array_new(FALSE, FALSE, sizeof(struct by_inode));
                 if (v->what & (VERSION_DELETED | VERSION_REPLACED))
                         name->oldest = file_at(&v->was, row->id);
                 g_hash_table_insert(f->names, xstrdup(path), name);
@@ -315,6 +400,14 @@ static void follow_renames(const struct forgetting *f, const char *path,
                 add_forgotten(f, name->oldest);
         if (v->what & (VERSION_CREATED | VERSION_REPLACED))
                 name->oldest.ino = 0;
+        const struct by_inode file = file_at(&v->was, row->id);
+        if (name->in_gap)
+                g_array_append_val(name->after_gaps, file);
+        name->in_gap = gaps_is_placeholder(v);
+        name->has_arrivals |= name->arrival != 0;
+        for (GArray *a = name->after_gaps; name->has_arrivals && a->len > 0;
+             g_array_set_size(a, a->len - 1))
+                add_forgotten(f, g_array_index(a, struct by_inode, a->len - 1));
 }
 
 static void find_forgotten(void *ctx, const char *path, const struct history_row *row) {
@@ -348,7 +441,8 @@ static errint_t strip_inode(struct pruning *p, const struct by_inode *last) {
 
 errint_t contents_forget(struct pruning *p, const char *request) {
         g_autoptr(GHashTable) last = by_inode_new();
-        g_autoptr(GHashTable) names = g_hash_table_new_full(g_str_hash, g_str_equal, free, free);
+        g_autoptr(GHashTable) names =
+                g_hash_table_new_full(g_str_hash, g_str_equal, free, later_name_free);
         errint_t r = history_rows_each(&p->rows, NULL, UINT64_MAX, find_forgotten,
                                        &(struct forgetting){p, request, last, names});
         GList *inodes = g_list_sort(g_hash_table_get_keys(last), by_number);

@@ -8,6 +8,7 @@
  * A needed content whose version is pruned is *held*: its row moves to the entry of the path
  * "//INODE", which no file can have and readers skip. It counts towards the size of the history,
  * and goes with the last version that needs it. If a limit prunes it first, those versions go too.
+ * Held patches that follow each other are joined, so a long gap needs few rows.
  *
  * The caller holds home_lock. */
 #pragma once

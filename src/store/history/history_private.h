@@ -34,6 +34,7 @@ struct pending {
         uint16_t what, path_len;
         bool continues;     /* a save */
         bool too_old;       /* for the limit of its path; the checkpoint's own */
+        uint8_t fate;       /* enum thin_fate; likewise */
         bool borrows, held; /* see history_contents.h */
         char path[];        /* empty: it is excluded, and the version only carries a content */
 };
@@ -93,9 +94,10 @@ struct history {
         GPtrArray *batches;              /* oldest first; the last one is open */
         struct enc version, temp_states; /* buffers, kept between operations */
         struct saves *saves;
-        GHashTable *unneeded; /* inodes with excluded names whose contents no version borrows */
-        bool urgent;          /* a setting or a clock changed */
-        bool fresh;           /* nothing was recorded or stored yet */
+        GHashTable *unneeded;  /* inodes with excluded names whose contents no version borrows */
+        uint64_t patched[251]; /* by a hash of the inode: bytes since its last whole content */
+        bool urgent;           /* a setting or a clock changed */
+        bool fresh;            /* nothing was recorded or stored yet */
         /* Written by capture, then the checkpoint's: */
         GPtrArray *captured; /* the first of `batches` */
         struct settings captured_settings;
@@ -145,6 +147,9 @@ guint history_first_pending(const struct history *h, uint64_t serial, bool *ret_
 errint_t history_read_meta(struct history *h, struct history_meta *meta);
 errint_t noting_damage(struct history *h, errint_t r);
 
+/* history_restore.c. The bytes of a stored patch, malloc'ed; NULL if they cannot be read. */
+uint8_t *history_read_patch(struct content *content, const struct history_row *row);
+
 /* history_temporary.c. If the version of `path` has folded those of `temporary`, appends them to
  * `ret` as struct pending, and returns true. */
 bool temporary_unfold(const char *temporary, const char *path, const struct history_version *v,
@@ -175,6 +180,8 @@ struct pruning {
         struct home *home;
         struct history_rows rows;
         struct history_meta meta;
+        struct content *content;
+        GArray *unneeded; /* inodes whose held contents may have lost their last borrower */
         GArray *freed;
         struct early_pruning *early;
         uint64_t removed, held;     /* so far: saves, and contents that were held in their place */
@@ -187,6 +194,7 @@ DEFINE_FREEP(pruning_free, struct pruning)
 errint_t history_drop_tables(struct history *h);
 errint_t prune_restore(struct pruning *p, const char *path); /* adds p->entry as a new row */
 errint_t prune_remove(struct pruning *p, const char *path);  /* the reverse */
+void prune_refs(struct pruning *p, struct history_entry *x, size_t at, size_t count);
 errint_t prune_oldest(struct pruning *p, const char *path, size_t count); /* of p->entry */
 /* Adds the stored ones of these versions, oldest first, to a path, and removes those beyond its
  * limit. */

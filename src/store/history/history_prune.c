@@ -1,8 +1,10 @@
 /* history_prune.c: adds versions to their paths and keeps the tables within the limits.
  *
- * A path always loses its oldest version first, as that depends on the newer ones. Its row then
- * remembers the mark of what it lost. The row goes when the whole history begins after that. */
+ * A path above its limit is thinned (history_gaps.h). Otherwise it loses its oldest versions, and
+ * its row remembers the mark of what it lost. The row goes when the whole history begins after
+ * that. */
 #include "history_contents.h"
+#include "history_gaps.h"
 
 #include "base/env.h"
 #include "base/log.h"
@@ -19,7 +21,7 @@ struct criteria {
         void *ctx;
 };
 
-static void remove_refs(struct pruning *p, struct history_entry *x, size_t at, size_t count) {
+void prune_refs(struct pruning *p, struct history_entry *x, size_t at, size_t count) {
         for (size_t i = at; i < at + count; i++) {
                 history_rows_delete(&p->rows, x->refs[i].id);
                 p->meta.bytes -= MIN_OF(p->meta.bytes, x->refs[i].bytes);
@@ -39,7 +41,7 @@ static errint_t remove_oldest(struct pruning *p, struct history_entry *x, size_t
         if (r < 0)
                 return r == -ENOENT ? -EBADMSG : r;
         x->floor = newest.version.at;
-        remove_refs(p, x, 0, count);
+        prune_refs(p, x, 0, count);
         return 0;
 }
 
@@ -56,6 +58,14 @@ static size_t count_excess(const struct history_entry *x, uint64_t versions_max)
         return MAX_OF(count, x->n - MIN_OF(x->n, (size_t)HISTORY_STEPS_MAX));
 }
 
+static errint_t prune_to_count(struct pruning *p, const char *path, uint64_t versions_max) {
+        errint_t r = 0;
+
+        if (versions_max >= THIN_VERSIONS_MIN && count_excess(&p->entry, versions_max) > 0)
+                r = gaps_thin(p, (struct thin_goal){.versions = versions_max}, NULL);
+        return r ?: prune_oldest(p, path, count_excess(&p->entry, versions_max));
+}
+
 /* Steps that continue a save have no contents, so nothing depends on them. */
 static void add_step(struct pruning *p, struct history_entry *x, struct history_ref ref) {
         size_t run = 0;
@@ -66,7 +76,7 @@ static void add_step(struct pruning *p, struct history_entry *x, struct history_
         while (run + 1 < x->n && x->refs[x->n - 1 - run].continues)
                 run++;
         if (run > SAVE_STEPS_MAX)
-                remove_refs(p, x, x->n - run, 1);
+                prune_refs(p, x, x->n - run, 1);
 }
 
 errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
@@ -84,15 +94,16 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
         }
         for (size_t i = 0; i < n; i++) {
                 if (versions[i]->too_old) {
-                        remove_refs(p, x, 0, x->n);
+                        prune_refs(p, x, 0, x->n);
                         x->floor = versions[i]->at;
-                        p->removed += !versions[i]->continues;
                 } else if (versions[i]->ref.id != 0) {
                         add_step(p, x, versions[i]->ref);
                 }
+                p->removed += !versions[i]->continues &&
+                              (versions[i]->too_old || versions[i]->fate != THIN_KEPT);
                 x->deleted = (versions[i]->what & VERSION_DELETED) != 0;
         }
-        r = prune_oldest(p, path, count_excess(x, versions_max));
+        r = prune_to_count(p, path, versions_max);
         while (count_excess(x, p->most_saves) > 0 && p->most_saves < versions_max)
                 p->most_saves++;
         p->early->by_count += p->removed - removed;
@@ -110,7 +121,7 @@ errint_t prune_restore(struct pruning *p, const char *path) {
 }
 
 errint_t prune_remove(struct pruning *p, const char *path) {
-        remove_refs(p, &p->entry, 0, p->entry.n);
+        prune_refs(p, &p->entry, 0, p->entry.n);
         p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
         return history_db_delete_entry(p->home, path);
 }
@@ -118,7 +129,7 @@ errint_t prune_remove(struct pruning *p, const char *path) {
 static size_t count_to_remove(const struct pruning *p, const char *path,
                               const struct criteria *criteria) {
         const struct history_entry *x = &p->entry;
-        size_t count = criteria->versions_max > 0 ? count_excess(x, criteria->versions_max) : 0;
+        size_t count = 0;
 
         if (criteria->count && x->n > 0)
                 return criteria->count(criteria->ctx, path, x);
@@ -136,7 +147,9 @@ static errint_t sweep(struct pruning *p, const struct criteria *criteria) {
 
         while (r == 0 && (r = history_db_next_entry(p->home, path, path, x)) == 0) {
                 size_t count = count_to_remove(p, path, criteria);
-                r = remove_oldest(p, x, count);
+                const uint64_t most = criteria->versions_max;
+                r = most > 0 && count_excess(x, most) > 0 ? prune_to_count(p, path, most)
+                                                          : remove_oldest(p, x, count);
                 if (r < 0)
                         return r;
                 /* The floor of a held entry tells contents_flush not to hold its rows again. */

@@ -1,8 +1,10 @@
 /* history_read.c: views of the history. Holds home_lock for one path at a time. */
 #include "history_contents.h"
+#include "history_gaps.h"
 
 #include "base/env.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define RECORD_WAIT_MS 5000u
@@ -26,6 +28,7 @@ struct history_view {
         GArray *forgets;
         GPtrArray *unfolded; /* struct pending: the top's versions as a temporary file */
         struct history_mark unfolded_floor; /* of the files that it replaced */
+        GHashTable *gap_ends; /* while unfolding: a neighbor -> the mark of its last gap */
         /* The latest stored version that was read only to find it too old. */
         uint64_t passed_id;
         struct position passed;
@@ -153,7 +156,10 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
         v->end_id = tables_count ? meta.next_id : 0;
         v->lost = tables_count ? meta.lost : (struct history_mark){0};
         const struct settings limits = history_holds_limits(h->holds, h->settings);
-        v->versions_max = limits.history_versions_max;
+        /* Only a checkpoint can tell which versions a higher limit takes. */
+        v->versions_max = limits.history_versions_max < THIN_VERSIONS_MIN
+                                  ? limits.history_versions_max
+                                  : UINT64_MAX;
         *ret_age = limits.history_age_max;
         return 0;
 }
@@ -225,10 +231,16 @@ void history_view_verify_contents(struct history_view *v) {
 static void unfold_row(void *view, const char *path, const struct history_row *row) {
         struct history_view *v = view;
 
-        if (temporary_unfold(v->top, path, &row->version, v->unfolded) &&
-            history_db_get_entry(v->stored.home, path, &v->entry) == 0 &&
-            position_cmp(v->entry.floor.pos, v->unfolded_floor.pos) > 0)
-                v->unfolded_floor = v->entry.floor;
+        if (gaps_is_placeholder(&row->version))
+                g_hash_table_insert(v->gap_ends, g_strdup(path),
+                                    g_memdup2(&row->version.at, sizeof(row->version.at)));
+        if (!temporary_unfold(v->top, path, &row->version, v->unfolded) ||
+            history_db_get_entry(v->stored.home, path, &v->entry) < 0)
+                return;
+        const struct history_mark *floor =
+                g_hash_table_lookup(v->gap_ends, path) ?: &v->entry.floor;
+        if (position_cmp(floor->pos, v->unfolded_floor.pos) > 0)
+                v->unfolded_floor = *floor;
 }
 
 static gint pending_by_position(gconstpointer a, gconstpointer b) {
@@ -242,7 +254,9 @@ errint_t history_view_unfold(struct history_view *v) {
         if (v->end_id == 0 || !v->top[1])
                 return 0;
         HOLD(v->history->config.home_lock);
+        v->gap_ends = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
         errint_t r = history_rows_each(&v->stored, directory, v->end_id, unfold_row, v);
+        g_clear_pointer(&v->gap_ends, g_hash_table_unref);
         g_ptr_array_sort(v->unfolded, pending_by_position);
         return noting_damage(v->history, r);
 }
@@ -467,6 +481,17 @@ static void reverse(struct history_version *versions, size_t n) {
         }
 }
 
+/* See history_follows_gap. A placeholder is never the newest version. */
+static void present_gaps(struct history_version *versions, size_t n) {
+        for (size_t i = 0; i + 1 < n; i++) {
+                struct history_version *v = &versions[i];
+                if (!gaps_is_placeholder(v))
+                        continue;
+                v->what = v[1].was.mode == 0 ? VERSION_DELETED : VERSION_CONTENT;
+                v->was = (struct path_state){.mode = v[1].was.mode ?: S_IFREG, .size = 1};
+        }
+}
+
 errint_t history_view_next(struct history_view *v, const char *cursor, struct position after,
                            struct history_path *ret) {
         const guint from = pending_above(v, cursor);
@@ -497,6 +522,7 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
         }
         r = collect_all(&c, from, pending_above(v, v->path));
         reverse((void *)v->versions->data, v->versions->len);
+        present_gaps((void *)v->versions->data, v->versions->len);
         /* Where the name seems to have been free, a pruned neighbor may have had it folded. */
         const struct history_version *first = v->versions->len ? (void *)v->versions->data : NULL;
         if (unfolds && (!first || first->was.mode == 0) &&

@@ -1,8 +1,12 @@
 /* history_record.c: turns operations and takeovers into pending versions. See history.c. */
+#include "history_patches.h"
 #include "history_private.h"
+
+#include "base/scratch.h"
 
 #define ALLOCATION   24u /* malloc's overhead, and a pointer in an array */
 #define UNNEEDED_MAX 4096u
+#define CHAIN_FACTOR 8u /* patches of so many times its size, and a content is kept whole */
 
 /* --- versions */
 
@@ -96,6 +100,11 @@ static void add_excluded(struct history *h, const struct version_item *n,
         mark_unneeded(h, n->was.ino);
 }
 
+static bool is_excluded(const char *patterns, const struct version_item *n) {
+        return history_excludes(patterns, n->path) ||
+               (!n->of_directory && scratch_matches(n->path));
+}
+
 /* v.step_back is that of `continued`, or with NULL of all paths. */
 static void add_all(struct history *h, const struct version_list *l, struct history_version v,
                     const char *continued) {
@@ -103,7 +112,7 @@ static void add_all(struct history *h, const struct version_list *l, struct hist
 
         for (const struct version_item *n = l->items; n < l->items + l->n; n++) {
                 v.step_back = !continued || n->path == continued ? step_back : 0;
-                if (history_excludes(h->settings.history_exclude, n->path))
+                if (is_excluded(h->settings.history_exclude, n))
                         add_excluded(h, n, v);
                 else
                         add(h, n, v);
@@ -121,7 +130,7 @@ static errint_t expand(void *ctx, const struct version_item *n) {
         struct expansion *x = ctx;
         struct history_version v = x->move->common;
 
-        if (history_excludes(x->move->exclude, n->path))
+        if (is_excluded(x->move->exclude, n))
                 return 0;
         v.what = n->what;
         v.was = n->was;
@@ -161,13 +170,19 @@ static void add_move(struct history *h, struct moved_paths *paths, struct histor
 }
 
 /* Reduces an old content to a patch if its inode lives on. False: it needs none. */
-static bool make_patch(struct pending_content *c, const struct blob *next) {
+static bool make_patch(struct pending_content *c, const struct blob *next, uint64_t *patched) {
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, 2 * LIMIT_FILE_SIZE_MAX);
         bool needed = history_patch_encode(c->blob, next, &e);
         if (e.err < 0 || (needed && e.len > blob_allocated(c->blob) / 2))
                 return true; /* the whole content is about as cheap, and depends on nothing */
+        /* Otherwise an old version could depend on any number of patches too large to join. */
+        *patched += e.len;
+        if (needed && *patched > CHAIN_FACTOR * MAX_OF(blob_allocated(c->blob), PATCHES_JOIN_MAX)) {
+                *patched = 0;
+                return true;
+        }
         blob_unref(steal_pointer(&c->blob));
         c->place = (struct history_place){
                 .kind = CONTENT_PATCH, .raw_len = e.len, .stored_len = e.len};
@@ -176,7 +191,9 @@ static bool make_patch(struct pending_content *c, const struct blob *next) {
 }
 
 /* For the contents whose extents were not kept. */
-static void finish_contents(struct batch *b, const struct version_list *l, struct position now) {
+static void finish_contents(struct history *h, const struct version_list *l, struct position now) {
+        struct batch *b = batch_current(h);
+
         for (size_t i = 0; i < l->n; i++) {
                 const struct version_item *n = &l->items[i];
                 struct pending *p = content_of_now(b, n->was.ino, now);
@@ -184,7 +201,8 @@ static void finish_contents(struct batch *b, const struct version_list *l, struc
                         continue;
                 struct pending_content *c = p->content;
                 c->finished = true;
-                if (!c->blob || !n->after || leaves(p->what) || make_patch(c, n->after)) {
+                if (!c->blob || !n->after || leaves(p->what) ||
+                    make_patch(c, n->after, &h->patched[p->ino % ARRAY_LEN(h->patched)])) {
                         b->memory += sizeof(*c) + 3 * ALLOCATION + blob_allocated(c->blob) +
                                      (c->data ? c->place.stored_len : 0);
                         continue;
@@ -268,8 +286,8 @@ void history_record_begin(struct history *h, const struct store_record *r,
                 add(h, target, v);
         else
                 add_all(h, &r->changes->versions, v, continued);
-        if (r->op->kind == OP_CREATE && h->settings.history_exclude[0] &&
-            history_excludes(h->settings.history_exclude, r->changes->versions.items[0].path))
+        if (r->op->kind == OP_CREATE &&
+            is_excluded(h->settings.history_exclude, &r->changes->versions.items[0]))
                 mark_unneeded(h, r->changes->versions.items[0].ino_now);
         if (*moved)
                 add_move(h, steal_pointer(moved), v);
@@ -279,7 +297,7 @@ void history_record_end(struct history *h, const struct store_record *r) {
         if (!h)
                 return;
         HOLD(&h->lock);
-        finish_contents(batch_current(h), &r->changes->versions, r->pos);
+        finish_contents(h, &r->changes->versions, r->pos);
         h->end = (struct history_mark){r->pos, h->stamp};
         if (batch_current(h)->move)
                 (void)batch_close(h);
@@ -318,7 +336,7 @@ void history_replaced(struct history *h, const struct state *old, const struct s
         }
         versions_between(old->tree, now->tree, &l);
         add_all(h, &l, (struct history_version){.at = to, .what = VERSION_CAUGHT_UP}, NULL);
-        finish_contents(batch_current(h), &l, to.pos);
+        finish_contents(h, &l, to.pos);
         struct batch *b = batch_close(h);
         b->has_gap = true;
         b->gap = (struct history_gap){.from = from, .to = to};

@@ -73,32 +73,50 @@ static errint_t chain_find(struct chain *c) {
         return r;
 }
 
+/* Leaves the raw bytes in *data. *memory owns them, if they are not the caller's. */
+static errint_t unpack(struct content *content, const struct history_place *place,
+                       const uint8_t **data, uint8_t **memory, bool *damaged) {
+        if (place->n_extents > 0) {
+                if (!(*memory = try_malloc(place->stored_len)))
+                        return -ENOMEM;
+                *data = memset(*memory, 0, place->stored_len);
+                *damaged |= content_read(content, place->extents, place->n_extents, *memory,
+                                         place->stored_len, place->crc) < 0;
+        }
+        if (place->form != FORM_ZSTD)
+                return 0;
+        uint8_t *raw = try_malloc(place->raw_len);
+        if (!raw)
+                return -ENOMEM;
+        memset(raw, 0, place->raw_len);
+        errint_t r = decompress_zstd(*data, place->stored_len, raw, place->raw_len);
+        *damaged |= r < 0;
+        free(*memory);
+        *data = *memory = raw;
+        return r == -ENOMEM ? r : 0;
+}
+
+uint8_t *history_read_patch(struct content *content, const struct history_row *row) {
+        cleanup_free uint8_t *memory = NULL;
+        const uint8_t *data = row->inlined;
+        bool damaged = false;
+
+        if (unpack(content, &row->place, &data, &memory, &damaged) < 0 || damaged)
+                return NULL;
+        return memcpy(xmalloc(row->place.raw_len), data, row->place.raw_len);
+}
+
 /* Damaged bytes are used as they are: the wanted content may not depend on them, and its digest
  * tells. -EBADMSG: they give no content at all. */
 static errint_t restore(struct chain *c, const struct history_place *place, const uint8_t *data,
                         struct blob *next, struct blob **ret) {
-        cleanup_free uint8_t *stored = NULL, *raw = NULL;
+        cleanup_free uint8_t *memory = NULL;
 
         if (place->kind == CONTENT_NONE)
                 return place->lost ? -EBADMSG : -ENODATA;
-        if (place->n_extents > 0) {
-                if (!(stored = try_malloc(place->stored_len)))
-                        return -ENOMEM;
-                data = memset(stored, 0, place->stored_len);
-                c->damaged |=
-                        content_read(c->history->config.content, place->extents, place->n_extents,
-                                     stored, place->stored_len, place->crc) < 0;
-        }
-        if (place->form == FORM_ZSTD) {
-                if (!(raw = try_malloc(place->raw_len)))
-                        return -ENOMEM;
-                memset(raw, 0, place->raw_len);
-                errint_t r = decompress_zstd(data, place->stored_len, raw, place->raw_len);
-                if (r == -ENOMEM)
-                        return r;
-                c->damaged |= r < 0;
-                data = raw;
-        }
+        errint_t r = unpack(c->history->config.content, place, &data, &memory, &c->damaged);
+        if (r < 0)
+                return r;
         return place->kind == CONTENT_PLAIN ? blob_from_bytes(data, place->raw_len, ret)
                                             : history_patch_apply(data, place->raw_len, next, ret);
 }

@@ -3,7 +3,8 @@
 
 /* Before compression. Reading or deleting one record decodes its whole block. */
 static const size_t block_bytes[] = {[HISTORY_VERSIONS] = 8 * KIB, [HISTORY_PLACES] = 2 * KIB};
-#define INDEX_BYTES 16u /* of a version in the rows that name it */
+#define OUTLINES    32749u /* a prime, as the ids of a path often have equal distances */
+#define INDEX_BYTES 16u    /* of a version in the rows that name it */
 
 void history_row_done(struct history_row *row) {
         free(row->place.extents);
@@ -40,8 +41,10 @@ void history_rows_done(struct history_rows *r) {
                 g_clear_pointer(&r->tables[i].deleted, g_array_unref);
         }
         g_clear_pointer(&r->released, g_array_unref);
-        g_clear_pointer(&r->stripped, g_array_unref);
+        g_clear_pointer(&r->rewritten, g_array_unref);
+        g_clear_pointer(&r->replacements, g_hash_table_unref);
         g_clear_pointer(&r->unindexed, g_array_unref);
+        free(steal_pointer(&r->outlines));
         enc_done(&r->scratch);
 }
 
@@ -133,6 +136,29 @@ errint_t history_rows_get(struct history_rows *r, uint64_t id, struct history_ro
                 return error;
         history_row_done(ret);
         return -ENOENT;
+}
+
+/* The rest of the block is likely to belong to the next paths. */
+errint_t history_rows_outline(struct history_rows *r, uint64_t id, struct history_outline *ret) {
+        const struct history_block *b = &r->tables[HISTORY_VERSIONS].read;
+        const struct history_item *item = NULL;
+
+        r->outlines = r->outlines ?: xcalloc(OUTLINES, sizeof(*r->outlines));
+        errint_t error =
+                r->outlines[id % OUTLINES].id == id ? 0 : find(r, HISTORY_VERSIONS, id, &item);
+        for (size_t i = item ? b->n : 0; i-- > 0 && &b->items[i] >= item;) {
+                const struct history_item *x = &b->items[i];
+                struct dec d;
+                dec_init(&d, b->records.data + x->record_at, x->record_len);
+                const struct history_version v = history_version_decode(&d);
+                r->outlines[x->id % OUTLINES] =
+                        (struct history_outline){x->id, timeline_ns(v.at.time), (uint16_t)v.what,
+                                                 v.was.mode != 0, v.was.size + x->inlined_len > 0};
+        }
+        if (error < 0 || r->outlines[id % OUTLINES].id != id)
+                return error ?: -ENOENT;
+        *ret = r->outlines[id % OUTLINES];
+        return 0;
 }
 
 errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
@@ -298,35 +324,54 @@ errint_t history_rows_remove(struct history_rows *r, const struct history_row *r
         return delete_content(r, row, freed);
 }
 
-errint_t history_rows_strip(struct history_rows *r, const struct history_row *row, GArray *freed) {
-        add_id(&r->stripped, row->id);
-        return delete_content(r, row, freed);
-}
+struct replacement {
+        uint64_t id;
+        size_t record_len, inlined_len;
+        uint8_t bytes[]; /* both */
+};
 
-/* The digest of a short secret would give it away, so the id takes its place. */
-static errint_t add_stripped(struct history_rows *r, const struct history_block *from,
-                             const struct history_item *x, struct history_block *to) {
+errint_t history_rows_replace(struct history_rows *r, const struct history_row *row,
+                              struct history_row *next, GArray *freed) {
+        const size_t inlined_len = next->inlined ? next->place.stored_len : 0;
         CLEANUP(enc_done) struct enc e;
-        struct history_version version;
-        struct history_place place;
         struct dec d;
 
         enc_init(&e, HISTORY_VALUE_MAX);
-        errint_t error = history_item_decode(from, x, &version, &place);
-        if (error < 0)
-                return error;
-        version.was.check = x->id;
-        history_version_encode(&version, &e);
+        history_version_encode(&next->version, &e);
         dec_init(&d, e.data, e.len);
-        history_record_encode(d, &(struct history_place){0}, begin_record(r));
-        history_block_add(to, x->id, r->scratch.data, r->scratch.len, NULL, 0);
-        return e.err ?: r->scratch.err;
+        history_record_encode(d, &next->place, begin_record(r));
+        next->record_len = r->scratch.len;
+        if (next->inlined)
+                enc_raw(&r->scratch, next->inlined, inlined_len);
+        if (e.err < 0 || r->scratch.err < 0)
+                return e.err ?: r->scratch.err;
+        struct replacement *x = xmalloc(sizeof(*x) + r->scratch.len);
+        *x = (struct replacement){row->id, next->record_len, inlined_len};
+        memcpy(x->bytes, r->scratch.data, r->scratch.len);
+        if (!r->replacements)
+                r->replacements = g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);
+        (void)g_hash_table_add(r->replacements, x);
+        add_id(&r->rewritten, row->id);
+        if (next->place.n_extents > 0)
+                return 0;
+        errint_t error = delete_content(r, row, freed);
+        if (error < 0 || !history_place_is_indexed(&next->place))
+                return error;
+        return history_db_put_content(r->home, row->version.was.ino, row->id);
 }
 
-/* Rewrites the block of ids[*at] without the ids that it has, or with `strip` without their
- * contents, and advances *at past them. */
+/* The digest of a short secret would give it away, so the id takes its place. */
+errint_t history_rows_strip(struct history_rows *r, const struct history_row *row, GArray *freed) {
+        struct history_row next = {.version = row->version};
+
+        next.version.was.check = row->id;
+        return history_rows_replace(r, row, &next, freed);
+}
+
+/* Rewrites the block of ids[*at] without the ids that it has, or with their replacements, and
+ * advances *at past them. */
 static errint_t delete_from_block(struct history_rows *r, enum history_table table,
-                                  const GArray *ids, guint *at, bool strip) {
+                                  const GArray *ids, guint *at, bool replace) {
         CLEANUP(history_block_done) struct history_block rest = {0};
         struct history_block *b = &r->tables[table].read;
         const struct history_item *x = NULL;
@@ -335,7 +380,7 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
 
         if (error < 0 || x->id != id[*at])
                 return error < 0 && error != -ENOENT ? error : -EBADMSG;
-        for (x = b->items; error == 0 && x < b->items + b->n; x++) {
+        for (x = b->items; x < b->items + b->n; x++) {
                 if (*at == ids->len || id[*at] != x->id) {
                         history_block_add(&rest, x->id, b->records.data + x->record_at,
                                           x->record_len,
@@ -344,30 +389,34 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
                         continue;
                 }
                 ++*at;
-                if (strip)
-                        error = add_stripped(r, b, x, &rest);
+                if (!replace)
+                        continue;
+                const struct replacement *next = g_hash_table_lookup(r->replacements, &x->id);
+                history_block_add(&rest, x->id, next->bytes, next->record_len,
+                                  next->bytes + next->record_len, next->inlined_len);
+                (void)g_hash_table_remove(r->replacements, &x->id);
         }
-        if (error == 0)
-                error = history_db_delete_block(r->home, table, history_block_key(b));
+        error = history_db_delete_block(r->home, table, history_block_key(b));
         drop_cached(&r->tables[table]);
         return error < 0 ? error : write_block(r, table, &rest);
 }
 
-static errint_t delete_all(struct history_rows *r, enum history_table table, bool strip) {
-        GArray **list = strip ? &r->stripped : &r->tables[table].deleted;
+static errint_t delete_all(struct history_rows *r, enum history_table table, bool replace) {
+        GArray **list = replace ? &r->rewritten : &r->tables[table].deleted;
         g_autoptr(GArray) ids = g_steal_pointer(list);
         errint_t error = 0;
 
         if (ids)
                 g_array_sort(ids, by_id);
         for (guint at = 0; error == 0 && ids && at < ids->len;)
-                error = delete_from_block(r, table, ids, &at, strip);
+                error = delete_from_block(r, table, ids, &at, replace);
         return error;
 }
 
 errint_t history_rows_flush(struct history_rows *r) {
         errint_t error = write_block(r, HISTORY_VERSIONS, &r->tables[HISTORY_VERSIONS].added);
 
+        free(steal_pointer(&r->outlines));
         if (error == 0)
                 error = write_block(r, HISTORY_PLACES, &r->tables[HISTORY_PLACES].added);
         if (error == 0)

@@ -16,6 +16,14 @@ struct history_row {
 void history_row_done(struct history_row *row);
 struct history_ref history_row_ref(const struct history_row *row);
 
+/* What thinning needs to know of every version of a path. */
+struct history_outline {
+        uint64_t id;
+        int64_t ns;
+        uint16_t what;
+        bool existed, has_size;
+};
+
 /* The versions of one path lie in as many blocks as it has versions, and those of the next path
  * often in the same ones, as after the renames of their directory. */
 #define HISTORY_RECENT_BLOCKS 16u
@@ -30,8 +38,11 @@ struct history_rows {
                 size_t replaced;                                    /* how many of those */
                 GArray *deleted;                                    /* ids */
         } tables[HISTORY_PLACES + 1];
-        GArray *released, *stripped; /* ids; see history_rows_delete and history_rows_strip */
-        GArray *unindexed;           /* added versions that the index of contents still lacks */
+        GArray *released;         /* ids; see history_rows_delete */
+        GArray *rewritten;        /* ids; see history_rows_replace */
+        GHashTable *replacements; /* by those ids */
+        GArray *unindexed;        /* added versions that the index of contents still lacks */
+        struct history_outline *outlines; /* a cache by id, until the next flush */
         struct enc scratch;
 };
 void history_rows_done(struct history_rows *r);
@@ -39,6 +50,7 @@ void history_rows_done(struct history_rows *r);
 /* -ENOENT: there is no such version. Changes are seen after history_rows_flush. */
 errint_t history_rows_get(struct history_rows *r, uint64_t id, struct history_row *ret);
 errint_t history_rows_next(struct history_rows *r, uint64_t after, struct history_row *ret);
+errint_t history_rows_outline(struct history_rows *r, uint64_t id, struct history_outline *ret);
 /* The newest version that the moment includes, by bisection below end_id. ret_id is 0 and `ret` is
  * untouched if there is none. */
 errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
@@ -65,4 +77,8 @@ void history_rows_delete(struct history_rows *r, uint64_t id);
 /* These remove a version, or only its content, and append the extents to `freed`. */
 errint_t history_rows_remove(struct history_rows *r, const struct history_row *row, GArray *freed);
 errint_t history_rows_strip(struct history_rows *r, const struct history_row *row, GArray *freed);
+/* Gives a row the version and place of `next`, once between flushes, and sets next->record_len. If
+ * that place has extents, they are the row's own. */
+errint_t history_rows_replace(struct history_rows *r, const struct history_row *row,
+                              struct history_row *next, GArray *freed);
 errint_t history_rows_flush(struct history_rows *r);

@@ -9,7 +9,8 @@
  *    deleted path. That version is not among them.
  * 2. All others.
  * In each group, the rank grows with the bytes that the path holds from that version on, in powers
- * of two, and then with age. So a path loses its oldest version first, as it must.
+ * of two, and then with age. A path that would lose some of its versions in this way first frees as
+ * many bytes by thinning (history_gaps.h).
  *
  * A held content (history_contents.h) gets the lowest rank that a version which needs it would have
  * if the bytes were its own. If its file was replaced or overwritten under a later name, it is an
@@ -18,10 +19,12 @@
  * One pass sums the bytes of each user by rank, and a second one removes. The memory that this
  * takes depends on the number of held contents, but not on the number of paths. */
 #include "history_contents.h"
+#include "history_gaps.h"
 
-#define BUSY_PARTS 512u
-#define AGE_SLICES 1024u
-#define RANK_BUSY  (UINT32_C(1) << 31)
+#define BUSY_PARTS  512u
+#define THIN_PASSES 8u /* each reads all rows */
+#define AGE_SLICES  1024u
+#define RANK_BUSY   (UINT32_C(1) << 31)
 
 /* From this id on, the versions count for this user. */
 struct run {
@@ -45,7 +48,8 @@ struct user {
 struct loan {
         uint64_t bytes;
         uint32_t rank; /* UINT32_MAX until a version that needs them is ranked */
-        bool deleted;  /* the newest ended with the file's deletion */
+        uint32_t borrowers;
+        bool deleted; /* the newest ended with the file's deletion */
 };
 
 struct survey {
@@ -57,6 +61,8 @@ struct survey {
         GHashTable *loans;   /* id of a held row, or of one that needs it -> struct loan */
         /* Of the versions of the current path: */
         uint32_t ranks[2 * HISTORY_STEPS_MAX];
+        uint64_t bytes[2 * HISTORY_STEPS_MAX]; /* with their shares of loans */
+        errint_t error;
 };
 
 static void survey_free(struct survey *s) {
@@ -162,6 +168,7 @@ static size_t rank_loans(void *survey, const char *path, const struct history_en
                         const uint32_t rank = rank_of(s, x->refs[i].id, held, last);
                         loan->rank = MIN_OF(loan->rank, rank);
                         counted = loan;
+                        loan->borrowers++;
                 }
         }
         return 0;
@@ -245,9 +252,23 @@ static void find_limits(struct survey *s, uint64_t level) {
         }
 }
 
+static bool goes(struct user *user, uint32_t rank, uint64_t bytes) {
+        if (rank != user->rank || user->excess == 0)
+                return rank > user->rank;
+        user->excess -= MIN_OF(user->excess, bytes);
+        return true;
+}
+
+static void count_lost(struct early_pruning *early, struct user *user, uint32_t uid, uint64_t n) {
+        user->lost += n;
+        if (user->lost > early->most) {
+                early->most = user->lost;
+                early->uid = uid;
+        }
+}
+
 static size_t count_to_go(void *survey, const char *path, const struct history_entry *x) {
         struct survey *s = survey;
-        struct early_pruning *early = s->pruning->early;
         const uint32_t uid = uid_of(s, x);
         struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(uid));
         size_t count = 0;
@@ -255,20 +276,41 @@ static size_t count_to_go(void *survey, const char *path, const struct history_e
         if (!user)
                 return 0;
         rank_versions(s, path, x);
-        while (count < x->n && s->ranks[count] > user->rank)
+        while (count < x->n && goes(user, s->ranks[count], bytes_of(path, x, count)))
                 count++;
-        for (; count < x->n && s->ranks[count] == user->rank && user->excess > 0; count++)
-                user->excess -= MIN_OF(user->excess, bytes_of(path, x, count));
-        user->lost += count;
-        if (user->lost > early->most) {
-                early->most = user->lost;
-                early->uid = uid;
-        }
+        count_lost(s->pruning->early, user, uid, count);
         return count;
 }
 
+static size_t thin_instead(void *survey, const char *path, const struct history_entry *x) {
+        struct survey *s = survey;
+        struct pruning *p = s->pruning;
+        const uint32_t uid = uid_of(s, x);
+        const uint64_t removed = p->removed;
+        struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(uid));
+        struct thin_goal goal = {0};
+
+        if (!user || s->error < 0 || history_path_is_held(path))
+                return 0;
+        rank_versions(s, path, x);
+        for (size_t i = 0; i < x->n; i++) {
+                const struct loan *loan = g_hash_table_lookup(s->loans, &x->refs[i].id);
+                const uint64_t own = bytes_of(path, x, i),
+                               lent = loan ? loan->bytes / loan->borrowers : 0;
+                const uint64_t going = (goes(user, s->ranks[i], own) ? own : 0) +
+                                       (loan && goes(user, loan->rank, lent) ? lent : 0);
+                s->bytes[i] = own + lent;
+                goal.bytes += going;
+                goal.versions += going == 0 && !x->refs[i].continues;
+        }
+        if (goal.bytes > 0 && goal.versions > 0)
+                s->error = gaps_thin(p, goal, s->bytes) ?: history_db_put_entry(p->home, path, x);
+        count_lost(p->early, user, uid, p->removed - removed);
+        return 0;
+}
+
 /* Until the paths that have versions take at most `target` bytes. */
-static errint_t remove_versions(struct pruning *p, uint64_t target) {
+static errint_t remove_by(struct pruning *p, uint64_t target, prune_count_fn how) {
         CLEANUP(survey_freep) struct survey *s = NEW(struct survey);
 
         s->pruning = p;
@@ -287,7 +329,21 @@ static errint_t remove_versions(struct pruning *p, uint64_t target) {
         if (r < 0 || s->total <= target)
                 return r;
         find_limits(s, common_level(s, target));
-        return prune_each(p, count_to_go, s);
+        return prune_each(p, how, s) ?: s->error;
+}
+
+static errint_t remove_versions(struct pruning *p, uint64_t target) {
+        uint64_t removed = UINT64_MAX;
+        errint_t r = 0;
+
+        for (unsigned i = 0;
+             r == 0 && i < THIN_PASSES && removed != p->removed && p->meta.bytes > target; i++) {
+                removed = p->removed;
+                r = remove_by(p, target, thin_instead);
+        }
+        /* What is left by less than the margin is not worth a path's oldest version. */
+        return r < 0 || p->meta.bytes <= target + target / 16 ? r
+                                                              : remove_by(p, target, count_to_go);
 }
 
 /* The rows of paths without versions get a sixteenth more. If even their merged rows need more than

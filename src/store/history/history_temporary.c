@@ -2,6 +2,7 @@
  * replaces, so that its name needs no row, and unfolds them when that name is asked for. */
 #include "history_private.h"
 
+#include "base/scratch.h"
 #include "store/timeline.h"
 
 #include <sys/stat.h>
@@ -43,7 +44,8 @@ static bool find_creation(const struct batch *b, const char *path, const struct 
                         return p->what == VERSION_CREATED &&
                                p->at.time.sec >= now.time.sec - TEMP_SECONDS &&
                                (history_same_process(&step, v) ||
-                                (step.step_back == 0 && !has_rested));
+                                (step.step_back == 0 && !has_rested && step.node == v->node &&
+                                 step.caller.facts.login.uid == v->caller.facts.login.uid));
                 next = step;
         }
         return false;
@@ -52,18 +54,21 @@ static bool find_creation(const struct batch *b, const char *path, const struct 
 const struct version_item *temporary_fold(struct history *h, const struct version_list *l,
                                           struct history_version *v) {
         struct batch *b = batch_current(h);
-        guint at = 0;
+        guint at = b->versions->len;
 
         if (l->n != 2)
                 return NULL;
         bool first_moves = (l->items[0].what & VERSION_MOVED_OUT) != 0;
         const struct version_item *temp = &l->items[!first_moves], *target = &l->items[first_moves];
+        /* A lock file that git renames has no versions to fold, and never shows as existing. */
+        const bool is_lock =
+                g_str_has_prefix(temp->path, target->path) && scratch_matches(temp->path);
         if (!(temp->what & VERSION_MOVED_OUT) ||
             !(target->what & VERSION_REPLACED || v->step_back > 0) || S_ISDIR(temp->was.mode) ||
             !same_directory(temp->path, target->path) ||
             g_str_has_prefix(target->path, temp->path) || /* FILE becomes FILE~ or FILE.bak */
             history_excludes(h->settings.history_exclude, target->path) ||
-            !find_creation(b, temp->path, v, &at))
+            scratch_matches(target->path) || !(is_lock || find_creation(b, temp->path, v, &at)))
                 return NULL;
         saves_end_vacant(h->saves, temp->path);
         enc_reset(&h->temp_states);
@@ -78,7 +83,8 @@ const struct version_item *temporary_fold(struct history *h, const struct versio
                 b->memory -= pending_memory(p);
                 g_ptr_array_remove_index(b->versions, at);
         }
-        history_temp_states_add(v, v->at.pos.seq, &temp->was, &h->temp_states);
+        history_temp_states_add(v, v->at.pos.seq, is_lock ? &(struct path_state){0} : &temp->was,
+                                &h->temp_states);
         POST(h->temp_states.err == 0);
         v->temp_states = h->temp_states.data;
         v->temp_states_len = h->temp_states.len;
@@ -98,7 +104,8 @@ bool temporary_unfold(const char *temporary, const char *path, const struct hist
         struct dec d;
 
         enc_init(&buffer, HISTORY_VALUE_MAX);
-        if (g_strcmp0(folded, temporary) != 0)
+        if (g_strcmp0(folded, temporary) != 0 ||
+            history_temporary_before(v).seq + 1 == v->at.pos.seq)
                 return false;
         step.step_back = step.temp_states_len = step.other_len = 0;
         dec_init(&d, v->temp_states, v->temp_states_len);

@@ -36,6 +36,8 @@ struct proc_status proc_peek(pid_t pid); /* all zeros after an error */
 errint_t proc_start_time(pid_t pid, uint64_t *ret_ticks);
 errint_t proc_login_uid(pid_t pid, uid_t *ret); /* -ENODATA: it is not part of a login */
 errint_t proc_name(pid_t pid, char ret[PROC_NAME_SIZE]);
+/* Each with its terminating zero; malloc'ed, or NULL. This can wait for the process's memory. */
+char *proc_arguments(pid_t pid, size_t *ret_len);
 /* The path of its control group for a controller, "" in cgroup v2; malloc'ed, or NULL. */
 char *proc_cgroup(pid_t pid, const char *controller);
 bool proc_has_exited(pid_t pid); /* also true for a zombie; false if that cannot be told */

@@ -42,6 +42,7 @@ struct version_item {
         char *path;
         const char *other; /* of a move; else NULL */
         unsigned what;
+        bool of_directory; /* the path was one, or is one now */
         struct path_state was;
         struct blob *content; /* that it had */
         struct blob *after;   /* of the inode was.ino now, under any name; NULL: empty or gone */

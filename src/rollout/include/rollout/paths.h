@@ -47,7 +47,6 @@ bool paths_ignore(const char *relative);
 /* The same, but below a path without a target only hidden names are ignored: the service sees the
  * others, and a pattern such as `*` matches them. */
 bool paths_ignore_below(const char *relative, bool direct);
-bool paths_is_swap(const char *name); /* an editor's swap or lock file, but no backup */
 
 struct paths_digests {
         char change[STATE_TEXT];

@@ -53,6 +53,12 @@ static inline bool history_same_process(const struct history_version *a,
         return a->node == b->node && a->caller.pid == b->caller.pid;
 }
 
+/* The states between the path's previous version and this one were pruned. So `was` means nothing,
+ * and `what` tells only whether the path was deleted. */
+static inline bool history_follows_gap(const struct history_version *v) {
+        return v->what != VERSION_LOST && v->was.mode != 0 && v->was.ino == 0;
+}
+
 /* Changes between two marks that were not recorded one by one. */
 struct history_gap {
         struct history_mark from, to;

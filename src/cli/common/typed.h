@@ -1,0 +1,9 @@
+/* typed.h: tells a command that somebody has typed from one in a script. A question that an earlier
+ * release did not ask must not stop a script that runs on a terminal, or take its input. */
+#pragma once
+
+#include "cli.h"
+
+/* Whether the terminal's foreground job (base/job.h) is this command alone, perhaps behind a prefix
+ * such as sudo. False with --json, and if that cannot be told. */
+bool cli_is_typed(const struct cli *cli);

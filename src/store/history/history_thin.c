@@ -1,0 +1,89 @@
+/* history_thin.c: see history_thin.h. */
+#include "history_thin.h"
+
+#include <glib.h>
+
+#define OWN_WEIGHT   32.0 /* of a state's duration, against that of a gap */
+#define BURST_FACTOR 4.0  /* a burst may take so many times longer than the state before it */
+#define STOOD_NS     1e9
+#define BEFORE_BURST 1e9 /* a factor that outweighs any other */
+
+struct save {
+        size_t first, end; /* its steps */
+        double from, to;   /* of the state before it */
+        uint64_t bytes;
+};
+
+struct choice {
+        struct save *kept;
+        size_t n, newest;
+};
+
+static size_t gap_begin(const struct choice *c, size_t k) {
+        return k > 0 ? c->kept[k - 1].end : 0;
+}
+
+static size_t count_versions(const struct choice *c) {
+        size_t count = c->n;
+
+        for (size_t k = 0; k < c->n; k++)
+                count += c->kept[k].first > gap_begin(c, k);
+        return count;
+}
+
+static double worth(const struct choice *c, size_t k) {
+        const struct save *s = &c->kept[k];
+        const double lasted = MAX(s->to - s->from, 0), age = c->kept[c->n - 1].from - s->to;
+        const double sum = OWN_WEIGHT * lasted + MAX(s[1].from - s[-1].to, 0);
+
+        return lasted >= STOOD_NS && BURST_FACTOR * lasted >= age ? BEFORE_BURST * sum : sum;
+}
+
+/* False: none should go before the oldest. */
+static bool drop_one(struct choice *c, struct thin_goal *goal) {
+        size_t least = 1;
+
+        if (c->n < c->newest + 2 ||
+            (c->n == c->newest + 2 && c->kept[1].to - c->kept[1].from >= (double)goal->oldest_ns))
+                return false;
+        for (size_t k = 2; k + c->newest < c->n; k++)
+                least = worth(c, k) < worth(c, least) ? k : least;
+        goal->bytes -= MIN_OF(goal->bytes, c->kept[least].bytes);
+        c->n--;
+        memmove(c->kept + least, c->kept + least + 1, (c->n - least) * sizeof(*c->kept));
+        return true;
+}
+
+static size_t end_of_save(const struct thin_step *steps, size_t n, size_t i) {
+        for (i++; i < n && steps[i].continues;)
+                i++;
+        return i;
+}
+
+void thin_choose(struct thin_step *steps, size_t n, struct thin_goal goal) {
+        const bool by_size = goal.bytes > 0;
+        cleanup_free struct save *kept = xcalloc(by_size ? n : goal.versions + 2, sizeof(*kept));
+        struct choice c = {.kept = kept,
+                           .newest = MAX_OF(goal.versions / 8, CLAMP(goal.versions / 2, 1u, 3u))};
+
+        PRE(by_size || goal.versions >= THIN_VERSIONS_MIN);
+        for (size_t i = 0; i < n;) {
+                struct save s = {i, end_of_save(steps, n, i), (double)steps[i - (i > 0)].ns,
+                                 (double)steps[i].ns, 0};
+                for (; i < s.end; i++)
+                        s.bytes += steps[i].bytes;
+                if (steps[s.first].fate == THIN_KEPT)
+                        kept[c.n++] = s;
+                while (!by_size && count_versions(&c) > goal.versions && drop_one(&c, &goal))
+                        continue;
+        }
+        while (goal.bytes > 0 && drop_one(&c, &goal))
+                continue;
+        for (size_t k = 1; k < c.n; k++) {
+                const size_t begin = gap_begin(&c, k), end = kept[k].first;
+                if (!by_size && end_of_save(steps, n, begin) == end)
+                        continue; /* a gap would count as much as this one save */
+                for (size_t i = begin; i < end; i++)
+                        steps[i].fate = i + 1 == end ? THIN_ENDS_GAP : THIN_GONE;
+        }
+}

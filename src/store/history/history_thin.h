@@ -1,0 +1,32 @@
+/* history_thin.h (private to store): which versions a busy path loses. Pure.
+ *
+ * A save holds the state before it, which lasted from the end of the previous save. Those whose
+ * states lasted the shortest time go first. To a lesser degree, a state also counts for the length
+ * of the gap that it would leave, so that equal ones end up evenly spread. These go last:
+ * - a state that lasted long compared with all that followed it, since an undo of a burst needs it;
+ * - the oldest one and the newest few, which only go from the old end (history_prune.c).
+ *
+ * The last step of a gap stays, as it says when the next state began. It counts as a version. */
+#pragma once
+
+#include "base/base.h"
+
+#define THIN_VERSIONS_MIN 5u /* a lower limit has room only for the newest versions */
+
+enum thin_fate { THIN_KEPT, THIN_ENDS_GAP, THIN_GONE };
+
+struct thin_step {
+        int64_t ns;     /* not needed for the last step */
+        uint64_t bytes; /* that it would free */
+        bool continues; /* a save */
+        enum thin_fate fate;
+};
+
+struct thin_goal {
+        uint64_t versions; /* that may stay; with `bytes`, only an estimate */
+        uint64_t bytes;    /* to free */
+        int64_t oldest_ns; /* how long the oldest content lasted; 0: unknown */
+};
+
+/* Changes the fates of the steps, which are oldest first. The goal may not be reached. */
+void thin_choose(struct thin_step *steps, size_t n, struct thin_goal goal);
