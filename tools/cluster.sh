@@ -112,6 +112,7 @@ write_corosync_conf() { # COUNT VOTES QUORUM-LINES
 }
 
 new_boot() { # inside a node
+        rm -f /run/coterie/lazy-log
         umount /proc/sys/kernel/random/boot_id 2>/dev/null || true
         cat /proc/sys/kernel/random/uuid >/run/boot_id
         mount --bind /run/boot_id /proc/sys/kernel/random/boot_id

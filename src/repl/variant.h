@@ -47,6 +47,7 @@
         X(BARRIER_UNORDERED, "barrier-unordered", "a barrier overlooks what other members have answered early")                            \
         X(EARLY_LOSS_UNTOLD, "early-loss-untold", "fsync succeeds after an answered change was lost")                                      \
         X(SAME_BYTES_DROPPED, "same-bytes-dropped", "a write is not sent if its node has the same bytes already")                          \
+        X(LAZY_IN_MEMORY, "lazy-in-memory", "lazy records do not outlast the daemon")                                                      \
         X(LOCK_RELEASED_TOO_EARLY, "lock-released-too-early", "locks of members that have not joined the epoch yet are released")
 
 enum repl_variant {

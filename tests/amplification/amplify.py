@@ -40,7 +40,7 @@ def parse():
     parser.add_argument('--named', action='store_true')
     parser.add_argument('--short', action='store_true')
     parser.add_argument('--real', action='store_true')
-    parser.add_argument('--pmxcfs', type=os.path.abspath, metavar='PROGRAM', help='with --real: measure and draw this pmxcfs too')
+    parser.add_argument('--pmxcfs', type=os.path.abspath, metavar='PROGRAM', help='measure this pmxcfs too: for the idle day, and with --real')
     parser.add_argument('--only', action='append', default=[], help='with --short, --named or --real: only this one')
     parser.add_argument('--list', action='store_true', help='print the names that --only takes')
     parser.add_argument('--out', default=str(HERE.parents[1] / 'build' / 'amplification'))
@@ -65,7 +65,7 @@ def matrix(options, directory, told):
 
 def cases(options):
     import bounds
-    return bounds.real_sweep(options.fs, options.pmxcfs) if options.real else bounds.cases(options.fs, options.named)
+    return bounds.real_sweep(options.fs, options.pmxcfs) if options.real else bounds.cases(options.fs, options.named, options.pmxcfs)
 
 
 def run(options, directory):

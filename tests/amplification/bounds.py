@@ -4,6 +4,7 @@ The short set is for CI; the long one has more updates, more kinds and other fil
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 
+import idle_cluster
 import named
 import real
 from measure import KIB, MIB, pattern, updates_for
@@ -133,7 +134,7 @@ def waiting(fs, long):
     yield Case('idle', lambda d: named.idle(d, fs=fs, seconds=60), waits=True, log=0, content=0, home=0, **({'bytes': 0} if fs == 'ext4' else {}))
 
 
-def cases(fs='ext4', long=False):
+def cases(fs='ext4', long=False, pmxcfs=None):
     yield from replaces(fs, long)
     yield from real_files(fs, real.WORST)
     yield from real_files_with_temp_names(fs, (('random', 1024), ('random', 4097)))
@@ -147,6 +148,7 @@ def cases(fs='ext4', long=False):
     yield from large_files(fs, long)
     yield from one_large_file(fs)
     if fs == 'ext4':
+        yield Case('idle day, lazy_paths', lambda d: idle_cluster.day(d, 40 if long else 5, pmxcfs), percent_of_pmxcfs=100 / 25)
         for kind in named.KINDS if long else PARTS_SHORT:
             yield Case('parts: ' + kind, lambda d, kind=kind: named.parts(d, kind), parts=0.02)
         yield Case('parts, level file: create and write', lambda d: named.parts(d, 'create and write', level='file'), parts=0.02)

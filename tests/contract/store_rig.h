@@ -24,6 +24,7 @@ struct rig {
         struct metrics metrics;
         struct state state;
         bool have_state;
+        bool lazy; /* the next records are */
         struct store *store; /* NULL: closed */
         struct store_loaded loaded;
         GArray *digests; /* struct hash128, of the state at seq 0, 1, ... of this history */

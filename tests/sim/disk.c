@@ -24,6 +24,7 @@ static struct due *due_new(struct node *x) {
 errint_t disk_open_store(struct node *x, struct store_loaded *ret) {
         char boot[40];
         struct store_config config = {.path = "/tree.db",
+                                      .run_dir = x->sim->config.lazy ? SIM_RUN_DIR : NULL,
                                       .level = x->sim->level,
                                       .method = SYNC_FDATASYNC,
                                       .log_size = 256 * KIB,

@@ -147,6 +147,7 @@ static void effect_commit(struct node *x, const struct repl_effect *f) {
                                       .head = f->commit.head,
                                       .head_len = f->commit.head_len,
                                       .changes = f->commit.changes,
+                                      .lazy = x->sim->config.lazy && (f->commit.pos.seq + x->i) % 16 != 0,
                                       .state = x->state};
         struct change_set seen = *f->commit.changes;
         errint_t e;

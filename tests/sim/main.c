@@ -64,6 +64,7 @@ static void usage(FILE *to) {
                     "  --slow-writers    the programs keep files open and locked across faults, and write in steps\n"
                     "  --repeats         the programs also write the same few values again and again\n"
                     "  --temp-names      the programs mostly write files through temporary names\n"
+                    "  --lazy            with the SQLite store, most records wait in the run directory\n"
                     "  --txn             every node also submits transactions\n"
                     "  --flood           writers fill the ring whenever a node catches up\n"
                     "  --local           some nodes have acknowledge = local\n"
@@ -349,6 +350,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
         case 'E':
                 p->config.temp_names = true;
                 break;
+        case 'Z':
+                p->config.lazy = true;
+                break;
         case 'X':
                 p->config.txn = true;
                 break;
@@ -410,6 +414,7 @@ int main(int argc, char **argv) {
                                                 {"flood", 0, 0, 'F'},
                                                 {"hung-disk", 0, 0, 'U'},
                                                 {"local", 0, 0, 'A'},
+                                                {"lazy", 0, 0, 'Z'},
                                                 {"txn", 0, 0, 'X'},
                                                 {"variant", 1, 0, 'v'},
                                                 {"jobs", 1, 0, 'j'},

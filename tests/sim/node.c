@@ -8,6 +8,7 @@
 #include "history.h"
 #include "older_files.h"
 #include "simnet.h"
+#include "variant.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -151,6 +152,10 @@ void node_daemon_start(struct node *x) {
         x->state = (struct state *)(uintptr_t)shared_state_read(x->shared);
         shared_state_done_read(x->shared);
         side_files_age(x);
+        if (s->config.lazy && x->disk && (power_cut || repl_variant(VARIANT_LAZY_IN_MEMORY))) {
+                struct disk *disk = simdisk_disk(x->disk);
+                (void)disk->ops->unlink(disk, SIM_RUN_DIR "/" STORE_LAZY_NAME); /* there may be none */
+        }
         e = disk_open_store(x, &loaded);
         free(loaded.damaged);
         if (e < 0 || loaded.read_only) {

@@ -51,6 +51,8 @@ struct job {
         uint8_t cluster_id[16];
 };
 
+#define SIM_RUN_DIR "/run" /* on the node's disk; a power cut empties it */
+
 struct node {
         struct sim *sim;
         unsigned i;

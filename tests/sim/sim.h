@@ -131,6 +131,7 @@ struct sim_config {
         bool repeats;        /* the clients also write the same few values again and again */
         bool slow_writers;   /* the clients keep files open and locked across faults, and write in steps */
         bool temp_names;     /* the clients mostly write through temporary names */
+        bool lazy;           /* most records wait in the run directory */
         bool txn;            /* every node also submits transactions */
         bool flood;          /* writers fill the ring whenever a node catches up */
         bool local;          /* some nodes have acknowledge = local */

@@ -1,0 +1,213 @@
+"""The option lazy_paths: which changes wait in the run directory, and what becomes of them."""
+import errno
+import os
+import shutil
+import signal
+import subprocess
+import time
+
+import releases
+from daemon import BIN, Meter, wait_until
+from harness import eq, fails, test
+from machine import run, syncfs
+
+OPTIONS = ['--lazy-paths=status,/lazy', '--lazy-interval=1h', '--commit-interval=1h']
+
+
+def waits(d):
+    return (d.run_dir / 'lazy-log').exists()
+
+
+def beat(d, text, temporary='status.tmp.1'):
+    (d.mnt / temporary).write_text(text)
+    (d.mnt / temporary).rename(d.mnt / 'status')
+
+
+def status(d):
+    return (d.mnt / 'status').read_text()
+
+
+def is_lazy(d, action, *arguments):
+    d.sync()
+    with Meter(d) as m:
+        action(*arguments)
+    assert m['log_records'] > 0
+    return m['log_bytes'] == 0 and waits(d)
+
+
+@test
+def what_is_lazy(t):
+    d = t.daemon(options=OPTIONS)
+    for lazy, command in (
+            (False, 'mkdir lazy'), (True, 'echo 1 >lazy/a'), (True, 'chmod 600 lazy/a'),
+            (True, 'mv lazy/a lazy/b'), (False, 'mv lazy/b other'), (False, 'echo 2 >other'),
+            (False, 'mv other lazy/a'), (False, 'ln lazy/a other'), (False, 'echo 3 >lazy/a'),
+            (False, 'rm lazy/a'), (False, 'ln other lazy/a'), (False, 'rm other'),
+            (True, 'echo 4 >lazy/a'), (True, 'rm lazy/a'), (False, 'touch .'),
+            (False, 'mkdir lazy/d'), (True, 'touch -c lazy/d'), (False, 'mv lazy/d lazy/e'),
+            (False, 'rmdir lazy/e'), (False, 'echo >status.conf'), (False, 'echo >other.tmp.1'),
+            (True, 'echo 5 | $0 put status'), (False, 'echo 5 | $0 put other'),
+            (False, '$0 set tree_size_max=2G')):
+        script = f'cd "$1" && c() {{ "$C" --run-dir ../run "$@"; }} && C=$2 && {command}'
+        eq(is_lazy(d, run, 'sh', '-c', script, 'c', d.mnt, BIN / 'coterie'), lazy, command)
+    for setting in ('', 'common'):
+        d.coterie('set', f'temp_names={setting}')
+        for name in ('status.tmp.12', 'status.new', '.status.aB3dEf'):
+            eq(is_lazy(d, beat, d, name, name), True, name)
+
+
+@test
+def lock_directories(t):
+    d = t.daemon(options=OPTIONS)
+    lock = d.mnt / 'lazy/lock'
+    lock.parent.mkdir()
+    d.coterie('rule', 'add', 'locks', 'lock', '/lazy/*', 'after=1h')
+    eq(is_lazy(d, lock.mkdir), False)
+    eq(is_lazy(d, os.utime, lock, (0, 1800000000)), True)
+    with Meter(d) as m:
+        fails(errno.EEXIST, lock.mkdir)
+        fails(errno.EACCES, os.utime, lock, (0, 0))
+    eq(m['log_bytes'], 0)
+    eq(is_lazy(d, lock.rmdir), False)
+
+
+@test
+def changing_the_options(t):
+    config = t.dir / 'coterie.conf'
+    config.write_text('')
+    d = t.daemon(options=['--config', str(config), *OPTIONS[1:]])
+    eq(is_lazy(d, beat, d, '1'), False)
+    assert 'must begin with one' in d.coterie('set', 'lazy_paths=a/b', check=False).stderr
+    d.coterie('set', f'lazy_paths=x,{d.mnt}/status')
+    eq(is_lazy(d, beat, d, '2'), True)
+    d.coterie('set', 'sync_level=file')
+    eq((waits(d), is_lazy(d, beat, d, '3')), (False, False))
+    d.coterie('set', 'sync_level=filesystem')
+    eq(is_lazy(d, beat, d, '4'), True)
+    d.signal(signal.SIGHUP)
+    wait_until(lambda: not waits(d), 60, 'the flush after the reload')
+    eq(is_lazy(d, beat, d, '5'), False)
+
+
+@test
+def each_interval_holds(t):
+    d = t.daemon(options=['-o', 'lazy_paths="status,x"', *OPTIONS[1:]])
+    d.sync()
+    d.coterie('set', 'commit_interval=100ms')
+    beat(d, 'waits')
+    time.sleep(0.3)
+    eq(waits(d), True)
+    for level, slow, fast, names in (('filesystem', 'lazy', 'commit', ('status', 'other', 'x')),
+                                     ('filesystem', 'commit', 'lazy', ('other', 'status', 'other')),
+                                     ('none', 'commit', 'lazy', ('status',))):
+        d.coterie('set', f'sync_level={level}', f'{slow}_interval=1h', f'{fast}_interval=100ms')
+        d.sync()
+        before = d.counters()['log_flushes']
+        for name in names:
+            (d.mnt / name).write_text(level + slow)
+        wait_until(lambda n=before: d.counters()['log_flushes'] > n, 60, f'{fast}_interval')
+
+
+@test
+def commands_while_records_wait(t):
+    d = t.daemon(options=OPTIONS)
+    for number, words in enumerate((['scrub'], ['backup', t.dir / 'backup'],
+                                    ['restart', '--within', 90], ['sync', '--checkpoint'],
+                                    ['history', d.mnt / 'status'])):
+        eq(is_lazy(d, beat, d, f'version {number}'), True, words)
+        d.coterie(*words)
+        d.crash()
+        eq(d.check().returncode, 0, words)
+        eq(status(d.start()), f'version {number}')
+    eq(is_lazy(d, beat, d, 'opened'), True)
+    open(f'{d.db}-oplog', 'r+b').close()  # makes the daemon verify its files
+    d.sync(checkpoint=True)
+    eq(d.status()['scrub']['repairs'], [])
+    beat(d, 'damaged')
+    os.unlink(f'{d.db}-oplog')
+    d.coterie('scrub', check=False)
+    eq(is_lazy(d, beat, d, 'repaired'), True)
+    d.crash()
+    eq(status(d.start()), 'repaired')
+    beat(d, 'stopped')
+    d.stop()
+    eq((waits(d), status(d.start())), (False, 'stopped'))
+
+
+@test
+def a_frozen_disk_and_its_snapshot(t):
+    image = t.image(size=256 << 20)
+    d = t.daemon(db=image.directory + '/tree.db', options=OPTIONS)
+    beat(d, 'before')
+    (d.mnt / 'other').write_text('kept')
+    d.sync()
+    with image.frozen():
+        beat(d, 'waits')
+    syncfs(image.directory)
+    image.snapshot(str(t.dir / 'cut.img'))
+    copy = t.image('copy', 0, path=str(t.dir / 'cut.img'))
+    e = t.daemon('e', db=copy.directory + '/tree.db')
+    eq((status(d), status(e), (e.mnt / 'other').read_text()), ('waits', 'before', 'kept'))
+
+
+@test
+def a_full_run_directory(t):
+    d = t.daemon(start=False, options=OPTIONS)
+    d.run_dir.mkdir()
+    run('mount', '-t', 'tmpfs', '-o', 'size=8m,mode=755', 'tmpfs', d.run_dir)
+    try:
+        beat(d.start(), 'first')
+        fails(errno.ENOSPC, (d.run_dir / 'filler').write_bytes, bytes(8 << 20))
+        for number in range(50):
+            beat(d, str(number))
+        eq(d.log.read_text().count('go to the log instead'), 1)
+        d.kill()
+        (d.run_dir / 'filler').unlink()
+        eq(status(d.start()), '49')
+        d.stop()
+    finally:
+        run('umount', '-l', d.run_dir)
+
+
+@test
+def back_to_0_5_0(t):
+    program = releases.programs(BIN.parent, '0.5.0') / 'coteried'
+    d = t.daemon(start=False)
+
+    def start_old():
+        subprocess.run([program, *d.command()[1:]], check=True, timeout=100)
+        d.pid = d.read_pid()
+        return d
+
+    start_old().stop()
+    beat(d.start(*OPTIONS), 'stopped')
+    d.stop()
+    eq(status(start_old()), 'stopped')
+    d.stop()
+    beat(d.start(*OPTIONS), 'killed')
+    d.kill()
+    eq(status(start_old()), 'stopped')
+    d.kill()
+    eq((waits(d), status(d.start(*OPTIONS)), waits(d)), (True, 'stopped', False))
+
+
+@test
+def a_restart_into_0_5_0(t):
+    def install(directory):
+        program.unlink(missing_ok=True)
+        shutil.copy(directory / 'coteried', program)
+
+    old, program = releases.programs(BIN.parent, '0.5.0'), t.dir / 'coteried'
+    d = t.daemon(start=False, options=['--commit-interval=1h'])
+    install(old)
+    subprocess.run([program, *d.command()[1:]], check=True, timeout=100)
+    d.pid = d.read_pid()
+    install(BIN)
+    d.coterie('restart', '--within', 90)
+    d.coterie('set', 'lazy_paths=status', 'lazy_interval=1h')
+    eq(is_lazy(d, beat, d, 'restarted'), True)
+    install(old)
+    d.coterie('restart', '--within', 90)
+    assert 'lazy_paths' not in d.coterie('get').stdout
+    d.kill()
+    eq((waits(d), status(d.start())), (False, 'restarted'))
