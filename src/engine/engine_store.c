@@ -47,7 +47,8 @@ void engine_mark_flushed(struct engine *e, uint64_t seq) {
         e->dirty_since_ms = 0;
         if (e->flushed_seq >= atomic_load(&e->lazy.last_lazy))
                 e->lazy.since_ms = 0;
-        (void)start_intervals(e, atomic_load(&e->written_seq)); /* none is earlier than before */
+        if (start_intervals(e, atomic_load(&e->written_seq)))
+                wake_store(e);
 }
 
 /* True: the store's thread must be woken, as it sleeps without this deadline. */
