@@ -158,6 +158,7 @@ static errint_t take_line(char *line, const char **ret_name, const char **ret_va
 errint_t keyfile_line(struct keyfile *k, const char **ret_name, const char **ret_value, char reason[KEYFILE_REASON]) {
         const char *name = NULL, *value = NULL, *fault = next_line(k);
 
+        k->comment = !fault && k->text[0] == '#' ? k->text + 1 : NULL;
         if (fault) {
                 k->ended = true;
                 (void)snprintf(reason, KEYFILE_REASON, "%s", fault);

@@ -1,1 +1,17 @@
 coterie_library(rollout USES base core mounted LIBS PkgConfig::JANSSON)
+
+# The examples of services, as initializers for definitions.c and cli/adopt/examples.c.
+function(embed_examples directory header)
+  file(GLOB examples CONFIGURE_DEPENDS ${directory}/*.conf)
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${examples})
+  set(initializers "")
+  foreach(example ${examples})
+    get_filename_component(name ${example} NAME_WLE)
+    file(READ ${example} text HEX)
+    string(REGEX REPLACE "(..)" "\\\\x\\1" text ${text})
+    string(APPEND initializers "{\"${name}\", \"${text}\"},\n")
+  endforeach()
+  file(CONFIGURE OUTPUT generated/${header} CONTENT "@initializers@" @ONLY)
+endfunction()
+embed_examples(${CMAKE_SOURCE_DIR}/docs/services.d service_examples.h)
+target_include_directories(coterie_rollout PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)

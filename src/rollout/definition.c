@@ -8,12 +8,14 @@
 #include "base/text.h"
 #include "base/units.h"
 
+#include <fnmatch.h>
 #include <string.h>
 
 #define DURATION_MAX_MS (3600U * 1000U)
 
-static const char *const keys[] = {"path",   "target", "owner",  "install", "standby",   "check",
-                                   "reload", "health", "settle", "timeout", "on_failure"};
+static const char *const keys[] = {"path",    "target",  "owner",      "install",
+                                   "standby", "check",   "reload",     "health",
+                                   "settle",  "timeout", "on_failure", "exclude"};
 
 void definition_free(void *definition) {
         struct definition *d = definition;
@@ -23,6 +25,7 @@ void definition_free(void *definition) {
         g_free(d->name);
         g_free(d->problem);
         g_ptr_array_unref(d->paths);
+        g_strfreev(d->excluded);
         g_free(d->check);
         g_free(d->reload);
         g_free(d->health);
@@ -61,7 +64,7 @@ static char *unknown_key(const char *key) {
         return near.name
                        ? g_strdup_printf("unknown key %s; did you mean \"%s\"?", quoted, near.name)
                        : g_strdup_printf(
-                                 "unknown key %s; valid: path, target, owner, install, "
+                                 "unknown key %s; valid: path, target, owner, install, exclude, "
                                  "check, standby, reload, health, settle, timeout, on_failure",
                                  quoted);
 }
@@ -134,6 +137,31 @@ static char *take_install(struct definition *d, const char *value) {
                        : bad_value("install", value, "merge or mirror");
 }
 
+static void add_pattern(struct definition *d, const char *pattern) {
+        const size_t n = g_strv_length(d->excluded);
+
+        if (!pattern[0] || g_strv_contains((const char *const *)d->excluded, pattern))
+                return;
+        d->excluded = g_renew(char *, d->excluded, n + 2);
+        d->excluded[n] = g_strdup(pattern);
+        d->excluded[n + 1] = NULL;
+}
+
+static char *take_exclude(struct definition *d, const char *value) {
+        g_auto(GStrv) words = g_strsplit_set(value, " \t", -1);
+        bool is_valid = value[0];
+
+        for (char **word = words; *word; word++) {
+                g_autofree char *plain = g_canonicalize_filename(*word, "/");
+                if (**word == '/' || g_str_has_prefix(*word, "../"))
+                        is_valid = false;
+                else
+                        add_pattern(d, plain + 1);
+        }
+        return is_valid ? NULL
+                        : bad_value("exclude", value, "names, or paths relative to the target");
+}
+
 static char *take(struct definition *d, const char *key, const char *value) {
         if (strcmp(key, "path") == 0)
                 return take_path(d, value);
@@ -143,6 +171,8 @@ static char *take(struct definition *d, const char *key, const char *value) {
                 return take_owner(d, value);
         if (strcmp(key, "install") == 0)
                 return take_install(d, value);
+        if (strcmp(key, "exclude") == 0)
+                return take_exclude(d, value);
         if (strcmp(key, "standby") == 0)
                 return take_command(&d->standby, key, value);
         if (strcmp(key, "check") == 0)
@@ -167,6 +197,44 @@ static char *take(struct definition *d, const char *key, const char *value) {
                        : bad_value(key, value, "hold or revert");
 }
 
+/* --- lines */
+
+static errint_t read_line(struct keyfile *k, const char **key, const char **value,
+                          char reason[KEYFILE_REASON]) {
+        const errint_t r = keyfile_line(k, key, value, reason);
+
+        if (k->comment && g_str_has_prefix(k->comment, EXCLUDE_COMMENT)) {
+                *key = "exclude";
+                *value = k->comment + strlen(EXCLUDE_COMMENT);
+        }
+        return r;
+}
+
+bool definition_next_line(struct definition_line *line) {
+        char reason[KEYFILE_REASON];
+
+        line->text += line->len;
+        if (!line->text[0])
+                return false;
+        line->len = strcspn(line->text, "\r\n");
+        line->len += line->text[line->len] == '\r';
+        line->len += line->text[line->len] == '\n';
+        FILE *f = fmemopen((void *)(uintptr_t)line->text, line->len, "r");
+        POST(f != NULL);
+        keyfile_begin(&line->reader, f);
+        if (read_line(&line->reader, &line->key, &line->value, reason) < 0 || !line->key)
+                line->key = line->value = "";
+        (void)fclose(f); /* only read */
+        return true;
+}
+
+char *definition_value(const char *text, const char *key) {
+        FOR_LINES (line, text)
+                if (strcmp(line.key, key) == 0)
+                        return g_strdup(line.value);
+        return NULL;
+}
+
 /* Reads on after a fault: `coterie put` needs to know which paths the file is meant to protect. */
 struct definition *definition_parse(const char *name, const char *file, FILE *f) {
         struct definition *d = NEW(struct definition);
@@ -174,18 +242,21 @@ struct definition *definition_parse(const char *name, const char *file, FILE *f)
 
         *d = (struct definition){.name = g_strdup(name),
                                  .paths = g_ptr_array_new_with_free_func(g_free),
+                                 .excluded = g_new0(char *, 1),
                                  .settle_ms = 2000,
                                  .timeout_ms = 30000};
         if (!f)
                 return d;
+        FOR_LINES (line, definition_example(name))
+                if (strcmp(line.key, "exclude") == 0)
+                        g_free(take_exclude(d, line.value));
         for (keyfile_begin(&k, f); !k.ended;) {
                 const char *key = NULL, *value = NULL;
                 char reason[KEYFILE_REASON];
-                g_autofree char *fault = keyfile_line(&k, &key, &value, reason) < 0
-                                                 ? g_strdup(reason)
+                g_autofree char *fault = read_line(&k, &key, &value, reason) < 0 ? g_strdup(reason)
                                          : key ? take(d, key, value)
                                                : NULL;
-                if (fault && !d->problem)
+                if (fault && !d->problem && !k.comment)
                         d->problem = g_strdup_printf("%s:%u: %s", file, k.line, fault);
         }
         for (struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++) {
@@ -202,4 +273,18 @@ struct definition *definition_parse(const char *name, const char *file, FILE *f)
                 d->problem = g_strdup_printf("%s: add a line \"%s\"", file,
                                              d->paths->len ? "reload = COMMAND" : "path = PATH");
         return d;
+}
+
+bool definition_excludes(char *const *patterns, const char *relative) {
+        g_autofree char *path = g_strdup(relative);
+
+        for (char *slash = path; slash;) {
+                slash = strrchr(path, '/');
+                for (char *const *p = patterns; p && *p; p++)
+                        if (fnmatch(*p, path, 0) == 0 || (slash && fnmatch(*p, slash + 1, 0) == 0))
+                                return true;
+                if (slash)
+                        *slash = '\0';
+        }
+        return false;
 }

@@ -12,6 +12,24 @@
 
 #define SUFFIX ".conf"
 
+/* docs/services.d is compiled in, because many systems do not keep /usr/share/doc. */
+static const struct {
+        const char *name, *text;
+} examples[] = {
+#include "service_examples.h"
+};
+
+const char *definition_example_name(size_t i) {
+        return i < ARRAY_LEN(examples) ? examples[i].name : NULL;
+}
+
+const char *definition_example(const char *name) {
+        for (size_t i = 0; i < ARRAY_LEN(examples); i++)
+                if (strcmp(examples[i].name, name) == 0)
+                        return examples[i].text;
+        return "";
+}
+
 const char *definitions_directory(void) {
         const char *directory = getenv("COTERIE_SERVICES_DIR");
 

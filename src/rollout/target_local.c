@@ -118,6 +118,8 @@ static void add_new(struct search *s, const char *directory) {
                     g_str_has_prefix(name, DISK_WORK) || is_of_another_service(s, path))
                         continue;
                 const struct statx st = disk_stat(path);
+                if (!S_ISREG(st.stx_mode) && !S_ISDIR(st.stx_mode) && !S_ISLNK(st.stx_mode))
+                        continue; /* sockets and the like belong to this machine */
                 if (!(st.stx_attributes & STATX_ATTR_MOUNT_ROOT) &&
                     local_add(s->local, path, false) == 0 && S_ISDIR(st.stx_mode))
                         add_new(s, path);
@@ -140,6 +142,25 @@ static char *list_local(struct search s, bool with_new) {
         return problem;
 }
 
+/* Backward, because a new directory that holds only excluded files is excluded too. */
+static void mark_excluded(const struct definition *d, struct target_changes *changes) {
+        g_autoptr(GPtrArray) roots = target_files_roots(changes->installed);
+        const char *next = "/", *next_shared = "/";
+
+        for (guint i = changes->list->len; i-- > 0;) {
+                struct target_change *c = &g_array_index(changes->list, struct target_change, i);
+                for (guint k = 0; c->kind == TARGET_NEW && k < roots->len; k++) {
+                        const char *below = resolve_below(roots->pdata[k], c->path);
+                        if (below)
+                                c->excluded = definition_excludes(d->excluded, below + 1) ||
+                                              (path_is_below(next, c->path) &&
+                                               !path_is_below(next_shared, c->path));
+                }
+                next = c->path;
+                next_shared = c->excluded ? next_shared : c->path;
+        }
+}
+
 char *target_changes_read(const struct definition *d, bool with_new, struct target_changes *ret) {
         TARGET_STATE(s);
         char *problem =
@@ -158,6 +179,7 @@ char *target_changes_read(const struct definition *d, bool with_new, struct targ
         g_autofree char *unreadable =
                 list_local((struct search){d->name, ret->installed, ret->local, NULL}, with_new);
         ret->list = target_plan_changes(ret->installed, ret->local);
+        mark_excluded(d, ret);
         return problem ?: g_steal_pointer(&unreadable);
 }
 

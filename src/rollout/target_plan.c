@@ -214,12 +214,12 @@ GArray *target_plan_changes(GTree *installed, GTree *local) {
         FOR_FILES (f, installed) {
                 const struct target_file *now = g_tree_lookup(local, f->path);
                 const struct target_change c = {f->path, now ? TARGET_CHANGED : TARGET_REMOVED, f,
-                                                now};
+                                                now, false};
                 if (!target_file_same(f, now))
                         g_array_append_val(changes, c);
         }
         FOR_FILES (f, local) {
-                const struct target_change c = {f->path, TARGET_NEW, NULL, f};
+                const struct target_change c = {f->path, TARGET_NEW, NULL, f, false};
                 if (!g_tree_lookup(installed, f->path))
                         g_array_append_val(changes, c);
         }

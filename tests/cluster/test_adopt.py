@@ -126,7 +126,7 @@ def it_asks_first_and_can_be_repeated(c):
            ['same', 'secret1', '2', 'mine', '/run/elsewhere'])
         m.on(2, 'grep -rqx other $COTERIE_SERVICES_DIR/.state')
         m.on(3, 'coterie service adopt app --all')
-        eq(m.definitions(), [MERGED + m.text + '# adopt excludes: id\n'] * 3)
+        eq(m.definitions(), [MERGED + m.text + 'exclude = id\n'] * 3)
 
         says(m.on(2, 'coterie service diff app'), f'new {LOCAL}/id (excluded)')
         m.on(2, 'coterie service publish app --new && coterie service wait app')

@@ -128,7 +128,7 @@ static int begin(struct adoption *a) {
         }
         if (excluded->len > 0 && a->here.is_shared)
                 (void)cli_fail(a->cli, 0, "the tree has its files already; --exclude removes none");
-        for (char **pattern = a->here.draft.excluded; *pattern; pattern++)
+        for (char **pattern = a->here.draft.definition->excluded; *pattern; pattern++)
                 g_string_append_printf(excluded, "%s\n", *pattern);
         if (json_object_update_new(a->request,
                                    json_pack("{ssssssss}", "directory", a->here.draft.local, "text",

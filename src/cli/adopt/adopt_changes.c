@@ -261,7 +261,7 @@ void adopt_changes_add_local(json_t *changes, const struct target_plan *plan,
                         g_autofree char *path = g_build_filename(f->path, names->pdata[i], NULL);
                         const char *relative = path + strlen(root) + 1;
                         if (!g_tree_lookup(wanted, path) && !g_tree_lookup(plan->installed, path) &&
-                            !paths_ignore(relative) && !draft_excludes(excluded, relative))
+                            !paths_ignore(relative) && !definition_excludes(excluded, relative))
                                 (void)say(changes, path, false, "stays local");
                 }
         }

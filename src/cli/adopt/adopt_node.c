@@ -41,12 +41,13 @@ static bool has_files(int root, const char *path) {
         return false;
 }
 
-static struct draft_request wanted_by(const json_t *request) {
+static struct draft_request wanted_by(const struct adopt_node *n, const json_t *request) {
         return (struct draft_request){
                 .name = cli_text(request, "service"),
                 .directory = cli_text(request, "directory"),
                 .offer = cli_text(request, json_object_get(request, "text") ? "text" : "offer"),
                 .excluded = cli_text(request, "excluded"),
+                .has_exclude_key = cli_number(n->status, "feature_level") >= EXCLUDE_KEY_LEVEL,
                 .merges = cli_flag(request, "merge"),
                 .replaces = cli_flag(request, "replace")};
 }
@@ -64,7 +65,7 @@ char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt
         if (cli_number(cluster, "node") != cli_number(request, "node") ||
             strcmp(cli_text(cluster, "name"), cli_text(request, "cluster")) != 0)
                 return g_strdup("ssh has reached another machine than that node; check --ssh");
-        const struct draft_request wanted = wanted_by(request);
+        const struct draft_request wanted = wanted_by(ret, request);
         char *problem = draft_make(&wanted, ret->mountpoint, &ret->draft);
         if (problem)
                 return problem;
@@ -112,7 +113,7 @@ char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t 
                 const char *relative = is_directory && e->path[1] ? e->path + 1 : NULL;
                 g_autofree char *local = g_build_filename(top, relative, NULL);
                 g_autofree char *shared = g_build_filename(n->path, relative, NULL);
-                if (relative && (draft_excludes(excluded, relative) || paths_ignore(relative)))
+                if (relative && (definition_excludes(excluded, relative) || paths_ignore(relative)))
                         continue;
                 errint_t r = mounted_read(root, e->path, &item);
                 if (r == 0 && S_ISDIR(item.node.mode))
@@ -183,7 +184,7 @@ static void note_local_changes(const struct draft *d, json_t *reply) {
 static bool own_differs(const struct adopt_node *n, const json_t *request, bool merges) {
         CLEANUP(draft_done) struct draft own = {0};
         CLEANUP(draft_done) struct draft offered = {0};
-        struct draft_request wanted = wanted_by(request);
+        struct draft_request wanted = wanted_by(n, request);
         char a[STATE_TEXT], b[STATE_TEXT];
 
         wanted.merges = merges;
@@ -200,7 +201,7 @@ static bool own_differs(const struct adopt_node *n, const json_t *request, bool 
 /* The request has "replace", so that a definition with another target is no error. */
 static void compare(const struct adopt_node *n, const json_t *request, json_t *reply) {
         CLEANUP(draft_done) struct draft kept = {0};
-        struct draft_request wanted = wanted_by(request);
+        struct draft_request wanted = wanted_by(n, request);
         const struct draft *d = &n->draft;
 
         wanted.replaces = false;

@@ -151,7 +151,7 @@ static char *try_out(const struct trial *t, json_t *result) {
         if (problem || (problem = adopt_changes_add(changes, &plan, d->name, n->mountpoint)))
                 return problem;
         if (!n->draft.is_link)
-                adopt_changes_add_local(changes, &plan, n->draft.excluded);
+                adopt_changes_add_local(changes, &plan, n->draft.definition->excluded);
         if (copies && plan.n_steps > 0)
                 put_text(result, "halfway", run_check(d));
         if (d->check && !(problem = target_preview(d->name, files)))

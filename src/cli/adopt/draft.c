@@ -5,18 +5,9 @@
 #include "base/resolve.h"
 #include "examples.h"
 
-#include <fnmatch.h>
 #include <string.h>
 
-#define EXCLUDES "# adopt excludes: "
-#define MERGE    "install = merge\n"
-
-/* docs/services.d is compiled in, because many systems do not keep /usr/share/doc. */
-static const struct {
-        const char *name, *text;
-} examples[] = {
-#include "service_examples.h"
-};
+#define MERGE "install = merge\n"
 
 void draft_done(struct draft *d) {
         g_free(d->file);
@@ -26,28 +17,7 @@ void draft_done(struct draft *d) {
         g_free(d->old_offer);
         free(d->path);
         g_free(d->local);
-        g_strfreev(d->excluded);
         definition_free(d->definition);
-}
-
-const char *draft_example_name(size_t i) {
-        return i < ARRAY_LEN(examples) ? examples[i].name : NULL;
-}
-
-static const char *example_of(const char *name) {
-        for (size_t i = 0; i < ARRAY_LEN(examples); i++)
-                if (strcmp(examples[i].name, name) == 0)
-                        return examples[i].text;
-        return "";
-}
-
-/* The rest of the example's line that begins with `start`, or "". */
-static char *example_value(const char *name, const char *start) {
-        g_autofree char *needle = g_strconcat("\n", start, NULL);
-        const char *at = strstr(example_of(name), needle);
-
-        at = at ? at + strlen(needle) : "";
-        return g_strndup(at, strcspn(at, "\n"));
 }
 
 static char *with_mountpoint(const char *text, const char *old, const char *new) {
@@ -57,59 +27,24 @@ static char *with_mountpoint(const char *text, const char *old, const char *new)
         return g_strjoinv(to, parts);
 }
 
-/* --- excluded files */
+/* --- the text */
 
-static char **patterns_in(const char *name, const char *text) {
-        g_autofree char *both = g_strconcat(example_of(name), "\n", text, NULL);
-        g_auto(GStrv) lines = g_strsplit_set(both, "\r\n", -1);
-        g_autoptr(GStrvBuilder) patterns = g_strv_builder_new();
-
-        for (char **line = lines; *line; line++) {
-                if (!g_str_has_prefix(*line, EXCLUDES))
-                        continue;
-                g_auto(GStrv) words = g_strsplit(*line + strlen(EXCLUDES), " ", -1);
-                for (char **word = words; *word; word++)
-                        g_strv_builder_add(patterns, *word);
-        }
-        return g_strv_builder_end(patterns);
-}
-
-static char *file_of(const char *name) {
-        return g_strdup_printf("%s/%s.conf", definitions_directory(), name);
-}
-
-char **draft_patterns(const char *name) {
-        g_autofree char *file = file_of(name), *text = NULL;
-
-        (void)g_file_get_contents(file, &text, NULL, NULL); /* its loader reports a problem */
-        return patterns_in(name, text);
-}
-
-bool draft_excludes(char *const *patterns, const char *relative) {
-        g_autofree char *path = g_strdup(relative);
-
-        for (char *slash = path; slash;) {
-                slash = strrchr(path, '/');
-                for (char *const *p = patterns; p && *p; p++)
-                        if (fnmatch(*p, path, 0) == 0 || (slash && fnmatch(*p, slash + 1, 0) == 0))
-                                return true;
-                if (slash)
-                        *slash = '\0';
-        }
-        return false;
-}
-
-/* The definition remembers the patterns, so that `publish --new` leaves those files out too. */
-static void record_patterns(struct draft *d, const char *name, const char *excluded) {
-        g_auto(GStrv) known = patterns_in(name, d->text), given = g_strsplit(excluded, "\n", -1);
+/* The definition remembers the patterns, so that those files count as no difference. */
+static void record_patterns(struct draft *d, const struct draft_request *r) {
+        g_auto(GStrv) given = g_strsplit(r->excluded, "\n", -1);
         GString *text = g_string_new(NULL);
 
         for (char **p = given; *p; p++) {
                 for (char *c = *p; *c; c++)
                         if (*c == ' ' || g_ascii_iscntrl(*c))
                                 *c = '?';
-                if (**p && !g_strv_contains((const char *const *)known, *p))
-                        g_string_append_printf(text, EXCLUDES "%s\n", *p);
+                if (!**p || g_strv_contains((const char *const *)d->definition->excluded, *p))
+                        continue;
+                /* Only the comment takes every character as it is. */
+                const bool as_key =
+                        r->has_exclude_key && g_str_is_ascii(*p) && !strchr("#;\"'/", **p);
+                g_string_append_printf(text, "%s%s\n", as_key ? "exclude = " : "#" EXCLUDE_COMMENT,
+                                       *p);
         }
         if (text->len > 0) {
                 g_string_prepend(text, g_str_has_suffix(d->text, "\n") ? "" : "\n");
@@ -118,31 +53,34 @@ static void record_patterns(struct draft *d, const char *name, const char *exclu
         g_string_prepend(text, d->text);
         g_free(d->text);
         d->text = g_string_free(text, false);
-        d->excluded = patterns_in(name, d->text);
 }
 
-/* --- the text */
+static char *without_exclude_key(const char *old) {
+        GString *text = g_string_new(NULL);
+
+        FOR_LINES (line, old) {
+                g_autofree char *patterns = g_strdelimit(g_strdup(line.value), "\t", ' ');
+                if (strcmp(line.key, "exclude") == 0)
+                        g_string_append_printf(text, "#" EXCLUDE_COMMENT "%s\n", patterns);
+                else
+                        g_string_append_len(text, line.text, (gssize)line.len);
+        }
+        return g_string_free(text, false);
+}
 
 /* Adds `after` behind each line with that key; with NULL, leaves those lines out. */
-static char *rewrite(char *old, const char *wanted, const char *after) {
+static char *rewrite(const char *old, const char *key, const char *after) {
         GString *text = g_string_new(NULL);
-        FILE *f = fmemopen(old, strlen(old), "r");
-        struct keyfile k;
 
-        POST(f != NULL);
-        for (keyfile_begin(&k, f); !k.ended;) {
-                const char *key = NULL, *value = NULL;
-                char reason[KEYFILE_REASON];
-                const long start = ftell(f);
-                (void)keyfile_line(&k, &key, &value, reason); /* it has been parsed before */
-                const bool matches = g_strcmp0(key, wanted) == 0;
+        FOR_LINES (line, old) {
+                const bool matches = strcmp(line.key, key) == 0;
                 if (!matches || after)
-                        g_string_append_len(text, old + start, ftell(f) - start);
+                        g_string_append_len(text, line.text, (gssize)line.len);
                 if (matches && after)
-                        g_string_append_printf(
-                                text, "%s%s", strchr("\r\n", old[ftell(f) - 1]) ? "" : "\n", after);
+                        g_string_append_printf(text, "%s%s",
+                                               strchr("\r\n", line.text[line.len - 1]) ? "" : "\n",
+                                               after);
         }
-        (void)fclose(f); /* only read */
         return g_string_free(text, false);
 }
 
@@ -231,37 +169,29 @@ static bool has_old_reload(const struct definition *x) {
                                            strcmp(x->name, "sshd") == 0 ? "ssh" : x->name, NULL);
 
         return !x->standby && strcmp(x->reload, old) == 0 &&
-               strstr(example_of(x->name), "\nstandby = ");
+               strstr(definition_example(x->name), "\nstandby = ");
 }
 
 /* All other lines stay as they are. `path` replaces `chosen`. */
 static char *add_target(struct draft *d, const char *name, const char *chosen, const char *path) {
-        g_autofree char *standby = example_value(name, "standby = "),
-                        *reload = example_value(name, "reload = ");
+        g_autofree char *standby = definition_value(definition_example(name), "standby"),
+                        *reload = definition_value(definition_example(name), "reload");
         g_autofree char *old = d->text;
         GString *text = g_string_new(NULL);
-        FILE *f = fmemopen(old, strlen(old), "r");
-        struct keyfile k;
 
-        POST(f != NULL);
-        for (keyfile_begin(&k, f); !k.ended;) {
-                const char *key = NULL, *value = NULL;
-                char reason[KEYFILE_REASON];
-                const long start = ftell(f);
-                (void)keyfile_line(&k, &key, &value, reason); /* it has been parsed before */
-                if (g_strcmp0(key, "path") == 0 && g_strcmp0(value, chosen) == 0) {
+        FOR_LINES (line, old) {
+                if (strcmp(line.key, "path") == 0 && g_strcmp0(line.value, chosen) == 0) {
                         g_string_append_printf(text, "path = %s\ntarget = %s\n" MERGE, path,
                                                d->local);
                         chosen = NULL;
-                } else if (g_strcmp0(key, "reload") == 0 && has_old_reload(d->definition)) {
+                } else if (strcmp(line.key, "reload") == 0 && has_old_reload(d->definition)) {
                         d->updates_reload = true;
                         g_string_append_printf(text, "standby = %s\nreload = %s\n", standby,
                                                reload);
                 } else {
-                        g_string_append_len(text, old + start, ftell(f) - start);
+                        g_string_append_len(text, line.text, (gssize)line.len);
                 }
         }
-        (void)fclose(f); /* only read */
         d->text = g_string_free(text, false);
         d->is_written = false;
         /* A name must not be cut at a comment, nor add lines. */
@@ -317,7 +247,7 @@ static char *choose_merge(struct draft *d, const char *name, bool accepted) {
 }
 
 static void update_commands(struct draft *d, const char *name) {
-        char *text = examples_update(name, example_of(name), d->text);
+        char *text = examples_update(name, d->text);
 
         if (!text)
                 return;
@@ -330,13 +260,13 @@ static void update_commands(struct draft *d, const char *name) {
 char *draft_make(const struct draft_request *r, const char *mountpoint, struct draft *ret) {
         const char *name = r->name, *directory = r->directory, *offer = r->offer;
 
-        ret->file = file_of(name);
+        ret->file = g_strdup_printf("%s/%s.conf", definitions_directory(), name);
         char *problem = read_own(ret, name);
         if (problem)
                 return problem;
         ret->is_written = ret->own && !r->replaces;
         ret->text = ret->is_written ? g_strdup(ret->own)
-                                    : with_mountpoint(offer[0] ? offer : example_of(name),
+                                    : with_mountpoint(offer[0] ? offer : definition_example(name),
                                                       USUAL_MOUNT, mountpoint);
         if (!ret->text[0]) {
                 GString *text = g_string_new(NULL);
@@ -344,8 +274,9 @@ char *draft_make(const struct draft_request *r, const char *mountpoint, struct d
                         text,
                         "there is no example for %s; first write %s, with a path and a reload command. Examples:",
                         name, ret->file);
-                for (size_t i = 0; i < ARRAY_LEN(examples); i++)
-                        g_string_append_printf(text, "%s %s", i ? "," : "", examples[i].name);
+                for (size_t i = 0; definition_example_name(i); i++)
+                        g_string_append_printf(text, "%s %s", i ? "," : "",
+                                               definition_example_name(i));
                 return g_string_free(text, false);
         }
         if ((problem = parse(ret, name)))
@@ -358,9 +289,10 @@ char *draft_make(const struct draft_request *r, const char *mountpoint, struct d
         ret->is_assumed = !directory[0] && !has_target && !ret->is_link;
         ret->is_adopted = ret->is_written;
         update_commands(ret, name);
-        record_patterns(ret, name, r->excluded);
-        ret->offer = with_mountpoint(ret->text, mountpoint, USUAL_MOUNT);
+        record_patterns(ret, r);
+        g_autofree char *usual_text = with_mountpoint(ret->text, mountpoint, USUAL_MOUNT);
+        ret->offer = r->has_exclude_key ? g_strdup(usual_text) : without_exclude_key(usual_text);
         g_autofree char *mirrored = rewrite(ret->offer, "install", NULL);
-        ret->old_offer = examples_for_0_4(name, example_of(name), mirrored);
+        ret->old_offer = examples_for_0_4(name, mirrored);
         return parse(ret, name);
 }

@@ -5,6 +5,8 @@
 
 #include "rollout/definition.h"
 
+#define EXCLUDE_KEY_LEVEL 4U /* the feature level at which all nodes know `exclude` */
+
 struct draft {
         char *file, *text;   /* where it belongs, and its content */
         char *own;           /* what the file holds now; NULL if there is none */
@@ -18,7 +20,6 @@ struct draft {
         bool updates_reload; /* it had an old example's command */
         bool is_link;        /* the target is still a symlink into the tree */
         char *path, *local;  /* the path, resolved, and its target */
-        char **excluded;     /* patterns of the files that stay out of the tree */
         struct definition *definition;
 };
 
@@ -26,6 +27,7 @@ struct draft_request {
         const char *name;
         const char *directory, *offer; /* may be empty */
         const char *excluded;          /* one pattern per line */
+        bool has_exclude_key;          /* no node can run 0.5.0 or earlier any more */
         bool merges;                   /* the user has accepted `offers_merge` */
         bool replaces;                 /* the offer counts although the node has a definition */
 };
@@ -34,10 +36,3 @@ struct draft_request {
  * draft_done in any case. */
 char *draft_make(const struct draft_request *r, const char *mountpoint, struct draft *ret);
 void draft_done(struct draft *d);
-
-const char *draft_example_name(size_t i); /* NULL after the last */
-
-/* The patterns in the lines "# adopt excludes:" of a service's definition and of its example. */
-char **draft_patterns(const char *name);
-/* Whether one matches a path relative to the target, its name, or a directory above it. */
-bool draft_excludes(char *const *patterns, const char *relative);

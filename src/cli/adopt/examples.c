@@ -1,7 +1,7 @@
 /* examples.c: see examples.h. */
 #include "examples.h"
 
-#include "base/base.h"
+#include "rollout/definition.h"
 
 #include <glib.h>
 #include <string.h>
@@ -15,58 +15,49 @@ static const struct {
 #include "service_examples_0_4.h"
 };
 
-static const char *const commands[] = {"check", "standby", "reload", "health"};
+static const char *const commands[] = {"check", "standby", "reload", "health", NULL};
 
-static char **old_lines(const char *name) {
+static const char *old_example(const char *name) {
         for (size_t i = 0; i < ARRAY_LEN(old_examples); i++)
                 if (strcmp(old_examples[i].name, name) == 0)
-                        return g_strsplit(old_examples[i].text, "\n", -1);
-        return g_new0(char *, 1);
+                        return old_examples[i].text;
+        return "";
 }
 
-static bool has_key(const char *line, const char *key) {
-        line += strspn(line, " \t");
-        return g_str_has_prefix(line, key) && line[strlen(key)] &&
-               strchr(" \t=", line[strlen(key)]);
+static bool append_line_of(GString *text, const char *example, const char *key) {
+        FOR_LINES (line, example)
+                if (strcmp(line.key, key) == 0)
+                        return g_string_append_len(text, line.text, (gssize)line.len);
+        return false;
 }
 
-/* The place of the line with that key, or of the final NULL. */
-static char **find(char **lines, const char *key) {
-        while (*lines && !has_key(*lines, key))
-                lines++;
-        return lines;
-}
+static char *translate(const char *old, const char *from, const char *to) {
+        GString *text = g_string_new(NULL);
 
-static void translate(char **lines, char **from, char **to) {
-        for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
-                char **line = find(lines, commands[i]);
-                const char *replacement = *find(to, commands[i]);
-                if (!*line || !replacement || g_strcmp0(*line, *find(from, commands[i])) != 0)
-                        continue;
-                g_free(*line);
-                *line = g_strdup(replacement);
+        FOR_LINES (line, old) {
+                g_autofree char *usual = g_strv_contains(commands, line.key)
+                                                 ? definition_value(from, line.key)
+                                                 : NULL;
+                if (g_strcmp0(line.value, usual) != 0 || !append_line_of(text, to, line.key))
+                        g_string_append_len(text, line.text, (gssize)line.len);
         }
+        return g_string_free(text, false);
 }
 
-char *examples_update(const char *name, const char *example, const char *text) {
-        g_auto(GStrv) lines = g_strsplit(text, "\n", -1), old = old_lines(name);
-        g_auto(GStrv) current = g_strsplit(example, "\n", -1);
-        const char *reload = *find(old, "reload");
+char *examples_update(const char *name, const char *text) {
+        g_autofree char *old = definition_value(old_example(name), "reload");
+        g_autofree char *reload = definition_value(text, "reload");
 
-        if (!reload || g_strcmp0(*find(lines, "reload"), reload) != 0)
+        if (!old || g_strcmp0(reload, old) != 0)
                 return NULL;
-        translate(lines, old, current);
-        return g_strjoinv("\n", lines);
+        return translate(text, old_example(name), definition_example(name));
 }
 
-char *examples_for_0_4(const char *name, const char *example, const char *text) {
-        g_auto(GStrv) lines = g_strsplit(text, "\n", -1), old = old_lines(name);
-        g_auto(GStrv) current = g_strsplit(example, "\n", -1);
+char *examples_for_0_4(const char *name, const char *text) {
+        g_autofree char *old = translate(text, definition_example(name), old_example(name));
         bool needs_adapter = false;
 
-        translate(lines, current, old);
-        for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-                needs_adapter |= strstr(*find(lines, commands[i]) ?: "", ADAPTER) != NULL;
-        g_autofree char *joined = g_strjoinv("\n", lines);
-        return g_strconcat(needs_adapter ? REFUSAL : "", joined, NULL);
+        FOR_LINES (line, old)
+                needs_adapter |= g_strv_contains(commands, line.key) && strstr(line.value, ADAPTER);
+        return g_strconcat(needs_adapter ? REFUSAL : "", old, NULL);
 }

@@ -1,7 +1,6 @@
 /* names.c: see names.h. */
 #include "names.h"
 
-#include "adopt/draft.h"
 #include "base/resolve.h"
 #include "rollout/definition.h"
 
@@ -55,8 +54,8 @@ static void list_services(const struct listing *l, bool with_examples) {
 
         for (size_t i = 0; all && i < all->len; i++)
                 add(l, ((const struct definition *)all->pdata[i])->name, "");
-        for (size_t i = 0; with_examples && draft_example_name(i); i++)
-                add(l, draft_example_name(i), "");
+        for (size_t i = 0; with_examples && definition_example_name(i); i++)
+                add(l, definition_example_name(i), "");
 }
 
 static void add_values(const struct listing *l, const json_t *setting) {

@@ -15,7 +15,7 @@ bool findings_read_local(const struct definition *d, struct findings *f) {
                 const struct target_change *c =
                         &g_array_index(changes.list, struct target_change, i);
                 struct file_count *files = c->kind == TARGET_NEW ? &f->added : &f->changed;
-                if (c->kind == TARGET_NEW && S_ISDIR(c->local->node.mode))
+                if (c->excluded || (c->kind == TARGET_NEW && S_ISDIR(c->local->node.mode)))
                         continue;
                 if (files->count++ == 0)
                         REPORT_SET(files->path, c->path);

@@ -113,8 +113,7 @@ static char *refuse_lone_link(const struct selection *s, const char *mountpoint,
         if (S_ISREG(mode) || S_ISDIR(mode))
                 require(&t, end);
         FOR_CHANGES (c, &s->all)
-                if (S_ISDIR(mode) && c->local && path_is_below(c->path, end) &&
-                    !selection_is_excluded(s, c->path))
+                if (S_ISDIR(mode) && c->local && path_is_below(c->path, end) && !c->excluded)
                         require(&t, c->path);
         g_autofree char *lacking = t.lacking;
         if (!lacking)

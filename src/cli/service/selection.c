@@ -1,7 +1,6 @@
 /* selection.c: see selection.h. */
 #include "selection.h"
 
-#include "adopt/draft.h"
 #include "base/resolve.h"
 #include "rollout/target_disk.h"
 #include "txn/tree_path.h"
@@ -17,15 +16,7 @@ void selection_done(struct selection *s) {
         g_clear_pointer(&s->chosen, g_tree_unref);
         g_clear_pointer(&s->definitions, g_ptr_array_unref);
         target_changes_done(&s->all);
-        g_strfreev(s->excluded);
         g_free(s->problem);
-}
-
-bool selection_is_excluded(const struct selection *s, const char *path) {
-        const char *below = "";
-
-        return tree_path_target(s->definition, path, &below) && below[0] &&
-               draft_excludes(s->excluded, below + 1);
 }
 
 static bool is_selected(const struct selection *s, const struct target_change *c,
@@ -43,7 +34,7 @@ static bool is_selected(const struct selection *s, const struct target_change *c
         }
         if (!covered || c->kind != TARGET_NEW || with_new == SELECT_ALL_NEW || named)
                 return covered;
-        return (in_new || with_new == SELECT_SHARED_NEW) && !selection_is_excluded(s, c->path);
+        return (in_new || with_new == SELECT_SHARED_NEW) && !c->excluded;
 }
 
 /* Backward, so that a directory comes after its entries. */
@@ -52,9 +43,6 @@ static void choose(struct selection *s, enum selection_new with_new) {
 
         for (guint i = s->all.list->len; i-- > 0;) {
                 struct target_change *c = &g_array_index(s->all.list, struct target_change, i);
-                const mode_t mode = c->kind == TARGET_NEW ? c->local->node.mode : S_IFREG;
-                if (!S_ISREG(mode) && !S_ISDIR(mode) && !S_ISLNK(mode))
-                        continue; /* sockets and the like belong to this machine */
                 if (!is_selected(s, c, with_new) &&
                     !(c->kind == TARGET_NEW && g_hash_table_contains(needed, c->path)))
                         continue;
@@ -102,7 +90,6 @@ static char *read_selection(struct selection *s, enum selection_new with_new) {
                 problem = add_named(s, *file);
         if (problem)
                 return problem;
-        s->excluded = draft_patterns(s->definition->name);
         s->problem = target_changes_read(s->definition, with_new != SELECT_NO_NEW, &s->all);
         choose(s, with_new);
         for (guint i = 0; !s->problem && i < s->named->len; i++)
@@ -123,7 +110,7 @@ void selection_note_new(const struct selection *s) {
         FOR_CHANGES (c, &s->all)
                 n += c->kind == TARGET_NEW &&
                      (S_ISREG(c->local->node.mode) || S_ISLNK(c->local->node.mode)) &&
-                     !g_tree_lookup(s->chosen, c->path) && !selection_is_excluded(s, c->path);
+                     !g_tree_lookup(s->chosen, c->path) && !c->excluded;
         if (n > 0 && s->named->len == 0)
                 (void)cli_done(
                         s->cli,

@@ -9,7 +9,7 @@
 enum selection_new {
         SELECT_NO_NEW, /* not even those */
         SELECT_NAMED_NEW,
-        SELECT_SHARED_NEW, /* all that `adopt` has not excluded */
+        SELECT_SHARED_NEW, /* all that are not excluded */
         SELECT_ALL_NEW,
 };
 
@@ -21,7 +21,6 @@ struct selection {
         GTree *chosen; /* path -> struct target_change; with the new directories above each */
 
         GPtrArray *definitions;
-        char **excluded;
         char *problem; /* why `all` may be incomplete */
 };
 void selection_done(struct selection *s);
@@ -31,17 +30,12 @@ void selection_done(struct selection *s);
         for (GTreeNode *c##_at = g_tree_node_first((s)->chosen); c##_at;                           \
              c##_at = g_tree_node_next(c##_at))                                                    \
                 for (const struct target_change *c = g_tree_node_value(c##_at); c; c = NULL)
-#define FOR_CHANGES(c, changes)                                                                    \
-        for (const struct target_change *c = (const void *)(changes)->list->data,                  \
-                                        *c##_end = c ? c + (changes)->list->len : NULL;            \
-             c != c##_end; c++)
 
 /* Calls `run`, or says that nothing is selected. Before it says so it calls `if_empty`, which may
  * be NULL, and stops if that fails. */
 int selection_run(const struct cli *cli, enum selection_new with_new,
                   int (*run)(const struct selection *s),
                   int (*if_empty)(const struct selection *s));
-bool selection_is_excluded(const struct selection *s, const char *path);
 /* Mentions the new files that are neither chosen nor excluded, unless files were named. */
 void selection_note_new(const struct selection *s);
 

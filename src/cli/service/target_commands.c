@@ -56,8 +56,7 @@ static int diff_file(const struct selection *s, const struct target_change *c) {
         DISK_STATE(local);
 
         (void)printf("%s %s%s\n", kinds[c->kind], shown,
-                     c->kind == TARGET_NEW && selection_is_excluded(s, c->path) ? " (excluded)"
-                                                                                : "");
+                     c->kind == TARGET_NEW && c->excluded ? " (excluded)" : "");
         if (c->kind == TARGET_NEW)
                 return 0;
         if (c->local && c->local->node.mode != c->installed->node.mode)
@@ -81,7 +80,7 @@ static int diff(const struct selection *s) {
                 if (result != 0)
                         exit = result;
                 has_changed = has_changed || c->kind != TARGET_NEW;
-                has_new = has_new || (c->kind == TARGET_NEW && !selection_is_excluded(s, c->path));
+                has_new = has_new || (c->kind == TARGET_NEW && !c->excluded);
         }
         if (has_changed || has_new)
                 (void)putchar('\n');

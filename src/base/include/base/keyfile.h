@@ -16,6 +16,7 @@ struct keyfile {
         unsigned line; /* that was read last; from 1 */
         bool ended;    /* no text: nothing behind it is read */
         char text[KEYFILE_LINE];
+        const char *comment; /* the rest of that line if it begins with '#'; else NULL */
 };
 static inline void keyfile_begin(struct keyfile *k, FILE *f) {
         k->f = f;

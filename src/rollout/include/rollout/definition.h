@@ -3,7 +3,7 @@
  * and nobody else can have written it. Main thread only. */
 #pragma once
 
-#include "base/base.h"
+#include "base/keyfile.h"
 
 #include <glib.h>
 #include <stdio.h>
@@ -11,6 +11,8 @@
 #define SERVICE_NAME_MAX  48U
 #define SERVICE_PATHS_MAX 16U
 #define USUAL_MOUNT       "/etc/cluster.d" /* as examples and other nodes name the tree */
+/* After "#", it means "exclude =", a key that versions up to 0.5.0 refuse. */
+#define EXCLUDE_COMMENT " adopt excludes: "
 
 /* A local copy of one path. No target of a service is at or below another. */
 struct definition_target {
@@ -27,6 +29,7 @@ struct definition {
         GPtrArray *paths;              /* as written; with a problem, those that could be read */
         char *check, *reload, *health; /* only `reload` is required */
         char *standby;                 /* succeeds if the service is stopped on purpose */
+        char **excluded;               /* patterns of local files; with the example's */
         struct definition_target targets[SERVICE_PATHS_MAX];
         size_t n_targets;
         struct definition_target defaults; /* has the keys that come before all targets */
@@ -43,3 +46,20 @@ GPtrArray *definitions_load(void);
 struct definition *definition_parse(const char *name, const char *file, FILE *f);
 void definition_free(void *definition);
 bool definition_name_is_valid(const char *name);
+/* Whether a pattern matches a path relative to the target, its name, or a directory above it. */
+bool definition_excludes(char *const *patterns, const char *relative);
+
+const char *definition_example(const char *name); /* its text, or "" */
+const char *definition_example_name(size_t i);    /* NULL after the last */
+
+/* One line of a definition's text, for those who rewrite it. */
+struct definition_line {
+        const char *text;
+        size_t len;              /* with the line's end */
+        const char *key, *value; /* both "" unless it is an assignment */
+        struct keyfile reader;
+};
+bool definition_next_line(struct definition_line *line);
+#define FOR_LINES(line, all)                                                                       \
+        for (struct definition_line line = {.text = (all)}; definition_next_line(&(line));)
+char *definition_value(const char *text, const char *key); /* the first, or NULL; g_free it */

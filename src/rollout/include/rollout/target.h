@@ -73,6 +73,10 @@ struct target_changes {
 };
 void target_changes_done(struct target_changes *changes);
 #define TARGET_CHANGES(name) CLEANUP(target_changes_done) struct target_changes name = {0}
+#define FOR_CHANGES(c, changes)                                                                    \
+        for (const struct target_change *c = (const void *)(changes)->list->data,                  \
+                                        *c##_end = c ? c + (changes)->list->len : NULL;            \
+             c != c##_end; c++)
 /* How the targets differ from what is installed. `with_new` adds the other files and directories in
  * them, except for ignored names, mount points and what another service has installed. *ret is set
  * after a problem too. */

@@ -51,6 +51,7 @@ struct target_change {
         const char *path;
         enum target_change_kind kind;
         const struct target_file *installed, *local; /* NULL if new, and if removed */
+        bool excluded; /* new, and meant to stay local; only target_changes_read sets it */
 };
 /* How `local` differs from `installed`, as struct target_change in the order of their paths. It
  * borrows from the listings. */
