@@ -215,12 +215,13 @@ def updates_for(size, quick):
     return max(200, n // 4) if quick else n
 
 
-def pattern(directory, name, size, kind='random', spread='many', synced=False, level='filesystem', fs='ext4', quick=False, n=None):
+def pattern(directory, name, size, kind='random', spread='many', synced=False, level='filesystem', fs='ext4', quick=False, n=None,
+            mount_options=''):
     """The standard measurement: files of one size updated by one pattern."""
     n = n or updates_for(size, quick)
     files = 1 if spread == 'hot' else max(10, min(1000, n // 2, 128 * MIB // size))
     contents = Contents(kind, size)
-    with Place(directory, fs=fs, level=level) as place:
+    with Place(directory, fs=fs, level=level, mount_options=mount_options) as place:
         def prepare():
             for i in range(files):
                 write_file(place, 'file%d' % i, contents[10**6 + i], os.O_CREAT)
