@@ -57,8 +57,8 @@ bool lazy_paths_set(struct lazy_paths *z, const char *patterns, const char *moun
         const bool changed = g_strcmp0(z->given, patterns) != 0;
         free_texts(z);
         z->given = g_strdup(patterns);
-        z->rooted = without_mountpoint(patterns, mountpoint);
-        z->mountpoint = g_strdup(mountpoint);
+        z->mountpoint = g_canonicalize_filename(mountpoint, "/");
+        z->rooted = without_mountpoint(patterns, z->mountpoint);
         z->any = patterns[0] != '\0';
         return changed;
 }
@@ -129,7 +129,7 @@ static bool change_is_lazy(const char *patterns, const struct tree *t, const str
         if (c->kind == CHANGE_SETTING || c->kind == CHANGE_LOG)
                 return false;
         if (is_entry(c))
-                return !c->is_dir && entry_is_lazy(patterns, t, c->parent, c->name);
+                return entry_is_lazy(patterns, t, c->parent, c->name);
         return inode_is_lazy(patterns, t, c->ino);
 }
 
@@ -138,6 +138,9 @@ static bool operation_is_lazy(const char *patterns, const struct tree *t, const 
         if (op_kind_has(op->kind, OP_EDITS_LOCKS))
                 return (op->kind == OP_LOCK || op->kind == OP_UNLOCK) &&
                        inode_is_lazy(patterns, t, op->lock.ino);
+        for (size_t i = 0; op->kind == OP_RENAME && i < changes->n; i++)
+                if (is_entry(&changes->items[i]) && changes->items[i].is_dir)
+                        return false;
         for (size_t i = 0; i < change_set_parts(changes); i++) {
                 const struct change_set part = change_set_part(changes, i);
                 for (size_t k = 0; k < part.n; k++)

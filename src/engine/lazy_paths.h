@@ -1,9 +1,9 @@
 /* lazy_paths.h: which operations the option lazy_paths allows to reach the disk late.
  *
  * An operation is lazy if every path that it changes is. So a rename needs two lazy names, and a
- * file with several links is never lazy. Nor is making, moving or removing a directory: a lock
- * directory is taken and released as durably as ever, and only its renewals wait. An operation
- * that changes nothing is lazy, or the attempts to take such a lock would keep the disk busy.
+ * file with several links is never lazy. Nor is the rename of a directory, which changes the paths
+ * below it. An operation that changes nothing is lazy, or the attempts to take a lock directory
+ * that another node holds would keep the disk busy.
  *
  * Any thread. The object's lock comes after the state's. */
 #pragma once

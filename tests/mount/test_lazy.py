@@ -39,15 +39,15 @@ def is_lazy(d, action, *arguments):
 def what_is_lazy(t):
     d = t.daemon(options=OPTIONS)
     for lazy, command in (
-            (False, 'mkdir lazy'), (True, 'echo 1 >lazy/a'), (True, 'chmod 600 lazy/a'),
+            (True, 'mkdir lazy'), (True, 'echo 1 >lazy/a'), (True, 'chmod 600 lazy/a'),
             (True, 'mv lazy/a lazy/b'), (False, 'mv lazy/b other'), (False, 'echo 2 >other'),
             (False, 'mv other lazy/a'), (False, 'ln lazy/a other'), (False, 'echo 3 >lazy/a'),
             (False, 'rm lazy/a'), (False, 'ln other lazy/a'), (False, 'rm other'),
             (True, 'echo 4 >lazy/a'), (True, 'rm lazy/a'), (False, 'touch .'),
-            (False, 'mkdir lazy/d'), (True, 'touch -c lazy/d'), (False, 'mv lazy/d lazy/e'),
-            (False, 'rmdir lazy/e'), (False, 'echo >status.conf'), (False, 'echo >other.tmp.1'),
+            (True, 'mkdir lazy/d'), (True, 'touch -c lazy/d'), (False, 'mv lazy/d lazy/e'),
+            (True, 'rmdir lazy/e'), (False, 'echo >status.conf'), (False, 'echo >other.tmp.1'),
             (True, 'echo 5 | $0 put status'), (False, 'echo 5 | $0 put other'),
-            (False, '$0 set tree_size_max=2G')):
+            (False, 'mkdir d'), (False, 'rmdir d'), (False, '$0 set tree_size_max=2G')):
         script = f'cd "$1" && c() {{ "$C" --run-dir ../run "$@"; }} && C=$2 && {command}'
         eq(is_lazy(d, run, 'sh', '-c', script, 'c', d.mnt, BIN / 'coterie'), lazy, command)
     for setting in ('', 'common'):
@@ -62,23 +62,23 @@ def lock_directories(t):
     lock = d.mnt / 'lazy/lock'
     lock.parent.mkdir()
     d.coterie('rule', 'add', 'locks', 'lock', '/lazy/*', 'after=1h')
-    eq(is_lazy(d, lock.mkdir), False)
+    eq(is_lazy(d, lock.mkdir), True)
     eq(is_lazy(d, os.utime, lock, (0, 1800000000)), True)
     with Meter(d) as m:
         fails(errno.EEXIST, lock.mkdir)
         fails(errno.EACCES, os.utime, lock, (0, 0))
     eq(m['log_bytes'], 0)
-    eq(is_lazy(d, lock.rmdir), False)
+    eq(is_lazy(d, lock.rmdir), True)
 
 
 @test
 def changing_the_options(t):
     config = t.dir / 'coterie.conf'
     config.write_text('')
-    d = t.daemon(options=['--config', str(config), *OPTIONS[1:]])
+    d = t.daemon(mnt=t.dir / 'd/../m', options=['--config', str(config), *OPTIONS[1:]])
     eq(is_lazy(d, beat, d, '1'), False)
     assert 'must begin with one' in d.coterie('set', 'lazy_paths=a/b', check=False).stderr
-    d.coterie('set', f'lazy_paths=x,{d.mnt}/status')
+    d.coterie('set', f'lazy_paths=x,{t.dir}/m/status')
     eq(is_lazy(d, beat, d, '2'), True)
     d.coterie('set', 'sync_level=file')
     eq((waits(d), is_lazy(d, beat, d, '3')), (False, False))
