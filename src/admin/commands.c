@@ -8,7 +8,7 @@
 #include "base/utc.h"
 #include "core/changed_since.h"
 #include "core/feed.h"
-#include "core/settings_units.h"
+#include "config/settings_units.h"
 #include "report/report_locks.h"
 
 #include <jansson.h>

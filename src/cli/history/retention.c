@@ -1,7 +1,7 @@
 /* retention.c: see retention.h. */
 #include "retention.h"
 
-#include "core/settings_units.h"
+#include "config/settings_units.h"
 
 #include <glib.h>
 

@@ -26,6 +26,7 @@
 #include "txn/plan.h"
 #include "txn/submit.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

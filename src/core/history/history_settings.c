@@ -1,7 +1,6 @@
 /* history_settings.c: see core/history_settings.h. */
 #include "core/history_settings.h"
 
-#include "base/scratch.h"
 #include "core/temp_names.h"
 
 #include <inttypes.h>
@@ -42,33 +41,15 @@ void history_forget_text(uint64_t nonce, const char *path, char ret[HISTORY_FORG
         hash128_text(hash128_of(path, strlen(path)), ret + NONCE_DIGITS);
 }
 
-static bool names(const char *request, const char *path, size_t len) {
+bool history_forget_covers(const char request[HISTORY_FORGET_TEXT], const char *path) {
         char hash[HASH128_TEXT];
 
-        hash128_text(hash128_of(path, len), hash);
-        return strcmp(hash, request + NONCE_DIGITS) == 0;
-}
-
-/* vim adds no second dot to the name of a hidden file. */
-static bool names_edited_file(const char *request, const char *path) {
-        const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
-        const size_t directory_len = (size_t)(name - path);
-        char edited[LIMIT_PATH];
-        size_t start = 0;
-        const size_t len = scratch_edited_name(name, &start);
-
-        if (len == 0 || directory_len + len > sizeof(edited))
-                return false;
-        memcpy(edited, path, directory_len);
-        memcpy(edited + directory_len, name + start, len);
-        return names(request, edited, directory_len + len) ||
-               names(request, path, directory_len + start + len);
-}
-
-bool history_forget_covers(const char request[HISTORY_FORGET_TEXT], const char *path) {
-        for (size_t len = 1; path[len - 1] != '\0'; len++)
-                if ((len == 1 || path[len] == '/' || path[len] == '\0') &&
-                    names(request, path, len))
+        for (size_t len = 1; path[len - 1] != '\0'; len++) {
+                if (len > 1 && path[len] != '/' && path[len] != '\0')
+                        continue;
+                hash128_text(hash128_of(path, len), hash);
+                if (strcmp(hash, request + NONCE_DIGITS) == 0)
                         return true;
-        return names_edited_file(request, path);
+        }
+        return false;
 }

@@ -327,13 +327,12 @@ static bool had_name(const char *request, const char *path, const struct history
                 if (!history_temporary_at(v, before, ret))
                         return false;
                 other = history_temporary_path(v, path);
-                return history_forget_covers(request, other);
+                return prune_forgets(request, other);
         }
         *ret = v->was;
         if (v->what & VERSION_MOVED_OUT && v->other_len > 0)
                 other = g_strndup(v->other, v->other_len);
-        return history_forget_covers(request, path) ||
-               (other && history_forget_covers(request, other));
+        return prune_forgets(request, path) || (other && prune_forgets(request, other));
 }
 
 /* A forgotten name may have lost the version of a rename to pruning. The new name has one too, but
@@ -372,7 +371,7 @@ static bool came_from(const char *request, const struct history_version *v) {
         if (!(v->what & VERSION_MOVED_IN) || v->other_len == 0 || v->temp_states_len > 0)
                 return false;
         g_autofree char *other = g_strndup(v->other, v->other_len);
-        return history_forget_covers(request, other);
+        return prune_forgets(request, other);
 }
 
 static bool was_pruned(struct pruning *p, const char *path) {

@@ -4,6 +4,8 @@
 
 #include <sys/stat.h>
 
+#define REWRITTEN_MAX 2048u /* rows that wait in memory */
+
 struct history_version gaps_placeholder(const struct history_version *v) {
         return (struct history_version){
                 .at = v->at,
@@ -115,5 +117,7 @@ errint_t gaps_thin(struct pruning *p, struct thin_goal goal, const uint64_t *byt
                 prune_refs(p, x, i, 1);
                 p->removed -= was_gap[i]; /* it was counted then */
         }
+        if (r == 0 && p->rows.rewritten && p->rows.rewritten->len > REWRITTEN_MAX)
+                r = history_rows_flush(&p->rows);
         return r;
 }

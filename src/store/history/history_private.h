@@ -200,6 +200,8 @@ errint_t prune_oldest(struct pruning *p, const char *path, size_t count); /* of 
  * limit. */
 errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
                    uint64_t versions_max);
+/* Whether the request covers the path, or the file whose swap file it is. */
+bool prune_forgets(const char *request, const char *path);
 errint_t prune_forget(struct pruning *p, const char *request);
 errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t);
 /* Of each path that has versions, removes as many of the oldest as `count` says. */

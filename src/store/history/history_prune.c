@@ -8,6 +8,7 @@
 
 #include "base/env.h"
 #include "base/log.h"
+#include "base/scratch.h"
 
 #define SIZE_LOG_MS  (60 * 1000u)
 #define COUNT_LOG_MS (3600 * 1000u) /* one busy file reaches that limit at every checkpoint */
@@ -126,6 +127,21 @@ errint_t prune_remove(struct pruning *p, const char *path) {
         return history_db_delete_entry(p->home, path);
 }
 
+bool prune_forgets(const char *request, const char *path) {
+        const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+        size_t start = 0;
+        const size_t len = scratch_edited_name(name, &start);
+
+        if (len == 0)
+                return history_forget_covers(request, path);
+        g_autofree char *edited =
+                g_strdup_printf("%.*s%.*s", (int)(name - path), path, (int)len, name + start);
+        /* vim adds no second dot to the name of a hidden file. */
+        g_autofree char *hidden = g_strndup(path, (size_t)(name - path) + start + len);
+        return history_forget_covers(request, path) || history_forget_covers(request, edited) ||
+               history_forget_covers(request, hidden);
+}
+
 static size_t count_to_remove(const struct pruning *p, const char *path,
                               const struct criteria *criteria) {
         const struct history_entry *x = &p->entry;
@@ -133,7 +149,7 @@ static size_t count_to_remove(const struct pruning *p, const char *path,
 
         if (criteria->count && x->n > 0)
                 return criteria->count(criteria->ctx, path, x);
-        if (criteria->forget && history_forget_covers(criteria->forget, path))
+        if (criteria->forget && prune_forgets(criteria->forget, path))
                 return x->n;
         while (count < x->n && x->refs[count].id <= criteria->up_to_id)
                 count++;

@@ -517,7 +517,7 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                 c.after = v->span.begin.pos;
         for (guint i = 0; i < v->forgets->len; i++) {
                 const struct forget *f = &g_array_index(v->forgets, struct forget, i);
-                if (history_forget_covers(f->request, v->path))
+                if (prune_forgets(f->request, v->path))
                         c.forgotten = f->pos;
         }
         r = collect_all(&c, from, pending_above(v, v->path));

@@ -3,7 +3,7 @@
 
 /* Before compression. Reading or deleting one record decodes its whole block. */
 static const size_t block_bytes[] = {[HISTORY_VERSIONS] = 8 * KIB, [HISTORY_PLACES] = 2 * KIB};
-#define OUTLINES    32749u /* a prime, as the ids of a path often have equal distances */
+#define OUTLINES    16381u /* a prime, as the ids of a path often have equal distances */
 #define INDEX_BYTES 16u    /* of a version in the rows that name it */
 
 void history_row_done(struct history_row *row) {
@@ -146,8 +146,8 @@ errint_t history_rows_outline(struct history_rows *r, uint64_t id, struct histor
         r->outlines = r->outlines ?: xcalloc(OUTLINES, sizeof(*r->outlines));
         errint_t error =
                 r->outlines[id % OUTLINES].id == id ? 0 : find(r, HISTORY_VERSIONS, id, &item);
-        for (size_t i = item ? b->n : 0; i-- > 0 && &b->items[i] >= item;) {
-                const struct history_item *x = &b->items[i];
+        for (size_t i = item ? b->n : 0; i > 0 && &b->items[i - 1] >= item; i--) {
+                const struct history_item *x = &b->items[i - 1];
                 struct dec d;
                 dec_init(&d, b->records.data + x->record_at, x->record_len);
                 const struct history_version v = history_version_decode(&d);

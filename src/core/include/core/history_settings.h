@@ -15,5 +15,5 @@ const char *history_exclude_fault(const char *text, size_t len);
 const char *history_forget_fault(const char *text, size_t len);
 
 void history_forget_text(uint64_t nonce, const char *path, char ret[HISTORY_FORGET_TEXT]);
-/* True: the request names this path, a directory above it, or the file whose swap file it is. */
+/* True: the request names this path or a directory above it. */
 bool history_forget_covers(const char request[HISTORY_FORGET_TEXT], const char *path);

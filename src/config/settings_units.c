@@ -1,5 +1,5 @@
-/* settings_units.c: see core/settings_units.h. */
-#include "core/settings_units.h"
+/* settings_units.c: see config/settings_units.h. */
+#include "config/settings_units.h"
 
 #include "base/units.h"
 
