@@ -205,6 +205,7 @@ def try_situation(c, terminal, number, line, expected):
         assert state(c.mnt(1) / name) != before, line
         found, said = outcome(terminal, c.mnt(1) / name, before, undo)
         if found == expected:
+            assert 'steps were pruned' in said or '--checkpoint' not in command, said
             return None
         if not has_stalled(c, name, since, command):
             break

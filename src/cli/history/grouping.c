@@ -1,7 +1,6 @@
 /* grouping.c: see grouping.h. */
 #include "grouping.h"
 
-#include "base/scratch.h"
 #include "store/timeline.h"
 
 #include <sys/stat.h>
@@ -34,7 +33,6 @@ struct grouper {
         const char *top;
         GPtrArray *pieces;
         GHashTable *current; /* process -> piece */
-        GHashTable *swap;    /* path -> the row that created it */
         GHashTable *passing; /* the rows of files that one process has both made and removed */
 };
 
@@ -48,8 +46,9 @@ bool row_changes_nothing(const struct row *row) {
         struct path_state was = row->version.was, after = row->after;
 
         was.xattrs_len = after.xattrs_len = 0; /* a listing has none */
-        return !is_rename(row) && !(row->version.what & (VERSION_XATTRS | VERSION_TOO_DEEP)) &&
-               was.mode != 0 && (version_what(&was, &after) & ~(unsigned)VERSION_REPLACED) == 0;
+        return !history_follows_gap(&row->version) && !is_rename(row) &&
+               !(row->version.what & (VERSION_XATTRS | VERSION_TOO_DEEP)) && was.mode != 0 &&
+               (version_what(&was, &after) & ~(unsigned)VERSION_REPLACED) == 0;
 }
 
 bool row_is_by_us(const struct row *row) {
@@ -141,18 +140,6 @@ static const char *unnamed_part(const struct grouper *g, const char *path) {
 
 static bool is_in_git(const struct grouper *g, const char *path) {
         return strstr(unnamed_part(g, path), "/.git/") != NULL;
-}
-
-/* A swap file of the editor that has created it. Whoever else deletes one makes a change. */
-static bool is_own_swap(struct grouper *g, const struct row *row) {
-        const char *name = strrchr(unnamed_part(g, row->path), '/');
-
-        if (!name || !scratch_is_swap(name + 1))
-                return false;
-        if (row->version.was.mode == 0)
-                g_hash_table_insert(g->swap, (char *)row->path, (struct row *)row);
-        const struct row *creation = g_hash_table_lookup(g->swap, row->path);
-        return creation && same_process(creation, row);
 }
 
 /* If a process uses a name again, the history takes the step that freed it for the first step of a
@@ -323,7 +310,7 @@ static struct position before_save(const struct grouper *g, const struct piece *
 static void take_row(struct grouper *g, struct row *row) {
         struct piece *p = g_hash_table_lookup(g->current, row);
 
-        if (row_changes_nothing(row) || is_own_swap(g, row))
+        if (row_changes_nothing(row))
                 return;
         if (!p || has_paused(p, row))
                 p = piece_new(g, p ? last_of(p)->version.at.pos : (struct position){0});
@@ -402,7 +389,9 @@ static guint join_command(struct grouper *g, const GPtrArray *job, guint begin) 
 
         for (; end < job->len; end++) {
                 const struct piece *p = job->pdata[end];
-                if (last && ns_between(last, first_of(p)) > pause_allowed(saves, p))
+                /* Pruning has taken the steps before such a row, so that time was no pause. */
+                const bool bridged = history_follows_gap(&first_of(p)->version);
+                if (last && !bridged && ns_between(last, first_of(p)) > pause_allowed(saves, p))
                         break;
                 last = is_later(last_of(p), last) ? last_of(p) : last;
                 for (guint i = 0; i < p->rows->len; i++) {
@@ -572,7 +561,7 @@ static void sum_up(const struct row *first, struct row *last) {
 
         after.xattrs_len = 0; /* a listing has none */
         const unsigned what = version_what(&first->version.was, &after);
-        if (first != last && what != 0 && !is_rename(last))
+        if (first != last && !history_follows_gap(&first->version) && what != 0 && !is_rename(last))
                 last->version.what =
                         what | (last->version.what & (VERSION_XATTRS | VERSION_TOO_DEEP));
 }
@@ -640,9 +629,8 @@ static gint by_last_row(gconstpointer a, gconstpointer b) {
 struct grouping grouping_make(const GPtrArray *rows, const char *top) {
         g_autoptr(GPtrArray) pieces = g_ptr_array_new_with_free_func(piece_free);
         g_autoptr(GHashTable) current = g_hash_table_new(process_hash, same_process);
-        g_autoptr(GHashTable) swap = g_hash_table_new(g_str_hash, g_str_equal);
         g_autoptr(GHashTable) passing = g_hash_table_new(NULL, NULL);
-        struct grouper g = {top, pieces, current, swap, passing};
+        struct grouper g = {top, pieces, current, passing};
         struct grouping ret = {g_ptr_array_new_with_free_func(change_free),
                                g_hash_table_new(NULL, NULL)};
 
@@ -693,7 +681,9 @@ GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c) {
                 (void)g_ptr_array_find(g->changes, c, &i); /* it is there */
         while (i-- > 0) {
                 struct user_change *other = g->changes->pdata[i];
-                if (ns_between(other->last, first) > STEP_PAUSE_NS)
+                const bool bridged =
+                        history_follows_gap(&first->version) && same_job(other->last, first);
+                if (!bridged && ns_between(other->last, first) > STEP_PAUSE_NS)
                         break;
                 const bool in_background = is_later(other->last, first) &&
                                            ns_between(other->first, first) > STEP_PAUSE_NS;

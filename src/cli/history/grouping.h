@@ -11,7 +11,7 @@
  * - A process that saves no file joins the next process of the same program that does. So rsync's
  *   deletions belong to its transfers, and git's fetch to its merge. One that renames joins only
  *   if their paths show a connection.
- * - A save that changed nothing, an editor's swap file and a refresh of git's index are no changes.
+ * - A save that changed nothing and a refresh of git's index are no changes.
  *
  * The changes of two writers stay apart, also if their rows alternate. No I/O. */
 #pragma once

@@ -52,6 +52,12 @@ static bool is_within_any(const char *path, GHashTable *tops) {
         return above[0] != '\0';
 }
 
+/* Releases before 0.6.0 have recorded them. */
+static bool is_scratch(const struct recent *r, const struct row *row) {
+        return scratch_matches(row->path) && strcmp(row->path, r->path) != 0 &&
+               !S_ISDIR(row->version.was.mode) && !S_ISDIR(row->after.mode);
+}
+
 /* `others`: the paths outside the user's whose rows count too. */
 static void group(struct recent *r, GHashTable *others, unsigned n) {
         g_autoptr(GHashTable) wanted = g_hash_table_new(NULL, NULL);
@@ -62,6 +68,7 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
         for (guint i = 0; i < r->listing.versions->len; i++) {
                 struct row *row = &g_array_index(r->listing.versions, struct row, i);
                 if (!history_excludes(r->listing.session->exclude, row->path) &&
+                    !is_scratch(r, row) &&
                     (history_path_within(row->path, r->path) || is_within_any(row->path, others)))
                         g_ptr_array_add(r->rows, row);
         }
@@ -194,7 +201,7 @@ static int fetch(struct recent *r, const struct window *w) {
         return exit;
 }
 
-/* A save, and the life of a swap file, can have longer pauses than a change. */
+/* A save, and a gap that pruning has left, can be longer than a pause. */
 static bool has_read_enough(const struct recent *r, const struct window *w, unsigned n) {
         if (w->since.pos.seq == 0 || r->changes->len < n)
                 return w->since.pos.seq == 0;
@@ -205,8 +212,7 @@ static bool has_read_enough(const struct recent *r, const struct window *w, unsi
                 if (g_hash_table_contains(needed, g_hash_table_lookup(r->grouping.owners, row)) &&
                     (timeline_ns(row->version.at.time) - timeline_ns(w->since.time) <=
                              LONG_PAUSE_NS ||
-                     g_hash_table_contains(cut, row->path) ||
-                     scratch_is_swap(strrchr(row->path, '/') + 1)))
+                     g_hash_table_contains(cut, row->path) || history_follows_gap(&row->version)))
                         return false;
         }
         return true;

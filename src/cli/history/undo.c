@@ -118,6 +118,16 @@ static bool follows_pruned(const struct recent *r, const struct user_change *c) 
         return false;
 }
 
+static bool spans_gap(const struct recent *r, const struct user_change *c) {
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
+                if (history_follows_gap(&row->version) && change_concerns(c, row->path) &&
+                    position_cmp(row->version.at.pos, c->before) > 0 && !is_afterwards(r, c, row))
+                        return true;
+        }
+        return false;
+}
+
 static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, const char *path,
                             FILE *out) {
         const struct cli *cli = r->listing.session->cli;
@@ -184,6 +194,10 @@ static void describe(const struct recent *r, const struct user_change *c,
                         "The version before it was pruned or forgotten. If that was part of this "
                         "change, it is not undone.\n",
                         out);
+        if (spans_gap(r, c))
+                (void)fputs("Some of its steps were pruned. If somebody else changed the same file "
+                            "between them, that is undone too.\n",
+                            out);
         if (!chosen(r) && overlaps_another(r, c))
                 (void)fprintf(out,
                               "Other changes were made meanwhile, and are not undone; see: %s\n",
