@@ -102,7 +102,9 @@ def at_level_file(fs, long):
     # These updates come back to back. ext4's timer would add 12 KiB for every 5 s that a busy machine delays them.
     how = {'level': 'file', 'fs': fs, 'n': n, 'mount_options': 'commit=600' if fs == 'ext4' else ''}
     yield Case('level file, replace 128 B', lambda d: pattern(d, 'replace', 128, **how), bytes=2.3 * KIB, flushes=3.05)
-    yield Case('level file, overwrite 128 B', lambda d: pattern(d, 'overwrite', 128, **how), bytes=1.2 * KIB, flushes=1.05)
+    # The final checkpoint varies by two journal commits, which is more than 500 of these updates can absorb.
+    yield Case('level file, overwrite 128 B', lambda d: pattern(d, 'overwrite', 128, **how | {'n': 1000}),
+               bytes=(1.12 if fs == 'ext4' else 1.2) * KIB, flushes=1.05)
     if long:
         yield Case('level file, replace 64 KiB', lambda d: pattern(d, 'replace', 64 * KIB, level='file', fs=fs, n=n))
 
