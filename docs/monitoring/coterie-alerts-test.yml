@@ -22,6 +22,9 @@ tests:
       - {series: 'coterie_service_phase{instance="b",service="nginx",phase="standby"}', values: '1x180'}
       - {series: 'coterie_service_runner_stopped{instance="a",service="nginx"}', values: '0x12 1x3 0x164'}
       - {series: 'coterie_service_local_changes{instance="a",service="nginx"}', values: '0x30 2x40 0x109'}
+      - {series: 'coterie_service_replaced_changes{instance="a",service="nginx"}', values: '0x180'}
+      - {series: 'coterie_service_new_files{instance="a",service="nginx"}', values: '0x180'}
+      - {series: 'coterie_service_access_differences{instance="a",service="nginx"}', values: '0x180'}
       - {series: 'coterie_scrub_damaged_versions{instance="a"}', values: '0x180'}
       - {series: 'coterie_scrub_age_seconds{instance="a"}', values: '600000+60x180'}
       - {series: 'coterie_scrub_interval_seconds{instance="a"}', values: '604800x180'}
@@ -95,6 +98,7 @@ tests:
       - {series: 'coterie_service_phase{instance="a",service="haproxy",phase="standby"}', values: '1x180'}
       - {series: 'coterie_service_phase{instance="b",service="haproxy",phase="standby"}', values: '1x180'}
       - {series: 'coterie_service_local_changes{instance="a",service="nginx"}', values: '2x180'}
+      - {series: 'coterie_service_replaced_changes{instance="a",service="nginx"}', values: '1x180'}
       - {series: 'coterie_scrub_damaged_versions{instance="a"}', values: '1x180'}
       - {series: 'coterie_scrub_age_seconds{instance="a"}', values: '700000+60x180'}
       - {series: 'coterie_scrub_interval_seconds{instance="a"}', values: '604800x180'}
@@ -152,6 +156,7 @@ tests:
           - {labels: '{alertname="CoterieRolloutStuck"}', value: 1}
           - {labels: '{alertname="CoterieServiceRunsNowhere"}', value: 1}
           - {labels: '{alertname="CoterieLocalChanges"}', value: 1}
+          - {labels: '{alertname="CoterieLocalChangeReplaced"}', value: 1}
           - {labels: '{alertname="CoterieScrubOverdue"}', value: 1}
           - {labels: '{alertname="CoterieHistoryDamaged"}', value: 1}
           - {labels: '{alertname="CoterieDiskFull"}', value: 1}

@@ -82,12 +82,20 @@ groups:
           summary: "{{ $labels.service }} is on standby on all nodes"
           remedy: "unless that is intended, start it on a node; until then, only its check tests a change"
       - alert: CoterieLocalChanges
-        expr: coterie_service_local_changes > 0
+        expr: >-
+          coterie_service_local_changes > 0 or coterie_service_access_differences > 0
+          or coterie_service_new_files > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} files of {{ $labels.service }} differ from the tree"
-          remedy: "see coterie service diff on that node, then run coterie service publish or coterie service discard"
+          remedy: "see coterie service diff on that node, which says what to do"
+      - alert: CoterieLocalChangeReplaced
+        expr: coterie_service_replaced_changes > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a rollout of {{ $labels.service }} has replaced {{ $value }} local changes"
+          remedy: "coterie service status names the saved copies; take what you need from them, then delete them"
       - alert: CoterieScrubOverdue
         expr: coterie_scrub_age_seconds > (coterie_scrub_interval_seconds > 0) + 86400
         labels: {severity: warning}

@@ -130,3 +130,10 @@ GPtrArray *definitions_load(void) {
         free((void *)names);
         return all;
 }
+
+const struct definition *definitions_find(const GPtrArray *all, const char *name) {
+        for (guint i = 0; all && i < all->len; i++)
+                if (strcmp(((const struct definition *)all->pdata[i])->name, name) == 0)
+                        return all->pdata[i];
+        return NULL;
+}

@@ -25,6 +25,14 @@ const char *phase_name(enum phase phase) {
         return names[phase];
 }
 
+const char *difference_name(enum difference_kind kind) {
+        static const char *const names[] = {"changed",     "removed",  "new",        "excluded",
+                                            "access",      "replaced", "not_loaded", "offline",
+                                            "not_adopted", "unknown"};
+
+        return names[kind];
+}
+
 const char *tree_change(struct tree_reader tree, const struct path_set *paths) {
         return paths->list[0] ? tree.read(tree.ctx, paths)->change : "";
 }

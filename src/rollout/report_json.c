@@ -287,8 +287,25 @@ static struct revert revert_of(const json_t *o, const struct report_codec *c) {
 
 /* --- the record */
 
+static json_t *ids_to(const uint32_t *ids, unsigned n) {
+        json_t *list = json_array();
+
+        for (unsigned i = 0; i < n; i++)
+                (void)json_array_append_new(list, json_integer(ids[i]));
+        return list;
+}
+
+static unsigned ids_of(const json_t *list, uint32_t ret[REPORT_NODES_MAX]) {
+        unsigned n = 0;
+
+        for (size_t i = 0; i < json_array_size(list) && n < REPORT_NODES_MAX; i++)
+                if (json_is_integer(json_array_get(list, i)))
+                        ret[n++] = (uint32_t)json_integer_value(json_array_get(list, i));
+        return n;
+}
+
 static json_t *lasting_part(const struct report *r, const struct report_codec *c) {
-        json_t *o = json_object(), *earlier = json_array(), *nodes = json_array();
+        json_t *o = json_object(), *earlier = json_array();
 
         put_text(o, "tree", r->tree);
         put_paths(o, &r->paths, c);
@@ -298,9 +315,8 @@ static json_t *lasting_part(const struct report *r, const struct report_codec *c
         for (size_t i = 0; i < REPORT_EARLIER_MAX; i++)
                 (void)json_array_append_new(earlier, position_to(r->good.earlier[i])); /* if any */
         put(o, "earlier", earlier);
-        for (size_t i = 0; i < r->n_nodes; i++)
-                (void)json_array_append_new(nodes, json_integer(r->nodes[i]));
-        put(o, "nodes", nodes);
+        put(o, "nodes", ids_to(r->nodes, r->n_nodes));
+        put(o, "left", r->n_left > 0 ? ids_to(r->left, r->n_left) : NULL);
         put(o, "revert", r->revert.present ? revert_to(&r->revert, c) : NULL);
         put(o, "trial", r->trial.open ? json_object() : NULL);
         return o;
@@ -312,7 +328,6 @@ json_t *report_to_record(const struct report *r) {
 }
 
 static struct report lasting_part_of(const json_t *record, const struct report_codec *c) {
-        const json_t *nodes = json_object_get(record, "nodes");
         struct report r = {.paths = paths_of(record, c),
                            .good = {.since = position_from(json_object_get(record, "good")),
                                     .until = position_from(json_object_get(record, "still_good"))},
@@ -324,10 +339,8 @@ static struct report lasting_part_of(const json_t *record, const struct report_c
         for (size_t i = 0; i < REPORT_EARLIER_MAX; i++)
                 r.good.earlier[i] =
                         position_from(json_array_get(json_object_get(record, "earlier"), i));
-        for (size_t i = 0; i < json_array_size(nodes) && r.n_nodes < REPORT_NODES_MAX; i++)
-                if (json_is_integer(json_array_get(nodes, i)))
-                        r.nodes[r.n_nodes++] =
-                                (uint32_t)json_integer_value(json_array_get(nodes, i));
+        r.n_nodes = ids_of(json_object_get(record, "nodes"), r.nodes);
+        r.n_left = ids_of(json_object_get(record, "left"), r.left);
         return r;
 }
 
@@ -350,6 +363,46 @@ static struct file_count count_of(const json_t *o, const json_t *fields, const c
 
         REPORT_SET(files.path, private_text(fields, key, text_of(item, "path")));
         return files;
+}
+
+static void put_findings(json_t *o, json_t *fields, const struct findings *f) {
+        put_text(o, "missing", f->missing);
+        put_count(o, fields, "local", &f->changed);
+        put_count(o, fields, "new", &f->added);
+        put_count(o, fields, "conflicts", &f->conflicts);
+        put_text(o, "saved", f->saved);
+        put_count(o, fields, "reowned", &f->reowned);
+        if (f->survey == SURVEY_NONE)
+                return;
+        json_t *counts = json_object();
+        for (enum difference_kind kind = 0; kind < DIFFERENCE_FILE_KINDS; kind++)
+                if (f->counts[kind] > 0)
+                        put_number(counts, difference_name(kind), f->counts[kind]);
+        put_flag(counts, "unknown", f->survey == SURVEY_FAILED);
+        put(o, "differences", counts);
+        put_text(fields, "unknown", f->problem);
+        put_text(fields, "names", f->names);
+}
+
+static void read_findings(const json_t *o, const json_t *fields, struct findings *f) {
+        const json_t *counts = json_object_get(o, "differences");
+
+        REPORT_SET(f->missing, text_of(o, "missing"));
+        f->changed = count_of(o, fields, "local");
+        f->added = count_of(o, fields, "new");
+        f->conflicts = count_of(o, fields, "conflicts");
+        REPORT_SET(f->saved, text_of(o, "saved"));
+        f->reowned = count_of(o, fields, "reowned");
+        if (!counts) {
+                f->counts[DIFFERENCE_CHANGED] = f->changed.count;
+                f->counts[DIFFERENCE_NEW] = f->added.count;
+                return;
+        }
+        f->survey = flag_of(counts, "unknown") ? SURVEY_FAILED : SURVEY_COMPLETE;
+        for (enum difference_kind kind = 0; kind < DIFFERENCE_FILE_KINDS; kind++)
+                f->counts[kind] = number_of(counts, difference_name(kind));
+        REPORT_SET(f->problem, text_of(fields, "unknown"));
+        REPORT_SET(f->names, text_of(fields, "names"));
 }
 
 static void put_beat(json_t *o, uint64_t beat) {
@@ -377,11 +430,7 @@ static json_t *report_to(const struct report *r, const struct report_codec *c) {
         put_loaded(o, &r->loaded);
         put_loaded(json_object_get(o, "trial"), &r->trial.former);
         put(o, "failure", r->failure.present ? failure_to(&r->failure, c) : NULL);
-        put_text(o, "missing", r->findings.missing);
-        put_count(o, fields, "local", &r->findings.changed);
-        put_count(o, fields, "new", &r->findings.added);
-        put_count(o, fields, "conflicts", &r->findings.conflicts);
-        put_text(o, "saved", r->findings.saved);
+        put_findings(o, fields, &r->findings);
         put_beat(o, r->beat);
         put_number(o, "answered", r->answered);
         put_private(o, fields, c);
@@ -406,6 +455,12 @@ char *report_encode(const struct report *r, const struct report_codec *codec) {
         static const char *const dispensable[] = {"private", "missing", "saved", "revert"};
         json_auto_t *o = report_to(r, codec);
 
+        if (!fits(o)) {
+                struct report brief = *r;
+                brief.findings.names[0] = '\0';
+                json_decref(o);
+                o = report_to(&brief, codec);
+        }
         for (struct failure f = r->failure; !fits(o) && shorten_output(&f);)
                 put(o, "failure", failure_to(&f, codec));
         for (size_t i = 0; i < ARRAY_LEN(dispensable) && !fits(o); i++)
@@ -428,8 +483,9 @@ static void drop_stale_keys(json_t *o) {
         static const char *const since_0_4[] = {
                 "filtered_change", "answered", "stopped", "health",  "standby", "good_state",
                 "revert",          "missing",  "local",   "targets", "defers"};
-        static const char *const since_0_5[] = {"direct_change", "direct",    "tree", "private",
-                                                "new",           "conflicts", "saved"};
+        static const char *const since_0_5[] = {"direct_change", "direct",  "tree",
+                                                "private",       "new",     "conflicts",
+                                                "saved",         "reowned", "differences"};
 
         if (number_of(o, "echo") != number_of(o, "beat"))
                 for (size_t i = 0; i < ARRAY_LEN(since_0_4); i++)
@@ -475,11 +531,7 @@ bool report_decode(const char *text, const struct report_codec *codec, struct re
                 r.revert = (struct revert){.present = true, .paths = r.failure.paths};
                 REPORT_SET(r.revert.after, r.failure.after);
         }
-        REPORT_SET(r.findings.missing, text_of(o, "missing"));
-        r.findings.changed = count_of(o, fields, "local");
-        r.findings.added = count_of(o, fields, "new");
-        r.findings.conflicts = count_of(o, fields, "conflicts");
-        REPORT_SET(r.findings.saved, text_of(o, "saved"));
+        read_findings(o, fields, &r.findings);
         r.beat = number_of(o, "beat");
         r.answers = json_object_get(o, "answered");
         r.answered = number_of(o, "answered");

@@ -6,6 +6,7 @@
 #include "rollout/target.h"
 
 #include "base/text.h"
+#include "rollout/differences.h"
 #include "rollout/preview.h"
 #include "rollout/target_disk.h"
 #include "target_acl.h"
@@ -28,6 +29,7 @@ struct installer {
 void target_outcome_done(struct target_outcome *outcome) {
         g_free(outcome->note);
         g_free(outcome->saved);
+        g_free(outcome->reowned);
         g_clear_pointer(&outcome->conflicts, g_ptr_array_unref);
 }
 
@@ -128,6 +130,18 @@ char *target_recover(const char *service, char **ret_note) {
 
 /* --- installing */
 
+static void note_owners(struct target_outcome *outcome, const struct target_plan *plan) {
+        FOR_STEPS (s, plan) {
+                if (!s->before || !s->after || S_ISLNK(s->after->node.mode))
+                        continue;
+                const struct txn_node *a = &s->before->node, *b = &s->after->node;
+                if ((a->uid == b->uid && a->gid == b->gid) || outcome->n_reowned++ > 0)
+                        continue;
+                g_autofree char *was = owner_text(a->uid, a->gid), *is = owner_text(b->uid, b->gid);
+                outcome->reowned = g_strdup_printf("%s (%s -> %s)", s->path, was, is);
+        }
+}
+
 static char *begin_turn(void *state) {
         return target_state_begin(state);
 }
@@ -155,6 +169,7 @@ static char *install(struct installer *x, GTree *files) {
 
         if (problem || (plan.n_steps == 0 && target_state_is_up_to_date(s, files)))
                 return problem;
+        note_owners(x->outcome, &plan);
         return target_state_enter_turn(s) ?: carry_out(x, &plan, files);
 }
 

@@ -7,7 +7,7 @@
 #define ACL_ACCESS "system.posix_acl_access"
 #define ENTRY_SIZE 8U
 
-enum tag { USER_OBJ = 1, GROUP_OBJ = 4, MASK = 0x10, OTHER = 0x20 };
+enum tag { USER_OBJ = 1, USER = 2, GROUP_OBJ = 4, GROUP = 8, MASK = 0x10, OTHER = 0x20 };
 
 static const char *const labels[] = {"security.SMACK64", "security.selinux"};
 
@@ -44,6 +44,33 @@ bool acl_is_present(const struct txn_node *node, uint32_t *ret_mode) {
         if (ret_mode)
                 *ret_mode = node->mode & (~(uint32_t)S_IRWXG | permissions_of(acl, GROUP_OBJ) << 3);
         return true;
+}
+
+static uint32_t granted(const struct txn_node *node, unsigned wanted, uint32_t id) {
+        struct dec acl;
+
+        if (!find(node, ACL_ACCESS, &acl))
+                return 0;
+        const uint32_t mask = permissions_of(acl, MASK);
+        for ((void)dec_u32(&acl); dec_left(&acl) >= ENTRY_SIZE;) {
+                const unsigned tag = dec_u16(&acl), bits = dec_u16(&acl);
+                if (dec_u32(&acl) == id && tag == wanted)
+                        return bits & mask;
+        }
+        return 0;
+}
+
+bool acl_grants_more(const struct txn_node *a, const struct txn_node *b) {
+        struct dec acl;
+
+        if (!find(a, ACL_ACCESS, &acl))
+                return false;
+        for ((void)dec_u32(&acl); dec_left(&acl) >= ENTRY_SIZE;) {
+                const uint32_t tag = dec_u32(&acl) & UINT16_MAX, id = dec_u32(&acl);
+                if ((tag == USER || tag == GROUP) && granted(a, tag, id) & ~granted(b, tag, id))
+                        return true;
+        }
+        return false;
 }
 
 /* The mask grows to admit the group, so the named entries are reduced to what it let through. */

@@ -10,3 +10,5 @@ bool acl_is_present(const struct txn_node *node, uint32_t *ret_mode);
 /* Appends the xattrs for a file of this mode that replaces `local`: its security label and, with
  * `keeps_acl`, an ACL that grants the named users and groups what they had. */
 void acl_carry_over(const struct target_file *local, uint32_t mode, bool keeps_acl, struct enc *e);
+/* Whether the ACL of `a` lets a named user or group do what that of `b` does not. */
+bool acl_grants_more(const struct txn_node *a, const struct txn_node *b);

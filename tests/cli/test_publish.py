@@ -92,8 +92,8 @@ def new_files_are_published_by_name_or_with_new(t):
         write(s.target, {'one': '1'}, 0o4750, USER)
         os.mkfifo(s.target / 'fifo')
         eq(s.local_changes(),
-           dict.fromkeys('node.key cache x d e f one two three four five'.split(), 'new'))
-        says(s.run('service', 'diff', 'app'), f'new {s.target}/one\n', 'publish app --new')
+           dict.fromkeys('d e f one two three four five'.split(), 'new'))
+        says(s.run('service', 'diff', 'app'), f'new {s.target}/one\n', 'publish app FILE')
         says(publish(s), '5 new files stay local')
         for name in ('missing', 'fifo', '../../log'):
             says(publish(s, 'one', name, status=1), 'no file of')
@@ -108,7 +108,7 @@ def new_files_are_published_by_name_or_with_new(t):
         publish(s, '--new')
         s.wait()
         eq(contents(s.app), {**new, 'renamed': '1'})
-        eq(set(s.local_changes()), {'node.key', 'cache', 'x'})
+        eq(s.local_changes(), {})
         publish(s, 'node.key')
         eq((s.app / 'node.key').read_text(), 'k')
     eq(s.saved(), [])

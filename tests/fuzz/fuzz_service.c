@@ -1,7 +1,9 @@
-/* fuzz_service.c: a service's definition. It is either complete, or has one line that says why. */
+/* fuzz_service.c: a service's definition. It is either complete, or has one line that says why.
+ * The same bytes serve as the names in a report. */
 #include "rollout/definition.h"
 
 #include "base/text.h"
+#include "rollout/differences.h"
 
 #include <string.h>
 
@@ -21,5 +23,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         POST(d->paths->len <= SERVICE_PATHS_MAX);
         definition_free(d);
         (void)fclose(f);
+
+        g_autofree char *string = g_strndup(text, size);
+        size_t len = 0;
+        FOR_LINES (line, string)
+                len += line.len;
+        POST(len == strlen(string));
+
+        struct findings findings = {0};
+        REPORT_SET(findings.names, string);
+        g_autoptr(GArray) named = differences_named(&findings);
+        FOR_DIFFERENCES (x, named)
+                POST(x->kind < DIFFERENCE_FILE_KINDS && x->path && x->detail);
         return 0;
 }

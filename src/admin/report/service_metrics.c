@@ -128,6 +128,18 @@ static void print_phase(FILE *f, const char *service, const char *phase) {
                               phases[i], strcmp(phase, phases[i]) == 0);
 }
 
+static void print_files(FILE *f, json_t *reports, const char *metric, const char *object,
+                        const char *key, const char *help) {
+        const char *name = NULL;
+        const json_t *r = NULL;
+
+        head(f, metric, help);
+        json_object_foreach(reports, name, r) {
+                sample(f, metric, name,
+                       json_integer_value(json_object_get(json_object_get(r, object), key)));
+        }
+}
+
 void service_metrics_print(const struct service_metrics *m, FILE *f) {
         json_auto_t *reports = read_reports(m);
         const enum lock lock = json_object_size(reports) > 0 ? test_lock(m->lock) : LOCK_IS_MISSING;
@@ -149,9 +161,12 @@ void service_metrics_print(const struct service_metrics *m, FILE *f) {
         json_object_foreach(reports, name, r) {
                 sample(f, "runner_stopped", name, is_stopped(r, lock));
         }
-        head(f, "local_changes", "installed files that were changed or removed on this node");
-        json_object_foreach(reports, name, r) {
-                sample(f, "local_changes", name,
-                       json_integer_value(json_object_get(json_object_get(r, "local"), "count")));
-        }
+        print_files(f, reports, "local_changes", "local", "count",
+                    "installed files that were changed or removed on this node");
+        print_files(f, reports, "new_files", "new", "count",
+                    "files that only this node has, and that are not excluded");
+        print_files(f, reports, "access_differences", "differences", "access",
+                    "installed files and directories with other access than in the tree");
+        print_files(f, reports, "replaced_changes", "differences", "replaced",
+                    "saved copies of local changes that a rollout has replaced");
 }

@@ -12,8 +12,8 @@
 #include "rollout/definition_digest.h"
 #include "rollout/paths.h"
 #include "rollout/target_disk.h"
+#include "service/findings.h"
 #include "service/links.h"
-#include "service/target_commands.h"
 #include "txn/tree_path.h"
 
 #include <string.h>
@@ -170,13 +170,14 @@ static char *list_shared(const struct adopt_node *n, json_t *list) {
 
 /* On a node that is set up already, they stay until the user decides or the tree changes. */
 static void note_local_changes(const struct draft *d, json_t *reply) {
-        json_auto_t *changes = NULL;
+        struct node_report here = {.name = ""};
 
-        g_free(target_local_changes(d->definition, &changes)); /* the runner reports problems */
-        if (!d->is_adopted || json_array_size(changes) == 0)
+        if (d->is_adopted)
+                g_array_unref(differences_survey(d->definition, false, &here.report.findings));
+        if (here.report.findings.changed.count == 0)
                 return;
-        g_autofree char *text = target_changes_text(d->definition->name, json_array_size(changes),
-                                                    cli_text(json_array_get(changes, 0), "path"));
+        json_auto_t *list = findings_of_files(d->definition->name, &here);
+        g_autofree char *text = finding_line(json_array_get(list, 0));
         (void)json_object_set_new(reply, "note", json_string(text));
 }
 

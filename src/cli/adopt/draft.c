@@ -291,8 +291,9 @@ char *draft_make(const struct draft_request *r, const char *mountpoint, struct d
         update_commands(ret, name);
         record_patterns(ret, r);
         g_autofree char *usual_text = with_mountpoint(ret->text, mountpoint, USUAL_MOUNT);
-        ret->offer = r->has_exclude_key ? g_strdup(usual_text) : without_exclude_key(usual_text);
-        g_autofree char *mirrored = rewrite(ret->offer, "install", NULL);
+        g_autofree char *commented = without_exclude_key(usual_text);
+        ret->offer = g_strdup(r->has_exclude_key ? usual_text : commented);
+        g_autofree char *mirrored = rewrite(commented, "install", NULL);
         ret->old_offer = examples_for_0_4(name, mirrored);
         return parse(ret, name);
 }

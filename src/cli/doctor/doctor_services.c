@@ -5,10 +5,9 @@
 #include "mounted/mounted.h"
 #include "rollout/definition_digest.h"
 #include "rollout/target.h"
+#include "service/findings.h"
 #include "service/links.h"
 #include "service/roster.h"
-#include "service/selection.h"
-#include "service/target_commands.h"
 #include "txn/tree_path.h"
 
 #include <string.h>
@@ -134,36 +133,13 @@ static void check_links(struct doctor *d, const struct view *v, const struct def
                         check_link(d, v->service, t->local, top, resolve_below(in_tree, e->path));
 }
 
-/* `x` is this node's definition, or NULL. */
-static void check_service(struct doctor *d, const char *name, const struct definition *x) {
-        CLEANUP(view_done) struct view v = {.cli = d->cli, .service = name};
-        const char *obstacle = d->status ? view_refresh(&v) : "coteried does not answer";
-
-        if (obstacle) {
-                found(d, LEVEL_UNSEEN, "service", "", "%s: %s", name, obstacle);
-                return;
-        }
-        roster_add_unreported(&v);
-        FOR_NODES (n, &v) {
-                g_autofree char *complaint = roster_complaint(&v, n);
-                if (complaint)
-                        advise(d, complaint);
-                else if (n->self)
-                        check_report(d, &v, n);
-        }
-        check_standby(d, &v);
-        check_definitions(d, &v, x);
-        for (size_t i = 0; x && i < x->n_targets; i++)
-                check_links(d, &v, &x->targets[i]);
-}
-
-static void advise_merge(struct doctor *d, const struct definition *x, const json_t *changes) {
+static void advise_merge(struct doctor *d, const struct definition *x, const json_t *paths) {
         bool is_chosen = false;
 
         for (size_t i = 0; i < x->n_targets; i++)
                 is_chosen = is_chosen || x->targets[i].names_install;
-        for (size_t i = 0; i < json_array_size(changes); i++) {
-                const char *path = cli_text(json_array_get(changes, i), "path"), *below = "";
+        for (size_t i = 0; i < json_array_size(paths); i++) {
+                const char *path = json_string_value(json_array_get(paths, i)), *below = "";
                 const struct definition_target *t = tree_path_target(x, path, &below);
                 if (!t || t->merges)
                         continue;
@@ -181,20 +157,58 @@ static void advise_merge(struct doctor *d, const struct definition *x, const jso
         }
 }
 
-static void check_targets(struct doctor *d, const struct definition *x) {
-        json_auto_t *changes = NULL;
-        g_autofree char *problem = target_local_changes(x, &changes);
+/* Takes `list`. Other checks name the nodes that are offline, or have not loaded the service. */
+static void check_differences(struct doctor *d, const char *service, const struct definition *x,
+                              uint64_t self, json_t *list) {
+        json_auto_t *changed = json_array();
 
-        if (problem && geteuid() == 0)
-                advise(d, problem);
-        else if (problem) /* only root may read the records */
-                found(d, LEVEL_UNSEEN, "service", "", "%s: %s", x->name, problem);
-        if (json_array_size(changes) == 0)
+        for (size_t i = 0; i < json_array_size(list); i++) {
+                const json_t *f = json_array_get(list, i);
+                const bool is_here = cli_number(f, "node") == self;
+                if (finding_is(f, DIFFERENCE_EXCLUDED) || finding_is(f, DIFFERENCE_OFFLINE) ||
+                    finding_is(f, DIFFERENCE_NOT_LOADED))
+                        continue;
+                const bool is_unseen =
+                        finding_is(f, DIFFERENCE_UNKNOWN) && (!is_here || geteuid() != 0);
+                found(d, is_unseen ? LEVEL_UNSEEN : LEVEL_ADVICE, "service", cli_text(f, "remedy"),
+                      "%s on %s: %s", service, cli_text(f, "name"), cli_text(f, "text"));
+                if (is_here &&
+                    (finding_is(f, DIFFERENCE_CHANGED) || finding_is(f, DIFFERENCE_REMOVED)))
+                        (void)json_array_extend(changed, json_object_get(f, "paths"));
+        }
+        if (x)
+                advise_merge(d, x, changed);
+        json_decref(list);
+}
+
+/* `x` is this node's definition, or NULL. */
+static void check_service(struct doctor *d, const char *name, const struct definition *x) {
+        CLEANUP(view_done) struct view v = {.cli = d->cli, .service = name};
+        const char *obstacle = d->status ? view_refresh(&v) : "coteried does not answer";
+
+        if (obstacle) {
+                found(d, LEVEL_UNSEEN, "service", "", "%s: %s", name, obstacle);
+                struct node_report here = {.name = "this node"};
+                if (x)
+                        g_array_unref(differences_survey(x, false, &here.report.findings));
+                check_differences(d, name, x, 0, findings_of_files(name, &here));
                 return;
-        g_autofree char *text = target_changes_text(x->name, json_array_size(changes),
-                                                    cli_text(json_array_get(changes, 0), "path"));
-        advise(d, text);
-        advise_merge(d, x, changes);
+        }
+        roster_add_unreported(&v);
+        FOR_NODES (n, &v) {
+                g_autofree char *complaint = roster_complaint(&v, n);
+                if (complaint)
+                        advise(d, complaint);
+                else if (n->self)
+                        check_report(d, &v, n);
+        }
+        findings_refresh(&v);
+        check_differences(d, name, x, cli_number(json_array_get(v.members, 0), "node"),
+                          findings_list(&v));
+        check_standby(d, &v);
+        check_definitions(d, &v, x);
+        for (size_t i = 0; x && i < x->n_targets; i++)
+                check_links(d, &v, &x->targets[i]);
 }
 
 /* All nodes' reports count too: this node may have lost a service that the others remember. */
@@ -213,8 +227,6 @@ void check_services_state(struct doctor *d) {
                               x->problem);
                 else
                         check_service(d, x->name, x);
-                if (!x->problem)
-                        check_targets(d, x);
         }
         for (guint i = 0; i < names->len; i++)
                 check_service(d, names->pdata[i], NULL);

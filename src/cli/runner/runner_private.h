@@ -28,8 +28,8 @@ struct worker {
         json_t *named; /* what those were resolved from */
         struct chore reading, survey;
 
-        GTree *files;                /* that are staged */
-        struct file_count conflicts; /* of the installation, as in struct findings */
+        GTree *files;                         /* that are staged */
+        struct file_count conflicts, reowned; /* of the installation, as in struct findings */
         char saved[REPORT_TEXT];
         uint64_t pulsed_ms;
 };

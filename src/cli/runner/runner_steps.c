@@ -5,8 +5,7 @@
 #include "common/author.h"
 #include "common/interrupt.h"
 #include "rollback.h"
-#include "rollout/target.h"
-#include "service/findings.h"
+#include "rollout/differences.h"
 #include "turn.h"
 
 #include <inttypes.h>
@@ -66,6 +65,8 @@ static char *install(struct worker *w) {
         reporter_say(&w->reporter, "warning", outcome.note, NULL);
         w->conflicts.count = outcome.conflicts ? outcome.conflicts->len : 0;
         REPORT_SET(w->conflicts.path, w->conflicts.count ? outcome.conflicts->pdata[0] : NULL);
+        w->reowned.count = outcome.n_reowned;
+        REPORT_SET(w->reowned.path, outcome.reowned);
         REPORT_SET(w->saved, w->conflicts.count ? outcome.saved : NULL);
         return problem;
 }
@@ -77,6 +78,7 @@ static char *keep(struct worker *w) {
 
         if (!problem) {
                 f->conflicts = w->conflicts;
+                f->reowned = w->reowned;
                 REPORT_SET(f->saved, w->saved);
         }
         return problem;
@@ -200,7 +202,7 @@ static void survey(void *worker, struct findings *f) {
                 return;
         w->pulsed_ms = began_ms;
         target_on_progress(worker_on_reading, w);
-        (void)findings_read_local(w->definition, f);
+        g_array_unref(differences_survey(w->definition, true, f));
         target_on_progress(NULL, NULL);
         chore_done(&w->survey, began_ms);
 }

@@ -3,17 +3,11 @@
 
 #include "core/nodestatus.h"
 #include "record.h"
+#include "service.h"
 
 #include <fcntl.h>
 #include <string.h>
 #include <sys/file.h>
-
-static bool defines(const GPtrArray *definitions, const char *service) {
-        for (guint i = 0; definitions && i < definitions->len; i++)
-                if (strcmp(((const struct definition *)definitions->pdata[i])->name, service) == 0)
-                        return true;
-        return false;
-}
 
 static int withdraw_undefined(const struct cli *cli, const GPtrArray *definitions, GString *list) {
         json_auto_t *self = NULL, *status = NULL;
@@ -27,7 +21,7 @@ static int withdraw_undefined(const struct cli *cli, const GPtrArray *definition
         for (guint i = 0; exit == 0 && i < names->len; i++) {
                 const char *name = names->pdata[i];
                 g_autofree char *key = g_strconcat(SERVICE_KEY, name, NULL);
-                if (defines(definitions, name))
+                if (definitions_find(definitions, name))
                         continue;
                 if (list->len + strlen(name) < NODESTATUS_VALUE_MAX)
                         g_string_append_printf(list, " %s", name);
@@ -53,6 +47,31 @@ int roster_publish(const struct cli *cli, const GPtrArray *definitions) {
         const int exit = withdraw_undefined(cli, definitions, removed)
                                  ?: set_key(cli, SERVICE_REMOVED_KEY, removed->str);
         return exit ?: set_key(cli, SERVICE_NAMES_KEY, names->str);
+}
+
+/* The empty record makes this machine one that has had the service. */
+int service_leave(struct cli *cli) {
+        const char *name = cli->args.words[0];
+        g_autoptr(GPtrArray) definitions = definitions_load();
+        json_auto_t *status = NULL;
+
+        if (!definitions)
+                return cli_fail(cli, CTL_FAILED, "%s: %s", definitions_directory(),
+                                strerror(errno));
+        if (!definition_name_is_valid(name))
+                return cli_bad_value(cli, "NAME", name, "the name of a service");
+        if (definitions_find(definitions, name))
+                return cli_fail(
+                        cli, CTL_FAILED,
+                        "this node has the service; remove %s/%s.conf instead, and restart coterie-service.service",
+                        definitions_directory(), name);
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        const errint_t r = exit == 0 ? record_save(status, name, NULL) : 0;
+        if (r < 0)
+                return cli_fail(cli, CTL_FAILED, "cannot record that beside the database: %s",
+                                strerror(-r));
+        exit = exit ?: roster_publish(cli, definitions);
+        return exit ?: cli_done(cli, "this node takes no part in the rollouts of %s", name);
 }
 
 static bool reports(const struct view *v, uint64_t id) {
@@ -108,6 +127,33 @@ static void collect(const struct view *v, struct roster *r) {
         }
 }
 
+static bool has_left(const struct report *report, uint64_t id) {
+        for (size_t i = 0; i < report->n_left; i++)
+                if (report->left[i] == id)
+                        return true;
+        return false;
+}
+
+bool roster_misses(const struct view *v, uint64_t id) {
+        FOR_NODES (n, v)
+                if (n->id == id || has_left(&n->report, id))
+                        return false;
+        return !has_withdrawn(v, id);
+}
+
+/* A node's own word ends with its daemon. */
+static void update_left(const struct view *v, const struct roster *having, struct report *report) {
+        for (size_t i = 0; i < json_array_size(v->members); i++) {
+                const uint64_t id = cli_number(json_array_get(v->members, i), "node");
+                if (report->n_left < REPORT_NODES_MAX && !has_left(report, id) &&
+                    !roster_misses(v, id))
+                        report->left[report->n_left++] = (uint32_t)id;
+        }
+        for (unsigned i = report->n_left; i-- > 0;)
+                if (contains(having, report->left[i]))
+                        report->left[i] = report->left[--report->n_left];
+}
+
 void roster_update(const struct view *v, struct report *report) {
         struct roster r = {0};
 
@@ -115,12 +161,13 @@ void roster_update(const struct view *v, struct report *report) {
         collect(v, &r);
         memcpy(report->nodes, r.ids, sizeof(r.ids));
         report->n_nodes = r.n;
+        update_left(v, &r, report);
 }
 
 static bool is_defined_here(const char *service) {
         g_autoptr(GPtrArray) definitions = definitions_load();
 
-        return defines(definitions, service);
+        return definitions_find(definitions, service);
 }
 
 static bool is_stopped_here(const struct cli *cli) {
@@ -140,9 +187,16 @@ static char *adoption_advice(const struct view *v) {
                                v->service);
 }
 
+char *roster_adoption_advice(const struct view *v) {
+        g_autofree char *adoption = adoption_advice(v);
+
+        return g_strdup_printf("%s, or `coterie service leave %s` on a node that is not to run it",
+                               adoption, v->service);
+}
+
 char *roster_complaint(const struct view *v, const struct node_report *n) {
         const bool unreported = !n->reported;
-        g_autofree char *adoption = unreported ? adoption_advice(v) : NULL;
+        g_autofree char *adoption = unreported ? roster_adoption_advice(v) : NULL;
 
         if (unreported &&
             (n->self ? !is_defined_here(v->service) : omits(v, n->name, SERVICE_NAMES_KEY)))

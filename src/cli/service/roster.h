@@ -17,3 +17,6 @@ void roster_add_unreported(struct view *v);
 /* A sentence with a remedy if the node lacks the service or its runner is stopped; else NULL.
  * g_free it. */
 char *roster_complaint(const struct view *v, const struct node_report *n);
+/* Whether the node is not in the view, and has not given the service up. */
+bool roster_misses(const struct view *v, uint64_t id);
+char *roster_adoption_advice(const struct view *v); /* for such a node; g_free it */

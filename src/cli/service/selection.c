@@ -114,7 +114,7 @@ void selection_note_new(const struct selection *s) {
         if (n > 0 && s->named->len == 0)
                 (void)cli_done(
                         s->cli,
-                        "%s local; `coterie service diff %s` lists new files, and --new publishes them",
+                        "%s local; `coterie service diff %s` lists new files, which you can publish by name",
                         counted(n, "new file stays", "new files stay").text, s->definition->name);
 }
 
@@ -129,7 +129,7 @@ int selection_run(const struct cli *cli, enum selection_new with_new,
         if (service_fail(cli, read_selection(&s, with_new)) != 0)
                 return CTL_FAILED;
         int exit = service_fail(cli, g_strdup(s.problem));
-        if (g_tree_nnodes(s.chosen) > 0)
+        if (g_tree_nnodes(s.chosen) > 0 || with_new == SELECT_ALL_NEW)
                 return run(&s) ?: exit;
         if (exit != 0 || (if_empty && (exit = if_empty(&s)) != 0))
                 return exit;

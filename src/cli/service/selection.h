@@ -10,7 +10,7 @@ enum selection_new {
         SELECT_NO_NEW, /* not even those */
         SELECT_NAMED_NEW,
         SELECT_SHARED_NEW, /* all that are not excluded */
-        SELECT_ALL_NEW,
+        SELECT_ALL_NEW,    /* and `run` is called even if nothing is selected */
 };
 
 struct selection {

@@ -7,7 +7,7 @@
 const struct cli_command command_service = COMMAND(
         "service", NULL, NULL, "check changes, and reload services one node at a time",
         .help = "A file /etc/coterie/services.d/NAME.conf (or in $COTERIE_SERVICES_DIR) defines a "
-                "service. Its keys are path (may be repeated), target, install (merge or mirror), owner, check, "
+                "service. Its keys are path (may be repeated), target, install (merge or mirror), owner, exclude, check, "
                 "standby, reload, health, timeout "
                 "(30s), settle (2s) and on_failure (hold or revert). When changes to the paths "
                 "have settled, the nodes take turns: check, reload, health. A failure ends the "
@@ -48,9 +48,13 @@ const struct cli_command command_service = COMMAND(
                                 OPTION_NO_CHECK)),
                 COMMAND("discard", "NAME [FILE…]", service_discard,
                         "save local changes, and put the installed files back"),
+                COMMAND("leave", "NAME", service_leave,
+                        "tell the other nodes that this one is not to run the service"),
                 COMMAND("recover", NULL, service_recover,
                         "undo interrupted installations, as is done at boot"),
                 COMMAND("wait", "NAME", service_wait,
                         "wait for the rollout; the exit status is 1 if it fails",
-                        .options = OPTIONS(OPTION("--timeout DURATION", "fail after this long",
-                                                  DURATION(1, 86400000, "1ms to 24h"))))));
+                        .options = OPTIONS(
+                                OPTION("--exact", "also fail if a node differs from the tree"),
+                                OPTION("--timeout DURATION", "fail after this long",
+                                       DURATION(1, 86400000, "1ms to 24h"))))));

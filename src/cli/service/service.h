@@ -11,3 +11,4 @@ int service_diff(struct cli *cli); /* target_commands.c */
 int service_discard(struct cli *cli);
 int service_recover(struct cli *cli);
 int service_publish(struct cli *cli); /* publish.c */
+int service_leave(struct cli *cli);   /* roster.c */

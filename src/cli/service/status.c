@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #define POLL_MS  100U
 #define START_MS 3000U /* for the first report of a runner that is just starting */
@@ -92,19 +93,6 @@ static void print_failure(FILE *f, const char *prefix, const struct failure *fai
         print_taken_back(f, &failure->taken_back);
 }
 
-/* Another node's are as its runner last saw them. */
-static struct findings findings_of(const struct view *v, const struct node_report *n) {
-        g_autoptr(GPtrArray) definitions = n->self ? definitions_load() : NULL;
-        struct findings now = n->report.findings;
-
-        for (guint i = 0; definitions && i < definitions->len; i++) {
-                const struct definition *d = definitions->pdata[i];
-                if (!d->problem && strcmp(d->name, v->service) == 0 && findings_read_local(d, &now))
-                        return now;
-        }
-        return n->report.findings;
-}
-
 static const char *or_null(const char *text) {
         return text[0] ? text : NULL;
 }
@@ -116,7 +104,7 @@ static json_t *describe_files(const struct file_count *files) {
 }
 
 static json_t *describe_node(const struct view *v, const struct node_report *n) {
-        const struct findings findings = findings_of(v, n);
+        const struct findings findings = n->report.findings;
         const struct loaded *loaded = &n->report.loaded;
         g_autofree char *complaint = roster_complaint(v, n);
         g_autofree char *problem = report_problem_text(&n->report);
@@ -140,25 +128,41 @@ static json_t *describe(struct view *v) {
 
         FOR_NODES (n, v)
                 (void)json_array_append_new(nodes, describe_node(v, n));
-        return json_pack("{sssososo?}", "service", v->service, "nodes", nodes, "offline",
-                         describe_offline(v), "failure",
+        return json_pack("{sssosososo?}", "service", v->service, "nodes", nodes, "offline",
+                         describe_offline(v), "differences", findings_list(v), "failure",
                          failure->present ? failure_describe(failure) : NULL);
 }
 
-static void print_remark(FILE *f, const struct view *v, const struct node_report *n,
-                         const char *text) {
+static void print_remark(FILE *f, const struct view *v, const char *node, const char *text) {
+        const bool is_self = strcmp(node, cli_text(json_array_get(v->members, 0), "name")) == 0;
         cleanup_free char *shown = cli_shown(text ?: "");
         g_autofree char *here = cli_complete_commands(v->cli, shown);
 
         if (text)
-                (void)fprintf(f, "%s on %s: %s\n", v->service, n->name, n->self ? here : shown);
+                (void)fprintf(f, "%s on %s: %s\n", v->service, node, is_self ? here : shown);
+}
+
+/* Returns how many there are. Phases and offline nodes are printed in their own ways. */
+static size_t print_differences(FILE *f, const struct view *v) {
+        json_auto_t *list = findings_list(v);
+        size_t n = 0;
+
+        for (size_t i = 0; i < json_array_size(list); i++) {
+                const json_t *x = json_array_get(list, i);
+                g_autofree char *line = finding_line(x);
+                if (finding_is(x, DIFFERENCE_EXCLUDED))
+                        continue;
+                n++;
+                if (!finding_is(x, DIFFERENCE_NOT_LOADED) && !finding_is(x, DIFFERENCE_OFFLINE))
+                        print_remark(f, v, cli_text(x, "name"), line);
+        }
+        return n;
 }
 
 static void add_node(const struct view *v, const struct node_report *n, struct table *t,
                      FILE *remarks) {
-        const struct findings findings = findings_of(v, n);
         const struct loaded *loaded = &n->report.loaded;
-        g_autoptr(GPtrArray) lines = findings_lines(v->service, &findings);
+        g_autoptr(GPtrArray) lines = findings_of_last_turn(&n->report.findings);
         g_autofree char *problem = report_problem_text(&n->report);
         g_autofree char *complaint = roster_complaint(v, n);
         char position[POSITION_TEXT] = "-";
@@ -167,10 +171,10 @@ static void add_node(const struct view *v, const struct node_report *n, struct t
                 position_text(loaded->position, position);
         table_row(t, (const char *const[]){v->service, n->name, phase_of(n),
                                            or_null(loaded->state) ?: "unknown", position});
-        print_remark(remarks, v, n, problem);
-        print_remark(remarks, v, n, complaint);
+        print_remark(remarks, v, n->name, problem);
+        print_remark(remarks, v, n->name, complaint);
         for (guint i = 0; i < lines->len; i++)
-                print_remark(remarks, v, n, lines->pdata[i]);
+                print_remark(remarks, v, n->name, lines->pdata[i]);
 }
 
 static void print_services(const GArray *views) {
@@ -185,6 +189,7 @@ static void print_services(const GArray *views) {
                 struct view *v = &g_array_index(views, struct view, i);
                 FOR_NODES (n, v)
                         add_node(v, n, t, remarks);
+                (void)print_differences(remarks, v);
                 if (failure_in(v)->present)
                         print_failure(remarks, v->service, failure_in(v));
         }
@@ -236,6 +241,7 @@ int service_status(struct cli *cli) {
                         return cli_fail(cli, CTL_FAILED, "%s", obstacle);
                 writable = v.writable;
                 roster_add_unreported(&g_array_index(views, struct view, views->len - 1));
+                findings_refresh(&g_array_index(views, struct view, views->len - 1));
         }
         if (exit != 0 || (only && views->len == 0))
                 return exit ?: fail_unknown(cli, only);
@@ -275,7 +281,9 @@ static void set_request(struct wait *w, const char *number) {
         if (ctl_connect(w->cli->run_dir, w->cli->timeout_ms, &fd) < 0 ||
             ctl_ask(fd, number ? 4 : 3, words, &r) < 0 || r.status == CTL_OK || !number)
                 return;
-        (void)cli_fail(w->cli, 0, "note that the health is not tested again: %s", r.message);
+        if (geteuid() == 0)
+                (void)cli_fail(w->cli, 0, "note that the health is not tested again: %s",
+                               r.message);
         w->view.request = 0;
 }
 
@@ -452,13 +460,9 @@ static void note_missing_paths(const struct view *v) {
 }
 
 /* A conflict is worth knowing of even if another node has failed. */
-static void note_local_changes(const struct view *v, bool only_conflicts) {
+static void note_last_turns(const struct view *v) {
         FOR_NODES (n, v) {
-                struct findings findings = n->report.findings;
-                findings.added.count = 0;
-                if (only_conflicts)
-                        findings.changed.count = 0;
-                g_autoptr(GPtrArray) lines = findings_lines(v->service, &findings);
+                g_autoptr(GPtrArray) lines = findings_of_last_turn(&n->report.findings);
                 for (guint i = 0; i < lines->len; i++)
                         (void)cli_fail(v->cli, 0, "note that on %s, %s", n->name,
                                        (const char *)lines->pdata[i]);
@@ -481,6 +485,22 @@ static int judge_conflicts(const struct cli *cli, uint64_t before) {
                                    now > before ? "" : "note that ");
 }
 
+static int judge_exactly(struct wait *w, size_t differences) {
+        if (differences > 0)
+                return cli_fail(w->cli, CTL_FAILED,
+                                "not all nodes are known to run %s exactly as the tree has it",
+                                w->view.service);
+        if (w->view.request == 0)
+                return cli_fail(
+                        w->cli, CTL_FAILED,
+                        "cannot tell whether a node differs, because the runners could not be asked to look; that takes root");
+        if (is_same_failure(&w->earlier, failure_in(&w->view)))
+                return cli_fail(
+                        w->cli, CTL_FAILED,
+                        "the last change was reverted; correct it, or accept that with `touch` on one of the files in the tree");
+        return 0;
+}
+
 static int conclude(struct wait *w, bool timed_out, uint64_t records) {
         const struct view *v = &w->view;
         size_t standby = 0;
@@ -500,7 +520,8 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
                         exit = verdict;
                 standby += n->report.standby;
         }
-        note_local_changes(v, exit != 0);
+        note_last_turns(v);
+        const size_t differences = print_differences(stderr, v);
         note_offline(v, stderr, "coterie service: note that ");
         if (exit != 0)
                 return exit;
@@ -508,6 +529,8 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
                 print_failure(stderr, "coterie service: note that the last change failed",
                               &w->earlier);
         note_missing_paths(v);
+        if (arg_given(&w->cli->args, "--exact") && judge_exactly(w, differences) != 0)
+                return CTL_FAILED;
         g_autofree char *note = standby ? g_strdup_printf(" (%zu on standby)", standby) : NULL;
         return cli_done(w->cli, "%s is current on %s%s", v->service,
                         counted(v->nodes->len, "node", "nodes").text, note ?: "");

@@ -1,10 +1,10 @@
 /* target_commands.c: local changes in targets as people see them, and `coterie service diff`,
  * `discard` and `recover`. */
-#include "target_commands.h"
-
 #include "common/command_line.h"
 #include "common/unified.h"
+#include "findings.h"
 #include "rollout/target_disk.h"
+#include "roster.h"
 #include "selection.h"
 #include "service.h"
 
@@ -16,26 +16,6 @@ static void add_json(json_t *list, const struct target_change *c) {
 
         (void)json_array_append_new(list,
                                     json_pack("{ssss}", "path", path, "change", kinds[c->kind]));
-}
-
-char *target_local_changes(const struct definition *d, json_t **ret) {
-        TARGET_CHANGES(changes);
-        char *problem = target_changes_read(d, false, &changes);
-
-        *ret = json_array();
-        FOR_CHANGES (c, &changes)
-                add_json(*ret, c);
-        return problem;
-}
-
-char *target_changes_text(const char *service, size_t n, const char *first_path) {
-        cleanup_free char *shown = cli_shown(first_path);
-
-        return g_strdup_printf(
-                "%s changed or removed locally (%s%s); see `coterie service "
-                "diff %s`, then run `coterie service publish %s` or `coterie service discard %s`",
-                counted(n, "installed file was", "installed files were").text, shown,
-                n > 1 ? ", ..." : "", service, service, service);
 }
 
 static int print_json(const struct selection *s) {
@@ -55,8 +35,7 @@ static int diff_file(const struct selection *s, const struct target_change *c) {
         CLEANUP(blob_unrefp) struct blob *installed = NULL;
         DISK_STATE(local);
 
-        (void)printf("%s %s%s\n", kinds[c->kind], shown,
-                     c->kind == TARGET_NEW && c->excluded ? " (excluded)" : "");
+        (void)printf("%s %s%s\n", kinds[c->kind], shown, c->excluded ? " (excluded)" : "");
         if (c->kind == TARGET_NEW)
                 return 0;
         if (c->local && c->local->node.mode != c->installed->node.mode)
@@ -68,30 +47,90 @@ static int diff_file(const struct selection *s, const struct target_change *c) {
         return cli_unified_diff(s->cli, label, installed, shown, local.node.content);
 }
 
+static bool is_named(const struct selection *s, const char *path) {
+        for (guint i = 0; i < s->named->len; i++)
+                if (resolve_below(s->named->pdata[i], path))
+                        return true;
+        return s->named->len == 0;
+}
+
+/* Scripts take an empty `changes` for no drift, so the other kinds have keys of their own. */
+static int diff_as_json(const struct selection *s, const GArray *differences) {
+        json_auto_t *result = json_pack("{s[]}", "changes");
+
+        FOR_CHOSEN (c, s)
+                if (!c->excluded)
+                        add_json(json_object_get(result, "changes"), c);
+        FOR_DIFFERENCES (x, differences) {
+                const char *key = difference_name(x->kind);
+                if (x->kind <= DIFFERENCE_NEW || !is_named(s, x->path))
+                        continue;
+                g_autofree char *path = g_utf8_make_valid(x->path, -1);
+                g_autofree char *detail = g_utf8_make_valid(x->detail, -1);
+                (void)json_object_update_missing_new(result, json_pack("{s[]}", key));
+                (void)json_array_append_new(json_object_get(result, key),
+                                            json_pack("{ssss}", "path", path, "detail", detail));
+        }
+        cli_print_json(result);
+        return 0;
+}
+
+static void advise(const struct selection *s, bool applies, const char *aim, const char *verb,
+                   const char *rest) {
+        g_autofree char *command =
+                cli_command_line(s->cli, "service", verb, s->definition->name, NULL);
+
+        if (applies)
+                (void)printf("To %s: %s%s\n", aim, command, rest);
+}
+
+/* The files are compared with what was installed, which needs no daemon. */
+static void note_not_loaded(const struct selection *s) {
+        CLEANUP(view_done) struct view v = {.cli = s->cli, .service = s->definition->name};
+
+        if (view_refresh(&v))
+                return;
+        roster_add_unreported(&v);
+        json_auto_t *list = findings_list(&v);
+        for (size_t i = 0; i < json_array_size(list); i++) {
+                const json_t *x = json_array_get(list, i);
+                g_autofree char *line = finding_line(x);
+                if (finding_is(x, DIFFERENCE_NOT_LOADED) &&
+                    cli_flag(cli_node(v.members, cli_number(x, "node")), "self"))
+                        (void)cli_fail(s->cli, 0, "note that %s", line);
+        }
+}
+
 static int diff(const struct selection *s) {
-        const char *name = s->definition->name;
-        bool has_changed = false, has_new = false;
+        g_autoptr(GArray) differences = differences_find(s->definition, &s->all, false);
+        bool has[DIFFERENCE_FILE_KINDS] = {0}, differs = false;
         int exit = 0;
 
         if (s->cli->json)
-                return print_json(s);
-        FOR_CHOSEN (c, s) {
-                const int result = diff_file(s, c);
-                if (result != 0)
-                        exit = result;
-                has_changed = has_changed || c->kind != TARGET_NEW;
-                has_new = has_new || (c->kind == TARGET_NEW && !c->excluded);
+                return diff_as_json(s, differences);
+        FOR_CHOSEN (c, s)
+                exit = diff_file(s, c) ?: exit;
+        FOR_DIFFERENCES (x, differences) {
+                if (!is_named(s, x->path))
+                        continue;
+                cleanup_free char *path = cli_shown(x->path), *detail = cli_shown(x->detail);
+                has[x->kind] = true;
+                differs |= x->kind != DIFFERENCE_EXCLUDED && x->kind != DIFFERENCE_REPLACED;
+                if (x->detail[0])
+                        (void)printf("%s %s (%s)\n", difference_name(x->kind), path, detail);
         }
-        if (has_changed || has_new)
+        if (differs)
                 (void)putchar('\n');
-        g_autofree char *publish = cli_command_line(s->cli, "service", "publish", name, NULL);
-        g_autofree char *discard = cli_command_line(s->cli, "service", "discard", name, NULL);
-        if (has_changed)
-                (void)printf("To publish the local changes to all nodes: %s\nTo discard them: %s\n",
-                             publish, discard);
-        if (has_new)
-                (void)printf("To publish the new files%s: %s --new\n", has_changed ? " too" : "",
-                             publish);
+        else if (!s->problem)
+                (void)cli_done(s->cli, "%s: no local changes%s", s->definition->name,
+                               s->named->len > 0 ? " at that path" : "");
+        advise(s, has[DIFFERENCE_NEW], "keep a new file local, such as a key", "adopt",
+               " --exclude PATTERN");
+        advise(s, has[DIFFERENCE_CHANGED] || has[DIFFERENCE_NEW], "give a file to all nodes",
+               "publish", " FILE");
+        advise(s, has[DIFFERENCE_CHANGED] || has[DIFFERENCE_REMOVED],
+               "put the installed files back", "discard", s->named->len > 0 ? " FILE" : "");
+        note_not_loaded(s);
         return exit;
 }
 

@@ -111,6 +111,13 @@ struct report_codec view_codec(struct view *v) {
         return (struct report_codec){view_tree(v), seal, unseal, may_seal_paths};
 }
 
+static bool ask_status(struct view *v) {
+        v->status = cli_ask_quietly(v->cli, v->cli->timeout_ms, 1, (const char *const[]){"status"});
+        if (v->status)
+                v->clustered = strcmp(cli_text(v->status, "mode"), "standalone") != 0;
+        return v->status != NULL;
+}
+
 static json_t *ask_members(const struct view *v, const char *prefix) {
         g_autofree char *key = g_strconcat(prefix ?: "", v->service, NULL);
 
@@ -139,29 +146,63 @@ json_t *view_ask_members(const struct view *v) {
         return ask_members(v, SERVICE_KEY);
 }
 
-static void add_revert(struct view *v, const json_t *item, GArray *reverts) {
-        const struct report_codec codec = view_codec(v);
-        struct report report;
+/* Returns whether the daemon has answered. */
+static bool visit_reports(struct view *v, struct report_codec codec,
+                          void (*visit)(void *ctx, const char *service,
+                                        const struct node_report *n),
+                          void *ctx) {
+        json_auto_t *members = ask_members(v, NULL);
 
-        if (!g_str_has_prefix(cli_text(item, "key"), SERVICE_KEY) ||
-            !report_decode(cli_text(item, "value"), &codec, &report) || !report.revert.present)
-                return;
-        struct service_revert revert = {.revert = report.revert,
-                                        .stands = revert_stands(&report.revert, codec.tree)};
-        REPORT_SET(revert.service, cli_text(item, "key") + strlen(SERVICE_KEY));
-        g_array_append_val(reverts, revert);
+        for (size_t i = 0; i < json_array_size(members); i++) {
+                const json_t *member = json_array_get(members, i),
+                             *keys = json_object_get(member, "keys");
+                struct node_report n = {.name = cli_text(member, "name"),
+                                        .self = cli_flag(member, "self")};
+                for (size_t k = 0; k < json_array_size(keys); k++) {
+                        const char *key = cli_text(json_array_get(keys, k), "key");
+                        if (g_str_has_prefix(key, SERVICE_KEY) && (v->status || ask_status(v)) &&
+                            report_decode(cli_text(json_array_get(keys, k), "value"), &codec,
+                                          &n.report))
+                                visit(ctx, key + strlen(SERVICE_KEY), &n);
+                }
+        }
+        return members != NULL;
+}
+
+static const struct paths_digests *read_nothing(void *view, const struct path_set *paths) {
+        static const struct paths_digests none;
+
+        (void)view, (void)paths;
+        return &none;
+}
+
+void view_all_reports(const struct cli *cli,
+                      void (*visit)(void *ctx, const char *service, const struct node_report *n),
+                      void *ctx) {
+        CLEANUP(view_done) struct view v = {.cli = cli};
+
+        (void)visit_reports(&v, (struct report_codec){.tree = {read_nothing, &v}, .unseal = unseal},
+                            visit, ctx);
+}
+
+static void add_revert(void *reverts, const char *service, const struct node_report *n) {
+        struct service_revert revert = {.revert = n->report.revert};
+
+        REPORT_SET(revert.service, service);
+        if (revert.revert.present)
+                g_array_append_val(reverts, revert);
 }
 
 GArray *view_reverts(struct view *v) {
-        json_auto_t *members = ask_members(v, NULL);
-        GArray *reverts = members ? g_array_new(false, false, sizeof(struct service_revert)) : NULL;
+        g_autoptr(GArray) reverts = g_array_new(false, false, sizeof(struct service_revert));
 
-        for (size_t i = 0; i < json_array_size(members); i++) {
-                const json_t *keys = json_object_get(json_array_get(members, i), "keys");
-                for (size_t k = 0; k < json_array_size(keys); k++)
-                        add_revert(v, json_array_get(keys, k), reverts);
+        if (!visit_reports(v, view_codec(v), add_revert, reverts))
+                return NULL;
+        for (guint i = 0; i < reverts->len; i++) {
+                struct service_revert *r = &g_array_index(reverts, struct service_revert, i);
+                r->stands = revert_stands(&r->revert, view_tree(v));
         }
-        return reverts;
+        return g_steal_pointer(&reverts);
 }
 
 /* By this node's monotonic clock, so no other clock matters. */
@@ -217,8 +258,7 @@ const char *view_open(struct view *v) {
         v->quiet = v->quiet ?: g_hash_table_new_full(NULL, NULL, NULL, g_free);
         v->digests = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
         v->nodes = g_array_new(false, false, sizeof(struct node_report));
-        v->status = cli_ask_quietly(v->cli, v->cli->timeout_ms, 1, (const char *const[]){"status"});
-        if (!v->status)
+        if (!ask_status(v))
                 return "coteried does not answer";
         if (json_is_false(json_object_get(v->status, "has_tree")))
                 return "this node has not received the tree yet";
@@ -230,7 +270,6 @@ const char *view_open(struct view *v) {
         const json_t *cluster = json_object_get(v->status, "cluster");
         v->ring_ms = cli_number(cluster, "token_ms") + cli_number(cluster, "consensus_ms");
         v->writable = cli_flag(v->status, "primary");
-        v->clustered = strcmp(cli_text(v->status, "mode"), "standalone") != 0;
         v->position = (struct position){cli_number(v->status, "epoch"),
                                         cli_number(v->status, "sequence")};
         return NULL;

@@ -55,6 +55,11 @@ struct service_revert {
 };
 /* The reverts that the runners of all services report. Asks the daemon; NULL if that fails. */
 GArray *view_reverts(struct view *v);
+/* Visits the report of each service on each present node. It reads nothing in the tree, so the
+ * digests of changes mean nothing. */
+void view_all_reports(const struct cli *cli,
+                      void (*visit)(void *ctx, const char *service, const struct node_report *n),
+                      void *ctx);
 uint64_t view_patience_ms(const struct view *v); /* outlasts a membership change */
 uint64_t view_asked(const struct view *v);      /* the highest request of `wait`; asks the daemon */
 json_t *view_ask_members(const struct view *v); /* as `members`, but as they are now */

@@ -3,6 +3,7 @@
 #include "commands.h"
 #include "core/rule_shape.h"
 #include "default_acl.h"
+#include "forewarn.h"
 #include "mounted/mounted.h"
 #include "service/check.h"
 #include "txn/plan.h"
@@ -105,6 +106,7 @@ static int make_plan(const struct apply *a) {
 static int check_plan(const struct apply *a) {
         g_autoptr(GArray) entries = plan_entries(a->plan);
 
+        (void)forewarn(a->cli, a->root, (const void *)entries->data, entries->len);
         return check_services(a->cli, (const void *)entries->data, entries->len);
 }
 

@@ -4,6 +4,7 @@
 #include "base/io.h"
 #include "commands.h"
 #include "common/command_line.h"
+#include "forewarn.h"
 #include "mounted/mounted.h"
 #include "service/check.h"
 #include "txn/plan.h"
@@ -214,8 +215,12 @@ static int cli_edit(struct cli *cli) {
         e.entry.path = path;
         exit = plan_protect(cli, root, &e.entry) ?: read_original(&e, root);
         exit = exit ?: send(&e, submit_txn, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
-        exit = exit ?: send(&e, submit_dry_run, &e.entry) ?: make_copy(&e);
-        return exit ?: edit(&e, root);
+        exit = exit ?: send(&e, submit_dry_run, &e.entry);
+        if (exit == 0 &&
+            forewarn(cli, root, &(struct txn_entry){.path = path, .action = TXN_CHECK}, 1) &&
+            !cli_confirm("Edit the tree's version all the same?"))
+                return cli_fail(cli, CTL_FAILED, "nothing was changed");
+        return exit ?: make_copy(&e) ?: edit(&e, root);
 }
 
 const struct cli_command command_edit = COMMAND(

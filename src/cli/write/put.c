@@ -1,6 +1,7 @@
 /* put.c: `coterie put`: replaces one file, optionally as a compare-and-swap. */
 #include "base/io.h"
 #include "commands.h"
+#include "forewarn.h"
 #include "mounted/mounted.h"
 #include "service/check.h"
 #include "txn/plan.h"
@@ -78,6 +79,8 @@ static int submit(const struct cli *cli, int root, const struct txn_entry *e,
         bool same = false;
         int exit = cli->json ? compare(cli, root, e, &same) : 0;
 
+        if (exit == 0 && !same)
+                (void)forewarn(cli, root, e, 1);
         if (exit == 0 && same)
                 exit = submit_dry_run(cli, b); /* the condition may still fail */
         else if (exit == 0)

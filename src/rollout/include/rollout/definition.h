@@ -41,6 +41,7 @@ const char *definitions_directory(void);
 /* All of them, sorted by name. A missing directory has none. NULL if it cannot be read; errno says
  * why. */
 GPtrArray *definitions_load(void);
+const struct definition *definitions_find(const GPtrArray *all, const char *name); /* or NULL */
 
 /* `file` is the name for messages. */
 struct definition *definition_parse(const char *name, const char *file, FILE *f);

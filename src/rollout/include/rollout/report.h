@@ -96,6 +96,24 @@ struct file_count {
         char path[REPORT_TEXT]; /* private: the first one */
 };
 
+/* How a node can differ from the tree. Reports carry the numbers of the kinds of files. */
+enum difference_kind {
+        DIFFERENCE_CHANGED,
+        DIFFERENCE_REMOVED,
+        DIFFERENCE_NEW,
+        DIFFERENCE_EXCLUDED,
+        DIFFERENCE_ACCESS,   /* another owner, group or ACL, or a directory's other mode */
+        DIFFERENCE_REPLACED, /* a local change that only its saved copy has now */
+        DIFFERENCE_NOT_LOADED,
+        DIFFERENCE_OFFLINE,
+        DIFFERENCE_NOT_ADOPTED,
+        DIFFERENCE_UNKNOWN, /* the node cannot tell */
+};
+#define DIFFERENCE_FILE_KINDS DIFFERENCE_NOT_LOADED
+const char *difference_name(enum difference_kind kind);
+
+enum survey { SURVEY_NONE /* yet, or up to version 0.5.0 */, SURVEY_COMPLETE, SURVEY_FAILED };
+
 /* What people are told of the files. No decision depends on it. */
 struct findings {
         char missing[REPORT_TEXT];   /* a path that has never existed, if none exists now */
@@ -103,6 +121,12 @@ struct findings {
         struct file_count added;     /* in the targets of this node */
         struct file_count conflicts; /* changed both here and in the tree, at the last turn */
         char saved[REPORT_TEXT];     /* the directory with the local versions of those */
+        struct file_count reowned;   /* by the last turn; the path is followed by the two owners */
+
+        enum survey survey;        /* from here, see differences.h */
+        char problem[REPORT_TEXT]; /* private: why it has failed */
+        uint64_t counts[DIFFERENCE_FILE_KINDS];
+        char names[1400]; /* private: JSON for differences_named */
 };
 
 struct report {
@@ -125,7 +149,8 @@ struct report {
 
         struct findings findings;
         uint32_t nodes[REPORT_NODES_MAX]; /* that have the service */
-        unsigned n_nodes;
+        uint32_t left[REPORT_NODES_MAX];  /* that have given it up */
+        unsigned n_nodes, n_left;
         uint64_t beat;
         bool answers; /* to requests of `wait`, unlike a runner of 0.3.0 */
         uint64_t answered;

@@ -49,6 +49,8 @@ struct target_outcome {
         /* The local paths at which both sides had changed, so that the tree won; or NULL. Each is
          * saved as `saved` + path, unless the local change was a removal. */
         GPtrArray *conflicts;
+        size_t n_reowned; /* files that get another owner or group */
+        char *reowned;    /* the first: "PATH (root:bind -> root:root)" */
 };
 void target_outcome_done(struct target_outcome *outcome);
 #define TARGET_OUTCOME(name) CLEANUP(target_outcome_done) struct target_outcome name = {0}
