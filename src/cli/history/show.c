@@ -269,7 +269,7 @@ int show_change(struct session *s, const struct user_change *c, struct position 
         else if (d.exit == 0)
                 print_all(&d, changes);
         g_ptr_array_set_size(s->pages, (gint)pages);
-        return d.exit ?: d.incomplete ? CTL_FAILED : 0;
+        return d.exit; /* a missing version was named; in a long list, that is normal */
 }
 
 /* Since 0.2.0, scripts get the last version of a file, and the last of their own writes. */
