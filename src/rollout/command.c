@@ -36,20 +36,24 @@ static int prepare(void *running) {
 static off_t trim(int output) {
         struct stat st;
 
-        if (output < 0 || fstat(output, &st) < 0 || st.st_size <= COMMAND_OUTPUT_MAX)
+        if (output < 0 || fstat(output, &st) < 0 || st.st_size <= COMMAND_WHOLE_MAX)
                 return 0;
-        const off_t start = st.st_size - COMMAND_OUTPUT_MAX;
+        const off_t start = st.st_size - COMMAND_WHOLE_MAX;
         (void)fallocate(output, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, start);
         return start;
 }
 
-static void take_output(int output, char ret[COMMAND_OUTPUT_MAX + 1]) {
+static void take_output(int output, char ret[COMMAND_OUTPUT_MAX + 1], char **ret_whole) {
         g_autoptr(GString) text = g_string_new(NULL);
-        uint8_t raw[COMMAND_OUTPUT_MAX];
+        g_autofree uint8_t *raw = g_malloc(COMMAND_WHOLE_MAX);
         size_t n = 0;
 
         (void)fcntl(output, F_ADD_SEALS, F_SEAL_GROW);
-        (void)io_pread_all(output, raw, sizeof(raw), (uint64_t)trim(output), &n); /* or none */
+        const off_t skipped = trim(output);
+        if (skipped > 0)
+                g_string_printf(text, "[only the last %u KiB of the output are kept]\n",
+                                COMMAND_WHOLE_MAX / 1024);
+        (void)io_pread_all(output, raw, COMMAND_WHOLE_MAX, (uint64_t)skipped, &n); /* or none */
         for (size_t at = 0, unit = 0; at < n; at += MAX_OF(unit, (size_t)1)) {
                 unit = raw[at] == '\n' ? 1 : text_unit(raw + at, n - at);
                 if (unit > 0)
@@ -60,6 +64,8 @@ static void take_output(int output, char ret[COMMAND_OUTPUT_MAX + 1]) {
                         g_string_append_printf(text, "\\x%02x", raw[at]);
         }
         const char *start = g_strchomp(text->str);
+        if (ret_whole)
+                *ret_whole = g_strdup(start);
         for (size_t len = strlen(start); len > COMMAND_OUTPUT_MAX || (*start & 0xc0) == 0x80; len--)
                 start++;
         (void)g_strlcpy(ret, start, COMMAND_OUTPUT_MAX + 1);
@@ -122,5 +128,5 @@ void command_run(const struct command *c, struct command_result *ret) {
         else
                 (void)snprintf(ret->reason, size, "was killed by signal %d", WTERMSIG(status));
         ret->answered = r == 0 && WIFEXITED(status) && WEXITSTATUS(status) < 126;
-        take_output(output, ret->output);
+        take_output(output, ret->output, c->ret_whole);
 }

@@ -34,6 +34,8 @@ static enum action follow_failure(const struct facts *f) {
         FOR_PEERS (p, f)
                 if (f->has_turn && p->awaited && !p->informed)
                         return ACTION_INFORM;
+        if (f->may_catch_up)
+                return f->has_turn ? ACTION_CATCH_UP : ACTION_TAKE_TURN;
         return f->may_recheck && !f->has_turn ? ACTION_RECHECK : ACTION_REST_BLOCKED;
 }
 
@@ -110,6 +112,16 @@ bool decision_condemns(struct runner_standing s, const struct facts *f, enum hea
                 return false;
         /* A check needs no running service. */
         return symptom == HEALTH_FAILS_CHECK ? s.health != symptom : s.health <= HEALTH_SUSPECT;
+}
+
+/* A change can end a service so that no reload brings it back. It must not do so on every node. */
+bool decision_acquits(const struct facts *f, bool survives, bool is_ended) {
+        if (survives || runs_elsewhere(f))
+                return true;
+        FOR_PEERS (p, f)
+                if (p->failed && p->health != HEALTH_FAILS_CHECK)
+                        return false;
+        return !is_ended;
 }
 
 struct runner_standing decision_after_own_fault(struct runner_standing s, enum health symptom) {

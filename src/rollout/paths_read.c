@@ -1,6 +1,7 @@
 /* paths_read.c: the digests of paths.h, all from one walk. */
 #include "rollout/paths.h"
 
+#include "base/env.h"
 #include "base/resolve.h"
 #include "base/sha256.h"
 #include "mounted/mounted.h"
@@ -18,6 +19,12 @@ struct known_file {
         bool seen; /* in this walk */
 };
 
+struct known_path {
+        struct hash128 state;
+        uint64_t changed_ms, removed_ms; /* when it was first seen so; 0: it is not */
+        bool is_new, seen;
+};
+
 struct reading {
         int root;
         const json_t *list;
@@ -26,11 +33,13 @@ struct reading {
         char *directory; /* of the last entry, up to its slash; `parent` is open on it */
         int parent;
         struct sha256 hashes[DIGESTS];
+        bool is_first_walk;
         unsigned failed; /* a bit for each digest, as in all masks here */
 };
 
 void paths_memory_done(struct paths_memory *m) {
         g_clear_pointer(&m->files, g_hash_table_unref);
+        g_clear_pointer(&m->paths, g_hash_table_unref);
 }
 
 static bool same_time(struct timespec a, struct timespec b) {
@@ -74,6 +83,46 @@ static gboolean is_gone(void *key, void *file, void *unused) {
         return !seen;
 }
 
+static void list_path(const struct reading *x, const char *path, struct hash128 state) {
+        struct known_path *known = g_hash_table_lookup(x->memory->paths, path);
+
+        if (!known) {
+                known = g_new0(struct known_path, 1);
+                known->is_new = !x->is_first_walk;
+                known->state = state;
+                g_hash_table_insert(x->memory->paths, g_strdup(path), known);
+        }
+        if (!known->changed_ms && (known->is_new || known->removed_ms ||
+                                   memcmp(&known->state, &state, sizeof(state)) != 0))
+                known->changed_ms = env_now_ms();
+        *known = (struct known_path){state, known->changed_ms, 0, known->is_new, .seen = true};
+}
+
+/* A path that has come and gone, as a temporary file does, leaves the list. */
+static gboolean close_entry(void *key, void *path, void *spread_ms) {
+        struct known_path *known = path;
+        uint64_t *newest = spread_ms;
+
+        (void)key;
+        if (!known->seen && known->is_new)
+                return true;
+        if (!known->seen && !known->removed_ms)
+                known->removed_ms = env_now_ms();
+        *newest = MAX_OF(*newest, known->removed_ms ?: known->changed_ms);
+        known->seen = false;
+        return false;
+}
+
+static gboolean restart_entry(void *key, void *path, void *unused) {
+        struct known_path *known = path;
+
+        (void)key;
+        (void)unused;
+        known->changed_ms = 0;
+        known->is_new = false;
+        return known->removed_ms != 0;
+}
+
 static void close_parent(struct reading *x) {
         cleanup_fdp_(&x->parent);
         x->parent = -1;
@@ -115,6 +164,8 @@ static errint_t add_inode(struct reading *x, const char *path, unsigned mask, bo
         *ret_directory = r == 0 && !is_file;
         if (r < 0 && r != -EXDEV) /* else a local mount, which is not the cluster's business */
                 return r;
+        if (mask & 1U << STATE)
+                list_path(x, path, state);
         const uint64_t words[] = {GUINT64_TO_LE(st.st_ino),
                                   GUINT64_TO_LE((uint64_t)st.st_ctim.tv_sec),
                                   GUINT64_TO_LE((uint64_t)st.st_ctim.tv_nsec)};
@@ -159,8 +210,13 @@ struct paths_digests paths_read(int root, const struct path_set *paths,
                             memory, .parent = -1, .failed = memory ? 0 : 1U << STATE};
         struct paths_digests digests = {0};
 
-        if (memory && !memory->files)
+        if (memory && !memory->files) {
                 memory->files = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, g_free);
+                memory->paths = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+                x.is_first_walk = true;
+        }
+        if (memory && memory->restarts_list)
+                (void)g_hash_table_foreach_remove(memory->paths, restart_entry, NULL);
         for (enum digest i = 0; i < DIGESTS; i++)
                 sha256_begin(&x.hashes[i]);
         for (size_t i = 0; i < json_array_size(list); i++)
@@ -177,8 +233,11 @@ struct paths_digests paths_read(int root, const struct path_set *paths,
                         memory->progress(memory->ctx);
         }
         close_parent(&x);
-        if (memory)
+        if (memory) {
                 (void)g_hash_table_foreach_remove(memory->files, is_gone, NULL);
+                (void)g_hash_table_foreach_remove(memory->paths, close_entry, &digests.spread_ms);
+                memory->restarts_list = false;
+        }
         finish(&x, CHANGE, digests.change);
         finish(&x, STATE, digests.state);
         finish(&x, CHANGE_0_3, digests.change_0_3);

@@ -11,7 +11,8 @@
  *    the node tries again after a growing pause.
  * 3. With `on_failure = revert`, each runner tries once to take the change back, because the
  *    failed node may die or lack the history. Reverts are copied like failures.
- * 4. A state is good when all nodes run it, apart from those that are silent or unhealthy.
+ * 4. A state is good when all nodes run it, apart from those that are silent or unhealthy. A node
+ *    that has missed it loads it from the history, if the tree holds a failed change by then.
  * 5. At rest it tests the health now and then, and whenever `wait` asks. */
 #include "runner_private.h"
 
@@ -114,13 +115,17 @@ static void gather(struct runner *r, struct peer *peers) {
                                               is_retry_due(r),
                                .peers = peers,
                                .n_peers = runner_peers(r, peers)};
+        const bool lags = r->facts.blocked && r->facts.isolated && runner_has_missed_good(r);
+        if (!lags)
+                r->catch_up = (struct retry){0};
+        r->facts.may_catch_up = lags && r->sight->writable && runner_now(r) >= r->catch_up.due_ms;
         if (!r->facts.blocked)
                 r->taken_back[0] = '\0';
         if (!r->facts.blocked && is_retry_due(r))
                 runner_learn(r, EVENT_RETRY_DUE);
         if (r->facts.blocked || runner_now(r) - r->probed_ms >= RUNNER_IDLE_MS)
                 report->standing.verified = false;
-        if (report->standing.health <= HEALTH_SUSPECT)
+        if (report->standing.health <= HEALTH_SUSPECT && !r->catch_up.due_ms)
                 report->problem[0] = report->detail[0] = '\0';
 }
 
@@ -139,7 +144,13 @@ static int finish(struct runner *r, enum phase phase, int ms) {
         for (unsigned i = 0; i < r->facts.n_peers; i++)
                 over = over && !r->facts.peers[i].awaited;
         r->report.failure.finished |= over && r->report.failure.present;
-        r->host->survey(r->ctx, &r->report.findings);
+        struct findings *f = &r->report.findings;
+        const uint64_t local_changes = f->changed.count + f->added.count;
+        r->host->survey(r->ctx, f);
+        if (r->retry.due_ms && f->changed.count + f->added.count < local_changes) {
+                r->retry.due_ms = runner_now(r); /* the cause may be gone */
+                return 0;
+        }
         r->report.answered = r->asked;
         r->settling.pending_ms = 0;
         r->settling.failed_turns = 0;
@@ -165,6 +176,9 @@ static int act(struct runner *r) {
                                : RUNNER_RETRY_MS;
         case ACTION_LOAD:
                 runner_load(r);
+                break;
+        case ACTION_CATCH_UP:
+                runner_catch_up(r);
                 break;
         case ACTION_PROBE:
                 runner_probe(r);

@@ -107,6 +107,24 @@ const struct good *runner_latest_good(const struct runner *r, bool same_paths) {
         return latest(r, same_paths, false);
 }
 
+/* After a boot, only the record tells what this node had. States of other paths, as with per-node
+ * files, cannot be compared; then it counts whether that node has loaded anything since. */
+bool runner_has_missed_good(const struct runner *r) {
+        const struct report *own = &r->report;
+        const struct good *good = latest(r, false, false);
+        const char *state = own->loaded.state[0] ? own->loaded.state : own->good.state;
+
+        if (!good || strcmp(state, good->state) == 0 ||
+            position_cmp(good->since, r->caught_up) == 0 ||
+            position_cmp(good->since, own->loaded.position) <= 0 ||
+            position_cmp(good->since, own->good.until) <= 0)
+                return false;
+        FOR_OTHERS (n, r)
+                if (good == &n->report.good && position_is_known(n->report.loaded.position))
+                        return position_cmp(n->report.loaded.position, own->good.until) > 0;
+        return true;
+}
+
 bool runner_candidate(const struct runner *r, unsigned index, struct position *ret) {
         if (index >= 2) {
                 *ret = index - 2 < REPORT_EARLIER_MAX ? r->report.good.earlier[index - 2]
@@ -141,6 +159,7 @@ unsigned runner_peers(const struct runner *r, struct peer *ret) {
                                       .running = p->phase == PHASE_RUNNING,
                                       .current = !n->behind && p->phase == PHASE_CURRENT,
                                       .held = !n->behind && p->phase == PHASE_HELD,
+                                      .failed = !n->behind && p->phase == PHASE_FAILED,
                                       .informed = failure_stands(&p->failure, runner_tree(r))};
         }
         return count;

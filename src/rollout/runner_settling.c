@@ -1,7 +1,10 @@
 /* runner_settling.c: see runner_private.h.
  *
- * A rollout begins when the content of the paths has stayed the same for `settle`, or when it has
- * kept changing for too long. A write that leaves the content as it is can mean two things. After a
+ * A rollout begins when the content of the paths has stayed the same for `settle`, or when the
+ * same files have kept changing for too long. While further files join them, it may be a deployment
+ * that is half done.
+ *
+ * A write that leaves the content as it is can mean two things. After a
  * pause of `settle`, it is a request to try again, as by touch(1). Sooner than that, it is taken
  * for the work of a program that rewrites its files all the time, and all that was known of the
  * former change holds for the new one. */
@@ -19,7 +22,8 @@ static uint64_t longest_wait_ms(const struct runner *r) {
 bool runner_is_overdue(const struct runner *r) {
         const struct settling *s = &r->settling;
 
-        return s->pending_ms && s->changed_ms - s->pending_ms >= longest_wait_ms(r);
+        return s->pending_ms &&
+               s->changed_ms >= MAX_OF(s->pending_ms, s->spread_ms) + longest_wait_ms(r);
 }
 
 bool runner_is_reverted(const struct runner *r) {
@@ -84,6 +88,7 @@ bool runner_observe(struct runner *r) {
                              strcmp(r->report.paths.list, r->sight->paths.list) != 0;
 
         r->report.paths = r->sight->paths;
+        r->settling.spread_ms = now.spread_ms;
         recognize_revert(&r->report, &now);
         if (differs)
                 note_new_content(r, &now);
@@ -112,4 +117,9 @@ bool runner_is_unchanged(struct runner *r) {
         if (strcmp(now.change, r->report.change) != 0)
                 note_rewrite(r, now.change);
         return true;
+}
+
+bool runner_has_spread(struct runner *r) {
+        r->host->read_again(r->ctx);
+        return r->host->read(r->ctx, &r->report.paths)->spread_ms > r->settling.spread_ms;
 }

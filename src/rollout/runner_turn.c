@@ -9,6 +9,8 @@
  * answered again. A node that gets no answer goes back, and keeps the lease until it can report. */
 #include "runner_private.h"
 
+#include "base/text.h"
+
 #define HEALTH_MS 1000U /* before each try; a reload may return before it takes effect */
 #define PROBE_MS  2000U /* for how long the health test is repeated without a reload */
 
@@ -27,55 +29,11 @@ struct steps {
         struct runner *runner;
         enum step step; /* the last one */
         struct command_result result;
-        bool overdue;  /* the paths may go on changing */
-        bool reloaded; /* `reload` was started */
+        bool overdue;       /* the paths may go on changing */
+        bool is_past;       /* the staged files are from the history */
+        bool fails_without; /* the service has also failed after going back */
+        bool reloaded;      /* `reload` was started */
 };
-
-/* --- the lease */
-
-/* Only a node with targets can go back. It waits for an answer, reloads, and rejoins. */
-static uint64_t lease_ms(const struct runner *r) {
-        const uint64_t patience_ms = r->sight->patience_ms;
-
-        return r->sight->clustered && r->definition->n_targets > 0
-                       ? patience_ms + r->definition->timeout_ms + patience_ms
-                       : patience_ms;
-}
-
-bool runner_take_turn(struct runner *r) {
-        r->ttl_ms = lease_ms(r);
-        r->renewed_ms = runner_now(r);
-        r->has_turn = r->host->take_turn(r->ctx, r->ttl_ms);
-        return r->has_turn;
-}
-
-void runner_release_turn(struct runner *r) {
-        if (r->has_turn)
-                r->host->release_turn(r->ctx);
-        r->has_turn = false;
-}
-
-bool runner_confirm_turn(struct runner *r) {
-        const uint64_t sent = runner_now(r);
-        const enum renewal answer = r->has_turn ? r->host->renew_turn(r->ctx) : RENEWAL_LOST;
-
-        if (answer == RENEWAL_DONE)
-                r->renewed_ms = sent;
-        if (answer == RENEWAL_LOST || runner_now(r) - r->renewed_ms >= r->ttl_ms)
-                runner_release_turn(r);
-        return answer == RENEWAL_DONE && r->has_turn;
-}
-
-/* A missing quorum alone does not end the turn, until it has lasted. */
-static bool holds_turn(const struct runner *r) {
-        return r->has_turn && runner_now(r) - r->renewed_ms < r->sight->patience_ms;
-}
-
-bool runner_keep_turn(struct runner *r) {
-        if (r->has_turn && runner_now(r) - r->renewed_ms >= r->sight->patience_ms / 3)
-                (void)runner_confirm_turn(r);
-        return holds_turn(r);
-}
 
 static bool is_stopping(const struct runner *r) {
         return r->host->is_stopping(r->ctx);
@@ -127,7 +85,7 @@ static bool pause_for(struct steps *s, uint64_t ms) {
 }
 
 static bool is_still_wanted(const struct steps *s) {
-        return s->overdue || runner_is_unchanged(s->runner);
+        return s->overdue || s->is_past || runner_is_unchanged(s->runner);
 }
 
 static bool is_healthy(struct steps *s, uint64_t within_ms) {
@@ -200,7 +158,8 @@ static bool confirm(struct steps *s) {
 }
 
 static bool stage_and_check(struct steps *s) {
-        return do_step(s, STEP_PREPARE) && do_step(s, STEP_STAGE) &&
+        return do_step(s, STEP_PREPARE) && (s->is_past || do_step(s, STEP_STAGE)) &&
+               go_on_if(s, !s->overdue || !runner_has_spread(s->runner)) &&
                run(s, STEP_PREVIEW, s->runner->definition->check);
 }
 
@@ -221,7 +180,7 @@ static bool run_turn(struct steps *s) {
         struct runner *r = s->runner;
 
         /* The service may have been stopped during the installation, or started. */
-        if (!stage_and_check(s) || !ask_standby(s) || !test_before_reload(s) ||
+        if (!stage_and_check(s) || !ask_standby(s) || (!s->is_past && !test_before_reload(s)) ||
             !go_on_if(s, runner_confirm_turn(r) && is_still_wanted(s) && !is_stopping(r)) ||
             !install(s) || !ask_standby(s))
                 return false;
@@ -259,10 +218,11 @@ static char *output_line(const char *output) {
 }
 
 static void plan_retry(const struct steps *s) {
-        struct retry *retry = &s->runner->retry;
+        struct retry *retry = s->is_past ? &s->runner->catch_up : &s->runner->retry;
+        const bool is_costly = s->reloaded || s->is_past;
         const unsigned count = retry->reloads == s->reloaded ? retry->count : 0;
-        const uint64_t first = s->reloaded ? RETRY_RELOAD_FIRST_MS : RETRY_FIRST_MS;
-        const uint64_t last = s->reloaded ? RETRY_RELOAD_LAST_MS : RETRY_LAST_MS;
+        const uint64_t first = is_costly ? RETRY_RELOAD_FIRST_MS : RETRY_FIRST_MS;
+        const uint64_t last = is_costly ? RETRY_RELOAD_LAST_MS : RETRY_LAST_MS;
 
         *retry = (struct retry){.due_ms = runner_now(s->runner) +
                                           MIN_OF(first << MIN_OF(count, 16U), last),
@@ -288,6 +248,7 @@ static void check_former_files(struct steps *failed) {
                         s.result.end = COMMAND_CANCELED;
         } else if (s.result.end == COMMAND_FAILED) {
                 *health = HEALTH_FAILS_CHECK;
+                failed->fails_without = true;
         }
         if (s.result.end == COMMAND_CANCELED) /* that blames neither node nor change */
                 failed->result.end = COMMAND_CANCELED;
@@ -317,13 +278,9 @@ static void announce_failure(const struct runner *r) {
         r->host->say(r->ctx, "err", text, output);
 }
 
-/* Returns whether the failure counts against the change. */
-static bool condemn(const struct steps *s) {
-        struct runner *r = s->runner;
-        struct failure *f = &r->report.failure;
+static void describe_failure(const struct steps *s, struct failure *f) {
+        const struct runner *r = s->runner;
 
-        if (!counts_against_change(s))
-                return false;
         *f = (struct failure){.present = true, .node = r->sight->self, .paths = r->report.paths};
         REPORT_SET(f->step, step_name(s->step));
         REPORT_SET(f->reason, s->result.reason);
@@ -336,20 +293,45 @@ static bool condemn(const struct steps *s) {
                 f->spared = UINT32_MAX; /* for runners of 0.4.0 */
                 REPORT_SET(f->outcome, HELD);
         }
+}
+
+static void condemn(const struct steps *s, const struct failure *f) {
+        struct runner *r = s->runner;
+
+        r->report.failure = *f;
         r->pardoned[0] = '\0';
         r->retry = (struct retry){0};
         if (s->step == STEP_PREVIEW)
                 plan_retry(s);
         runner_learn(r, EVENT_CONDEMNED);
         (void)runner_publish(r);
-        return true;
+}
+
+/* NULL if there are none. */
+static char *local_changes(struct runner *r) {
+        struct findings *f = &r->report.findings;
+
+        r->host->survey(r->ctx, f);
+        const uint64_t count = f->changed.count + f->added.count;
+        cleanup_free char *first = text_shown(f->changed.count ? f->changed.path : f->added.path);
+        return count ? g_strdup_printf("it has %s (%s%s)",
+                                       counted(count, "local change", "local changes").text, first,
+                                       count > 1 ? ", ..." : "")
+                     : NULL;
 }
 
 static void set_problem(const struct steps *s) {
         struct runner *r = s->runner;
-        g_autofree char *what = g_strdup_printf("the service fails on this node: %s %s",
-                                                step_name(s->step), s->result.reason);
-        g_autofree char *output = output_line(s->result.output);
+        g_autofree char *what =
+                g_strdup_printf("%s: %s %s%s",
+                                s->is_past ? "this node lacks the last good state"
+                                           : "the service fails on this node",
+                                step_name(s->step), s->result.reason,
+                                s->fails_without ? ", also without the change" : "");
+        g_autofree char *local = s->fails_without ? local_changes(r) : NULL;
+        g_autofree char *text = g_strconcat(local ?: "", local && s->result.output[0] ? "; " : "",
+                                            s->result.output, NULL);
+        g_autofree char *output = output_line(text);
 
         if (strcmp(r->report.problem, what) != 0)
                 r->host->say(r->ctx, "err", what, output);
@@ -377,11 +359,13 @@ static void note(const struct runner *r, const char *format, ...) {
 
 /* --- going back */
 
-static void go_back(struct runner *r, bool reloads) {
+/* Returns whether the former files are back, and the service fails with them. */
+static bool go_back(struct runner *r, bool reloads) {
         struct steps s = {.runner = r};
+        bool fails = false;
 
         if (!r->report.trial.open)
-                return;
+                return false;
         r->report.phase = PHASE_RUNNING;
         const bool restored = do_step(&s, STEP_RESTORE);
         if (restored && !reloads) {
@@ -396,19 +380,54 @@ static void go_back(struct runner *r, bool reloads) {
                      restored ? "the service may not run the installed files until the runner "
                                 "starts again"
                               : s.result.output);
-                return;
+                return false;
         } else if (r->facts.isolated || !restored) {
                 const struct retry planned = r->retry;
                 blame_node(&s);
+                fails = s.reloaded;
                 r->retry = planned;
                 r->report.standing.tried = false;
         }
         r->report.trial = (struct trial){0};
         (void)runner_publish(r);
+        return fails;
 }
 
 void runner_restore(struct runner *r) {
-        go_back(r, true);
+        (void)go_back(r, true);
+}
+
+static bool is_acquitted(const struct steps *failed) {
+        struct runner *r = failed->runner;
+        struct steps s = {.runner = r};
+
+        if (!failed->fails_without)
+                return false;
+        const bool passes = run(&s, STEP_HEALTH, r->definition->health);
+        g_autofree char *local = local_changes(r);
+        return decision_acquits(&r->facts, passes && r->definition->health, !passes && !local);
+}
+
+/* Going back shows whose fault it is, if the former files have ever worked. Returns whether it is
+ * the change's. */
+static bool blame(struct steps *s) {
+        struct runner *r = s->runner;
+        const bool can_compare =
+                r->facts.isolated && (s->step == STEP_RELOAD || s->step == STEP_HEALTH) &&
+                (r->report.trial.former.state[0] || position_is_known(r->report.good.since));
+        bool counts = counts_against_change(s);
+        struct failure failure;
+
+        describe_failure(s, &failure); /* before somebody else becomes the last author */
+        if (!counts || can_compare) {
+                s->fails_without |= go_back(r, true) && can_compare;
+                counts = counts ? !is_acquitted(s) : counts_against_change(s);
+        }
+        if (counts)
+                condemn(s, &failure);
+        else
+                blame_node(s);
+        return counts;
 }
 
 /* --- the actions */
@@ -450,7 +469,7 @@ static bool judge_failure(struct steps *s) {
         if (s->step != STEP_CONFIRM && !is_stopping(r)) {
                 (void)runner_confirm_turn(r);
                 struct steps attempt = *s;
-                if (!holds_turn(r) && s->reloaded && !confirm(&attempt))
+                if (!runner_holds_turn(r) && s->reloaded && !confirm(&attempt))
                         *s = attempt;
         }
         const bool is_cut_off = s->step == STEP_CONFIRM && s->reloaded;
@@ -460,15 +479,11 @@ static bool judge_failure(struct steps *s) {
                 else
                         note(r, "the paths changed or became unreadable during the turn; starting "
                                 "over");
-        } else if (!is_stopping(r) && !is_cut_off && (!holds_turn(r) || s->step == STEP_CONFIRM)) {
+        } else if (!is_stopping(r) && !is_cut_off &&
+                   (!runner_holds_turn(r) || s->step == STEP_CONFIRM)) {
                 note(r, "the turn was lost during the %s step; starting over", step_name(s->step));
         } else if (s->result.end == COMMAND_FAILED) {
-                if (condemn(s))
-                        return true;
-                runner_restore(r); /* which may show that the node is sound after all */
-                if (condemn(s))
-                        return true;
-                blame_node(s);
+                return blame(s);
         }
         return false;
 }
@@ -477,7 +492,7 @@ static void end_failed_turn(struct steps *s) {
         struct runner *r = s->runner;
 
         if (s->result.end == COMMAND_FAILED && !s->reloaded && s->step != STEP_KEEP)
-                go_back(r, false);
+                (void)go_back(r, false);
         if (s->result.end == COMMAND_FAILED && (s->step == STEP_PREVIEW || s->step == STEP_CHECK))
                 check_former_files(s);
         const bool condemned = judge_failure(s);
@@ -515,6 +530,41 @@ void runner_load(struct runner *r) {
         if (!is_stopping(r))
                 (void)runner_publish(r);
         r->probed_ms = runner_now(r);
+}
+
+/* Other nodes run that state, so a failure is this node's. */
+void runner_catch_up(struct runner *r) {
+        struct steps s = {.runner = r, .step = STEP_STAGE, .is_past = true};
+        const struct good good = *runner_latest_good(r, false);
+        const struct good *alike = runner_latest_good(r, true);
+
+        r->report.phase = PHASE_RUNNING;
+        if (!runner_publish(r))
+                return;
+        bool differs = r->host->stage_at(r->ctx, good.since, &s.result);
+        if (s.result.end == COMMAND_FAILED)
+                differs = r->host->stage_at(r->ctx, good.until, &s.result);
+        if (!runner_is_unchanged(r)) /* the files may be a mixture */
+                differs = go_on_if(&s, false);
+        r->in_turn = true;
+        const bool passed = differs ? run_turn(&s) : s.result.end == COMMAND_SUCCEEDED;
+        r->in_turn = false;
+        if (passed && differs) {
+                r->report.trial = (struct trial){0};
+                r->report.loaded.position = good.since;
+                REPORT_SET(r->report.loaded.state,
+                           alike && strcmp(alike->state, good.state) == 0 ? good.state : "");
+                runner_learn(r, EVENT_RESTORED);
+                note(r, "loaded the last good state, because the present change is held");
+        }
+        (void)go_back(r, s.reloaded);
+        if (passed) {
+                r->caught_up = good.since;
+        } else if (s.result.end == COMMAND_FAILED) {
+                plan_retry(&s);
+                set_problem(&s);
+        }
+        r->host->unstage(r->ctx);
 }
 
 /* The check may have failed for a reason outside the files, and it changes nothing. */

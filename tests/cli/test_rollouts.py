@@ -81,6 +81,22 @@ def a_target_gets_only_what_works(t):
 
 
 @test
+def a_long_output_is_shown_whole(t):
+    s = Stage(t)
+    s.define('app', f'path = {s.app}\nsettle = 100ms\nreload = true\n'
+             f'check = ! {{ grep BAD {s.app}/conf && seq $(tr -dc 0-9 <{s.app}/conf); }}\n')
+    said = s.run('put', s.app / 'conf', input='BAD 1000', status=1)
+    eq(said.split()[-1002:], ['BAD', '1000', *map(str, range(1, 1001))])
+    said = s.run('put', s.app / 'conf', input='BAD 50000', status=1)
+    eq(('only the last 256 KiB' in said, said.split()[-1]), (True, '50000'))
+    with s.runner():
+        s.run('service', 'wait', 'app')
+        s.run('put', s.app / 'conf', '--no-check', input='BAD 1000')
+        eq('journalctl -u coterie-service' in s.run('service', 'wait', 'app', status=1), True)
+    eq(s.said().count('output: BAD 1000\n'), 1)
+
+
+@test
 def a_change_behind_a_link_counts(t):
     s = App(t, 'on_failure = revert', target=True, health=False)
     own = (s.d.mnt / '.coterie/local').resolve()

@@ -90,13 +90,16 @@ struct trial {
 /* NULL if it passes. */
 static char *run_check(const struct definition *d) {
         struct command_result result = {.end = COMMAND_SUCCEEDED};
+        g_autofree char *output = NULL;
 
         if (d->check)
-                command_run(&(struct command){.text = d->check, .timeout_ms = d->timeout_ms},
+                command_run(&(struct command){.text = d->check,
+                                              .timeout_ms = d->timeout_ms,
+                                              .ret_whole = &output},
                             &result);
         return result.end == COMMAND_SUCCEEDED
                        ? NULL
-                       : g_strdup_printf("%s: %s", result.reason, program_one_line(result.output));
+                       : g_strdup_printf("%s: %s", result.reason, program_one_line(output));
 }
 
 static void put_text(json_t *result, const char *key, char *owned) {

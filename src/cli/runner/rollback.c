@@ -150,6 +150,37 @@ static int plan_paths(struct rollback *r, const json_t *paths, uint64_t left_alo
         return exit;
 }
 
+char *rollback_foresee(const struct view *view, const json_t *paths, struct position good,
+                       char *(*use)(void *ctx, GArray *entries), void *ctx) {
+        g_autofree char *error = NULL;
+        struct view quiet = *view;
+        struct cli cli = *view->cli;
+        char position[POSITION_TEXT];
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
+        g_autoptr(GPtrArray) planned = g_ptr_array_new_with_free_func(g_free);
+        struct rollback r = {.view = &quiet,
+                             .good = position,
+                             .rules = rules,
+                             .planned = planned,
+                             .paths = paths};
+
+        position_text(good, position);
+        cli.error = &error;
+        quiet.cli = &cli;
+        CLEANUP(plan_freep)
+        struct plan *plan =
+                plan_new(&cli, view->root, (struct plan_options){.keeps = keeps, .ctx = &r});
+        int exit = submit_load_rules(&cli, rules);
+        r.plan = plan;
+        for (size_t i = 0; exit == 0 && i < json_array_size(paths); i++)
+                exit = compare_path(&r, json_string_value(json_array_get(paths, i)),
+                                    plan_restoration);
+        if (exit != 0)
+                return g_strdup(error ?: "the history cannot be read");
+        g_autoptr(GArray) entries = plan_entries(plan);
+        return use(ctx, entries);
+}
+
 static int refuse_to_undo(struct rollback *r) {
         g_autoptr(GArray) reverts = view_reverts(r->reporter->view);
         g_autoptr(GArray) entries = plan_entries(r->plan);

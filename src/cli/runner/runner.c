@@ -58,6 +58,7 @@ static char *update_paths(struct worker *w) {
         /* After a new subscription, what was read is from before it. */
         w->changes.stirred = !changes_follow(&w->changes, w->cli, all);
         w->pulsed_ms = env_now_ms();
+        v->memory.restarts_list = !w->runner.settling.pending_ms;
         view_follow(v, &w->paths);
         const bool is_readable = view_tree(v).read(v, &w->paths)->state[0];
         chore_done(&w->reading, began_ms);

@@ -23,6 +23,8 @@ struct worker {
         struct changes changes;
         int turn;
         bool has_begun;
+        char logged[STEP_RESTORE]
+                   [STATE_TEXT]; /* for which change the journal has a step's output */
 
         struct path_set paths;
         json_t *named; /* what those were resolved from */

@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "common/author.h"
 #include "common/interrupt.h"
+#include "past.h"
 #include "rollback.h"
 #include "rollout/differences.h"
 #include "turn.h"
@@ -12,6 +13,8 @@
 #include <pwd.h>
 #include <string.h>
 #include <unistd.h>
+
+#define CUT_SHORT "[the whole output is in `journalctl -u coterie-service` on that node]\n..."
 
 /* --- the steps of a turn */
 
@@ -109,14 +112,54 @@ static char *work_on_files(struct worker *w, enum step step) {
         }
 }
 
+static bool stage_at(void *worker, struct position at, struct command_result *ret) {
+        struct worker *w = worker;
+
+        unstage(w);
+        g_autofree char *problem = past_take(w, at, &w->files);
+        *ret = (struct command_result){problem ? COMMAND_FAILED : COMMAND_SUCCEEDED,
+                                       .reason = "failed"};
+        REPORT_SET(ret->output, problem);
+        if (problem)
+                return false;
+        g_autoptr(GTree) installed = target_installed(w->definition->name);
+        FOR_FILES (f, w->files) {
+                const struct target_file *old = g_tree_lookup(installed, f->path);
+                if (!old || !target_digest_equal(&f->digest, &old->digest) ||
+                    f->source_mode != old->source_mode || f->source_uid != old->source_uid ||
+                    f->source_gid != old->source_gid)
+                        return true;
+        }
+        return g_tree_nnodes(installed) != g_tree_nnodes(w->files);
+}
+
+/* A report has room only for the end of an output. The journal gets all of it, but once for each
+ * change, since failed steps are repeated. */
+static void run_command(struct worker *w, enum step step, struct command_result *ret) {
+        g_autofree char *whole = NULL;
+
+        command_run(&(struct command){command_of(w->definition, step), w->definition->timeout_ms,
+                                      step == STEP_PREVIEW ? enter_preview : NULL, tick, w, &whole},
+                    ret);
+        w->survey.wanted |= ret->end == COMMAND_FAILED && step == STEP_CHECK;
+        if (ret->end != COMMAND_FAILED || step == STEP_STANDBY ||
+            strlen(whole) <= COMMAND_OUTPUT_MAX)
+                return;
+        g_auto(GStrv) lines = g_strsplit(whole, "\n", -1);
+        for (char **line = lines; *line && strcmp(w->logged[step], w->runner.report.change) != 0;
+             line++)
+                reporter_say(&w->reporter, NULL, "output", *line);
+        REPORT_SET(w->logged[step], w->runner.report.change);
+        g_autofree char *text = g_strconcat(
+                CUT_SHORT, g_utf8_find_next_char(ret->output + strlen(CUT_SHORT), NULL), NULL);
+        REPORT_SET(ret->output, text);
+}
+
 static void run(void *worker, enum step step, struct command_result *ret) {
         struct worker *w = worker;
-        const char *text = command_of(w->definition, step);
 
-        if (text) {
-                command_run(&(struct command){text, w->definition->timeout_ms,
-                                              step == STEP_PREVIEW ? enter_preview : NULL, tick, w},
-                            ret);
+        if (command_of(w->definition, step)) {
+                run_command(w, step, ret);
                 return;
         }
         *ret = (struct command_result){.end = COMMAND_FAILED, .reason = "failed"};
@@ -279,6 +322,7 @@ const struct runner_host worker_host = {.now_ms = now_ms,
                                         .renew_turn = renew_turn,
                                         .release_turn = release_turn,
                                         .run = run,
+                                        .stage_at = stage_at,
                                         .unstage = unstage,
                                         .publish = publish,
                                         .say = say,

@@ -45,6 +45,7 @@ static bool touches(const struct proposal *p, const struct definition *d) {
 
 static int check(const struct cli *cli, struct proposal *p, const struct definition *d) {
         struct command_result result;
+        g_autofree char *output = NULL;
 
         if (d->problem && d->paths->len == 0)
                 return cli_fail(cli, 0, "a service is not checked: %s", d->problem);
@@ -56,10 +57,12 @@ static int check(const struct cli *cli, struct proposal *p, const struct definit
                                 d->problem);
         p->definition = d;
         progress_end(); /* its thread must not hold a lock during the fork */
-        command_run(&(struct command){d->check, d->timeout_ms, enter_preview, .ctx = p}, &result);
+        command_run(&(struct command){d->check, d->timeout_ms, enter_preview, .ctx = p,
+                                      .ret_whole = &output},
+                    &result);
         if (result.end == COMMAND_SUCCEEDED)
                 return 0;
-        g_auto(GStrv) lines = g_strsplit(result.output, "\n", -1);
+        g_auto(GStrv) lines = g_strsplit(output, "\n", -1);
         (void)cli_fail(cli, 0,
                        "the check of the service %s %s; nothing was changed (--no-check skips it)",
                        d->name, result.reason);

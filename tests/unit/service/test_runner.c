@@ -261,6 +261,22 @@ START_TEST(paths_that_never_settle_reach_all_nodes_now_and_then) {
 }
 END_TEST
 
+START_TEST(a_slow_deployment_is_not_loaded_by_halves) {
+        g_autoptr(GPtrArray) paths = g_ptr_array_new();
+        g_autofree struct world *w = begin_scenario(paths);
+
+        for (int i = 0; i < 5; i++) {
+                w->spread_ms = w->now_ms;
+                change_every_second(w, 20, 0);
+        }
+        ck_assert_uint_eq(w->reloads, 0);
+        change_every_second(w, 30, 0);
+        ck_assert_uint_eq(w->reloads, NODES - 1);
+        world_done(w);
+        ck_assert_pstr_eq(w->violation, NULL);
+}
+END_TEST
+
 START_TEST(a_node_that_fails_is_retried_without_a_loop_of_reloads) {
         g_autoptr(GPtrArray) paths = g_ptr_array_new();
         g_autofree struct world *w = begin_scenario(paths);
@@ -286,6 +302,7 @@ END_TEST
 static Suite *runner_suite(void) {
         const TTest *const tests[] = {no_schedule_breaks_a_rule, each_missing_safeguard_is_noticed,
                                       paths_that_never_settle_reach_all_nodes_now_and_then,
+                                      a_slow_deployment_is_not_loaded_by_halves,
                                       a_node_that_fails_is_retried_without_a_loop_of_reloads};
 
         return suite_of("runner", tests, ARRAY_LEN(tests));

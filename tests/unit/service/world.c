@@ -111,6 +111,7 @@ static void read_again(void *machine) {
         (void)snprintf(d->change, STATE_TEXT, "%" PRIx64, m->writes);
         if (m->world->variant == SETTLES_BY_WRITES)
                 memcpy(d->state, d->change, STATE_TEXT);
+        d->spread_ms = m->world->spread_ms;
         memcpy(d->change_0_3, d->change, STATE_TEXT);
         memcpy(d->change_0_4, d->change, STATE_TEXT);
 }
@@ -284,6 +285,14 @@ static void say(void *machine, const char *severity, const char *text, const cha
                              text);
 }
 
+static bool stage_at(void *machine, struct position at, struct command_result *ret) {
+        struct machine *m = machine;
+
+        *ret = (struct command_result){.end = COMMAND_SUCCEEDED};
+        m->staged = m->world->tree[at.seq];
+        return memcmp(&m->staged, &m->disk.installed, sizeof(m->staged)) != 0;
+}
+
 static void unstage(void *machine) {
         ((struct machine *)machine)->staged = (struct files){0};
 }
@@ -307,6 +316,7 @@ static const struct runner_host host = {.now_ms = now_ms,
                                         .renew_turn = renew_turn,
                                         .release_turn = release_turn,
                                         .run = run,
+                                        .stage_at = stage_at,
                                         .unstage = unstage,
                                         .publish = publish,
                                         .say = say,

@@ -70,6 +70,8 @@ struct world {
         int position;
         uint64_t writes, written_ms; /* also those of the same content */
 
+        uint64_t spread_ms; /* as in struct paths_digests */
+
         struct machine *turn;
         uint64_t turn_ends_ms, turn_ttl_ms;
         bool turn_is_released; /* by a node that cannot tell the others yet */

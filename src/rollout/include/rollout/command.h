@@ -5,6 +5,7 @@
 #include "base/base.h"
 
 #define COMMAND_OUTPUT_MAX 1000U
+#define COMMAND_WHOLE_MAX  262144U
 
 struct command {
         const char *text;
@@ -14,6 +15,9 @@ struct command {
         /* Called about ten times a second; false cancels the command. */
         bool (*tick)(void *ctx);
         void *ctx; /* both functions may be NULL */
+        /* If set, gets the output as in the result, but up to COMMAND_WHOLE_MAX bytes; g_free it.
+         */
+        char **ret_whole;
 };
 
 enum command_end { COMMAND_SUCCEEDED, COMMAND_FAILED, COMMAND_CANCELED };

@@ -27,20 +27,21 @@ struct runner_standing {
 struct peer {
         enum health health;
         bool first, defers, standby;
-        bool awaited;                /* it has yet to finish with the change, and is alive */
-        bool running, current, held; /* the last two only if it has finished */
-        bool informed;               /* its report has the failure that blocks the change */
+        bool awaited; /* it has yet to finish with the change, and is alive */
+        bool running, current, held, failed; /* the last three only if it has finished */
+        bool informed;                       /* its report has the failure that blocks the change */
 };
 
 struct facts {
         bool settled, has_turn, standby;
-        bool loaded;      /* the service has loaded the state that the tree holds */
-        bool fallback;    /* that state is the last good one, or the result of its revert */
-        bool isolated;    /* the service reads only targets, and they have a good copy */
-        bool on_trial;    /* the targets hold a copy that has not proved good */
-        bool blocked;     /* a node has condemned the change */
-        bool may_revert;  /* on_failure says so, and this runner has not tried yet */
-        bool may_recheck; /* the check has refused the change here, and is due to run again */
+        bool loaded;       /* the service has loaded the state that the tree holds */
+        bool fallback;     /* that state is the last good one, or the result of its revert */
+        bool isolated;     /* the service reads only targets, and they have a good copy */
+        bool on_trial;     /* the targets hold a copy that has not proved good */
+        bool blocked;      /* a node has condemned the change */
+        bool may_revert;   /* on_failure says so, and this runner has not tried yet */
+        bool may_recheck;  /* the check has refused the change here, and is due to run again */
+        bool may_catch_up; /* this node has missed the last good state, and is due to load it */
         const struct peer *peers;
         unsigned n_peers;
 };
@@ -49,9 +50,10 @@ enum action {
         ACTION_WAIT,
         ACTION_TAKE_TURN,
         ACTION_LOAD,
-        ACTION_PROBE,   /* test the health without a reload */
-        ACTION_RECHECK, /* run the check that has refused the change */
-        ACTION_RESTORE, /* the last good copy */
+        ACTION_CATCH_UP, /* load the last good state, while the tree holds a failed change */
+        ACTION_PROBE,    /* test the health without a reload */
+        ACTION_RECHECK,  /* run the check that has refused the change */
+        ACTION_RESTORE,  /* the last good copy */
         ACTION_REVERT,
         ACTION_INFORM, /* keep the turn until the others know of the failure */
         ACTION_REST_BLOCKED,
@@ -78,6 +80,9 @@ struct runner_standing decision_after(struct runner_standing s, const struct fac
                                       enum event e);
 /* Whether a failed step counts against the change. `symptom` is what it says of the node if not. */
 bool decision_condemns(struct runner_standing s, const struct facts *f, enum health symptom);
+/* For a service that has also failed after going back: whether that clears the change. `survives`:
+ * it passes its health test. `is_ended`: it fails that test, and has no local changes. */
+bool decision_acquits(const struct facts *f, bool survives, bool is_ended);
 struct runner_standing decision_after_own_fault(struct runner_standing s, enum health symptom);
 bool decision_yields(struct runner_standing s, const struct facts *f); /* another node goes first */
 /* For a node that is current: whether its state becomes the last good one. */

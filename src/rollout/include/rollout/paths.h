@@ -54,13 +54,17 @@ struct paths_digests {
         /* The change as earlier versions compute it: 0.3.0 ignores no names, and 0.4.0 ignores the
          * same below all paths. */
         char change_0_3[STATE_TEXT], change_0_4[STATE_TEXT];
+        /* When the list of added, removed and changed paths got its newest entry, by env_now_ms().
+         * The memory keeps that list; 0 if it is empty. */
+        uint64_t spread_ms;
 };
 /* Remembers the digests of files, so that only those are read again that were written. It begins
  * as zeros. */
 struct paths_memory {
         void (*progress)(void *ctx); /* called for each file; may be NULL */
         void *ctx;
-        GHashTable *files;
+        bool restarts_list; /* the next walk lists only what differs from the last one */
+        GHashTable *files, *paths;
 };
 void paths_memory_done(struct paths_memory *m);
 /* `root` is the mount. A missing path is no error; after an error, a digest is "". So is the state

@@ -45,6 +45,9 @@ struct runner_host {
         /* Calls runner_tick about ten times a second. If that returns false, a command is
          * canceled, while work on files goes on. */
         void (*run)(void *ctx, enum step step, struct command_result *ret);
+        /* As STEP_STAGE, with the paths as they were at `at`. Returns whether they differ from what
+         * is installed; false after a failure. */
+        bool (*stage_at)(void *ctx, struct position at, struct command_result *ret);
         void (*unstage)(void *ctx);
 
         bool (*publish)(void *ctx); /* the report */
@@ -53,7 +56,7 @@ struct runner_host {
         void (*say)(void *ctx, const char *severity, const char *text, const char *detail);
         void (*describe)(void *ctx, struct failure *f); /* adds `name`, `author` and `spared` */
         void (*note_good)(void *ctx);                   /* the state has just become good */
-        void (*survey)(void *ctx, struct findings *f);  /* at rest */
+        void (*survey)(void *ctx, struct findings *f);  /* at rest, or after a failure */
 };
 
 /* What the host has seen in one look. */
@@ -76,6 +79,7 @@ struct settling {
         char state[STATE_TEXT];     /* "" if they cannot be read */
         uint64_t changed_ms;        /* their content; 0 before the first look */
         uint64_t written_ms;        /* anything, even with the same content */
+        uint64_t spread_ms;         /* as in struct paths_digests */
         uint64_t pending_ms;        /* the first change that no turn has followed, or 0 */
         struct position pending_at; /* and where that was */
         unsigned failed_turns;      /* in a row, that could not wait for the paths to settle */
@@ -98,8 +102,9 @@ struct runner {
         const struct sight *sight; /* private from here */
         struct facts facts;        /* of this look */
         struct settling settling;
-        struct retry retry;
-        bool has_turn, in_turn; /* it has the lease; the running step ends with it */
+        struct retry retry, catch_up; /* of the change; of the last good state while that is held */
+        struct position caught_up;    /* the good state that this runner has fetched */
+        bool has_turn, in_turn;       /* it has the lease; the running step ends with it */
         bool probe_passed, good_is_known;
         uint64_t renewed_ms, ttl_ms, beat_ms, good_ms, probed_ms, restored_ms;
         char taken_back[STATE_TEXT]; /* the change that this runner last tried to revert */
