@@ -12,6 +12,7 @@ from machine import syncfs
 from measure import KIB, MIB, PARTS, Place, Result, write_file
 
 AGENTS = ('agent0', 'agent1', 'agent2')
+FILES = 1000  # as in the benchmark; pmxcfs writes 30 % less with an otherwise empty tree
 TURN_SECONDS = 5
 FLUSH_SECONDS = 57  # a twentieth before the default lazy_interval ends
 TURNS_PER_DAY = 24 * 3600 // TURN_SECONDS
@@ -20,7 +21,11 @@ OPTIONS = ['--lazy-paths=/*/status,/priv/lock', '--lazy-interval=1h']
 
 
 def prepare(place):
-    os.makedirs(f'/proc/self/fd/{place.fd}/priv/lock', exist_ok=True)
+    for name in ('priv/lock', 'files', 'names'):
+        os.makedirs(f'/proc/self/fd/{place.fd}/{name}', exist_ok=True)
+    for i in range(FILES):
+        write_file(place, f'files/{i}', random.Random(i).randbytes(KIB), os.O_CREAT)
+        write_file(place, f'names/{i}', b'', os.O_CREAT)
     for writer in (*AGENTS, 'manager'):
         os.mkdir(writer, dir_fd=place.fd)
         os.mkdir(f'priv/lock/{writer}', dir_fd=place.fd)
