@@ -145,7 +145,7 @@ def probes():
 @test(needs_fuse=False)
 def probes_are_documented(t):
     found = probes()
-    text = (ROOT / 'docs' / 'guide/monitoring.md').read_text()
+    text = (ROOT / 'docs' / 'internals/probes.md').read_text()
     rows = re.findall(r'^\| `(\w+)\(([^)]*)\)` \|', text[text.index('provider `coterie`'):].split('\n\n')[0], re.M)
     eq({name: len(arguments.split(', ')) for name, arguments in rows}, found)
 

@@ -1,6 +1,6 @@
 /* usdt.h: static probes for tracers (bpftrace, perf, SystemTap), provider "coterie": one instruction that does nothing until somebody
  * attaches to it. Without <sys/sdt.h> at build time there are none. Arguments are integers and pointers that are at hand anyway, without
- * side effects. docs/guide/monitoring.md lists them. Not for pure folders. Any thread. */
+ * side effects. docs/internals/probes.md lists them. Not for pure folders. Any thread. */
 #pragma once
 
 #ifdef COTERIE_USDT
