@@ -85,7 +85,8 @@ static bool id_differs(const struct target_file *f, uint32_t local, uint32_t ins
         return local != source && (local != installed || (!of_packages && source != TARGET_NO_ID));
 }
 
-/* The records lack the tree's ACLs. Without the tree, no entry is known to come from there. */
+/* The records lack most of the tree's ACLs. Without the tree, no entry is known to come from there.
+ */
 static bool acl_differs(const struct definition *d, const struct target_file *local) {
         for (const struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++) {
                 cleanup_free char *root = realpath(t->local, NULL);
@@ -117,6 +118,8 @@ static char *access_difference(const struct definition *d, const struct target_f
         if (S_ISDIR(n->mode) && (n->mode ^ f->source_mode) & (has_acl ? 01707U : 01777U))
                 return g_strdup_printf("mode %04o instead of %04o", n->mode & ALLPERMS,
                                        f->source_mode & ALLPERMS);
+        if (acl_is_present(&f->node, NULL) && !acl_equal(&f->node, n))
+                return g_strdup("another ACL than in the tree");
         return has_acl && acl_differs(d, local) ? g_strdup("an ACL that grants more") : NULL;
 }
 

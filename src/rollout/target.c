@@ -9,6 +9,7 @@
 #include "rollout/differences.h"
 #include "rollout/preview.h"
 #include "rollout/target_disk.h"
+#include "rollout/target_memory.h"
 #include "target_acl.h"
 #include "target_contents.h"
 #include "target_local.h"
@@ -19,7 +20,8 @@
 
 struct installer {
         struct target_state state;
-        struct saved_files saved;
+        const char *service;
+        struct saved_files saved, own_work;
         struct target_outcome *outcome; /* one of these two */
         char **note;
 };
@@ -33,13 +35,19 @@ void target_outcome_done(struct target_outcome *outcome) {
         g_clear_pointer(&outcome->conflicts, g_ptr_array_unref);
 }
 
+static void add_to_note(char **note, const struct saved_files *saved) {
+        if (saved->n == 0)
+                return;
+        cleanup_free char *shown = text_shown(saved->directory);
+        g_autofree char *first = *note;
+        *note = g_strdup_printf("%s%ssaved %s in %s", first ?: "", first ? "; " : "",
+                                counted(saved->n, "local file", "local files").text, shown);
+}
+
 static void installer_done(struct installer *x) {
-        if (x->saved.n > 0) {
-                cleanup_free char *shown = text_shown(x->saved.directory);
-                *(x->outcome ? &x->outcome->note : x->note) = g_strdup_printf(
-                        "saved %s in %s", counted(x->saved.n, "local file", "local files").text,
-                        shown);
-        }
+        add_to_note(x->outcome ? &x->outcome->note : x->note, &x->saved);
+        add_to_note(x->outcome ? &x->outcome->note : x->note, &x->own_work);
+        g_free(x->own_work.directory);
         if (x->outcome && x->saved.n > 0)
                 x->outcome->saved = g_steal_pointer(&x->saved.directory);
         if (x->outcome)
@@ -54,12 +62,21 @@ static char *installer_open(struct installer *x, const char *service) {
         g_autofree char *time = g_date_time_format(now, "%Y%m%dT%H%M%S.%fZ");
         char *problem = target_state_lock(&x->state, service);
 
+        x->service = service;
         x->saved.directory = g_build_filename(x->state.directory, "saved", time, NULL);
         return problem;
 }
 
+/* A suffix tells files that the user has given up from local changes that have lost to the tree. */
+static void add_suffix(struct saved_files *saved, const char *suffix) {
+        g_autofree char *plain = saved->directory;
+
+        saved->directory = g_strconcat(plain, suffix, NULL);
+}
+
 /* A target that has left the definition keeps its files, which are local from then on. */
-static GTree *in_targets_of(GTree *wanted, GTree *installed) {
+static GTree *in_targets_of(const char *service, GTree *wanted, GTree *recorded) {
+        g_autoptr(GTree) installed = target_with_own_work(service, recorded, wanted);
         g_autoptr(GPtrArray) roots = target_files_roots(wanted);
         GTree *kept = target_files_new();
 
@@ -115,7 +132,7 @@ static char *go_back(struct installer *x) {
 
 char *target_restore(const char *service, char **ret_note) {
         INSTALLER(x, .note = ret_note);
-        char *problem = installer_open(&x, service) ?: go_back(&x);
+        char *problem = target_state_await_turn(service) ?: installer_open(&x, service) ?: go_back(&x);
 
         target_state_leave_turn();
         return problem;
@@ -150,8 +167,11 @@ static char *begin_turn(void *state) {
 static char *carry_out(struct installer *x, const struct target_plan *plan, GTree *files) {
         struct target_state *s = &x->state;
         g_autoptr(GTree) found = target_plan_found(plan);
-        const struct target_write w = {
-                .contents = s->contents, .saved = &x->saved, .begin = begin_turn, .ctx = s};
+        const struct target_write w = {.contents = s->contents,
+                                       .saved = &x->saved,
+                                       .own_work = &x->own_work,
+                                       .begin = begin_turn,
+                                       .ctx = s};
         char *problem = target_state_prepare(s, files, found) ?: target_write(&w, plan);
 
         if (problem) /* the first one counts; if this fails too, the turn stays open */
@@ -161,16 +181,23 @@ static char *carry_out(struct installer *x, const struct target_plan *plan, GTre
 
 static char *install(struct installer *x, GTree *files) {
         struct target_state *s = &x->state;
-        g_autoptr(GTree) installed = in_targets_of(files, s->installed);
-        const struct target_write w = {.contents = s->contents, .saved = &x->saved};
+        g_autoptr(GTree) installed = in_targets_of(x->service, files, s->installed);
+        const struct target_write w = {
+                .contents = s->contents, .saved = &x->saved, .own_work = &x->own_work};
+        const bool adopts = target_awaits_turn(x->service);
         TARGET_PLAN(plan);
+
+        x->own_work.directory =
+                g_strconcat(x->saved.directory, adopts ? "-adopted" : "-published", NULL);
+        if (adopts && g_tree_nnodes(s->installed) == 0)
+                add_suffix(&x->saved, "-adopted");
         char *problem =
                 target_write_clean_up(&w, installed, files) ?: local_plan(installed, files, &plan);
 
         if (problem || (plan.n_steps == 0 && target_state_is_up_to_date(s, files)))
                 return problem;
         note_owners(x->outcome, &plan);
-        return target_state_enter_turn(s) ?: carry_out(x, &plan, files);
+        return carry_out(x, &plan, files);
 }
 
 char *target_install(const char *service, GTree *files, struct target_outcome *ret) {
@@ -181,32 +208,41 @@ char *target_install(const char *service, GTree *files, struct target_outcome *r
         if (g_tree_nnodes(files) == 0 && !disk_stat(directory).stx_mode)
                 return NULL;
         char *problem = disk_problem(directory, disk_create_parents(contents, 0700));
-        problem = problem ?: installer_open(&x, service);
+        problem = problem ?: target_state_await_turn(service) ?: installer_open(&x, service);
         problem = problem ?: go_back(&x) ?: install(&x, files);
         if (problem)
                 target_state_leave_turn();
         return problem;
 }
 
-char *target_confirm(const char *service) {
+static char *confirm(const char *service, bool is_rollout) {
         TARGET_STATE(s);
         char *problem = target_state_lock(&s, service) ?: target_state_confirm(&s);
 
+        if (!problem && is_rollout)
+                target_memory_update(service, s.installed, s.pending ?: s.installed);
         if (!problem)
                 target_state_leave_turn();
         return problem;
 }
 
+char *target_confirm(const char *service) {
+        return confirm(service, true);
+}
+
+char *target_confirm_discard(const char *service) {
+        return confirm(service, false);
+}
+
 /* --- discarding */
 
-/* A local chown stays in force. A file's owner does not count if that user may have replaced the
- * file in order to receive its content. */
+/* A local chown stays in force, unless the owner may have become that by replacing the file. */
 static void keep_local_owner(struct target_file *f, const struct target_file *local) {
         g_autofree char *directory = g_path_get_dirname(f->path);
         const struct statx parent = disk_stat(directory);
 
-        if (!local || (local->node.mode ^ f->node.mode) & S_IFMT ||
-            (!(f->node.mode & S_IROTH) && (parent.stx_uid != geteuid() || parent.stx_mode & 022)))
+        if (!local || (local->node.mode ^ f->node.mode) & S_IFMT || parent.stx_uid != geteuid() ||
+            parent.stx_mode & 022)
                 return;
         f->node.uid = local->node.uid;
         f->node.gid = local->node.gid;
@@ -222,33 +258,44 @@ static char *add_discarded(GTree *wanted, struct target_file f, bool selected) {
         f.found = selected && !target_file_same(&f, local) ? TARGET_REPLACED : TARGET_ABOVE;
         keep_local_owner(&f, local);
         enc_init(&xattrs, OP_HEAD_MAX);
-        acl_carry_over(local, f.node.mode, local && local->node.uid == f.node.uid, &xattrs);
+        acl_carry_over(local, f.node.mode, !f.has_acl && local && local->node.uid == f.node.uid,
+                       &xattrs);
+        enc_raw(&xattrs, f.node.xattrs, f.node.xattrs_len);
         f.node.xattrs = xattrs.data;
         f.node.xattrs_len = xattrs.len;
         (void)target_files_put(wanted, &f);
         return disk_problem(f.path, r);
 }
 
-char *target_discard(const char *service, const char *only, char **ret_note) {
+static bool is_selected(const GPtrArray *only, const char *path) {
+        for (guint i = 0; i < only->len; i++)
+                if (resolve_below(only->pdata[i], path))
+                        return true;
+        return only->len == 0;
+}
+
+char *target_discard(const char *service, const GPtrArray *only, char **ret_note) {
         g_autoptr(GTree) wanted = target_files_new();
         INSTALLER(x, .note = ret_note);
         TARGET_PLAN(plan);
         char *problem = installer_open(&x, service);
+        const errint_t r = problem ? 0 : target_state_enter_turn(x.state.directory);
 
-        if (!problem && x.state.is_running)
+        if (!problem && (x.state.is_running || r == -EAGAIN))
                 return g_strdup_printf("a rollout is in progress on this node; try again after "
                                        "`coterie service wait %s`",
                                        service);
+        problem = problem ?: disk_problem(x.state.directory, r);
         problem = problem ?: go_back(&x) ?: g_strdup(x.state.damage);
         if (problem)
                 return problem;
+        add_suffix(&x.saved, "-discarded");
         FOR_FILES (f, x.state.installed)
-                problem =
-                        problem ?: add_discarded(wanted, *f, !only || resolve_below(only, f->path));
+                problem = problem ?: add_discarded(wanted, *f, is_selected(only, f->path));
         problem = problem ?: local_plan(x.state.installed, wanted, &plan);
         if (problem || plan.n_steps == 0)
                 return problem;
-        return carry_out(&x, &plan, plan.installed) ?: target_state_confirm(&x.state);
+        return carry_out(&x, &plan, plan.installed);
 }
 
 /* --- looking ahead */
@@ -256,7 +303,7 @@ char *target_discard(const char *service, const char *only, char **ret_note) {
 char *target_foresee(const char *service, GTree *files, struct target_plan *ret) {
         TARGET_STATE(s);
         char *problem = target_state_read(&s, service);
-        g_autoptr(GTree) installed = in_targets_of(files, s.pending ?: s.installed);
+        g_autoptr(GTree) installed = in_targets_of(service, files, s.pending ?: s.installed);
 
         return problem ?: local_plan(installed, files, ret);
 }

@@ -4,8 +4,9 @@
 
 #include <sys/stat.h>
 
-#define ACL_ACCESS "system.posix_acl_access"
-#define ENTRY_SIZE 8U
+#define ACL_ACCESS  "system.posix_acl_access"
+#define ACL_VERSION 2U
+#define ENTRY_SIZE  8U
 
 enum tag { USER_OBJ = 1, USER = 2, GROUP_OBJ = 4, GROUP = 8, MASK = 0x10, OTHER = 0x20 };
 
@@ -112,4 +113,59 @@ void acl_carry_over(const struct target_file *local, uint32_t mode, bool keeps_a
                 enc_u16(e, (uint16_t)carried(tag, dec_u16(&value), mask, mode));
                 enc_u32(e, dec_u32(&value));
         }
+}
+
+void acl_append(const struct txn_node *node, struct enc *e) {
+        static const enum tag tags[] = {USER_OBJ, GROUP_OBJ, OTHER};
+        struct dec acl;
+
+        enc_text(e, ACL_ACCESS);
+        if (find(node, ACL_ACCESS, &acl)) {
+                enc_bytes(e, acl.p, dec_left(&acl));
+                return;
+        }
+        enc_varint(e, sizeof(uint32_t) + (ARRAY_LEN(tags) * ENTRY_SIZE));
+        enc_u32(e, ACL_VERSION);
+        for (size_t i = 0; i < ARRAY_LEN(tags); i++) {
+                enc_u16(e, (uint16_t)tags[i]);
+                enc_u16(e, (uint16_t)carried(tags[i], 0, 0, node->mode));
+                enc_u32(e, UINT32_MAX);
+        }
+}
+
+bool acl_equal(const struct txn_node *a, const struct txn_node *b) {
+        struct dec x, y;
+        const bool in_a = find(a, ACL_ACCESS, &x), in_b = find(b, ACL_ACCESS, &y);
+
+        if (!in_a || !in_b)
+                return in_a == in_b;
+        return dec_left(&x) == dec_left(&y) && memcmp(x.p, y.p, dec_left(&x)) == 0;
+}
+
+/* The permissions in which the group or a named entry differs from others. */
+static uint32_t exceptions(const struct txn_node *node) {
+        struct dec acl;
+        uint32_t differing = 0;
+
+        if (!find(node, ACL_ACCESS, &acl))
+                return 0;
+        const uint32_t mask = permissions_of(acl, MASK);
+        for ((void)dec_u32(&acl); dec_left(&acl) >= ENTRY_SIZE; (void)dec_u32(&acl)) {
+                const unsigned tag = dec_u16(&acl);
+                const uint32_t bits = dec_u16(&acl) & mask;
+                if (tag != USER_OBJ && tag != MASK && tag != OTHER)
+                        differing |= bits ^ (node->mode & S_IRWXO);
+        }
+        return differing;
+}
+
+bool acl_decides_reading(const struct txn_node *node) {
+        return exceptions(node) & (S_IROTH | S_IXOTH);
+}
+
+uint32_t acl_mode_without(const struct txn_node *node) {
+        const uint32_t common = node->mode & S_IRWXO & ~exceptions(node);
+
+        return acl_is_present(node, NULL) ? (node->mode & ~077U) | common << 3 | common
+                                          : node->mode;
 }

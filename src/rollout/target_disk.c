@@ -8,9 +8,11 @@
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define CHUNK (64U * 1024U)
+#define CHUNK       (64U * 1024U)
+#define FEW_FLUSHES 64U
 
 static void (*on_progress)(void *ctx);
 static void *progress_ctx;
@@ -165,11 +167,39 @@ errint_t disk_flush_parent(const char *path) {
         return disk_flush(parent);
 }
 
-errint_t disk_flush_file(const char *path) {
+static errint_t flush_file(const char *path) {
         cleanup_fd int dir = open_parent(path);
 
         return flush_and_close(
                 dir < 0 ? dir : inode_open(dir, name_of(path), O_RDONLY | O_NONBLOCK, INODE_ANY));
+}
+
+static errint_t flush_filesystem(const char *path, bool is_directory) {
+        g_autofree char *directory = is_directory ? g_strdup(path) : g_path_get_dirname(path);
+        cleanup_fd int fd = open_directory(directory, O_RDONLY);
+
+        return fd < 0 ? fd : syncfs(fd) < 0 ? -errno : 0;
+}
+
+/* syncfs also waits for other programs' data, so it pays only for many paths. It need not flush the
+ * device's cache, hence the one fsync after it. */
+errint_t disk_flush_all(const GPtrArray *paths) {
+        const bool many = paths->len > FEW_FLUSHES;
+        dev_t flushed = 0;
+        errint_t r = 0;
+
+        for (guint i = 0; r == 0 && i < paths->len; i++) {
+                const char *path = paths->pdata[i];
+                const struct statx st = disk_stat(path);
+                const dev_t device = makedev(st.stx_dev_major, st.stx_dev_minor);
+                const bool is_directory = S_ISDIR(st.stx_mode);
+                if ((!is_directory && !S_ISREG(st.stx_mode)) || (many && device == flushed))
+                        continue;
+                r = many ? flush_filesystem(path, is_directory) : 0;
+                r = r ?: is_directory ? disk_flush(path) : flush_file(path);
+                flushed = device;
+        }
+        return r;
 }
 
 /* Once its blocks are written, the next journal commit covers the file. If the call is not
@@ -193,6 +223,10 @@ static errint_t without_xattr(void *ctx, enum inode_step step, const char *xattr
                        : error;
 }
 
+static errint_t if_unsupported(void *ctx, enum inode_step step, const char *xattr, errint_t error) {
+        return error == -EOPNOTSUPP ? without_xattr(ctx, step, xattr, error) : error;
+}
+
 errint_t disk_write(const char *path, const struct txn_node *node) {
         cleanup_fd int dir = open_parent(path);
         char text[LIMIT_PATH + 1];
@@ -201,7 +235,7 @@ errint_t disk_write(const char *path, const struct txn_node *node) {
 
         spec.attr.atime = spec.attr.mtime = (struct timestamp){.nsec = UTIME_OMIT};
         spec.fill = fill_and_write_out;
-        spec.refused = S_ISDIR(node->mode) ? NULL : without_xattr;
+        spec.refused = S_ISDIR(node->mode) ? if_unsupported : without_xattr;
         errint_t r = dir < 0 ? dir : inode_create(dir, name_of(path), &spec, &id);
         if (S_ISDIR(node->mode) && (r == 0 || r == -EEXIST))
                 return inode_update(dir, name_of(path), id, &spec);
@@ -211,7 +245,7 @@ errint_t disk_write(const char *path, const struct txn_node *node) {
 errint_t disk_create(const char *path, const struct txn_node *node) {
         const errint_t r = disk_write(path, node);
 
-        return r == 0 && S_ISREG(node->mode) ? disk_flush_file(path) : r;
+        return r == 0 && S_ISREG(node->mode) ? flush_file(path) : r;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): once for each missing component */
@@ -222,6 +256,9 @@ errint_t disk_create_parents(const char *path, mode_t mode) {
         if (!parent[1] || disk_stat(parent).stx_mode)
                 return 0;
         errint_t r = disk_create_parents(parent, mode) ?: disk_create(parent, &node);
+        const struct statx st = disk_stat(parent);
+        if (r == INODE_REPLACED && st.stx_mode == node.mode && st.stx_uid == node.uid)
+                r = 0; /* another service's runner has begun to fill it */
         return r ?: disk_flush_parent(parent);
 }
 

@@ -21,6 +21,27 @@ errint_t local_add(GTree *files, const char *path, bool with_digest) {
         return 0;
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): bounded by the length of a path */
+bool local_has_own(GTree *installed, const char *directory, bool private_too) {
+        g_autoptr(GTree) local = target_files_new();
+        g_autoptr(GPtrArray) names = NULL;
+        bool found = disk_list(directory, &names) < 0;
+
+        for (guint i = 0; !found && i < names->len; i++) {
+                g_autofree char *path = g_build_filename(directory, names->pdata[i], NULL);
+                const struct target_file *was = g_tree_lookup(installed, path);
+                const mode_t mode = disk_stat(path).stx_mode;
+                if (S_ISLNK(mode) || (!private_too && !(mode & (S_IRWXG | S_IRWXO))))
+                        continue;
+                if (S_ISDIR(mode))
+                        found = local_has_own(installed, path, private_too);
+                else
+                        found = !was || local_add(local, path, true) < 0 ||
+                                !target_file_same(was, g_tree_lookup(local, path));
+        }
+        return found;
+}
+
 /* --- for a plan */
 
 /* NOLINTNEXTLINE(misc-no-recursion): bounded by the length of a path */
@@ -161,6 +182,37 @@ static void mark_excluded(const struct definition *d, struct target_changes *cha
         }
 }
 
+static char *compare(const struct definition *d, bool with_new, struct target_changes *changes) {
+        changes->local = target_files_new();
+        char *problem = list_local(
+                (struct search){d->name, changes->installed, changes->local, NULL}, with_new);
+        changes->list = target_plan_changes(changes->installed, changes->local);
+        mark_excluded(d, changes);
+        return problem;
+}
+
+char *target_changes_rebase(const struct definition *d, GTree *ahead,
+                            struct target_changes *changes) {
+        GTree *installed = g_steal_pointer(&changes->installed);
+
+        target_changes_done(changes);
+        target_record_apply(installed, ahead);
+        changes->installed = installed;
+        return compare(d, true, changes);
+}
+
+GTree *target_local_only(const struct definition *d, GTree *wanted) {
+        GTree *files = target_files_new();
+        TARGET_CHANGES(changes);
+
+        changes.installed = target_installed(d->name);
+        g_free(target_changes_rebase(d, wanted, &changes)); /* an installation reports it */
+        FOR_CHANGES (c, &changes)
+                if (c->kind == TARGET_NEW && !c->excluded)
+                        (void)local_add(files, c->path, true); /* what cannot be read stays */
+        return files;
+}
+
 char *target_changes_read(const struct definition *d, bool with_new, struct target_changes *ret) {
         TARGET_STATE(s);
         char *problem =
@@ -175,11 +227,7 @@ char *target_changes_read(const struct definition *d, bool with_new, struct targ
         ret->installed = s.installed && !in_flux && !interrupted
                                  ? g_tree_ref(target_state_current(&s))
                                  : target_files_new();
-        ret->local = target_files_new();
-        g_autofree char *unreadable =
-                list_local((struct search){d->name, ret->installed, ret->local, NULL}, with_new);
-        ret->list = target_plan_changes(ret->installed, ret->local);
-        mark_excluded(d, ret);
+        g_autofree char *unreadable = compare(d, with_new, ret);
         return problem ?: g_steal_pointer(&unreadable);
 }
 

@@ -8,3 +8,6 @@
 errint_t local_add(GTree *files, const char *path, bool with_digest);
 /* Lists the local files and makes the plan. An obstacle is a problem. */
 char *local_plan(GTree *installed, GTree *wanted, struct target_plan *ret);
+/* Whether a file below this directory was not installed as it is. Without `private_too`, one that
+ * only its owner can reach does not count. */
+bool local_has_own(GTree *installed, const char *directory, bool private_too);

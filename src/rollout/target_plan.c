@@ -2,6 +2,7 @@
 #include "rollout/target_plan.h"
 
 #include "base/resolve.h"
+#include "target_acl.h"
 
 #include <sys/stat.h>
 
@@ -26,7 +27,7 @@ static bool owner_changed(const struct target_file *installed, const struct targ
 static bool tree_changed(const struct target_file *installed, const struct target_file *wanted) {
         return !installed || !wanted || installed->source_mode != wanted->source_mode ||
                !target_digest_equal(&installed->digest, &wanted->digest) ||
-               owner_changed(installed, wanted);
+               owner_changed(installed, wanted) || !acl_equal(&installed->node, &wanted->node);
 }
 
 /* Before the first installation, the local mode is what the tree is compared with. */
@@ -36,7 +37,7 @@ static bool narrows(const struct target_file *installed, const struct target_fil
                 return false;
         const uint32_t was = installed ? installed->source_mode : local->node.mode;
         return was & ~wanted->source_mode & (S_IRWXG | S_IRWXO) ||
-               (installed && owner_changed(installed, wanted));
+               (installed && (owner_changed(installed, wanted) || installed->has_acl));
 }
 
 static bool is_right(const struct target_file *installed, const struct target_file *wanted,
@@ -49,6 +50,8 @@ static bool is_right(const struct target_file *installed, const struct target_fi
         if (wanted->found && is_file(wanted))
                 return a->xattrs_len == b->xattrs_len &&
                        (a->xattrs_len == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_len) == 0);
+        if (wanted->found || wanted->has_acl)
+                return acl_equal(a, b);
         return !local->has_acl || !narrows(installed, wanted, local);
 }
 
@@ -77,6 +80,7 @@ static void add_step(const struct target_plan *p, GTree *steps, char *path) {
                   !target_file_same(s.after, s.before);
         s.conflict = (s.saves || (!s.before && installed && is_file(s.after))) &&
                      (tree_changed(installed, s.after) || s.after->merges);
+        s.saves |= is_file(s.before) && installed && installed->is_own_work;
         s.narrows = narrows(installed, s.after, s.before);
         g_tree_insert(steps, path, g_memdup2(&s, sizeof(s)));
 }

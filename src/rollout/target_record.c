@@ -153,3 +153,11 @@ GTree *target_record_difference(GTree *base, GTree *files) {
         }
         return difference;
 }
+
+void target_record_apply(GTree *base, GTree *difference) {
+        FOR_FILES (f, difference)
+                if (f->node.mode)
+                        (void)target_files_put(base, f);
+                else
+                        (void)g_tree_remove(base, f->path);
+}

@@ -18,6 +18,7 @@
 #include "base/io.h"
 #include "rollout/target.h"
 #include "rollout/target_disk.h"
+#include "rollout/target_memory.h"
 #include "target_contents.h"
 
 #include <sys/file.h>
@@ -29,6 +30,7 @@
 #define PREVIOUS  "previous.2"
 #define TURN_LOCK "turn.lock"
 
+#define POLL_MS    50UL
 #define SMALL_TURN 8 /* entries of `found` */
 
 enum { OLD_PENDING, OLD_INSTALLED, OLD_GOOD, OLD_RECORDS }; /* in the order of their removal */
@@ -38,6 +40,7 @@ static const char *const old_names[OLD_RECORDS] = {"pending", "installed", "good
  * release it, so this process does not open the file again. */
 static int turn_fd = -1;
 static char *turn_directory;
+static char *supposed_forgotten; /* a directory of records */
 
 char *target_state_directory(const char *service) {
         const char *custom = getenv("COTERIE_SERVICES_DIR");
@@ -96,16 +99,28 @@ void target_state_leave_turn(void) {
         g_clear_pointer(&turn_directory, g_free);
 }
 
-char *target_state_enter_turn(const struct target_state *s) {
-        g_autofree char *path = path_of(s, TURN_LOCK);
+errint_t target_state_enter_turn(const char *directory) {
+        g_autofree char *path = g_build_filename(directory, TURN_LOCK, NULL);
 
+        if (g_strcmp0(turn_directory, directory) == 0 || !disk_stat(directory).stx_mode)
+                return 0;
         target_state_leave_turn();
         cleanup_fd int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         if (fd < 0 || fcntl(fd, F_SETLK, &(struct flock){.l_type = F_WRLCK}) < 0)
-                return disk_problem(path, -errno);
+                return -errno;
         turn_fd = steal_fd(&fd);
-        turn_directory = g_strdup(s->directory);
-        return NULL;
+        turn_directory = g_strdup(directory);
+        return 0;
+}
+
+/* It polls, since each attempt calls the function of target_on_progress. */
+char *target_state_await_turn(const char *service) {
+        g_autofree char *directory = target_state_directory(service);
+        errint_t r = 0;
+
+        while ((r = target_state_enter_turn(directory)) == -EAGAIN)
+                g_usleep(POLL_MS * 1000);
+        return disk_problem(directory, r);
 }
 
 bool target_state_is_being_written(const struct target_state *s) {
@@ -152,11 +167,7 @@ static errint_t read_record(const struct target_state *s, const char *name,
                 target_record_done(ret);
                 return r == -EIO ? -EBADMSG : r;
         }
-        FOR_FILES (f, ret->files)
-                if (f->node.mode)
-                        (void)target_files_put(files, f);
-                else
-                        (void)g_tree_remove(files, f->path);
+        target_record_apply(files, ret->files);
         g_tree_unref(ret->files);
         ret->files = files;
         return 0;
@@ -242,6 +253,8 @@ static char *load(struct target_state *s) {
         forget(s);
         s->base = (struct target_digest){0};
         s->installed = target_files_new();
+        if (g_strcmp0(supposed_forgotten, s->directory) == 0)
+                return NULL;
         char *problem = load_old(s);
         if (s->is_version_1)
                 return problem;
@@ -373,10 +386,8 @@ static char *write_prepared(struct target_state *s, GTree *files, GTree *found) 
 }
 
 static char *flush(struct target_state *s) {
-        errint_t r = 0;
+        const errint_t r = disk_flush_all(s->unflushed);
 
-        for (guint i = 0; r == 0 && i < s->unflushed->len; i++)
-                r = disk_flush_file(s->unflushed->pdata[i]);
         g_ptr_array_set_size(s->unflushed, 0);
         return disk_problem(s->directory, r ?: disk_flush(s->contents) ?: disk_flush(s->directory));
 }
@@ -468,4 +479,18 @@ char *target_state_abandon(struct target_state *s) {
         if (!problem)
                 contents_keep(s->contents, s->installed, &s->base);
         return problem;
+}
+
+char *target_state_remove(const char *service) {
+        TARGET_STATE(s);
+
+        g_free(target_state_lock(&s, service)); /* they need not be readable */
+        errint_t r = remove_record(&s, PREPARED) ?: remove_record(&s, PENDING);
+        for (int i = 0; r == 0 && i < OLD_RECORDS; i++)
+                r = remove_record(&s, old_names[i]);
+        return disk_problem(s.directory, r ?: remove_record(&s, INSTALLED) ?: disk_flush(s.directory));
+}
+
+void target_suppose_forgotten(const char *service) {
+        supposed_forgotten = target_state_directory(service);
 }

@@ -32,9 +32,10 @@ target_state_current(const struct target_state *s); /* what the targets should h
 bool target_state_is_up_to_date(const struct target_state *s,
                                 GTree *files); /* recording it changes nothing */
 
-/* Marks the service's open turn as this process's, until it ends or calls target_state_leave_turn.
- */
-char *target_state_enter_turn(const struct target_state *s);
+/* Marks the service's turn as this process's, until it ends or calls target_state_leave_turn.
+ * -EAGAIN: it is another's. Without a directory of records, nothing happens. */
+errint_t target_state_enter_turn(const char *directory);
+char *target_state_await_turn(const char *service); /* the same; call it before target_state_lock */
 void target_state_leave_turn(void);
 
 /* A turn begins in two steps, so that its own files can be written in between and share the flush.
@@ -44,3 +45,4 @@ char *target_state_prepare(struct target_state *s, GTree *files, GTree *found);
 char *target_state_begin(struct target_state *s);
 char *target_state_confirm(struct target_state *s); /* `pending` becomes `installed` */
 char *target_state_abandon(struct target_state *s); /* `installed` stays; needs no space */
+char *target_state_remove(const char *service);     /* all records of turns, even unreadable ones */

@@ -5,8 +5,10 @@
 
 #include "rollout/paths.h"
 #include "rollout/target_disk.h"
+#include "rollout/target_memory.h"
 #include "target_acl.h"
 #include "target_contents.h"
+#include "target_local.h"
 
 #include <grp.h>
 #include <pwd.h>
@@ -19,10 +21,11 @@
 struct take {
         const char *mountpoint;
         GTree *files, *installed; /* NULL for a walk that reads no contents */
+        GTree *left;              /* see target_left_directories */
         const char *contents;     /* the directory of target_contents.h */
         GPtrArray *linked;
         char *top; /* the path, resolved */
-        bool merges, has_owner, has_files;
+        bool merges, has_owner, has_files, is_first;
         uid_t uid;
         gid_t gid;
         size_t count;
@@ -83,30 +86,92 @@ static bool may_have_placed(const struct way *entry, uid_t uid, gid_t gid) {
         return false;
 }
 
-/* Whoever gets a directory gets at its local files, so only root can have given it away. */
-static bool may_change_hands(const struct way *w, const struct target_file *old,
-                             const struct statx *local) {
-        const uid_t uid = w->node.uid;
+/* --- rights
+ *
+ * A copy gets each right that the tree changes, and keeps the local ones otherwise. The exception
+ * is a directory that keeps users from local files: it only loses rights, unless nobody but root
+ * can have made the change. */
 
-        return !S_ISDIR(w->node.mode) || (is_trusted(uid) && old->source_uid != uid) ||
-               (!w->user && !may_have_placed(w, SEVERAL, 0) &&
-                (is_trusted(uid) || old->source_uid != uid || local->stx_uid == uid));
+struct copy {
+        const char *path;
+        const struct target_file *old, *parent; /* as installed, and as wanted; or NULL */
+        struct statx local;
+        bool is_first; /* nothing is installed at its target, so the tree has changed nothing */
+        bool withheld; /* the exception applies */
+};
+
+static bool rights_changed(const struct copy *c, const struct txn_node *n) {
+        const struct target_file *old = c->old;
+
+        return !old || old->source_mode != n->mode || !acl_equal(&old->node, n) ||
+               (!old->named_owner && (old->source_uid != n->uid || old->source_gid != n->gid));
 }
 
-/* A replaced file keeps the local ids, apart from those that were changed in the tree. A record of
- * version 1 does not tell which those are; the tree's ids then come with a narrower mode. */
-static struct statx follow_tree(const struct way *w, const struct target_file *old,
-                                struct statx local, const struct txn_node *n) {
-        if (!old || old->named_owner || !may_change_hands(w, old, &local))
-                return local;
-        if (old->source_uid == TARGET_NO_ID &&
-            (S_ISDIR(n->mode) || !(old->source_mode & ~n->mode & (S_IRWXG | S_IRWXO))))
-                return local;
-        if (old->source_uid != n->uid)
-                local.stx_uid = n->uid;
-        if (old->source_gid != n->gid)
-                local.stx_gid = n->gid;
-        return local;
+/* A directory that is new in the tree says nothing about the local one of that name. Its owner in
+ * the tree can change its mode, which counts only if the local one is that user's too. */
+static bool is_withheld(const struct way *w, const struct copy *c, const struct txn_node *n) {
+        if (!S_ISDIR(n->mode) || !S_ISDIR(c->local.stx_mode) || c->local.stx_mode & S_IXOTH ||
+            !rights_changed(c, n))
+                return false;
+        const bool by_root = !w->user && !may_have_placed(w, SEVERAL, 0);
+        const bool given_away = !is_trusted(n->uid) && c->local.stx_uid != n->uid;
+        if (!c->old)
+                return !by_root || local_has_own(w->take->installed, c->path, given_away);
+        if (by_root && (!given_away || c->old->source_uid != n->uid))
+                return false;
+        return local_has_own(w->take->installed, c->path, given_away);
+}
+
+/* Whoever may write in the local directory becomes a file's owner by replacing it. That does not
+ * count, except for the private files of the directory's owner, which is usually the service. */
+static bool is_self_appointed(const struct copy *c) {
+        g_autofree char *directory = g_path_get_dirname(c->path);
+        const struct statx *local = &c->local;
+
+        if (!c->parent || S_ISDIR(local->stx_mode) || is_trusted(local->stx_uid) ||
+            (local->stx_uid == c->parent->node.uid && !(local->stx_mode & S_IROTH)))
+                return false;
+        const struct statx parent = disk_stat(directory);
+        return !is_trusted(parent.stx_uid) || parent.stx_mode & (S_IWGRP | S_IWOTH);
+}
+
+/* The local ids, apart from those that were changed in the tree. Taking a permission away changes
+ * both, or a local owner would keep it. A record of version 1 does not have the tree's ids. */
+static struct statx follow_tree(const struct copy *c, const struct txn_node *n) {
+        const struct target_file *old = c->old;
+        struct statx ids = c->local;
+
+        if (c->is_first || (old ? old->named_owner : c->withheld))
+                return ids;
+        if (is_self_appointed(c) || (!old && S_ISDIR(n->mode))) {
+                ids.stx_uid = old ? old->node.uid : n->uid;
+                ids.stx_gid = old ? old->node.gid : n->gid;
+        }
+        if (!old)
+                return ids;
+        const bool known = old->source_uid != TARGET_NO_ID;
+        const bool revokes = old->source_mode & ~n->mode & (S_IRWXG | S_IRWXO) ||
+                             (has_acl(&old->node) && !acl_equal(&old->node, n));
+        if (ids.stx_uid != n->uid && (revokes || (known && old->source_uid != n->uid)))
+                ids.stx_uid = c->withheld ? geteuid() : n->uid;
+        if (ids.stx_gid != n->gid && (revokes || (known && old->source_gid != n->gid)))
+                ids.stx_gid = c->withheld ? getegid() : n->gid;
+        return ids;
+}
+
+/* Sets the mode and `has_acl` for a directory that exists. */
+static void update_directory(const struct copy *c, struct target_file *f) {
+        struct txn_node *n = &f->node;
+        const bool new_acl = c->old ? !acl_equal(&c->old->node, n) : has_acl(n);
+        const bool changed = new_acl || (c->old ? c->old->source_mode != n->mode : !c->is_first);
+        DISK_STATE(local);
+
+        f->has_acl = new_acl && !c->withheld;
+        if (changed && !c->withheld)
+                return;
+        if (new_acl && (disk_describe(c->path, &local, NULL) < 0 || !acl_equal(&local.node, n)))
+                n->mode = acl_mode_without(n) & ~(uint32_t)S_IRWXG;
+        n->mode = c->local.stx_mode & (n->mode | ~(changed ? 0077U : 0055U));
 }
 
 static void choose_owner(const struct way *w, const struct statx *local, struct txn_node *n) {
@@ -131,36 +196,60 @@ static void choose_owner(const struct way *w, const struct statx *local, struct 
         }
 }
 
+/* The entry's rights as a copy can have them. `acl` holds the result's xattrs. */
+static struct txn_node rights_in_tree(const struct way *w, struct enc *acl) {
+        struct txn_node n = w->node;
+
+        if (w->closed || !acl_decides_reading(&n)) {
+                n.mode = acl_mode_without(&n);
+        } else {
+                acl_append(&n, acl);
+                (void)acl_is_present(&n, S_ISDIR(n.mode) ? NULL : &n.mode);
+        }
+        n.xattrs = acl->data;
+        n.xattrs_len = acl->len;
+        if (S_ISLNK(n.mode))
+                return n;
+        n.mode &= ~(w->closed | S_ISUID | (S_ISDIR(n.mode) ? 0 : S_ISGID));
+        if (w->closed && n.gid != w->group)
+                n.mode &= ~(uint32_t)S_IRWXG | (n.mode & S_IRWXO) << 3;
+        return n;
+}
+
 static void add(const struct way *w, const char *source, const char *path,
                 const struct target_digest *digest) {
         struct take *t = w->take;
-        const struct target_file *old = g_tree_lookup(t->installed, path);
-        const struct statx local = disk_stat(path);
         g_autofree char *in_tree = g_strdup(resolve_below(t->mountpoint, source));
-        struct txn_node n = w->node;
+        g_autofree char *directory = g_path_get_dirname(path);
+        const struct statx local = disk_stat(path);
+        struct copy c = {.path = path,
+                         .old = g_tree_lookup(t->installed, path),
+                         .parent = g_tree_lookup(t->files, directory),
+                         .local = local,
+                         .is_first = t->is_first};
+        CLEANUP(enc_done) struct enc acl;
 
+        if (!c.old && !c.is_first && S_ISDIR(w->node.mode))
+                c.old = g_tree_lookup(t->left, path);
+        enc_init(&acl, OP_HEAD_MAX);
+        struct txn_node n = rights_in_tree(w, &acl);
+        c.withheld = is_withheld(w, &c, &n);
         if (!S_ISLNK(n.mode)) {
-                n.mode &= ~(w->closed | S_ISUID | (S_ISDIR(n.mode) ? 0 : S_ISGID));
-                if (has_acl(&n) || (w->closed && n.gid != w->group))
-                        n.mode &= ~(uint32_t)S_IRWXG | (n.mode & S_IRWXO) << 3;
-                const struct statx kept = t->has_owner ? local : follow_tree(w, old, local, &n);
+                const struct statx kept = t->has_owner ? local : follow_tree(&c, &n);
                 choose_owner(w, &kept, &n);
         }
         struct target_file f = {.path = (char *)(uintptr_t)path,
+                                .node = n,
                                 .digest = *digest,
+                                .has_acl = has_acl(&n),
                                 .source = in_tree,
                                 .source_mode = n.mode,
                                 .source_uid = t->has_owner ? n.uid : w->node.uid,
                                 .source_gid = t->has_owner ? n.gid : w->node.gid,
                                 .named_owner = t->has_owner,
                                 .merges = t->merges};
-        /* A directory may protect local files, so only a chmod by root opens it further. */
-        if (S_ISDIR(n.mode) && S_ISDIR(local.stx_mode) &&
-            (!old || old->source_mode == n.mode || w->user || !is_trusted(w->node.uid) ||
-             may_have_placed(w, SEVERAL, 0)))
-                n.mode = local.stx_mode & (n.mode | ~(uint32_t)0055);
-        f.node =
-                (struct txn_node){.mode = n.mode, .uid = n.uid, .gid = n.gid, .content = n.content};
+        if (S_ISDIR(n.mode) && S_ISDIR(local.stx_mode))
+                update_directory(&c, &f);
         (void)target_files_put(t->files, &f);
         t->has_files |= !S_ISDIR(n.mode) && (w->up || target_file_has_bytes(&f) || !local.stx_size);
 }
@@ -407,6 +496,7 @@ static char *take_target(struct take t, const struct definition_target *target, 
         t.files = files;
         t.merges = target->merges;
         problem = problem ?: locate(target->local, t.mountpoint, &root);
+        t.is_first = !problem && !g_tree_lookup(t.installed, root);
         problem = problem ?: visit_path(&t, target->path, root);
         if (problem)
                 return problem;
@@ -449,10 +539,12 @@ static bool is_same_mount(struct statx a, struct statx b) {
 
 char *target_take(const struct definition *d, const char *mountpoint, bool lenient, GTree **ret) {
         g_autoptr(GTree) files = target_files_new(), installed = target_installed(d->name);
+        g_autoptr(GTree) left = target_left_directories(d->name);
         g_autoptr(GPtrArray) linked = g_ptr_array_new_with_free_func(g_free);
         g_autofree char *contents = contents_directory(d->name);
         const struct take t = {.mountpoint = mountpoint,
                                .installed = installed,
+                               .left = left,
                                .contents = contents,
                                .linked = linked};
         const struct statx mount = disk_stat(mountpoint);

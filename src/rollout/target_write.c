@@ -33,7 +33,8 @@ struct site {
         char *root, *work, *copy, *spare; /* the last two are in `work` */
         const struct target_step *steps;
         size_t n_steps;
-        bool uses_work; /* else the one new file is written among the stored contents */
+        GPtrArray *unflushed; /* saved files and their directories */
+        bool uses_work;       /* else the one new file is written among the stored contents */
 };
 
 /* --- local files */
@@ -44,7 +45,8 @@ static void add_conflict(struct saved_files *saved, const char *path) {
 }
 
 /* A second version of a file gets a number after its name. */
-static char *write_saved(struct saved_files *saved, const char *path, const char *at) {
+static char *write_saved(struct saved_files *saved, const char *path, const char *at,
+                         GPtrArray *unflushed) {
         g_autofree char *to = g_strconcat(saved->directory, path, NULL);
         DISK_STATE(local);
         errint_t r = disk_read(at, &local);
@@ -62,22 +64,38 @@ static char *write_saved(struct saved_files *saved, const char *path, const char
         (void)acl_is_present(&local.node, &local.node.mode);
         local.node.xattrs_len = 0;
         local.node.mode &= ~(uint32_t)(S_ISUID | S_ISGID);
-        r = disk_create_parents(to, 0700) ?: disk_create(to, &local.node) ?: disk_flush_parent(to);
+        r = disk_create_parents(to, 0700) ?: disk_write(to, &local.node);
+        g_ptr_array_add(unflushed, g_strdup(to));
+        g_ptr_array_add(unflushed, g_path_get_dirname(to));
         saved->n += r == 0;
         return disk_problem(to, r);
 }
 
 /* Saves the file that belongs at `path` and is now at `at`, unless Coterie has put it there. */
-static char *save(const struct site *s, const char *path, const char *at) {
+static char *save_unflushed(const struct site *s, const char *path, const char *at) {
         g_autoptr(GTree) listing = target_files_new();
         const errint_t r = local_add(listing, at, true);
         const struct target_file *local = g_tree_lookup(listing, at);
+        const struct target_file *installed = g_tree_lookup(s->installed, path);
 
         if (!local || S_ISDIR(local->node.mode) ||
-            target_file_same(g_tree_lookup(s->installed, path), local) ||
             target_file_same(g_tree_lookup(s->wanted, path), local))
                 return disk_problem(path, r);
-        return write_saved(s->write->saved, path, at);
+        if (!installed || !target_file_same(installed, local))
+                return write_saved(s->write->saved, path, at, s->unflushed);
+        return installed->is_own_work ? write_saved(s->write->own_work, path, at, s->unflushed)
+                                      : NULL;
+}
+
+static char *flush_saved(const struct site *s) {
+        const errint_t r = disk_flush_all(s->unflushed);
+
+        g_ptr_array_set_size(s->unflushed, 0);
+        return disk_problem(s->write->saved->directory, r);
+}
+
+static char *save(const struct site *s, const char *path, const char *at) {
+        return save_unflushed(s, path, at) ?: flush_saved(s);
 }
 
 static bool is_replaced(const struct site *s, const char *path) {
@@ -120,14 +138,12 @@ static bool is_exchanged(const struct site *s) {
 }
 
 static errint_t flush_directories(const char *root, GTree *scan) {
-        errint_t r = 0;
+        g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
 
-        for (GTreeNode *at = g_tree_node_first(scan); r == 0 && at; at = g_tree_node_next(at)) {
-                g_autofree char *path = g_strconcat(root, g_tree_node_key(at), NULL);
+        for (GTreeNode *at = g_tree_node_first(scan); at; at = g_tree_node_next(at))
                 if (*(uint64_t *)g_tree_node_value(at) == DISK_DIRECTORY)
-                        r = disk_flush(path);
-        }
-        return r;
+                        g_ptr_array_add(paths, g_strconcat(root, g_tree_node_key(at), NULL));
+        return disk_flush_all(paths);
 }
 
 static bool is_same_scan(GTree *a, GTree *b) {
@@ -168,6 +184,19 @@ static errint_t create_private(const char *path) {
                 &(struct txn_node){.mode = S_IFDIR | 0700, .uid = geteuid(), .gid = getegid()});
 }
 
+/* Also removes an ACL that the node lacks. */
+static errint_t set_directory(const char *path, struct txn_node node) {
+        CLEANUP(enc_done) struct enc xattrs;
+
+        enc_init(&xattrs, OP_HEAD_MAX);
+        enc_raw(&xattrs, node.xattrs, node.xattrs_len);
+        if (!acl_is_present(&node, NULL))
+                acl_append(&node, &xattrs);
+        node.xattrs = xattrs.data;
+        node.xattrs_len = xattrs.len;
+        return xattrs.err ?: disk_create(path, &node);
+}
+
 static errint_t copy_attributes(const struct site *s, GTree *scan) {
         errint_t r = 0;
 
@@ -181,7 +210,7 @@ static errint_t copy_attributes(const struct site *s, GTree *scan) {
                 r = disk_describe(from, &visible, NULL) ?: disk_describe(to, &hidden, NULL);
                 if (r == 0 && S_ISDIR(visible.node.mode) &&
                     !mounted_same(&visible.node, &hidden.node))
-                        r = disk_create(to, &visible.node);
+                        r = set_directory(to, visible.node);
         }
         return r;
 }
@@ -224,11 +253,13 @@ char *target_write_node(const char *contents, const struct target_step *step,
         if (!f)
                 return NULL;
         enc_init(&xattrs, OP_HEAD_MAX);
-        if (f->found)
-                enc_raw(&xattrs, f->node.xattrs, f->node.xattrs_len);
-        else
-                acl_carry_over(step->before, f->node.mode, !step->narrows, &xattrs);
         ret->node = f->node;
+        if (!f->found)
+                acl_carry_over(step->before, f->node.mode, !step->narrows && !f->has_acl, &xattrs);
+        if (f->found || f->has_acl) {
+                enc_raw(&xattrs, f->node.xattrs, f->node.xattrs_len);
+                ret->node.mode = acl_mode_without(&f->node); /* in case the ACL cannot be set */
+        }
         ret->node.content = NULL;
         ret->node.xattrs = g_memdup2(xattrs.data, xattrs.len);
         ret->node.xattrs_len = xattrs.len;
@@ -262,14 +293,12 @@ static char *write_new_files(const struct site *s) {
 }
 
 static char *flush_new_files(const struct site *s) {
-        char *problem = NULL;
+        g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
 
-        FOR_STEPS (step, s) {
-                g_autofree char *new = new_file_of(s, step);
-                if (!problem && step->after && S_ISREG(step->after->node.mode))
-                        problem = disk_problem(step->path, disk_flush_file(new));
-        }
-        return problem;
+        FOR_STEPS (step, s)
+                if (puts_file(step))
+                        g_ptr_array_add(paths, new_file_of(s, step));
+        return disk_problem(s->root, disk_flush_all(paths));
 }
 
 static char *save_local_files(const struct site *s) {
@@ -277,11 +306,11 @@ static char *save_local_files(const struct site *s) {
 
         FOR_STEPS (step, s) {
                 if (!problem && step->saves)
-                        problem = save(s, step->path, step->path);
+                        problem = save_unflushed(s, step->path, step->path);
                 if (!problem && step->conflict)
                         add_conflict(s->write->saved, step->path);
         }
-        return problem;
+        return problem ?: flush_saved(s);
 }
 
 /* Another program may have written the file since the plan was made. */
@@ -304,12 +333,38 @@ static char *make_room(const struct site *s, const struct target_step *step, con
         return problem ?: disk_problem(step->path, r == -ENOTEMPTY && !step->after ? 0 : r);
 }
 
+/* While its entries change, a directory grants only what both its old and its new rights do. */
+static errint_t narrow_directory(const char *at, const struct target_file *f) {
+        const struct statx st = disk_stat(at);
+        struct txn_node both = {.mode = st.stx_mode & (acl_mode_without(&f->node) | ~0077U),
+                                .uid = st.stx_uid,
+                                .gid = st.stx_gid};
+
+        if (both.gid != f->node.gid || f->has_acl)
+                both.mode &= ~(uint32_t)S_IRWXG | (both.mode & S_IRWXO) << 3;
+        if (both.uid != f->node.uid)
+                both.uid = geteuid();
+        return disk_create(at, &both);
+}
+
+static char *finish_directory(const struct site *s, const struct target_step *step,
+                              const char *at) {
+        DISK_STATE(after);
+        const bool sets_acl = step->after->found || step->after->has_acl;
+
+        return target_write_node(s->write->contents, step, &after)
+                       ?: disk_problem(step->path, sets_acl ? set_directory(at, after.node)
+                                                            : disk_create(at, &after.node));
+}
+
 static char *put(const struct site *s, const struct target_step *step, const char *at) {
         g_autofree char *new = new_file_of(s, step);
 
         if (puts_file(step))
                 return save_again(s, step, at) ?: disk_problem(step->path, disk_rename(new, at, 0));
-        return disk_problem(step->path, disk_create(at, &step->after->node));
+        if (!S_ISDIR(disk_stat(at).stx_mode)) /* a watcher may enter it at once */
+                return finish_directory(s, step, at);
+        return disk_problem(step->path, narrow_directory(at, step->after));
 }
 
 /* Makes the changes in the target, which is at `at`, and adds the directories to flush. */
@@ -325,8 +380,13 @@ static char *apply(const struct site *s, const char *at, GTree *touched) {
                 if (!problem && step->after)
                         problem = put(s, step, path);
                 g_tree_insert(touched, g_path_get_dirname(path), NULL);
-                if (step->after && !puts_file(step))
-                        g_tree_insert(touched, g_strdup(path), NULL);
+        }
+        for (size_t i = s->n_steps; !problem && i-- > 0;) {
+                if (!s->steps[i].after || puts_file(&s->steps[i]))
+                        continue;
+                char *path = g_strconcat(at, s->steps[i].path + strlen(s->root), NULL);
+                problem = finish_directory(s, &s->steps[i], path);
+                g_tree_insert(touched, path, NULL);
         }
         return problem;
 }
@@ -336,11 +396,11 @@ static GTree *path_set(void) {
 }
 
 static char *flush_all(GTree *directories) {
-        char *problem = NULL;
+        g_autoptr(GPtrArray) paths = g_ptr_array_new();
 
-        for (GTreeNode *d = g_tree_node_first(directories); !problem && d; d = g_tree_node_next(d))
-                problem = disk_problem(g_tree_node_key(d), disk_flush(g_tree_node_key(d)));
-        return problem;
+        for (GTreeNode *d = g_tree_node_first(directories); d; d = g_tree_node_next(d))
+                g_ptr_array_add(paths, g_tree_node_key(d));
+        return paths->len > 0 ? disk_problem(paths->pdata[0], disk_flush_all(paths)) : NULL;
 }
 
 static char *change_copy(const struct site *s) {
@@ -431,6 +491,7 @@ static char *change(struct site *s, GTree *touched) {
 static void site_free(void *site) {
         struct site *s = site;
 
+        g_ptr_array_unref(s->unflushed);
         g_free(s->root);
         g_free(s->work);
         g_free(s->copy);
@@ -446,6 +507,7 @@ static struct site *site_new(struct site s, const char *root) {
                 (st.stx_attributes & STATX_ATTR_MOUNT_ROOT ||
                  st.stx_dev_minor != disk_stat(parent).stx_dev_minor || access(parent, W_OK) < 0);
 
+        s.unflushed = g_ptr_array_new_with_free_func(g_free);
         s.root = g_strdup(root);
         s.work = hashed_name(inside ? root : parent, DISK_WORK, root);
         s.copy = g_strconcat(s.work, "/copy", NULL);

@@ -14,6 +14,7 @@ struct saved_files {
 struct target_write {
         const char *contents; /* the directory of target_contents.h */
         struct saved_files *saved;
+        struct saved_files *own_work; /* needed if an installed file has `is_own_work` */
         /* If set, it is called when the new files are written and no target has changed yet. */
         char *(*begin)(void *ctx);
         void *ctx;

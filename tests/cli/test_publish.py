@@ -61,13 +61,16 @@ def relink(path, text, owner=0):
 
 
 @test
-def a_file_that_is_put_back_does_not_take_its_publication_back(t):
+def a_file_that_is_put_back_takes_only_its_own_publication_back(t):
     s = merging_site(t, {'conf': 'good', 'other': '1'})
     with s.runner():
         s.wait()
         eq(publish(s, 'conf').strip(), 'app: no local changes at that path')
-    write(s.target, {'conf': 'oops'})
-    publish(s)
+    for text in 'oops', 'second', 'good', 'oops':
+        write(s.target, {'conf': text})
+        publish(s)
+        eq((s.app / 'conf').read_text(), text)
+    s.run('put', s.app / 'conf', input='theirs')
     write(s.target, {'conf': 'third'})
     says(publish(s, status=1), 'changed in the tree too', ' undo')
     write(s.target, {'conf': 'good'})
@@ -76,7 +79,7 @@ def a_file_that_is_put_back_does_not_take_its_publication_back(t):
         says(publish(s, *words), 'no local changes', 'changes that this node has not installed')
     write(s.target, {'other': '2'})
     says(publish(s, 'other', 'conf', status=1), 'the next rollout will install')
-    s.run('undo', s.app / 'conf', '--yes')
+    s.run('put', s.app / 'conf', input='good')
     publish(s, 'other', 'conf')
     eq(contents(s.app), {'conf': 'good', 'other': '2'})
 

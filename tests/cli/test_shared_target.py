@@ -90,7 +90,7 @@ def share(s):
         s.serves(3, 2, 2)
         eq(s.local_changes(),
            {'package.conf': 'changed', 'cert.pem': 'changed', 'cert2.pem': 'new'})
-        says(publish(s, status=1), 'cert2.pem', '--new')
+        says(publish(s, status=1), 'cert2.pem', 'name it too')
         publish(s, '--new')
         s.wait()
         eq((contents(s.app), s.local_changes(), s.saved()), (contents(s.target), {}, []))

@@ -3,6 +3,7 @@ import contextlib
 import os
 import re
 import subprocess
+import uuid
 from pathlib import Path
 
 import releases
@@ -19,24 +20,52 @@ def zones(count):
     return {f'zone{i}': f'host{i} IN A 10.0.0.1\n' * 50 for i in range(count)}
 
 
-def cost_of_one_line(s, disk, number):
-    """Until all that the change has caused is on the device."""
+def site_on_a_device(t):
+    """The database, the records and the target share the device. No timer flushes it, and ext4
+    places directories in the same way each time."""
+    layout = f'lazy_itable_init=0,lazy_journal_init=0,hash_seed={uuid.UUID(int=1)}'
+    disk = t.image('disk', 64 * MIB, mkfs_options=['-E', layout], mount_options='commit=3600')
+    t.dir = Path(disk.directory)
+    s = Site(t)
+    s.run('set', 'commit_interval=1h')
+    s.configure('install = merge')
+    return s, disk
+
+
+def settled(s, disk):
+    """The counters, when all that has happened is on the device."""
+    s.run('sync')
     disk.settle()
-    before = disk.counters()
+    return disk.counters()
+
+
+def cost_of_one_line(s, disk, number):
+    before = settled(s, disk)
     s.run('put', s.app / 'zone9', input=f'new{number} IN A 10.0.0.2\n')
     s.wait()
-    disk.settle()
+    cost = settled(s, disk) - before
     eq(f'new{number} ' in (s.target / 'zone9').read_text(), True)
-    return disk.counters() - before
+    return cost
+
+
+@test
+def a_first_rollout_takes_no_flush_per_file(t):
+    s, disk = site_on_a_device(t)
+    files = {**zones(200), **{f'{name}.d/a': name for name in zones(100)}}
+    write(s.target, dict.fromkeys(zones(100), 'stock'))
+    s.change(files)
+    before = settled(s, disk)
+    with s.runner():
+        s.wait()
+    flushes = (settled(s, disk) - before).flushes
+    t.note(f'{flushes} flushes')
+    at_most(flushes, 90, 'flushes')
+    eq((contents(s.target), s.saved()), (files, ['stock'] * 100))
 
 
 @test
 def one_line_costs_little_at_the_device(t):
-    """The database, the records and the target share the device."""
-    disk = t.image('disk', 64 * MIB)
-    t.dir = Path(disk.directory)
-    s = Site(t)
-    s.configure('install = merge')
+    s, disk = site_on_a_device(t)
     s.change(zones(100))
     with s.runner():
         s.wait()

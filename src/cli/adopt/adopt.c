@@ -114,6 +114,7 @@ static int begin(struct adoption *a) {
             (exit = report(a, adopt_peers_refuse_guess(a->cli, &a->here))) != 0)
                 return exit;
         (void)json_object_set_new(a->request, "private", json_boolean(a->here.draft.is_private));
+        (void)json_object_set_new(a->request, "delete", json_boolean(arg_given(args, "--delete")));
         const char *name =
                 cli_text(cli_node(json_object_get(a->here.status, "members"), id), "name");
         a->members[a->n++] = (struct member){.id = id, .name = name[0] ? name : "this node"};
@@ -218,6 +219,11 @@ static int connect_to_members(struct adoption *a) {
 
 static int survey_members(struct adoption *a) {
         FOR_MEMBERS (m, a) {
+                if (cli_flag(a->request, "delete") && !cli_flag(m->comparison, "can_delete"))
+                        return cli_fail(
+                                a->cli, CTL_FAILED,
+                                "%s has an older Coterie; upgrade it, or leave --delete out",
+                                m->name);
                 if (!(m->survey = ask(a, m, "survey")))
                         return CTL_FAILED;
                 if (strcmp(cli_text(m->survey, "path"), a->here.path) != 0)

@@ -3,8 +3,6 @@
 
 #include "base/resolve.h"
 #include "cli.h"
-#include "draft.h"
-#include "rollout/paths.h"
 #include "rollout/target.h"
 #include "rollout/target_disk.h"
 #include "service/links.h"
@@ -113,7 +111,8 @@ static void describe_new(const struct change *c) {
         g_autofree char *source = g_strconcat(c->mountpoint, f->source, NULL);
         (void)say(c->list, f->path, asks, "will be added with owner %s and mode %04o%s", owner,
                   f->node.mode & ALLPERMS,
-                  has_acl(source) ? ", but without the ACL that it has in the tree" : "");
+                  has_acl(source) && !f->has_acl ? ", but without the ACL that it has in the tree"
+                                                 : "");
 }
 
 static void describe_content(const struct change *c) {
@@ -153,7 +152,9 @@ static void describe_access(const struct change *c) {
                 (void)say(c->list, s->path, !S_ISLNK(old->mode) && owner_matters(old, now),
                           "will belong to %s instead of %s", to, from);
         }
-        if (s->before->has_acl && s->narrows)
+        if (s->after->has_acl)
+                (void)say(c->list, s->path, true, "will get the ACL that it has in the tree");
+        else if (s->before->has_acl && s->narrows)
                 (void)say(c->list, s->path, true, "will lose its ACL");
         else if (c->mountpoint && S_ISDIR(old->mode) && old->mode & ~now->mode & S_IRWXG &&
                  has_acl(s->path))
@@ -214,6 +215,8 @@ static void describe_copy(struct change c) {
         if (!step.after || S_ISLNK(step.after->node.mode) || stat(step.path, &st) < 0)
                 return;
         original.node = (struct txn_node){.mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid};
+        if (step.after->has_acl) /* its group bits are not the mask */
+                original.node.mode = step.after->node.mode;
         step.before = &original;
         step.narrows = true;
         c.step = &step;
@@ -247,24 +250,9 @@ char *adopt_changes_add(json_t *changes, const struct target_plan *plan, const c
         return problem;
 }
 
-void adopt_changes_add_local(json_t *changes, const struct target_plan *plan,
-                             char *const *excluded) {
-        GTree *wanted = plan->wanted;
-        const char *root = NULL;
-
-        FOR_FILES (f, wanted) {
-                g_autoptr(GPtrArray) names = NULL;
-                root = root && resolve_below(root, f->path) ? root : f->path;
-                if (!S_ISDIR(f->node.mode) || disk_list(f->path, &names) < 0)
-                        continue;
-                for (guint i = 0; i < names->len; i++) {
-                        g_autofree char *path = g_build_filename(f->path, names->pdata[i], NULL);
-                        const char *relative = path + strlen(root) + 1;
-                        if (!g_tree_lookup(wanted, path) && !g_tree_lookup(plan->installed, path) &&
-                            !paths_ignore(relative) && !definition_excludes(excluded, relative))
-                                (void)say(changes, path, false, "stays local");
-                }
-        }
+void adopt_changes_add_local(json_t *changes, GTree *files) {
+        FOR_FILES (f, files)
+                (void)say(changes, f->path, false, "stays local; --delete saves and removes it");
 }
 
 static GTree *listing_of(json_t *list) {

@@ -12,9 +12,7 @@
 /* For a plan of target_foresee, on its node. Returns NULL, or a problem to g_free. */
 char *adopt_changes_add(json_t *changes, const struct target_plan *plan, const char *service,
                         const char *mountpoint);
-/* Names the other local files, except for those that match one of the patterns. */
-void adopt_changes_add_local(json_t *changes, const struct target_plan *plan,
-                             char *const *excluded);
+void adopt_changes_add_local(json_t *changes, GTree *files); /* from target_local_only */
 /* For a node of version 0.4.0, which tells only the modes and contents of the files that it `has`
  * and `gets`. The result is as above. */
 char *adopt_changes_estimate(json_t *changes, json_t *has, json_t *gets);

@@ -11,9 +11,10 @@
 #include "mounted/mounted.h"
 #include "rollout/definition_digest.h"
 #include "rollout/paths.h"
-#include "rollout/target_disk.h"
+#include "rollout/target_memory.h"
 #include "service/findings.h"
 #include "service/links.h"
+#include "txn/submit.h"
 #include "txn/tree_path.h"
 
 #include <string.h>
@@ -70,6 +71,9 @@ char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt
         if (problem)
                 return problem;
         ret->path = resolve_below(ret->mountpoint, ret->draft.path);
+        g_autofree char *target = definition_value(ret->draft.own ?: "", "target");
+        ret->is_new = !target || target_is_retired(name);
+        ret->deletes = cli_flag(request, "delete");
         ret->is_shared = has_files(ret->root, ret->path);
         return NULL;
 }
@@ -80,18 +84,6 @@ static void list_file(json_t *list, const char *local, const struct txn_node *no
         (void)json_object_set_new(list, name,
                                   json_pack("{siso}", "mode", (int)node->mode, "content",
                                             adopt_content_pack(node->content)));
-}
-
-static errint_t adapt_link(const char *top, const char *local, bool for_tree,
-                           struct txn_node *node) {
-        g_autofree char *old = adopt_content_text(node->content);
-        g_autofree char *text = for_tree ? link_made_relative(top, local, old) : NULL;
-
-        text = text ?: link_made_absolute(top, local, old);
-        if (!text)
-                return 0;
-        g_clear_pointer(&node->content, blob_unref);
-        return blob_from_bytes(text, strlen(text), &node->content);
 }
 
 char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t *list,
@@ -119,7 +111,7 @@ char *adopt_node_read(const struct adopt_node *n, char *const *excluded, json_t 
                 if (r == 0 && S_ISDIR(item.node.mode))
                         r = mounted_walk_enter(&walk, e->path);
                 else if (r == 0 && S_ISLNK(item.node.mode))
-                        r = adapt_link(top, local, plan, &item.node);
+                        r = link_adapt(top, local, plan, &item.node);
                 else if (r == 0 && !S_ISREG(item.node.mode))
                         continue; /* sockets and the like belong to this machine */
                 if (r == -EFBIG || (bytes += blob_size(item.node.content)) > LIMIT_TXN_CONTENT)
@@ -208,6 +200,7 @@ static void compare(const struct adopt_node *n, const json_t *request, json_t *r
         wanted.replaces = false;
         g_free(draft_make(&wanted, n->mountpoint, &kept)); /* the survey reports a problem */
         (void)json_object_set_new(reply, "offers_merge", json_boolean(kept.offers_merge));
+        (void)json_object_set_new(reply, "can_delete", json_true());
         if (!d->own || !own_differs(n, request, false) || !own_differs(n, request, true))
                 return;
         (void)json_object_set_new(reply, "differs", json_true());
@@ -239,6 +232,13 @@ static bool is_set_up(const struct cli *cli, const struct adopt_node *n) {
         return no_manager || !lack;
 }
 
+static GTree *local_only(const struct adopt_node *n) {
+        g_autoptr(GTree) files = NULL;
+        g_autofree char *problem = target_take(n->draft.definition, n->mountpoint, true, &files);
+
+        return problem ? target_files_new() : target_local_only(n->draft.definition, files);
+}
+
 static char *survey(const struct cli *cli, const struct adopt_node *n, const json_t *request,
                     json_t *reply) {
         const struct draft *d = &n->draft;
@@ -261,13 +261,19 @@ static char *survey(const struct cli *cli, const struct adopt_node *n, const jso
         if (drop_in)
                 (void)json_array_append_new(steps, json_sprintf("remove %s", drop_in));
         (void)json_array_append_new(steps, json_string("enable and restart " RUNNER));
-        (void)json_object_set_new(reply, "set_up", json_boolean(!drop_in && is_set_up(cli, n)));
-        note_local_changes(d, reply);
+        g_autoptr(GTree) own = n->is_new ? target_files_new() : local_only(n);
+        const bool needs_turn = n->is_new || (n->deletes && g_tree_nnodes(own) > 0);
+        (void)json_object_set_new(reply, "set_up",
+                                  json_boolean(!drop_in && !needs_turn && is_set_up(cli, n)));
+        if (!n->is_new)
+                note_local_changes(d, reply);
         if (!json_object_get(request, "copy"))
                 return list_files(n, request, reply);
         (void)json_object_set_new(reply, "changes", json_array());
-        if (d->is_adopted && adopt_peers_is_at_rest(cli, n))
+        if (d->is_adopted && !needs_turn && adopt_peers_is_at_rest(cli, n)) {
+                adopt_changes_add_local(json_object_get(reply, "changes"), own);
                 return d->updates_reload ? adopt_trial_check(n) : NULL;
+        }
         return adopt_trial_run(n, json_object_get(request, "copy"),
                                json_object_get(reply, "changes"));
 }
@@ -289,8 +295,6 @@ static char *write_definition(const struct draft *d, const json_t *request) {
         return r < 0 ? g_strdup_printf("%s: %s", d->file, strerror(-r)) : NULL;
 }
 
-/* The first rollout would take another spelling of a link for a conflict. It replaces any link that
- * this fails to. */
 static void respell_links(const struct adopt_node *n) {
         g_autoptr(GTree) files = NULL;
         g_autofree char *problem = target_take(n->draft.definition, n->mountpoint, true, &files);
@@ -299,27 +303,29 @@ static void respell_links(const struct adopt_node *n) {
         problem = problem ?: target_foresee(n->draft.definition->name, files, &plan);
         if (problem)
                 return;
-        FOR_STEPS (s, &plan) {
-                if (!s->before || !s->after || !S_ISLNK(s->after->node.mode) ||
-                    g_tree_lookup(plan.installed, s->path))
-                        continue;
-                g_autofree char *old = g_file_read_link(s->path, NULL);
-                g_autofree char *text = adopt_content_text(s->after->node.content);
-                g_autofree char *parent = g_path_get_dirname(s->path);
-                g_autofree char *spare = g_build_filename(parent, DISK_WORK "-link", NULL);
-                if (old && link_texts_agree(s->path, old, text) && disk_remove(spare) == 0 &&
-                    disk_create(spare, &s->after->node) == 0 && disk_rename(spare, s->path, 0) < 0)
-                        (void)disk_remove(spare);
-        }
+        FOR_STEPS (s, &plan)
+                if (s->before && s->after && !g_tree_lookup(plan.installed, s->path))
+                        link_respell(s->path, &s->after->node);
+}
+
+/* It replaces an earlier request, so a run without --delete withdraws a deletion that has failed.
+ */
+static char *request_turn(const struct adopt_node *n) {
+        const char *name = n->draft.definition->name;
+        char *problem = n->is_new ? target_forget(name) : NULL;
+        g_autoptr(GTree) unwanted = n->deletes ? local_only(n) : target_files_new();
+
+        if (!problem && (n->is_new || g_tree_nnodes(unwanted) > 0 || target_awaits_turn(name)))
+                problem = target_request_turn(name, unwanted);
+        return problem;
 }
 
 static char *start(const struct adopt_node *n, const json_t *request, json_t *reply) {
-        char *problem = write_definition(&n->draft, request);
+        char *problem = request_turn(n) ?: write_definition(&n->draft, request);
 
         if (problem)
                 return problem;
-        if (!n->draft.is_adopted)
-                respell_links(n);
+        respell_links(n);
         g_autofree char *no_manager = SYSTEMCTL("show", "--property=Version");
         if (no_manager) {
                 (void)json_object_set_new(
@@ -363,6 +369,8 @@ char *adopt_node_serve(const struct cli *cli, const json_t *request, json_t *rep
         if (problem)
                 return problem;
         POST(n.draft.file && n.draft.local && n.draft.definition);
+        if (strcmp(step, "start") == 0 && n.deletes && submit_catch_up(cli) != 0)
+                return g_strdup("cannot tell which files the tree has; run this again");
         if (strcmp(step, "start") == 0)
                 return start(&n, request, reply);
         if (strcmp(step, "finish") == 0)

@@ -4,7 +4,8 @@
  * "excluded" (one pattern per line), and "cluster" and "node", which say whom it is meant for.
  * "text" replaces "offer" for the versions that know the key `install`, and "merge" adds that key
  * to a definition that lacks it. With "replace", the offer takes the place of the node's own
- * definition, and "private" keeps others from reading it. Each step can be repeated.
+ * definition, and "private" keeps others from reading it. With "delete", the rollout removes the
+ * files that only the node has; "compare" says whether it "can_delete". Each step can be repeated.
  *
  * compare | changes nothing; says whether the node's own definition "differs" from the offer, gives
  *         | it as "own" unless it is private, and replies with "offers_merge" (draft.h)
@@ -32,6 +33,8 @@ struct adopt_node {
         int root; /* valid while there is a mountpoint */
         struct draft draft;
         const char *path; /* within the tree */
+        bool is_new;      /* no runner has been keeping its targets */
+        bool deletes;     /* the files that only this node has */
         bool is_shared;   /* the tree has files there */
 };
 

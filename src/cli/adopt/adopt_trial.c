@@ -12,7 +12,7 @@
 #include "rollout/command.h"
 #include "rollout/paths.h"
 #include "rollout/preview.h"
-#include "rollout/target.h"
+#include "rollout/target_memory.h"
 
 #include <string.h>
 #include <sys/mman.h>
@@ -146,15 +146,19 @@ static char *try_out(const struct trial *t, json_t *result) {
         TARGET_PLAN(plan);
         char *problem = copies ? show_copy_to_all(n, t->copy) : NULL;
 
+        if (n->is_new)
+                target_suppose_forgotten(d->name);
         if (problem || (problem = target_take(d, n->mountpoint, true, &files)))
                 return problem;
+        g_autoptr(GTree) own = target_local_only(d, files), none = target_files_new();
+        target_suppose_unwanted(n->deletes ? own : none);
         problem = target_foresee(d->name, files, &plan);
         if (plan.obstacle) /* the changes have a better message */
                 g_clear_pointer(&problem, g_free);
         if (problem || (problem = adopt_changes_add(changes, &plan, d->name, n->mountpoint)))
                 return problem;
-        if (!n->draft.is_link)
-                adopt_changes_add_local(changes, &plan, n->draft.definition->excluded);
+        if (!n->deletes)
+                adopt_changes_add_local(changes, own);
         if (copies && plan.n_steps > 0)
                 put_text(result, "halfway", run_check(d));
         if (d->check && !(problem = target_preview(d->name, files)))
@@ -192,9 +196,10 @@ static char *judge(const struct adopt_node *n, const json_t *result) {
         if (now) /* the adoption may be what repairs it */
                 return final[0] ? steal_pointer(&now) : NULL;
         if (n->is_shared)
-                return g_strdup_printf("%s would fail with the files of %s: its check %s; correct "
-                                       "them there; nothing was changed",
-                                       d->definition->name, d->path, final[0] ? final : halfway);
+                return g_strdup_printf(
+                        "%s would fail with the files of %s: its check %s; correct "
+                        "them there, or remove this node's other files with --delete; nothing was changed",
+                        d->definition->name, d->path, final[0] ? final : halfway);
         return g_strdup_printf(
                 "%s would fail once its files are in %s: its check %s; if a file in %s refers to "
                 "that path, remove the reference, or use --exclude; nothing was changed",

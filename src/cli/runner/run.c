@@ -1,6 +1,7 @@
 /* run.c: `coterie service run`: one process per service, so that none can hold up another. */
 #include "base/child.h"
 #include "common/interrupt.h"
+#include "rollout/target_memory.h"
 #include "runner.h"
 #include "service/roster.h"
 #include "service/service.h"
@@ -143,8 +144,10 @@ int service_run(struct cli *cli) {
         g_autofree pid_t *runners = g_new0(pid_t, definitions->len);
         r.runners = runners;
         int exit = lock(&r) ?: roster_publish(cli, definitions);
-        if (exit == 0)
+        if (exit == 0) {
+                target_retire_undefined(definitions);
                 report_problems(&r);
+        }
         if (exit == 0 && definitions->len > 0)
                 supervise(&r);
         cleanup_fdp_(&r.lock);

@@ -5,7 +5,7 @@
 #include "base/env.h"
 #include "common/interrupt.h"
 #include "rollout/definition_digest.h"
-#include "rollout/target.h"
+#include "rollout/target_memory.h"
 #include "runner_private.h"
 #include "service/roster.h"
 #include "turn.h"
@@ -70,6 +70,8 @@ static char *update_paths(struct worker *w) {
 static int begin(struct worker *w) {
         view_read_reports(&w->view);
         reporter_recall(&w->reporter);
+        if (target_awaits_turn(w->definition->name)) /* as with another definition */
+                w->runner.report.targets[0] = w->runner.report.commands[0] = '\0';
         runner_begin(&w->runner);
         if (w->definition->problem)
                 w->runner.report.definition[0] = '\0';

@@ -2,6 +2,7 @@
 #include "links.h"
 
 #include "base/resolve.h"
+#include "rollout/target_disk.h"
 
 #include <string.h>
 
@@ -72,8 +73,31 @@ char *link_made_relative(const char *top, const char *path, const char *text) {
         return inside ? way_between(path + strlen(top), inside[0] ? inside : "/") : NULL;
 }
 
-char *link_made_absolute(const char *top, const char *path, const char *text) {
-        return text[0] != '/' && leaves(top, path, text) ? destination(path, text) : NULL;
+errint_t link_adapt(const char *top, const char *path, bool inner_too, struct txn_node *node) {
+        char old[LIMIT_PATH + 1] = "";
+
+        (void)blob_read(node->content, 0, old, LIMIT_PATH);
+        g_autofree char *text = inner_too ? link_made_relative(top, path, old) : NULL;
+        if (!text && old[0] != '/' && leaves(top, path, old))
+                text = destination(path, old);
+        if (!text)
+                return 0;
+        g_clear_pointer(&node->content, blob_unref);
+        return blob_from_bytes(text, strlen(text), &node->content);
+}
+
+void link_respell(const char *path, const struct txn_node *node) {
+        g_autofree char *old = g_file_read_link(path, NULL),
+                        *spare = joined(path, DISK_WORK "-link");
+        char text[LIMIT_PATH + 1] = "";
+
+        if (!old || !S_ISLNK(node->mode) || !node->content)
+                return;
+        (void)blob_read(node->content, 0, text, LIMIT_PATH);
+        if (strcmp(old, text) != 0 && link_texts_agree(path, old, text) &&
+            disk_remove(spare) == 0 && disk_create(spare, node) == 0 &&
+            disk_rename(spare, path, 0) < 0)
+                (void)disk_remove(spare);
 }
 
 bool link_texts_agree(const char *path, const char *a, const char *b) {

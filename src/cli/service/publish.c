@@ -1,15 +1,18 @@
 /* publish.c: `coterie service publish`: puts local changes into the tree, in one transaction.
  *
  * The plan of the next installation says where each file belongs, and whether the tree has changed
- * it too. The records are not touched: the rollout that follows finds both sides equal, and until
- * it has succeeded, the files are still this node's own. */
+ * it too. The rollout that follows finds both sides equal, and until it has succeeded, the files
+ * are still this node's own. Meanwhile, a further publication starts from what this one has put
+ * into the tree (rollout/target_memory.h), so it can correct that or take it back. */
 #include "base/io.h"
 #include "base/resolve.h"
 #include "check.h"
+#include "links.h"
 #include "mounted/links.h"
 #include "publish_guards.h"
 #include "rollout/paths.h"
 #include "rollout/target_disk.h"
+#include "rollout/target_memory.h"
 #include "service.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
@@ -27,6 +30,8 @@ struct publication {
         int root;
         GTree *wanted;       /* what the tree would install */
         GHashTable *sources; /* the paths of the tree that are published -> their target_change */
+        GTree *ahead;        /* see target_published_ahead */
+        GTree *sent;         /* what the tree gets, by local paths */
         struct plan *plan;
 };
 
@@ -34,6 +39,8 @@ static void publication_done(struct publication *p) {
         plan_free(p->plan);
         g_clear_pointer(&p->wanted, g_tree_unref);
         g_clear_pointer(&p->sources, g_hash_table_unref);
+        g_clear_pointer(&p->ahead, g_tree_unref);
+        g_clear_pointer(&p->sent, g_tree_unref);
         g_free(p->mountpoint);
         cleanup_fdp_(&p->root);
 }
@@ -52,15 +59,13 @@ static char *refuse_conflicts(const struct publication *p) {
         if (problem)
                 return problem;
         FOR_STEPS (step, &next)
-                if (step->conflict && g_tree_lookup(p->selection->chosen, step->path))
+                if (step->conflict && g_tree_lookup(p->selection->chosen, step->path) &&
+                    !g_tree_lookup(p->ahead, step->path))
                         return disk_refusal(step->path, IN_TREE_TOO);
         return NULL;
 }
 
-/* --- changes in the tree that this node has not installed
- *
- * A file that is put back after it was published equals the installed one again. It is no local
- * change then, although the tree differs from it. */
+/* --- changes in the tree that this node has not installed */
 
 static bool is_pending(const struct publication *p, const char *path) {
         const struct selection *s = p->selection;
@@ -114,6 +119,32 @@ static char *find_source(const struct publication *p, const struct target_change
                                     "in the tree, it lies behind another user's symlink; change "
                                     "it there, or make root the owner of that link");
         return *ret ? NULL : disk_refusal(c->path, IN_TREE_TOO);
+}
+
+/* Behind a link of the tree, the local file is a copy of one that others may use too, so it is not
+ * removed. Elsewhere, a symlink gets the text that it needs in the tree. */
+static char *fit_to_source(const struct publication *p, const char *path, const char *source,
+                           struct txn_node *local) {
+        const char *below = "";
+        const struct definition_target *t =
+                tree_path_target(p->selection->definition, path, &below);
+        cleanup_free char *top = realpath(t->path, NULL);
+        g_autofree char *own = g_strconcat(top ?: t->path, below, NULL);
+        g_autofree char *shared = g_canonicalize_filename(source + 1, p->mountpoint);
+        g_autofree char *link = g_strconcat(t->local, below, NULL);
+
+        if (strcmp(own, shared) == 0)
+                return S_ISLNK(local->mode)
+                               ? disk_problem(path, link_adapt(t->local, link, true, local))
+                               : NULL;
+        if (local->mode || !g_tree_lookup(p->wanted, path))
+                return NULL;
+        cleanup_free char *shown = cli_shown(shared);
+        g_autofree char *text = g_strdup_printf(
+                "it is a copy of %s, which publish does not remove; remove the symlink in the tree "
+                "that leads there, or put the copy back with `coterie service discard %s`",
+                shown, p->selection->definition->name);
+        return disk_refusal(path, text);
 }
 
 /* --- who may read a published file */
@@ -225,11 +256,13 @@ static int publish_file(struct publication *p, const struct target_change *c) {
                                                        "file; name the one to publish"));
         problem = disk_problem(c->path, disk_read(c->path, &local)
                                                 ?: mounted_read(p->root, source, &shared));
+        problem = problem ?: fit_to_source(p, c->path, source, &local.node);
         if (problem || (problem = refuse_file(p, c, &local.node, &shared.node)))
                 return refuse(p, problem);
         const struct txn_node node = published_node(c, &local.node, &shared.node);
         if ((problem = refuse_exposure(p, c->path, source, &node, !shared.node.mode)))
                 return refuse(p, problem);
+        target_files_add(p->sent, c->path, &node, NULL);
         return plan_want_instead(p->plan, source, &shared.node, &node);
 }
 
@@ -268,55 +301,82 @@ static int open_tree(struct publication *p, const struct cli *cli) {
         return exit;
 }
 
-/* Having nothing to publish needs no daemon, so a tree that cannot be read is no error. */
-static int publish_nothing(const struct selection *s) {
-        CLEANUP(publication_done) struct publication p = {.selection = s, .root = -1};
-        g_autofree char *problem = NULL;
-        struct cli quiet = *s->cli;
+static int publish_nothing(const struct publication *p) {
+        const struct selection *s = p->selection;
+        const int exit = refuse(p, refuse_pending(p));
 
-        quiet.error = &problem;
-        if (open_tree(&p, &quiet) != 0 ||
-            (problem = target_take(s->definition, p.mountpoint, true, &p.wanted)))
-                return 0;
-        int exit = refuse(&p, refuse_pending(&p));
-        if (exit == 0 && (has_pending(&p, p.wanted) || has_pending(&p, s->all.installed)))
+        if (exit == 0 && (has_pending(p, p->wanted) || has_pending(p, s->all.installed)))
                 (void)cli_fail(s->cli, 0,
                                "the tree has changes that this node has not installed; see "
                                "`coterie service status`, or take them back with `coterie undo`");
-        return exit;
+        return exit ?: selection_say_empty(s);
 }
 
-static int publish(const struct selection *s) {
-        CLEANUP(publication_done)
-        struct publication p = {
-                .selection = s,
-                .root = -1,
-                .sources = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL)};
-        int exit = submit_catch_up(s->cli) ?: open_tree(&p, s->cli);
+/* The tree is read again, because rules and links decide the modes that it would install. */
+static void remember(const struct publication *p) {
+        const struct definition *d = p->selection->definition;
+        g_autoptr(GTree) now = NULL, own = target_files_new();
 
-        if (exit != 0)
-                return exit;
-        p.plan = plan_new(s->cli, p.root,
-                          (struct plan_options){.keeps = is_unselected, .ctx = p.sources});
-        exit = refuse(&p, target_take(s->definition, p.mountpoint, true, &p.wanted));
-        exit = exit ?: refuse(&p, refuse_conflicts(&p) ?: refuse_pending(&p));
-        exit = exit ?: refuse(&p, publish_guards_check(s, p.mountpoint, p.wanted));
+        g_free(target_take(d, p->mountpoint, true, &now)); /* the rollout reports it */
+        FOR_FILES (f, p->sent) {
+                const struct target_file *taken =
+                        now && f->node.mode ? g_tree_lookup(now, f->path) : NULL;
+                (void)target_files_put(
+                        own, taken && target_digest_equal(&taken->digest, &f->digest) ? taken : f);
+        }
+        g_autofree char *problem = target_remember_published(d->name, own);
+        if (problem)
+                (void)cli_fail(p->selection->cli, 0,
+                               "%s; the files are published, but make any correction in the tree",
+                               problem);
+}
+
+static int publish(struct publication *p) {
+        const struct selection *s = p->selection;
+        int exit = refuse(p, refuse_conflicts(p) ?: refuse_pending(p));
+
+        exit = exit ?: refuse(p, publish_guards_check(s, p->mountpoint, p->wanted));
         FOR_CHOSEN (c, s)
-                exit = exit ?: publish_file(&p, c);
-        if (exit != 0 || (exit = keep_other_files(&p)) != 0)
+                exit = exit ?: publish_file(p, c);
+        if (exit != 0 || (exit = keep_other_files(p)) != 0)
                 return exit;
-        g_autoptr(GArray) entries = plan_entries(p.plan);
-        exit = check_services(s->cli, (const void *)entries->data, entries->len);
-        if (exit != 0 || (exit = plan_submit(p.plan)) != 0)
+        g_autoptr(GArray) entries = plan_entries(p->plan);
+        if ((exit = check_services(s->cli, (const void *)entries->data, entries->len)) != 0)
                 return exit;
-        plan_print(
-                p.plan); /* a name that has appeared in the tree just now takes nothing from this */
+        FOR_FILES (f, p->sent)
+                link_respell(f->path, &f->node);
+        /* A name that has appeared in the tree just now takes nothing from this. */
+        if ((exit = plan_submit(p->plan)) != 0)
+                return exit;
+        remember(p);
+        plan_print(p->plan);
         selection_note_new(s);
         return 0;
 }
 
 int service_publish(struct cli *cli) {
-        return selection_run(cli,
-                             arg_given(&cli->args, "--new") ? SELECT_SHARED_NEW : SELECT_NAMED_NEW,
-                             publish, publish_nothing);
+        const bool with_new = arg_given(&cli->args, "--new");
+        SELECTION(s);
+        CLEANUP(publication_done)
+        struct publication p = {
+                .selection = &s,
+                .root = -1,
+                .sent = target_files_new(),
+                .sources = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL)};
+        int exit = selection_open(&s, cli) ?: submit_catch_up(cli) ?: open_tree(&p, cli);
+
+        if (exit != 0)
+                return exit;
+        p.plan = plan_new(cli, p.root,
+                          (struct plan_options){.keeps = is_unselected, .ctx = p.sources});
+        if ((exit = refuse(&p, target_take(s.definition, p.mountpoint, true, &p.wanted))) != 0)
+                return exit;
+        p.ahead = target_published_ahead(s.definition->name, p.wanted);
+        if ((exit = selection_choose(&s, with_new ? SELECT_SHARED_NEW : SELECT_NAMED_NEW,
+                                     p.ahead)) != 0)
+                return exit;
+        exit = service_fail(cli, g_strdup(s.problem));
+        if (g_tree_nnodes(s.chosen) > 0)
+                return publish(&p) ?: exit;
+        return exit ?: publish_nothing(&p);
 }

@@ -58,9 +58,10 @@ static char *refuse_rename(const struct selection *s) {
         FOR_CHANGES (c, &s->all)
                 if (s->named->len == 0 && c->kind == TARGET_NEW &&
                     !g_tree_lookup(s->chosen, c->path) && has_removed_content(s, c->path))
-                        return disk_refusal(c->path,
-                                            "it has the content of a removed file, but would stay "
-                                            "local; add --new, or name the files to publish");
+                        return disk_refusal(
+                                c->path,
+                                "it has the content of a removed file, but would stay "
+                                "local; name the files to publish, or see `coterie service diff` before you add --new");
         return NULL;
 }
 
@@ -124,7 +125,7 @@ static char *refuse_lone_link(const struct selection *s, const char *mountpoint,
             g_tree_lookup(s->all.local, lacking) &&
             !target_file_same(g_tree_lookup(s->all.installed, lacking),
                               g_tree_lookup(s->all.local, lacking)))
-                remedy = "name that file too, or publish all with --new";
+                remedy = "if all nodes may have that file, name it too";
         g_autofree char *text = g_strdup_printf(
                 "this link needs %s, which the other nodes would not get; %s", shown, remedy);
         return disk_refusal(link, text);

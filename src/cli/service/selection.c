@@ -5,6 +5,9 @@
 #include "rollout/target_disk.h"
 #include "txn/tree_path.h"
 
+const char *const change_names[] = {
+        [TARGET_CHANGED] = "changed", [TARGET_REMOVED] = "removed", [TARGET_NEW] = "new"};
+
 int service_fail(const struct cli *cli, char *owned_problem) {
         g_autofree char *problem = owned_problem;
 
@@ -21,7 +24,8 @@ void selection_done(struct selection *s) {
 
 static bool is_selected(const struct selection *s, const struct target_change *c,
                         enum selection_new with_new) {
-        bool covered = s->named->len == 0, in_new = false, named = false;
+        bool covered = s->named->len == 0, in_new = false;
+        bool named = s->ahead && g_tree_lookup(s->ahead, c->path); /* its removal is taken back */
 
         for (guint i = 0; i < s->named->len; i++) {
                 const char *file = s->named->pdata[i];
@@ -68,7 +72,7 @@ static bool is_known(const struct selection *s, const char *path) {
         FOR_FILES (f, s->all.installed)
                 if (resolve_below(path, f->path))
                         return true;
-        return g_tree_lookup(s->chosen, path);
+        return g_tree_lookup(s->chosen, path) || (s->ahead && g_tree_lookup(s->ahead, path));
 }
 
 static char *add_named(struct selection *s, const char *file) {
@@ -83,14 +87,20 @@ static char *add_named(struct selection *s, const char *file) {
         return NULL;
 }
 
-static char *read_selection(struct selection *s, enum selection_new with_new) {
-        char *problem = find_definition(s, s->cli->args.words[0]);
-
-        for (char **file = s->cli->args.words + 1; !problem && *file; file++)
+int selection_open(struct selection *s, const struct cli *cli) {
+        s->cli = cli;
+        s->named = g_ptr_array_new_with_free_func(g_free);
+        s->chosen = g_tree_new_with_data(path_compare, NULL);
+        char *problem = find_definition(s, cli->args.words[0]);
+        for (char **file = cli->args.words + 1; !problem && *file; file++)
                 problem = add_named(s, *file);
-        if (problem)
-                return problem;
+        return service_fail(cli, problem);
+}
+
+static char *read_selection(struct selection *s, enum selection_new with_new) {
         s->problem = target_changes_read(s->definition, with_new != SELECT_NO_NEW, &s->all);
+        if (!s->problem && s->ahead && g_tree_nnodes(s->ahead) > 0)
+                s->problem = target_changes_rebase(s->definition, s->ahead, &s->all);
         choose(s, with_new);
         for (guint i = 0; !s->problem && i < s->named->len; i++)
                 if (!is_known(s, s->named->pdata[i]))
@@ -118,25 +128,41 @@ void selection_note_new(const struct selection *s) {
                         counted(n, "new file stays", "new files stay").text, s->definition->name);
 }
 
+int selection_choose(struct selection *s, enum selection_new with_new, GTree *ahead) {
+        s->ahead = ahead;
+        return service_fail(s->cli, read_selection(s, with_new));
+}
+
+json_t *selection_to_json(const struct selection *s) {
+        json_t *list = json_array();
+
+        FOR_CHOSEN (c, s) {
+                g_autofree char *path = g_utf8_make_valid(c->path, -1);
+                if (!c->excluded)
+                        (void)json_array_append_new(
+                                list,
+                                json_pack("{ssss}", "path", path, "change", change_names[c->kind]));
+        }
+        return json_pack("{so}", "changes", list);
+}
+
+int selection_say_empty(const struct selection *s) {
+        if (s->cli->json)
+                (void)puts("{\"changes\": []}");
+        (void)cli_done(s->cli, "%s: no local changes%s", s->definition->name,
+                       s->named->len > 0 ? " at that path" : "");
+        selection_note_new(s);
+        return 0;
+}
+
 int selection_run(const struct cli *cli, enum selection_new with_new,
-                  int (*run)(const struct selection *s),
-                  int (*if_empty)(const struct selection *s)) {
+                  int (*run)(const struct selection *s)) {
         SELECTION(s);
 
-        s.cli = cli;
-        s.named = g_ptr_array_new_with_free_func(g_free);
-        s.chosen = g_tree_new_with_data(path_compare, NULL);
-        if (service_fail(cli, read_selection(&s, with_new)) != 0)
+        if (selection_open(&s, cli) != 0 || selection_choose(&s, with_new, NULL) != 0)
                 return CTL_FAILED;
-        int exit = service_fail(cli, g_strdup(s.problem));
+        const int exit = service_fail(cli, g_strdup(s.problem));
         if (g_tree_nnodes(s.chosen) > 0 || with_new == SELECT_ALL_NEW)
                 return run(&s) ?: exit;
-        if (exit != 0 || (if_empty && (exit = if_empty(&s)) != 0))
-                return exit;
-        if (cli->json)
-                (void)puts("{\"changes\": []}");
-        (void)cli_done(cli, "%s: no local changes%s", s.definition->name,
-                       s.named->len > 0 ? " at that path" : "");
-        selection_note_new(&s);
-        return 0;
+        return exit ?: selection_say_empty(&s);
 }

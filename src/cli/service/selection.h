@@ -20,6 +20,7 @@ struct selection {
         struct target_changes all;
         GTree *chosen; /* path -> struct target_change; with the new directories above each */
 
+        GTree *ahead; /* see selection_choose; borrowed */
         GPtrArray *definitions;
         char *problem; /* why `all` may be incomplete */
 };
@@ -31,11 +32,16 @@ void selection_done(struct selection *s);
              c##_at = g_tree_node_next(c##_at))                                                    \
                 for (const struct target_change *c = g_tree_node_value(c##_at); c; c = NULL)
 
-/* Calls `run`, or says that nothing is selected. Before it says so it calls `if_empty`, which may
- * be NULL, and stops if that fails. */
+/* Calls `run`, or says that nothing is selected. */
 int selection_run(const struct cli *cli, enum selection_new with_new,
-                  int (*run)(const struct selection *s),
-                  int (*if_empty)(const struct selection *s));
+                  int (*run)(const struct selection *s));
+/* Its steps. `ahead`, which may be NULL, counts as installed (target_changes_rebase). */
+int selection_open(struct selection *s, const struct cli *cli);
+int selection_choose(struct selection *s, enum selection_new with_new, GTree *ahead);
+int selection_say_empty(const struct selection *s);
+json_t *
+selection_to_json(const struct selection *s); /* {"changes": [...]}, without excluded files */
+extern const char *const change_names[];      /* by enum target_change_kind */
 /* Mentions the new files that are neither chosen nor excluded, unless files were named. */
 void selection_note_new(const struct selection *s);
 

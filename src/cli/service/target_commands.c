@@ -1,5 +1,5 @@
-/* target_commands.c: local changes in targets as people see them, and `coterie service diff`,
- * `discard` and `recover`. */
+/* target_commands.c: local changes in targets as people see them, and `coterie service diff`
+ * and `recover`. */
 #include "common/command_line.h"
 #include "common/unified.h"
 #include "findings.h"
@@ -8,26 +8,6 @@
 #include "selection.h"
 #include "service.h"
 
-static const char *const kinds[] = {
-        [TARGET_CHANGED] = "changed", [TARGET_REMOVED] = "removed", [TARGET_NEW] = "new"};
-
-static void add_json(json_t *list, const struct target_change *c) {
-        g_autofree char *path = g_utf8_make_valid(c->path, -1);
-
-        (void)json_array_append_new(list,
-                                    json_pack("{ssss}", "path", path, "change", kinds[c->kind]));
-}
-
-static int print_json(const struct selection *s) {
-        json_t *list = json_array();
-        json_auto_t *result = json_pack("{so}", "changes", list);
-
-        FOR_CHOSEN (c, s)
-                add_json(list, c);
-        cli_print_json(result);
-        return 0;
-}
-
 /* A new file is only named. It may be large, or a key that nobody has asked to see. */
 static int diff_file(const struct selection *s, const struct target_change *c) {
         cleanup_free char *shown = cli_shown(c->path);
@@ -35,7 +15,7 @@ static int diff_file(const struct selection *s, const struct target_change *c) {
         CLEANUP(blob_unrefp) struct blob *installed = NULL;
         DISK_STATE(local);
 
-        (void)printf("%s %s%s\n", kinds[c->kind], shown, c->excluded ? " (excluded)" : "");
+        (void)printf("%s %s%s\n", change_names[c->kind], shown, c->excluded ? " (excluded)" : "");
         if (c->kind == TARGET_NEW)
                 return 0;
         if (c->local && c->local->node.mode != c->installed->node.mode)
@@ -56,11 +36,8 @@ static bool is_named(const struct selection *s, const char *path) {
 
 /* Scripts take an empty `changes` for no drift, so the other kinds have keys of their own. */
 static int diff_as_json(const struct selection *s, const GArray *differences) {
-        json_auto_t *result = json_pack("{s[]}", "changes");
+        json_auto_t *result = selection_to_json(s);
 
-        FOR_CHOSEN (c, s)
-                if (!c->excluded)
-                        add_json(json_object_get(result, "changes"), c);
         FOR_DIFFERENCES (x, differences) {
                 const char *key = difference_name(x->kind);
                 if (x->kind <= DIFFERENCE_NEW || !is_named(s, x->path))
@@ -134,30 +111,8 @@ static int diff(const struct selection *s) {
         return exit;
 }
 
-static int discard(const struct selection *s) {
-        int exit = 0;
-
-        if (s->cli->json)
-                (void)print_json(s);
-        for (guint i = 0; exit == 0 && i < MAX_OF(s->named->len, 1U); i++) {
-                const char *only = s->named->len > 0 ? s->named->pdata[i] : NULL;
-                g_autofree char *note = NULL;
-                exit = service_fail(s->cli, target_discard(s->definition->name, only, &note));
-                if (note)
-                        (void)cli_fail(s->cli, 0, "%s", note);
-        }
-        if (exit != 0)
-                return exit;
-        return cli_done(s->cli, "restored %s; reload the service if it has read the local changes",
-                        counted((uint64_t)g_tree_nnodes(s->chosen), "file", "files").text);
-}
-
 int service_diff(struct cli *cli) {
-        return selection_run(cli, SELECT_ALL_NEW, diff, NULL);
-}
-
-int service_discard(struct cli *cli) {
-        return selection_run(cli, SELECT_NO_NEW, discard, NULL);
+        return selection_run(cli, SELECT_ALL_NEW, diff);
 }
 
 /* It goes by the records, so a definition that has become invalid is no obstacle. */

@@ -55,7 +55,7 @@ struct target_outcome {
 void target_outcome_done(struct target_outcome *outcome);
 #define TARGET_OUTCOME(name) CLEANUP(target_outcome_done) struct target_outcome name = {0}
 
-/* After a failure, the targets are as they were. */
+/* Waits for the turn of another process. After a failure, the targets are as they were. */
 char *target_install(const char *service, GTree *files, struct target_outcome *ret);
 /* Ends the turn: what is installed stays. */
 char *target_confirm(const char *service);
@@ -64,8 +64,10 @@ char *target_confirm(const char *service);
 char *target_restore(const char *service, char **ret_note);
 /* The same, but only if the process that began the turn is gone. */
 char *target_recover(const char *service, char **ret_note);
-/* Undoes the local changes at and below `only`, or all of them if that is NULL. New files stay. */
-char *target_discard(const char *service, const char *only, char **ret_note);
+/* Begins a turn that undoes the local changes at and below the paths `only`, or all of them if
+ * there are none. New files stay. End it with target_confirm_discard or target_restore. */
+char *target_discard(const char *service, const GPtrArray *only, char **ret_note);
+char *target_confirm_discard(const char *service);
 
 GTree *target_installed(const char *service); /* empty if that is unknown */
 
@@ -83,3 +85,8 @@ void target_changes_done(struct target_changes *changes);
  * them, except for ignored names, mount points and what another service has installed. *ret is set
  * after a problem too. */
 char *target_changes_read(const struct definition *d, bool with_new, struct target_changes *ret);
+/* Compares again, as if the entries `ahead` were installed too. A mode of 0 is a removal. */
+char *target_changes_rebase(const struct definition *d, GTree *ahead,
+                            struct target_changes *changes);
+/* The new files and directories that installing `wanted` would leave, except for excluded ones. */
+GTree *target_local_only(const struct definition *d, GTree *wanted);

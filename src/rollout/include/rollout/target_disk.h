@@ -23,7 +23,9 @@ errint_t disk_list(const char *path, GPtrArray **ret_names);
 errint_t disk_create(const char *path, const struct txn_node *node);
 /* disk_create in two halves. Writing all files before flushing any saves journal commits. */
 errint_t disk_write(const char *path, const struct txn_node *node);
-errint_t disk_flush_file(const char *path);
+/* Flushes these files and directories, and passes over anything else. Many cost no more flushes
+ * than a few. */
+errint_t disk_flush_all(const GPtrArray *paths);
 errint_t disk_create_parents(const char *path, mode_t mode); /* flushed */
 errint_t disk_rename(const char *from, const char *to, unsigned flags);
 errint_t disk_link(const char *from, const char *to);

@@ -26,11 +26,15 @@ enum target_found {
 
 struct target_file {
         char *path;
-        /* Mode and owner at the target. Times are not kept, and only local files have xattrs. The
-         * content is usually not in memory; see target_content in target.h. */
+        /* Mode and owner at the target. Times are not kept. Of the tree's xattrs, it has at most
+         * the ACL. The content is usually not in memory; see target_content in target.h. */
         struct txn_node node;
         struct target_digest digest;
-        bool has_acl; /* then the group bits of the mode are the group's own, not the mask */
+        /* Then a file's group bits are the group's own, not the mask. A directory that exists is
+         * given the ACL of `node`, or loses its own, only if this is set. */
+        bool has_acl;
+        bool is_own_work; /* it is saved before it goes, although it is no local change; not
+                             recorded */
 
         char *source; /* its path in the tree; "" for a local file */
         uint32_t source_mode, source_uid, source_gid; /* as the tree or `owner` asks for them */

@@ -21,3 +21,4 @@ void target_record_encode(const struct target_record *record, struct enc *e); /*
 errint_t target_record_decode(const void *p, size_t n, struct target_record *ret);
 /* What a record needs to list `files` on top of `base`. */
 GTree *target_record_difference(GTree *base, GTree *files);
+void target_record_apply(GTree *base, GTree *difference); /* the reverse, in place */

@@ -1,0 +1,172 @@
+"""Sequences of `coterie service adopt`, `publish`, `discard` and `undo` on one node."""
+import os
+import shutil
+import subprocess
+
+from daemon import BIN, wait_until
+from harness import eq, group_options, test
+from target_site import Site, contents, write
+
+group_options(__name__, labels=['asan-nightly'])
+
+MERGE = 'install = merge'
+
+
+def says(said, *texts):
+    eq([text for text in texts if text not in said], [], said)
+
+
+def site(t, files, extra=''):
+    s = Site(t)
+    s.configure(f'{MERGE}\n{extra}')
+    s.change(files)
+    return s
+
+
+def adopt(s, *options, status=0):
+    """Without systemd, so that no unit of this machine is touched."""
+    write(s.t.dir / 'bin', {'systemctl': '#!/bin/sh\nexit 1\n'}, 0o755)
+    return s.run('service', 'adopt', 'app', s.target, *options, status=status,
+                 PATH=f'{s.t.dir}/bin:{os.environ["PATH"]}')
+
+
+def roll_out(s, status=0):
+    with s.runner():
+        return s.wait(status)
+
+
+@test
+def a_new_adoption_is_a_first_installation(t):
+    tree = {'conf': 'hardened', 'sites/shop': 'shop'}
+    s = site(t, tree)
+    roll_out(s)
+    definition = s.services / 'app.conf'
+    whole = definition.read_text()
+    for text in whole, f'path = {s.app}\nreload = true\nsettle = 100ms\n':
+        if text == whole:
+            definition.unlink()
+            s.run('service', 'run')
+        shutil.rmtree(s.target)
+        write(s.target, {'conf': 'stock', 'sites/default': 'welcome'})
+        s.define('app', text)
+        says(adopt(s, status=1), 'conf differs', 'shop will be added', 'default stays local')
+        adopt(s, '--yes')
+        says(roll_out(s), 'sites/default')
+        eq(contents(s.target), {**tree, 'sites/default': 'welcome'})
+
+
+@test
+def adopt_deletes_within_a_turn(t):
+    s = site(t, {'conf': '1'}, 'exclude = *.key')
+    kept = {'conf': '1', 'tls/node.key': 'key'}
+    write(s.target, {**kept, 'tls/old': 'old', 'sites/default': 'BAD'})
+    adopt(s, '--yes', status=1)
+    says(adopt(s, '--delete', status=1), 'default will be saved and removed', 'nothing was changed')
+    adopt(s, '--delete', '--yes')
+    with s.runner():
+        s.run('service', 'wait', 'app', '--exact')
+    eq((contents(s.target), s.saved()), (kept, ['BAD', 'old']))
+
+    write(s.target, {'needed': 'x'})
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\n{MERGE}\nexclude = *.key\n'
+             f'settle = 100ms\nreload = test -e {s.target}/needed\n')
+    for options, status in (['--delete'], 1), ([], 0):
+        adopt(s, '--yes', *options)
+        roll_out(s, status)
+        eq(contents(s.target), {**kept, 'needed': 'x'})
+
+
+@test
+def discard_checks_and_loads(t):
+    s = Site(t)
+    test_of = f'! grep -f {t.dir}/%s {s.target}/conf'
+    steps = dict.fromkeys(('check', 'reload'), '')
+    write(t.dir, steps)
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\n{MERGE}\nsettle = 100ms\n'
+             f'check = {test_of % "check"}\nstandby = test -e {t.dir}/stopped\n'
+             f'reload = cat {s.target}/conf >>{s.log}; {test_of % "reload"}\n')
+    roll_out(s)
+    s.d.stop()
+    for refusals, status, said, loaded in (
+            ({}, 0, 'was reloaded', ['one']),
+            ({'check': 'one'}, 1, 'put back', []),
+            ({'reload': 'one'}, 1, 'put back', ['one', 'fix']),
+            ({'check': '.'}, 0, 'fails with them too', []),
+            ({'stopped': ''}, 0, 'standby', [])):
+        write(t.dir, {**steps, **refusals, 'log': '', 'etc/app/conf': 'fix\n'})
+        says(s.run('service', 'discard', 'app', status=status), said)
+        eq((contents(s.target), s.log.read_text().split()),
+           ({'conf': 'fix\n' if status else 'one\n'}, loaded))
+
+
+@test
+def a_rollout_waits_for_discard(t):
+    s = site(t, {'conf': '1', 'other': '1'},
+             f'timeout = 200s\nhealth = test -z "$PAUSE" || {{ touch {t.dir}/began; '
+             f'until test -e {t.dir}/go; do sleep 0.1; done; }}')
+    with s.runner():
+        s.wait()
+        write(s.target, {'conf': 'edited'})
+        with subprocess.Popen([BIN / 'coterie', 'service', 'discard', 'app'],
+                              env={**s.env, 'PAUSE': '1'}, stdout=subprocess.DEVNULL,
+                              stderr=subprocess.DEVNULL) as discard:
+            try:
+                wait_until((t.dir / 'began').exists, 100, 'the health test')
+                s.change({'conf': '1', 'other': '2'})
+                wait_until(lambda: s.status()['app']['nodes'][0]['phase'] == 'running', 100, 'it')
+            finally:
+                (t.dir / 'go').touch()
+        s.wait()
+    eq((discard.returncode, contents(s.target)), (0, {'conf': '1', 'other': '2'}))
+
+
+@test
+def a_publication_is_corrected_and_saved_when_it_is_undone(t):
+    tree = {'conf': '1', 'gone': '1'}
+    s = site(t, tree)
+    with s.runner():
+        s.wait()
+        (s.target / 'gone').unlink()
+        write(s.target, {'conf': 'SICK', 'new/a': 'SICK'})
+        s.run('service', 'publish', 'app', '--new')
+        s.wait(1)
+        shutil.rmtree(s.target / 'new')
+        write(s.target, {**tree, 'conf': '2'})
+        s.run('service', 'publish', 'app')
+        s.wait()
+        eq((contents(s.app), s.saved()), ({**tree, 'conf': '2'}, []))
+        write(s.target, {'conf': 'precious fix', 'shop': 'precious site'})
+        s.run('service', 'publish', 'app', '--new')
+        s.wait()
+        for files in tree, {**tree, 'conf': '3'}:
+            s.change(files)
+            s.run('service', 'wait', 'app', '--exact')
+            eq((contents(s.target), s.saved()), (files, ['precious fix', 'precious site']))
+
+
+@test
+def publish_removes_nothing_behind_a_link(t):
+    s = site(t, {'conf': '1', 'tls': '-> ../certbot/live', 'node': '-> ../.coterie/local/node'})
+    write(s.d.mnt / 'certbot', {'archive/key1': 'key', 'live/key': '-> ../archive/key1'})
+    write((s.d.mnt / '.coterie/local').resolve(), {'node': '1'})
+    write(s.app, {'alias': f'-> {s.app}/conf'})
+    roll_out(s)
+    for name in 'tls/key', 'tls', 'node', 'alias':
+        (s.target / name).rename(t.dir / os.path.basename(name))
+        says(s.run('service', 'publish', 'app', status=1), 'which publish does not remove')
+        s.run('service', 'discard', 'app')
+        eq((s.app / name).exists(), True)
+
+
+@test
+def publish_makes_links_relative_and_needs_the_tree(t):
+    s = site(t, {'all/shop': '1'})
+    with s.runner():
+        s.wait()
+        write(s.target, {'on/shop': f'-> {s.target}/all/shop'})
+        s.run('service', 'publish', 'app', '--new')
+        s.wait()
+    files = {'all/shop': '1', 'on/shop': '-> ../all/shop'}
+    eq((contents(s.app), contents(s.target), s.saved()), (files, files, []))
+    s.d.stop()
+    s.run('service', 'publish', 'app', status=3)
