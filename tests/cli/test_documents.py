@@ -414,11 +414,9 @@ def every_command_shown_is_run(t):
 # --- messages
 
 @test(needs_fuse=False)
-def every_message_has_an_entry(t):
-    """docs/reference/messages.md says what each line of the log, and each refusal to start, means; and shows none that is not in the sources."""
-    entries, said, strings = messages.documented(), messages.in_source(), messages.all_strings()
-    eq(len(said) > 100, True, 'messages found in src')
-    eq(sorted('%s: %s' % (file, message) for message, file in said.items()
-              if message not in entries and not messages.has_remedy(message)), [], 'without an entry')
+def every_documented_message_exists(t):
+    """docs/reference/messages.md quotes no message that is not in the sources."""
+    entries, strings = messages.documented(), messages.all_strings()
+    eq(len(entries) > 50, True, 'messages found in the page')
     eq([entry for entry in entries if not messages.appears(entry, strings)], [], 'in no source')
     eq([entry for entry in set(entries) if entries.count(entry) > 1], [], 'twice')

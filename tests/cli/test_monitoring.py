@@ -12,7 +12,7 @@ import urllib.request
 from daemon import wait_until
 from harness import eq, test
 from machine import Skip
-from metrics import ROOT, documented
+from metrics import ROOT, pinned
 
 PLACE = ROOT / 'docs' / 'monitoring'
 RULES = PLACE / 'coterie-alerts.yml'
@@ -27,7 +27,7 @@ def promtool(*argv):
 def known_metrics():
     """Names of series, not of families alone."""
     names = set()
-    for name, (kind, _, _) in documented(daemon_only=False).items():
+    for name, (kind, _) in pinned('daemon', 'cluster', 'repo').items():
         names |= {name + end for end in ('_bucket', '_sum', '_count')} if kind == 'histogram' else {name}
     return names
 

@@ -15,7 +15,7 @@ import daemon
 from daemon import BIN, wait_until
 from harness import eq, group_options, test
 from machine import Skip, need_plain_build
-from metrics import CLUSTER_ONLY, ROOT, documented, parse
+from metrics import ROOT, parse, pinned
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
@@ -109,7 +109,7 @@ def level_file_counts_its_flushes(t):
 
 
 @test
-def every_metric_is_documented(t):
+def every_metric_has_help_and_is_pinned(t):
     d = t.daemon()
     d.coterie('node', 'set', 'coterie.service.app', '{}')
     some_of_each(d)
@@ -120,9 +120,9 @@ def every_metric_is_documented(t):
     except OSError:
         pass
     families, _ = parse(d.coterie('metrics').stdout)
-    rows = documented()
-    alone = {name: row for name, row in rows.items() if CLUSTER_ONLY not in row[2]}
-    eq(sorted(set(families) - set(rows)), [], 'not in docs/reference/metrics.md')
+    eq([n for n, f in families.items() if not f['help'].strip()], [], 'without help')
+    rows, alone = pinned('daemon', 'cluster'), pinned('daemon')
+    eq(sorted(set(families) - set(rows)), [], 'not in tests/data/metrics.txt')
     eq(sorted(set(alone) - set(families)), [], 'not told by the daemon')
     eq([(n, rows[n][0], f['type']) for n, f in families.items() if rows[n][0] != f['type']], [])
     eq([(n, rows[n][1], f['labels']) for n, f in families.items() if set(rows[n][1]) != f['labels']], [])

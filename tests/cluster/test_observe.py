@@ -1,10 +1,10 @@
-"""What a cluster tells of itself: where the time of an operation goes, clocks, views, what doctor finds; all of it documented."""
+"""What a cluster tells of itself: where the time of an operation goes, clocks, views, what doctor finds."""
 import json
 import os
 import struct
 
 from harness import eq, test
-from metrics import documented, parse
+from metrics import parse, pinned
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow
@@ -60,15 +60,16 @@ def parts_are_counted(c):
 
 
 @test(timeout=60)
-def everything_is_documented(c):
+def every_metric_has_help_and_is_pinned(c):
     c.wait_primary(ALL, 30, synced=3)
     for n in ALL:
         os.mkdir(c.mnt(n) / ('documented-%d' % n))
     c.wait_equal()
     families, samples = parse(c.coterie(1, 'metrics').stdout)
-    rows = documented()
+    eq([n for n, f in families.items() if not f['help'].strip()], [], 'without help')
+    rows = pinned('daemon', 'cluster')
     eq((sorted(set(families) - set(rows)), sorted(set(rows) - set(families))), ([], []))
-    wrong = [(n, rows[n][:2], f['type'], f['labels']) for n, f in families.items() if rows[n][0] != f['type'] or not f['labels'] <= set(rows[n][1])]
+    wrong = [(n, rows[n], f['type'], f['labels']) for n, f in families.items() if rows[n][0] != f['type'] or not f['labels'] <= set(rows[n][1])]
     eq(wrong, [])
     eq([samples['coterie_' + name] for name in ('cluster_connected', 'cluster_quorate', 'cluster_votes', 'cluster_votes_expected', 'members_synced')],
        [1, 1, 3, 3, 3])

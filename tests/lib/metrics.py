@@ -1,9 +1,8 @@
-"""The text that Prometheus reads, and the table of docs/reference/metrics.md."""
+"""The text that Prometheus reads, and the metrics that tests/data/metrics.txt pins."""
 import re
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-CLUSTER_ONLY = 'in a cluster'  # in the meaning of a metric that a node alone does not have
 
 
 def parse(text):
@@ -23,11 +22,8 @@ def parse(text):
     return families, samples
 
 
-def documented(daemon_only=True):
-    """Rows of the table: name: type, labels, meaning."""
-    rows = {}
-    for line in (ROOT / 'docs' / 'reference/metrics.md').read_text().split('\n'):
-        match = re.fullmatch(r'\| `(coterie_\w+)` \| (\w+) \| (.*?) \| (.*) \|', line)
-        if match and not (daemon_only and '`coterie repo metrics`' in line):
-            rows[match.group(1)] = (match.group(2), tuple(re.findall(r'`(\w+)`', match.group(3))), match.group(4))
-    return rows
+def pinned(*sources):
+    """{name: (type, labels)} of the metrics from these sources."""
+    lines = (ROOT / 'tests/data/metrics.txt').read_text().splitlines()
+    rows = [line.split() for line in lines if not line.startswith('#')]
+    return {name: (kind, labels) for name, kind, source, *labels in rows if source in sources}

@@ -1,4 +1,4 @@
-/* report_metrics.c: counters, gauges and histograms: as Prometheus' text (docs/reference/metrics.md has each of them, which a test compares), and
+/* report_metrics.c: counters, gauges and histograms: as Prometheus' text (tests/data/metrics.txt has each of them, which a test compares), and
  * those of them that `coterie status --json` shows. */
 #include "report_metrics.h"
 
