@@ -18,6 +18,8 @@ TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', 
 PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
 HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC,
              rows.FSYNC_8K)
+MAIN_ROWS = (rows.READ, rows.REPLACE, rows.REPLACE_LARGE, rows.OVERWRITE, rows.ISOLATED,
+             rows.CROWD, rows.SPREAD, rows.FSYNC)
 ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT, rows.FSYNC_8K: rows.PUT_8K}
 ZFS_HEADLINE = '1 KiB every 6 s'  # a row of tests/kernels/zfs_bytes.py
 FEW_SAMPLES = 200
@@ -228,6 +230,13 @@ def headline_table(phase: Phase, zfs: dict[str, float]) -> str:
     return table([lazy, *days, on_zfs, *speeds])
 
 
+def main_rows(text: str) -> str:
+    """The part of a table that the manual shows; bench/README.md has all of it."""
+    lines = text.splitlines()
+    starts = tuple(f'| {row.name} |' for row in MAIN_ROWS)
+    return '\n'.join(lines[:2] + [line for line in lines if line.startswith(starts)])
+
+
 def sections(phases: Sequence[Phase], zfs: dict[str, float]) -> dict[str, str]:
     """The tables by the names that mark their places in the documents."""
     tables = {'headline': headline_table(phases[-1], zfs), 'idle-day': idle_day_table(phases[-1])}
@@ -236,6 +245,8 @@ def sections(phases: Sequence[Phase], zfs: dict[str, float]) -> dict[str, str]:
         tables[prefix] = speed_table(phase, COTERIE)
         tables[f'{prefix}-temp-names'] = speed_table(phase, TEMP)
     tables['local'] = local_table(phases[-1])
+    for name in ('one-node', 'three-nodes', 'local'):
+        tables[f'{name}-main'] = main_rows(tables.get(name, ''))
     tables['corosync'] = corosync_table(phases[-1])
     tables['floor'] = floor_table(phases[-1])
     tables['fsync'] = fsync_table(phases[-1])
