@@ -14,7 +14,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CUT_SHORT "[the whole output is in `journalctl -u coterie-service` on that node]\n..."
+#define JOURNAL_LINES 2000U /* journald drops what follows a flood */
+#define CUT_SHORT     "[the lines before are in `journalctl -u coterie-service` on that node]\n..."
 
 /* --- the steps of a turn */
 
@@ -142,12 +143,13 @@ static void run_command(struct worker *w, enum step step, struct command_result 
                                       step == STEP_PREVIEW ? enter_preview : NULL, tick, w, &whole},
                     ret);
         w->survey.wanted |= ret->end == COMMAND_FAILED && step == STEP_CHECK;
-        if (ret->end != COMMAND_FAILED || step == STEP_STANDBY ||
+        if (ret->end != COMMAND_FAILED || !ret->answered || step == STEP_STANDBY ||
             strlen(whole) <= COMMAND_OUTPUT_MAX)
                 return;
         g_auto(GStrv) lines = g_strsplit(whole, "\n", -1);
-        for (char **line = lines; *line && strcmp(w->logged[step], w->runner.report.change) != 0;
-             line++)
+        const guint n = g_strv_length(lines);
+        for (char **line = lines + n - MIN_OF(n, JOURNAL_LINES);
+             *line && strcmp(w->logged[step], w->runner.report.change) != 0; line++)
                 reporter_say(&w->reporter, NULL, "output", *line);
         REPORT_SET(w->logged[step], w->runner.report.change);
         g_autofree char *text = g_strconcat(
