@@ -108,10 +108,11 @@
       changed_when: false
 
     # The first node's files go into the tree, and the others receive them. A reinstalled node must
-    # come before the others, because they wait for it.
+    # come before the others, because they wait for it. --delete saves and removes the files that
+    # only a new node has, such as a default site that was removed from the tree.
     - name: Adopt nginx on new nodes
       ansible.builtin.command:
-        cmd: coterie service adopt nginx --yes
+        cmd: coterie service adopt nginx --yes --delete
         creates: /etc/coterie/services.d/nginx.conf
       throttle: 1
 
@@ -122,16 +123,16 @@
       changed_when: *changed
 
     # All nodes share the file, so one of them changes it.
-    - name: Hide nginx's version
+    - name: Allow larger uploads
       ansible.builtin.command:
-        cmd: coterie put /etc/cluster.d/nginx/conf.d/tokens.conf --mode 0644 --json
-        stdin: server_tokens off;
+        cmd: coterie put /etc/cluster.d/nginx/conf.d/uploads.conf --mode 0644 --json
+        stdin: client_max_body_size 16m;
       run_once: true
       register: result
       changed_when: *changed
 
     - name: Wait for the rollout
-      ansible.builtin.command: coterie service wait nginx
+      ansible.builtin.command: coterie service wait nginx --exact
       run_once: true
       changed_when: false
 

@@ -5,17 +5,35 @@ apache2_unit() { echo apache2; }
 apache2_check() { apache2ctl configtest; }
 apache2_health() { [ $# = 0 ] || answers_http "$1"; }
 
-# Apache writes its pid file anew each time that it has read the files and opened its ports and logs.
-apache2_reload() {
-        local parent file old new
-        parent=$(main_pid)
-        file=$(apache2ctl -t -D DUMP_RUN_CFG 2>/dev/null | sed -n 's/^PidFile: "\(.*\)"$/\1/p')
-        old=$(stat -c '%i %y' "$file") ||
+apache2_instance() { systemctl show -P InvocationID "$UNIT"; }
+apache2_must_restart() { start_settings_differ; }
+
+# A digest, because envvars may hold passwords.
+apache2_start_settings() {
+        local files
+        files=$(apache2ctl -t -D DUMP_INCLUDES 2>/dev/null) || return
+        {
+                sed -En 's/^ *\([0-9*]+\) //p' <<<"$files" |
+                        xargs -rd '\n' grep -Eih '^\s*((Server|Thread)Limit\s|LoadModule\s+mpm_)'
+                sed -E '/^\s*(#|$)/d' /etc/apache2/envvars
+        } | awk '{ $1 = $1; print }' | sha256sum
+}
+
+apache2_pid_file() {
+        apache2ctl -t -D DUMP_RUN_CFG 2>/dev/null | sed -n 's/^PidFile: "\(.*\)"$/\1/p'
+}
+
+apache2_prepare() {
+        PID_FILE=$(apache2_pid_file)
+        BEFORE=$(stat -c '%i %y' "$PID_FILE") ||
                 fail "apache2 does not have the pid file that its files name; restart it"
-        is_alive "$parent" || parent=$(<"$file")
-        systemctl reload "$UNIT" || refused "its error log"
-        until new=$(stat -c '%i %y' "$file" 2>/dev/null) && [ "$new" != "$old" ]; do
-                is_alive "$parent" || apache2_exited
+}
+
+# Apache writes its pid file anew each time that it has read the files and opened its ports and logs.
+apache2_confirm() {
+        local now file=${PID_FILE:-$(apache2_pid_file)}
+        until now=$(stat -c '%i %y' "$file" 2>/dev/null) && [ "$now" != "${BEFORE:-}" ]; do
+                runs || apache2_exited
                 sleep 0.1
         done
 }

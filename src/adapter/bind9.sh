@@ -19,24 +19,42 @@ bind9_checkconf() {
         fi
 }
 
-# Only the end of the output is kept, so the zones that are fine must not fill it.
+# A report has only the end of the output, so the zones that are fine must not fill it.
 bind9_check() { bind9_checkconf -z 2>&1 | sed '/: loaded serial [0-9]*/d'; }
 
-# bind9_has ZONE CLASS VIEW: whether named has the serial of the file. The serial of a dynamic zone
-# runs ahead of it.
+# bind9_has ZONE CLASS VIEW: whether named has loaded the file. A dynamic zone runs ahead of it.
 bind9_has() {
+        local files
         STATUS=$(rndc zonestatus "$@" 2>&1) || return 1
+        files=$(sed -n 's/^files: //p' <<<"$STATUS")
         [[ $STATUS != *$'\ndynamic: yes'* ]] || return 0
         [[ $STATUS =~ [[:cntrl:]]serial:\ ([0-9]+) ]] || return 1
         STATUS="it has the serial ${BASH_REMATCH[1]}"
-        grep -qiF "zone ${1%.}/$2: loaded serial ${BASH_REMATCH[1]} " <<<"$SERIALS"
+        grep -qiF "zone ${1%.}/$2: loaded serial ${BASH_REMATCH[1]} " <<<"$SERIALS" || return 1
+        bind9_is_new "$files" || return 0
+        # A signed zone, for one, is refused if it has changed but its serial has not.
+        STATUS+=", but refuses the file; raise the serial"
+        [[ $(rndc reload "$@" 2>&1) = *up-to-date* ]]
 }
 
-bind9_reload() {
+# Whether a zone has one file, which has changed since the reload before. An older refusal is not
+# this change's fault, and named may read a zone with $INCLUDE again although it has it.
+bind9_is_new() {
+        local changed
+        [[ -z $RESTARTED && $1 != *', '* ]] &&
+                changed=$(env -C "/proc/$MASTER/cwd" stat -Lc %Z -- "$1" 2>/dev/null) &&
+                [ "$changed" -ge "$BEFORE" ]
+}
+
+bind9_prepare() {
+        MASTER=$(main_pid)
+        BEFORE=$(date -d "$(rndc status | sed -n 's/^last configured: //p')" +%s)
+}
+
+bind9_confirm() {
         local zones zone class rest
         SERIALS=$(bind9_checkconf -z | sed 's/$/ /; s,^zone \./,zone /,')
         zones=$(bind9_checkconf -l) || fail "$zones"
-        rndc reload || refused "journalctl -u $UNIT"
         while read -r zone class rest; do # the view, whose name may have spaces, and the type
                 [[ $rest = *\ @(master|primary) && $rest != *' in-view '* ]] || continue
                 within 10 bind9_has "$zone" "$class" "\"${rest% *}\"" ||

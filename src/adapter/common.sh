@@ -4,7 +4,14 @@
 # files. A reload here succeeds only when the service shows that it has loaded them.
 #
 # The build joins this file and those of the services into one script. A service NAME defines
-# NAME_unit, NAME_check, NAME_reload and NAME_health, and may define NAME_runs and NAME_stopped.
+# NAME_unit, NAME_check, NAME_health and NAME_confirm, which waits for the evidence of a reload or,
+# if RESTARTED is set, of a restart. It may define:
+#   NAME_runs, NAME_stopped   if the state of the unit does not tell
+#   NAME_prepare              notes before a reload what NAME_confirm compares with
+#   NAME_must_restart         whether a reload would not do
+#   NAME_start_settings       prints what the files say of the settings that only a start applies
+#   NAME_instance             with it: prints one line that identifies the running process
+#   NAME_is_untouched         whether the files are known to be as they were at its start
 # The runner ends a command that takes too long, so most waits have no limit of their own.
 set -uo pipefail
 export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
@@ -25,6 +32,7 @@ need() {
 }
 
 defines() { declare -F "${SERVICE}_$1" >/dev/null; }
+optional() { ! defines "$1" || "${SERVICE}_$1"; }
 may_start() { [ "$START" = yes ]; }
 main_pid() { systemctl show -P MainPID "$UNIT"; }
 is_alive() { [[ $1 =~ ^[1-9][0-9]*$ ]] && grep -qs '^State:\s[^Z]' "/proc/$1/status"; }
@@ -72,6 +80,21 @@ require_running() {
         runs || fail "$UNIT does not run; see journalctl -u $UNIT"
 }
 
+# A process cannot be asked for its start settings, so they are noted when it is first seen.
+start_settings() { "${SERVICE}_instance" && "${SERVICE}_start_settings"; }
+start_settings_differ() { [ "$(start_settings)" != "$(cat "$RECORD" 2>/dev/null)" ]; }
+
+record() {
+        local text
+        defines start_settings && text=$(start_settings) && echo "$text" >"$RECORD"
+}
+
+record_once() {
+        defines start_settings && runs &&
+                [ "$("${SERVICE}_instance")" != "$(head -n 1 "$RECORD")" ] &&
+                optional is_untouched && record
+} 2>/dev/null
+
 # A unit that has failed is started again, unless starting it is up to a cluster manager.
 standby() {
         need systemctl systemd
@@ -80,13 +103,17 @@ standby() {
         failed) ! may_start || return 1 ;;
         *) return 1 ;;
         esac
-        ! defines stopped || "${SERVICE}_stopped"
+        optional stopped
 }
 
+# shellcheck disable=SC2034
 restart() {
         may_start || fail "$UNIT must be started or restarted, which --no-start forbids"
-        systemctl reset-failed "$UNIT" 2>/dev/null # also resets the limit on starts
+        systemctl reset-failed "$UNIT" "$UNIT@-" 2>/dev/null # also resets the limit on starts
         systemctl restart "$UNIT" || exit 1
+        require_running
+        record
+        RESTARTED=yes
 }
 
 is_wanted() {
@@ -94,15 +121,21 @@ is_wanted() {
                 { defines stopped && ! "${SERVICE}_stopped"; }
 }
 
-# The service's own reload follows a start too, because it has the test of what was loaded.
+# The unit's ExecReload= may do more than send a signal, such as saving haproxy's server states.
+# shellcheck disable=SC2034 # RESTARTED is for the services
 reload() {
+        RELOAD=(systemctl reload "$UNIT") RESTARTED=
         if ! runs; then
                 is_wanted ||
                         fail "$UNIT is neither running nor enabled; start it, or reset its state"
                 restart
-                require_running
+        elif defines must_restart && "${SERVICE}_must_restart"; then
+                restart
+        else
+                optional prepare
+                "${RELOAD[@]}" || refused "journalctl -u $UNIT"
         fi
-        "${SERVICE}_reload"
+        "${SERVICE}_confirm"
 }
 
 main() {
@@ -118,6 +151,8 @@ main() {
         SERVICE=$1
         defines unit || give_up "unknown service \"$SERVICE\"; there are: $services"
         UNIT=$("${SERVICE}_unit")
+        RECORD=/run/coterie-adapter.$SERVICE
+        [ "$2" = check ] || record_once # a check may see files that are not installed
         case $2:$# in
         standby:2) standby ;;
         reload:2) reload ;;

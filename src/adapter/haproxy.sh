@@ -34,25 +34,29 @@ haproxy_check() {
         ! is_alive "$(main_pid 2>/dev/null)" || haproxy_find_socket
 }
 
-haproxy_reload() {
-        local before after said
+haproxy_worker() { haproxy_ask '@1 show info' 2>/dev/null | grep '^Pid: '; }
+
+haproxy_prepare() {
         haproxy_find_socket
-        before=$(within 10 haproxy_reloads) || fail "haproxy does not answer at $SOCKET"
-        said=$(haproxy_ask reload)
-        case $said in
-        Success=1*) return ;;
-        Success=0*) echo "${said#*--}" >&2 && refused "journalctl -u $UNIT" ;;
-        esac
-        # Before version 2.7, the master closes the connection without an answer.
-        until after=$(haproxy_reloads) && [ "${after% *}" != "${before% *}" ]; do
-                require_running
+        BEFORE=$(within 10 haproxy_reloads) || fail "haproxy does not answer at $SOCKET"
+        WORKER=$(haproxy_worker)
+}
+
+# The master may count a reload before it knows the result, so a new worker must answer too.
+haproxy_confirm() {
+        local now worker
+        [ -z "$RESTARTED" ] || return 0
+        while require_running; do
+                if now=$(haproxy_reloads) && [ "${now% *}" != "${BEFORE% *}" ]; then
+                        [ "${now#* }" -le "${BEFORE#* }" ] || refused "journalctl -u $UNIT"
+                        worker=$(haproxy_worker) && [ "$worker" != "$WORKER" ] && return
+                fi
                 sleep 0.1
         done
-        [ "${after#* }" = 0 ] || refused "journalctl -u $UNIT"
 }
 
 haproxy_health() {
         haproxy_find_socket
-        [[ $(haproxy_ask '@1 show info') = *$'\nPid: '* ]] || fail "no worker of haproxy answers"
+        haproxy_worker >/dev/null || fail "no worker of haproxy answers"
         [ $# = 0 ] || answers_http "$1"
 }

@@ -26,22 +26,30 @@ nginx_is_idle() {
         [ "$(grep -Ecs '^(State:\sS.*|(ShdPnd|SigBlk):\s0+)$' "/proc/$1/status")" = 3 ]
 }
 
-# `nginx -s reload` would look for the master in the pid file that the new files name.
-nginx_reload() {
-        local master old file
-        master=$(main_pid)
-        is_alive "$master" || fail "systemd knows no main process of nginx; restart it"
-        old=$(pgrep -P "$master")
-        kill -HUP "$master"
-        until nginx_is_idle "$master" && sleep 0.1 && nginx_is_idle "$master"; do
-                is_alive "$master" || refused "its error log"
+# `nginx -s reload` looks for the master in the pid file that the new files name. And if only the
+# spelling of that path has changed, nginx deletes the file during the reload.
+nginx_write_pid_files() {
+        local file
+        for file in "$(nginx_pid_file)" "$(systemctl show -P PIDFile "$UNIT")"; do
+                [[ $file != /* || -s $file ]] || echo "$MASTER" >"$file"
+        done
+}
+
+nginx_prepare() {
+        MASTER=$(main_pid)
+        is_alive "$MASTER" || fail "systemd knows no main process of nginx; restart it"
+        BEFORE=$(pgrep -P "$MASTER")
+        nginx_write_pid_files
+}
+
+nginx_confirm() {
+        [ -z "$RESTARTED" ] || return 0
+        until nginx_is_idle "$MASTER" && sleep 0.1 && nginx_is_idle "$MASTER"; do
+                is_alive "$MASTER" || refused "its error log"
                 sleep 0.1
         done
-        # If only the spelling of the path has changed, nginx has deleted its own pid file.
-        for file in "$(nginx_pid_file)" "$(systemctl show -P PIDFile "$UNIT")"; do
-                [[ $file != /* || -s $file ]] || echo "$master" >"$file"
-        done
-        [ "$(pgrep -P "$master" | grep -cvxF "$old")" -gt 0 ] || refused "its error log"
+        nginx_write_pid_files
+        [ "$(pgrep -P "$MASTER" | grep -cvxF "$BEFORE")" -gt 0 ] || refused "its error log"
 }
 
 # `return 444` closes the connection without an answer, or resets it.

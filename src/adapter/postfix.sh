@@ -3,8 +3,6 @@
 # values of a few settings until it is restarted. On Debian 12, the unit postfix only stands for
 # postfix@-, so its state says nothing of the master.
 
-POSTFIX_RECORD=/run/coterie-adapter.postfix
-
 postfix_unit() { echo postfix; }
 postfix_stopped() { ! postfix_runs; }
 postfix_master() { tr -dc 0-9 2>/dev/null <"$PID_FILE"; }
@@ -24,19 +22,15 @@ postfix_check() {
         postconf -n >/dev/null && postconf -M >/dev/null && postfix check
 }
 
-# Identifies the running master, and gives the files' values of the settings that need a restart.
-postfix_start_settings() {
-        postfix_master
-        stat -c ' %y' "$PID_FILE"
-        postconf -x inet_interfaces inet_protocols
-}
+postfix_instance() { postfix_master && stat -c ' %y' "$PID_FILE"; }
+postfix_start_settings() { postconf -x inet_interfaces inet_protocols; }
+postfix_must_restart() { start_settings_differ; }
 
-# The master cannot be asked for its values, so note them while main.cf is older than the master.
-postfix_record() {
+postfix_is_untouched() {
         local config started
         config=$(stat -Lc %.9Z "$(postconf -h config_directory)/main.cf")
         started=$(stat -c %.9Y "$PID_FILE")
-        [ "${config/./}" -gt "${started/./}" ] || postfix_start_settings >"$POSTFIX_RECORD"
+        [ "${config/./}" -le "${started/./}" ]
 }
 
 postfix_ports() {
@@ -55,26 +49,39 @@ postfix_listens() {
         listens "$@"
 }
 
-postfix_reload() {
-        local ports
-        postfix_record
-        if [ "$(postfix_start_settings)" = "$(cat "$POSTFIX_RECORD" 2>/dev/null)" ]; then
-                postfix reload || refused "the mail log"
-        else
-                systemctl reset-failed postfix@- 2>/dev/null
-                restart
-                postfix_runs || refused "the mail log"
-                postfix_start_settings >"$POSTFIX_RECORD"
+# shellcheck disable=SC2034 # RELOAD is for common.sh
+postfix_prepare() {
+        if systemctl -q is-active postfix@-; then
+                RELOAD=(systemctl reload postfix@-)
+        elif ! grep -qs "/$UNIT.service$" "/proc/$(postfix_master)/cgroup"; then
+                RELOAD=(postfix reload) # it was started without systemd
         fi
+}
+
+postfix_confirm() {
+        local ports
         mapfile -t ports < <(postfix_ports)
         within 10 postfix_listens "$(postfix_master)" "${ports[@]}" ||
                 fail "Postfix does not listen on port $MISSING; see the mail log"
 }
 
-# smtpd reads most settings only when a client connects, so wait for its greeting.
+# Only 4.3.0 and 4.3.5 tell of a fault in Postfix's tables or settings. Any other refusal is policy,
+# such as greylisting, and a slow answer may be due to DNS.
+postfix_takes_recipients() {
+        local line reply
+        for line in "HELO $(postconf -hx myhostname)" 'MAIL FROM:<>' \
+                'RCPT TO:<postmaster@localhost>'; do
+                printf '%s\r\n' "$line" >&3
+                while read -rt 5 reply <&3 && [[ $reply = ???-* ]]; do :; done
+                [[ $reply != '451 4.3.'[05]\ * ]] ||
+                        fail "Postfix defers mail: ${reply%$'\r'}; see the mail log"
+                [[ $reply = 2* ]] || break
+        done
+}
+
+# smtpd reads most settings only when a client connects, and its tables only for a recipient.
 postfix_health() {
         local address greeting=
-        postfix_record
         [ $# -gt 0 ] || return 0
         address=$(listeners "$(postfix_master)" | sed -n "s/:$1 .*//p" | sort | sed -n 1p)
         case $address in
@@ -85,5 +92,7 @@ postfix_health() {
         exec 3<>"/dev/tcp/${address//[][]/}/$1" || exit 1
         while read -rt 10 greeting <&3 && [[ $greeting = 220-* ]]; do :; done
         [[ $greeting = 220* ]] || fail "Postfix sends no greeting on port $1; see the mail log"
-        printf 'QUIT\r\n' >&3
+        trap '' PIPE # Postfix may hang up after a refusal
+        postfix_takes_recipients
+        printf 'QUIT\r\n' >&3 2>/dev/null || true
 }

@@ -21,7 +21,13 @@ sshd_runs() {
 # systemd removes /run/sshd when sshd stops.
 sshd_check() {
         need ss iproute2
-        mkdir -p /run/sshd && sshd -t
+        mkdir -p /run/sshd && sshd -t || exit
+        # Whoever shares sshd_config itself, or another directory, may not want these files.
+        grep -Eqs '^\s*target\s*=\s*/etc/ssh/sshd_config\.d/?\s*$' \
+                "${COTERIE_SERVICES_DIR:-/etc/coterie/services.d}"/*.conf || return 0
+        [[ $(sshd -ddt 2>&1) = *' include '*sshd_config.d/* ]] ||
+                fail "sshd ignores /etc/ssh/sshd_config.d; put the line" \
+                        "\"Include /etc/ssh/sshd_config.d/*.conf\" at the top of sshd_config"
 }
 
 # After SIGHUP, sshd closes its sockets, reads the files, and opens new sockets.
@@ -34,19 +40,20 @@ sshd_has_reloaded() {
 
 sshd_has_failed() { [[ $(systemctl is-active "$UNIT") != @(active|reloading|deactivating) ]]; }
 
-sshd_reload() {
-        local pid old ports
-        # On SIGHUP, Debian 12's sshd tries to bind the socket's port, and exits. Sessions survive a
-        # restart, and systemd holds new connections meanwhile.
-        if sshd_has_socket; then
-                restart
-                return
-        fi
-        pid=$(main_pid)
-        old=$(listeners "$pid")
+# On SIGHUP, Debian 12's sshd tries to bind the socket's port, and exits. Sessions survive a
+# restart, and systemd holds new connections meanwhile.
+sshd_must_restart() { sshd_has_socket; }
+
+sshd_prepare() {
+        MASTER=$(main_pid)
+        BEFORE=$(listeners "$MASTER")
+}
+
+sshd_confirm() {
+        local pid=${MASTER:-$(main_pid)} ports
+        ! sshd_has_socket || return 0
         mapfile -t ports < <(sshd -T | sed -En 's/^listenaddress \S*:([0-9]+).*/\1/Ip')
-        systemctl reload "$UNIT" || refused "journalctl -u $UNIT"
-        until sshd_has_reloaded "$pid" "$old"; do sleep 0.1; done
+        until sshd_has_reloaded "$pid" "${BEFORE:-}"; do sleep 0.1; done
         if ! is_alive "$pid"; then
                 within 10 sshd_has_failed
                 refused "journalctl -u $UNIT"

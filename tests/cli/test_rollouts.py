@@ -361,6 +361,7 @@ case $1 in
 -q) test -s /run/nginx.pid ;;
 is-active) if test -s /run/nginx.pid; then echo active; else echo inactive; exit 3; fi ;;
 show) cat /run/nginx.pid ;;
+reload) nginx -s reload ;;
 esac
 '''
 

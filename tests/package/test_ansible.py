@@ -92,7 +92,8 @@ class Site:
     def check(self) -> str:
         for node in self.nodes:
             node.wait_writable(3)
-            assert 'Server: nginx\n' in node.run('curl -sI --noproxy localhost http://localhost/')
+            assert '405 Not Allowed' in node.run(  # and not "413 Request Entity Too Large"
+                'head -c 2M /dev/zero | curl -s --noproxy "*" --data-binary @- http://localhost/')
         (tree,) = {node.status()['tree_id'] for node in self.nodes}
         return tree
 
@@ -118,7 +119,9 @@ def the_third_run_brings_back_a_reinstalled_node(site: Site) -> None:
     tree, two = site.check(), site.net.nodes['two']
     two.run('coterie cluster conf apply ' + two.edit(CONF, 'token: 3000', 'token: 4000'))
     site.install('one')
+    site.net.nodes['one'].write('etc/nginx/conf.d/removed.conf', '# not in the tree\n')
     changes = site.play()
+    site.net.nodes['one'].run('test ! -e /etc/nginx/conf.d/removed.conf')
     assert changes.pop('one') > 0 and changes == {'two': 0, 'three': 0}, changes
     assert site.check() == tree
 

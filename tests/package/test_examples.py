@@ -78,9 +78,13 @@ def every_example_is_adopted_from_the_stock_files(net: Network, one: Node, two: 
 def a_good_change_is_loaded(net: Network, one: Node, two: Node) -> None:
     follow(one, 'Keep a way in', 2)
     assert 'clientaliveinterval 60' in two.run('sshd -T').lower()
+    for page in (manual.GUIDE / 'services.md', SOURCE / 'docs/ansible/cluster.yml'):
+        line = re.findall(r'(?m)^(?:echo "| +stdin: )(\w+ \w+;)', page.read_text())[0]
+        one.run(f'echo "{line}" | coterie put {TREE}/nginx/conf.d/example.conf')
     bind = EXAMPLES['bind9']
     bind.put(one, bind.content(1))
-    one.run('''echo 'zone "site.test" { type primary; file "/etc/bind/db.site"; };' '''
+    one.run('''echo 'zone "site.test" { type primary; file "/etc/bind/db.site";
+                                       ixfr-from-differences yes; };' '''
             f'>>{TREE}/bind/named.conf.local')
     for_each(lambda example: example.release(net, 2))
 
@@ -133,6 +137,7 @@ def named_must_read_and_load_its_zones(net: Network, one: Node) -> None:
     one.run(f'chmod 600 {TREE}/{bind.file}')
     assert 'permission denied' in bind.wait(one, 1)
     bind.release(net, 3)
+    fails(net, bind, bind.file, 'new A 192.0.2.1', 'refuses the file; raise the serial')
     # named skips a file that is not newer than what it has.
     one.run("sed -i 's/root 3/root 9/' /etc/bind/db.site; touch -d 2001-01-01 /etc/bind/db.site")
     said = one.run('coterie-adapter bind9 reload', 1)
@@ -144,28 +149,50 @@ def named_must_read_and_load_its_zones(net: Network, one: Node) -> None:
 def postfix_is_restarted_only_if_it_must_be(net: Network, one: Node, two: Node) -> None:
     postfix, master = EXAMPLES['postfix'], 'cat /var/spool/postfix/pid/master.pid'
     before = two.run(master)
-    postfix.release(net, 4)
+    greylist = 'smtpd_client_restrictions = check_client_access static:{451 4.7.1 Try later}\n'
+    postfix.put(one, postfix.content(4) + greylist)
+    postfix.wait(one)
+    postfix.check_answers(net, 4)
     assert two.run(master) == before
     greet = f'head -n 1 </dev/tcp/{two.address}/25'
     one.run(greet, 1)
     postfix.stock = postfix.stock.replace('= loopback-only', '= all')
     postfix.release(net, 3)
     assert 'release3' in one.run(greet)
+    # A table without postmap. A rollout would repeat the health test until its timeout.
+    one.run('postconf virtual_alias_maps=hash:/etc/postfix/unmapped; postfix reload')
+    eventually(one, 'coterie-adapter postfix health 25', 'Postfix defers mail: 451')
+    one.run(f'cp {TREE}/{postfix.file} /etc/postfix; postfix reload')
+    eventually(one, 'coterie-adapter postfix health 25 && echo sound', 'sound')
+
+
+def haproxy_is_reloaded_through_its_unit(one: Node) -> None:
+    one.write('etc/systemd/system/haproxy.service.d/state.conf',
+              '[Service]\nExecReload=touch /run/haproxy/saved\n')
+    one.run('systemctl daemon-reload; coterie-adapter haproxy reload; test -e /run/haproxy/saved')
 
 
 def a2ensite_is_published(net: Network, one: Node, two: Node) -> None:
     two.write('etc/apache2/sites-available/shop.conf',
               'Listen 83\n<VirtualHost *:83>\nErrorDocument 404 "the shop"\n</VirtualHost>\n')
+    parent = two.run('cat /run/apache2/apache2.pid')
     follow(two, 'Enable a site of Apache', 1)
+    assert two.run('cat /run/apache2/apache2.pid') == parent
     assert 'the shop' in two.run(CURL + ':83/missing')
     assert 'the shop' in one.run('cd /etc/apache2/sites-enabled; test -L shop.conf; cat shop.conf')
+    two.run("sed -i 's/^\\s*MaxRequestWorkers.*/ServerLimit 40\\nMaxRequestWorkers 1000/' "
+            '/etc/apache2/mods-available/mpm_event.conf')  # only a restart applies that
     two.run('a2dissite shop; coterie service publish apache2; coterie service wait apache2')
     two.run(CURL + ':83/', 7)
+    assert re.search(r'Scoreboard: \S{1000}\n', two.run(CURL + '/server-status?auto'))
     one.run('test ! -L /etc/apache2/sites-enabled/shop.conf')
 
 
 def sshd_keeps_its_port_and_logs_no_health_test(net: Network, one: Node, two: Node) -> None:
     sshd = EXAMPLES['sshd']
+    assert 'sshd ignores' in one.run('''grep -v ^Include /etc/ssh/sshd_config >plain
+        unshare -m sh -c 'mount --bind plain /etc/ssh/sshd_config; coterie-adapter sshd check'
+        ''', 1)
     for line, cause in (('Port 2222', 'does not listen on port 22'),
                         ('ListenAddress 127.0.0.1', 'only on a loopback address'),
                         (f'Port {BUSY}', 'has refused the reload')):
@@ -184,6 +211,7 @@ def sshd_keeps_its_port_and_logs_no_health_test(net: Network, one: Node, two: No
 
 @test
 def each_service_has_its_own_ways(net: Network, one: Node, two: Node) -> None:
+    haproxy_is_reloaded_through_its_unit(one)
     together(lambda: nginx_takes_444_and_another_spelling_of_its_pid_file(net, one),
              lambda: named_must_read_and_load_its_zones(net, one),
              lambda: postfix_is_restarted_only_if_it_must_be(net, one, two),

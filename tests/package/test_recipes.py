@@ -324,7 +324,7 @@ def set_up(net):
                     rm -f /etc/crontab /etc/cron.d/* /var/spool/cron/crontabs/*
                     echo 10.79.0.3 www.example.org >>/etc/hosts''')
     nodes[2].mkdir('/packages')
-    for name in (*SCRIPTS, 'coterie-doc'):
+    for name in SCRIPTS:  # without coterie-doc, which is optional
         shutil.copy(pack(net.work, name), nodes[2].file('/packages'))
     one.run('coterie cluster create demo')
     for node in others:
