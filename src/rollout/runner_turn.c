@@ -408,8 +408,8 @@ static bool is_acquitted(const struct steps *failed) {
         return decision_acquits(&r->facts, passes && r->definition->health, !passes && !local);
 }
 
-/* Going back shows whose fault it is, if the former files have ever worked. Returns whether it is
- * the change's. */
+/* Going back shows whose fault it is, if the former files have ever worked. Those of a node that
+ * has published the change still contain it. Returns whether the fault is the change's. */
 static bool blame(struct steps *s) {
         struct runner *r = s->runner;
         const bool can_compare =
@@ -420,7 +420,8 @@ static bool blame(struct steps *s) {
 
         describe_failure(s, &failure); /* before somebody else becomes the last author */
         if (!counts || can_compare) {
-                s->fails_without |= go_back(r, true) && can_compare;
+                s->fails_without |= go_back(r, true) && can_compare &&
+                                    !(r->host->is_publisher && r->host->is_publisher(r->ctx));
                 counts = counts ? !is_acquitted(s) : counts_against_change(s);
         }
         if (counts)

@@ -7,6 +7,7 @@
 #include "past.h"
 #include "rollback.h"
 #include "rollout/differences.h"
+#include "rollout/target_memory.h"
 #include "turn.h"
 
 #include <inttypes.h>
@@ -111,6 +112,13 @@ static char *work_on_files(struct worker *w, enum step step) {
         default:
                 return restore(w);
         }
+}
+
+static bool is_publisher(void *worker) {
+        const struct worker *w = worker;
+        g_autoptr(GTree) ahead = target_published_ahead(w->definition->name, w->files);
+
+        return g_tree_nnodes(ahead) > 0;
 }
 
 static bool stage_at(void *worker, struct position at, struct command_result *ret) {
@@ -325,6 +333,7 @@ const struct runner_host worker_host = {.now_ms = now_ms,
                                         .release_turn = release_turn,
                                         .run = run,
                                         .stage_at = stage_at,
+                                        .is_publisher = is_publisher,
                                         .unstage = unstage,
                                         .publish = publish,
                                         .say = say,

@@ -48,6 +48,8 @@ struct runner_host {
         /* As STEP_STAGE, with the paths as they were at `at`. Returns whether they differ from what
          * is installed; false after a failure. */
         bool (*stage_at)(void *ctx, struct position at, struct command_result *ret);
+        /* Whether this node has published a part of the staged change. May be NULL. */
+        bool (*is_publisher)(void *ctx);
         void (*unstage)(void *ctx);
 
         bool (*publish)(void *ctx); /* the report */
