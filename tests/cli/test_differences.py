@@ -97,6 +97,9 @@ def a_replaced_change_stays_until_it_is_back_or_deleted(t):
         differs(s, replaced='conf')
         shutil.rmtree(s.records / 'saved')
         eq('saved' in differs(s), False)
+        write(s.target, {'conf': 'unwanted'})
+        s.run('service', 'discard', 'app')
+        differs(s)
 
 
 @test
