@@ -103,8 +103,9 @@ static int diff(const struct selection *s) {
                                s->named->len > 0 ? " at that path" : "");
         advise(s, has[DIFFERENCE_NEW], "keep a new file local, such as a key", "adopt",
                " --exclude PATTERN");
-        advise(s, has[DIFFERENCE_CHANGED] || has[DIFFERENCE_NEW], "give a file to all nodes",
-               "publish", " FILE");
+        advise(s, has[DIFFERENCE_NEW], "share a new file", "publish", " FILE");
+        advise(s, has[DIFFERENCE_CHANGED], "publish changed files to all nodes", "publish",
+               has[DIFFERENCE_REMOVED] || s->named->len > 0 ? " FILE" : "");
         advise(s, has[DIFFERENCE_CHANGED] || has[DIFFERENCE_REMOVED],
                "put the installed files back", "discard", s->named->len > 0 ? " FILE" : "");
         note_not_loaded(s);
