@@ -9,25 +9,25 @@ static bool same_letter(char a, char b) {
         return (a == '-' ? '_' : a) == (b == '-' ? '_' : b);
 }
 
-/* Levenshtein distance, in one row. */
+/* Levenshtein distance, where swapping two adjacent letters is one edit too. */
 static unsigned distance(const char *a, const char *b) {
-        unsigned row[NAME_MAX_LEN];
+        unsigned d[NAME_MAX_LEN][NAME_MAX_LEN] = {0}; /* between the prefixes of those lengths */
         size_t la = strlen(a), lb = strlen(b);
 
-        if (la >= ARRAY_LEN(row) || lb >= ARRAY_LEN(row))
+        if (la >= NAME_MAX_LEN || lb >= NAME_MAX_LEN)
                 return UINT32_MAX;
         for (unsigned j = 0; j <= lb; j++)
-                row[j] = j;
+                d[0][j] = j;
         for (size_t i = 1; i <= la; i++) {
-                unsigned before = row[0];
-                row[0] = (unsigned)i;
+                d[i][0] = (unsigned)i;
                 for (size_t j = 1; j <= lb; j++) {
-                        unsigned above = row[j], other = !same_letter(a[i - 1], b[j - 1]);
-                        row[j] = MIN_OF(MIN_OF(row[j] + 1, row[j - 1] + 1), before + other);
-                        before = above;
+                        unsigned best = MIN_OF(d[i - 1][j], d[i][j - 1]);
+                        if (i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1])
+                                best = MIN_OF(best, d[i - 2][j - 2]);
+                        d[i][j] = MIN_OF(best + 1, d[i - 1][j - 1] + !same_letter(a[i - 1], b[j - 1]));
                 }
         }
-        return row[lb];
+        return d[la][lb];
 }
 
 void nearest_begin(struct nearest *n, const char *given) {

@@ -15,7 +15,7 @@
 struct cli {
         const char *run_dir;
         uint64_t timeout_ms; /* for a sign of life from the daemon */
-        bool json, run_dir_given;
+        bool json, run_dir_given, no_pager;
         const char *command;
         const char *repository; /* of `coterie repo`; else NULL */
         struct arguments args;
@@ -70,7 +70,7 @@ void table_print(struct table *t, FILE *f);
 size_t cli_terminal_width(void);
 /* To standard output. On a terminal the last column is wrapped, or goes below its row if too little room is left. */
 void table_print_wrapped(struct table *t);
-/* Likewise, but if any row is too wide, the columns from `fold` on go below each row. No cell is broken. */
+/* Likewise, but if any row is too wide, the columns from `fold` on are not aligned, and go below their row where needed. No cell is broken. */
 void table_print_folded(struct table *t, size_t fold);
 void table_free(struct table *t);
 

@@ -1,5 +1,6 @@
 /* main.c: coterie: options, the command, exit codes: 0 done, 1 failed, 2 usage, 3 no daemon, 4 no quorum. */
 #include "commands.h"
+#include "common/pager.h"
 #include "common/progress.h"
 
 #include "base/child.h"
@@ -28,6 +29,7 @@ static int unknown_command(const struct cli *cli, const char *name) {
 
 /* What was printed has to arrive. */
 static int finish(const struct cli *cli, int exit) {
+        exit = pager_end(cli, exit);
         const char *why = fflush(stdout) != 0 ? strerror(errno) : ferror(stdout) ? "write error" : NULL;
 
         return why && exit == 0 ? cli_fail(cli, CTL_FAILED, "standard output: %s", why) : exit;
@@ -60,6 +62,8 @@ static int run_parsed(struct cli *cli, const struct arguments *global) {
         cli->run_dir = arg_text(global, "--run-dir") ?: default_run_dir(own_run_dir);
         cli->run_dir_given = arg_given(global, "--run-dir");
         cli->timeout_ms = arg_number(global, "--timeout");
+        cli->no_pager = arg_given(global, "--no-pager");
+        color_init((enum color_mode)arg_number(global, "--color"));
         cli->json = cli->json || cli->args.json;
         if (cli->json && (cli->args.command->syntax & SYNTAX_NO_JSON))
                 return cli_usage(cli, "there is no JSON output");
@@ -104,6 +108,10 @@ int main(int argc, char **argv) {
         if (arg_given(&a, "--version"))
                 return finish(&cli, command_version.run(&cli));
         bool help = a.n > 0 && strcmp(a.words[0], "help") == 0;
+        if (help && strcmp(a.words[a.n - 1], "--no-pager") == 0)
+                a.words[--a.n] = NULL;
+        else if (help && !arg_given(&a, "--no-pager") && (a.n == 1 || command_find(a.words[1])))
+                pager_begin(&cli);
         if (help && a.n > 1) { /* "help cluster add" is "cluster --help add" */
                 a.words[0] = a.words[1];
                 a.words[1] = help_option;

@@ -104,5 +104,5 @@ def a_cut_off_node_says_so_later(c):
     c.wait_equal()
     eq('two go on' in texts(c, 3), True)
     eq('nobody hears it' in texts(c, 3), False)
-    c.wait(lambda: any(e['node'] == 3 and re.match('writable again after .* s: .*quorum', e['text']) for e in entries(c, 1)), 5,
+    c.wait(lambda: any(e['node'] == 3 and re.match('writable again after .* s; the reason .* was: .*quorum', e['text']) for e in entries(c, 1)), 5,
            'it tells, and why: %s' % texts(c, 1, 'coteried'))

@@ -216,8 +216,8 @@ void messages_role(struct messages *m, bool primary, const char *reason) {
         engine_status(m->cluster->engine, &s);
         tell_members(m, &s.repl);
         if (m->away_since_ms && now - m->away_since_ms >= AWAY_MIN_MS)
-                say(m, SEVERITY_NOTE, "writable again after %" PRIu64 " s%s%s", (now - m->away_since_ms) / 1000u, m->longest[0] ? ": " : "",
-                    m->longest);
+                say(m, SEVERITY_NOTE, "writable again after %" PRIu64 " s%s%s", (now - m->away_since_ms) / 1000u,
+                    m->longest[0] ? "; the reason for being read-only was: " : "", m->longest);
         m->away_since_ms = 0;
         m->was_primary = true;
 }

@@ -48,7 +48,7 @@ static int run_setup(struct cli *cli) {
                 OPTION("--name NAME", "the node's name, instead of its host name"),                                                        \
                 OPTION("--dry-run", "check, and show what would be done")
 
-#define YES_OPTION  OPTION("--yes", "do not ask, although other programs use corosync")
+#define YES_OPTION  OPTION_YES("do not ask, although other programs use corosync")
 #define KEEP_OPTION OPTION("--keep-corosync", "take only Coterie off the node, which stays in the ring")
 
 static const struct cli_command conf_subcommands[] = {

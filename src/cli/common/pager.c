@@ -2,6 +2,7 @@
 #include "pager.h"
 
 #include "color.h"
+#include "typed.h"
 
 #include "base/child.h"
 
@@ -66,11 +67,11 @@ static bool take_signal(int number) {
         return sigtimedwait(&set, NULL, &(struct timespec){0}) == number;
 }
 
-void pager_begin(void) {
+void pager_begin(const struct cli *cli) {
         const char *command = pager_command();
         int ends[2];
 
-        if (!command || pipe2(ends, O_CLOEXEC) < 0)
+        if (!command || cli->no_pager || !cli_is_typed(cli) || pipe2(ends, O_CLOEXEC) < 0)
                 return;
         cleanup_fd int reader = ends[0], writer = ends[1];
         cleanup_fd int output = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0);

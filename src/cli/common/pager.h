@@ -7,8 +7,9 @@
 
 #include "cli.h"
 
-/* Does nothing unless this is the foreground job of a capable terminal on standard output. */
-void pager_begin(void);
+/* Does nothing with --json or --no-pager, in a script (typed.h), or unless standard output is a
+ * capable terminal. */
+void pager_begin(const struct cli *cli);
 bool pager_was_quit(void); /* more output would be in vain */
 /* Waits for the pager, if there is one. Returns `exit`, or a failure if the pager has failed. */
 int pager_end(const struct cli *cli, int exit);

@@ -122,14 +122,20 @@ void table_print_folded(struct table *t, size_t fold) {
                 return;
         }
         for (size_t r = 0; r < t->rows; r++) {
-                print_cells(t, stdout, r, widths, fold);
-                for (size_t i = fold, column = limit; i < t->columns; i++) {
-                        const char *cell = t->cells[r * t->columns + i];
-                        if (column + 2 + width(cell) > limit) {
+                char *const *cells = t->cells + r * t->columns;
+                size_t n = t->columns;
+                while (n > 1 && !cells[n - 1][0])
+                        n--;
+                print_cells(t, stdout, r, widths, MIN_OF(n, fold));
+                size_t column = cell_begin(cells, widths, fold - 1) + width(cells[fold - 1]);
+                for (size_t i = fold; i < n; i++) {
+                        const char *cell = cells[i];
+                        const size_t gap = i == fold ? cell_begin(cells, widths, fold) - column : 2;
+                        if (column + gap + width(cell) > limit) {
                                 column = i == fold ? BELOW_INDENT : 2 * BELOW_INDENT;
                                 (void)printf("\n%*s", (int)column, "");
                         } else {
-                                column += (size_t)printf("  ");
+                                column += (size_t)printf("%*s", (int)gap, "");
                         }
                         print_cell(stdout, cell, t->colors[r * t->columns + i]);
                         column += width(cell);

@@ -49,6 +49,8 @@ void check_kernel(struct doctor *d);
 void check_exclusions(struct doctor *d);
 /* doctor_wear.c */
 void check_wear(struct doctor *d);
+/* doctor_etckeeper.c */
+void check_etckeeper(struct doctor *d);
 /* doctor_hidden.c */
 void check_hidden(struct doctor *d);
 /* doctor_disk.c */

@@ -2,13 +2,14 @@
 #include "commands.h"
 
 #include "base/wrap.h"
+#include "common/pager.h"
 
 struct row {
         char *head, *text;
 };
 
 static void print_wrapped(FILE *f, const char *head, const char *text) {
-        cleanup_free char *wrapped = wrap_beside(head, text, wrap_help_width(fileno(f)));
+        cleanup_free char *wrapped = wrap_beside(head, text, wrap_help_width(f == stdout ? pager_destination() : fileno(f)));
 
         (void)fprintf(f, "%s\n", wrapped);
 }
@@ -85,7 +86,7 @@ static void print_examples(const struct cli_command *c, const char *name) {
         for (char **line = examples; *line; line++) {
                 if (!g_regex_match_simple(pattern, *line, 0, 0))
                         continue;
-                cleanup_free char *wrapped = wrap_command(*line, wrap_help_width(fileno(stdout)));
+                cleanup_free char *wrapped = wrap_command(*line, wrap_help_width(pager_destination()));
                 (void)printf("%s%s\n", before, wrapped);
                 before = "";
         }

@@ -47,7 +47,7 @@ static int print_list(const struct recent *r) {
         struct session *s = r->listing.session;
         int exit = 0;
 
-        pager_begin();
+        pager_begin(s->cli);
         if (r->changes->len == 0)
                 (void)puts("No changes.");
         for (guint i = 0; i < r->changes->len && exit <= CTL_FAILED && !pager_was_quit(); i++) {

@@ -18,21 +18,37 @@
 
 /* --- as a table */
 
-static void add_row(const struct session *s, struct table *t, const struct row *row) {
+/* Returns the time of day in `time`, after a row with the date and the zone if those are new. */
+static const char *add_day(struct table *t, char time[TIME_TEXT], char day[TIME_TEXT]) {
+        const char *date = strsep(&time, " "), *clock = strsep(&time, " "), *zone = time ?: "";
+        g_autofree char *now = g_strconcat(date, zone, NULL);
+
+        if (strcmp(now, day) != 0)
+                table_row(t, (const char *const[]){date, zone, "", "", "", "", ""});
+        (void)g_strlcpy(day, now, TIME_TEXT);
+        return clock ?: "";
+}
+
+/* With `day`, which is that of the row above, the row is short enough for a terminal. */
+static void add_row(const struct session *s, struct table *t, const struct row *row, char *day) {
         const struct history_version *v = &row->version;
         const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
-        char position[POSITION_TEXT], time[TIME_TEXT], user[AUTHOR_TEXT];
+        char position[POSITION_TEXT], time[TIME_TEXT] = "?", user[AUTHOR_TEXT];
         g_autofree char *program = g_strndup(v->caller.program, LIMIT_PROGRAM);
         g_autofree char *path = g_strconcat(s->mountpoint, row->path[1] ? row->path : "", NULL);
         g_autofree char *change = row_change_text(s, row);
 
+        size_t above = 0; /* the length of the directory that holds the session's path */
+        if (day && row->path[1] && history_path_within(row->path, s->path))
+                above = strlen(s->mountpoint) + (size_t)(strrchr(s->path, '/') + 1 - s->path);
         position_text(v->at.pos, position);
+        (void)local_time_text(v->at.time.sec, time);
         table_row(t,
                   (const char *const[]){
-                          position, local_time_text(v->at.time.sec, time),
+                          position, day ? add_day(t, time, day) : time,
                           anonymous ? "-" : node_listed(s->cli, v->node),
                           anonymous ? "-" : author_text(v->caller.uid, v->caller.facts.login, user),
-                          program[0] ? program : "-", path, change});
+                          program[0] ? program : "-", path + above, change});
 }
 
 static bool gap_is_listed(const struct session *s, const struct history_gap *g) {
@@ -84,11 +100,13 @@ static void print_damage(const struct listing *l) {
 
 static void print_table(const struct listing *l) {
         struct table *t = table_new(7);
+        const bool on_terminal = cli_terminal_width() > 0;
+        char day[TIME_TEXT] = "";
 
         table_row(t, (const char *const[]){"POSITION", "TIME", "NODE", "USER", "PROGRAM", "PATH",
                                            "CHANGE"});
-        for (guint i = 0; i < l->versions->len; i++)
-                add_row(l->session, t, &g_array_index(l->versions, struct row, i));
+        for (guint i = 0, n = l->versions->len; i < n; i++)
+                add_row(l->session, t, &g_array_index(l->versions, struct row, on_terminal ? n - 1 - i : i), on_terminal ? day : NULL);
         if (l->versions->len > 0)
                 table_print_folded(t, PATH_COLUMN);
         else
@@ -436,8 +454,7 @@ static int cli_history(struct cli *cli) {
         const uint64_t count = arg_number(&cli->args, "-n");
         if (count > 0 && count < l.versions->len)
                 g_array_remove_range(l.versions, 0, l.versions->len - (guint)count);
-        if (!cli->json)
-                pager_begin();
+        pager_begin(cli);
         (cli->json ? print_json : print_table)(&l);
         (void)list_check_links(&s, since, 0);
         list_changed_targets(&s, since, l.versions->len == 0);
@@ -448,10 +465,10 @@ static int cli_history(struct cli *cli) {
 const struct cli_command command_history = COMMAND(
         "history", "[PATH]", cli_history, "list who changed what, also for deleted paths",
         .help = "Lists the versions that this node keeps of PATH and everything below it, or "
-                "of the whole tree, oldest first. PATH need not exist any more. WHEN is a "
-                "position (3.1042), a time (2026-11-30 18:05, today 09:00), or a duration (10m ago). Only "
-                "root and the daemon's user can read the history. For a list of whole commands, "
-                "newest first, use coterie changes.",
+                "of the whole tree: newest first on a terminal, otherwise oldest first. PATH need "
+                "not exist any more. WHEN is a position (3.1042), a time (2026-11-30 18:05, today "
+                "09:00), or a duration (10m ago). Only root and the daemon's user can read the "
+                "history. coterie changes lists whole commands, and has -p and --user.",
         .examples = "coterie history /etc/cluster.d/app --since '2h ago'\n"
                     "coterie history forget /etc/cluster.d/app/password",
         .options = OPTIONS(OPTION_SINCE("list only changes"),

@@ -611,7 +611,7 @@ const struct cli_command command_revert = COMMAND(
         .options = OPTIONS(
                 OPTION("--to WHEN", "the point in time, as for coterie history", .ago = true,
                        .required = true, .self_checked = true),
-                OPTION("--yes", "do not ask on a terminal"),
+                OPTION_YES("do not ask on a terminal"),
                 OPTION("--dry-run", "only list what would change"),
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),

@@ -318,7 +318,7 @@ static int print_diff(struct cli *cli) {
         g_autofree char *away = gap ? session_away_text(gap) : NULL;
         if (away)
                 (void)cli_fail(cli, 0, "%s; the changes in between are shown combined", away);
-        pager_begin();
+        pager_begin(cli);
         print_all(&d, changes);
         (void)list_check_links(&s, from[0] ? from : to, 0);
         list_changed_targets(&s, from, !d.differs);

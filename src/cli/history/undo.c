@@ -371,7 +371,7 @@ const struct cli_command command_undo = COMMAND(
         .examples = "coterie undo /etc/cluster.d/app/app.conf\n"
                     "coterie undo /etc/cluster.d/app --yes",
         .options = OPTIONS(
-                OPTION("--yes", "do not ask; required without a terminal"),
+                OPTION_YES("do not ask; required without a terminal"),
                 OPTION("--dry-run", "only show the change and list what would change"),
                 OPTION("--change POSITION",
                        "undo this change instead of the last; FIRST..LAST undoes adjoining changes of one user"),

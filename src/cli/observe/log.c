@@ -140,7 +140,8 @@ static int cli_log(struct cli *cli) {
         if (arg_given(&cli->args, "--severity"))
                 o.severity = clusterlog_severity_text((uint8_t)arg_number(&cli->args, "--severity"));
         if (appends ? follows || o.count || since : cli->args.n > 0 || o.tag)
-                return cli_usage(cli, appends ? "--append does not take --since, -n or --follow" : "a MESSAGE or --tag needs --append");
+                return cli_usage(cli, appends ? "--append does not take --since, -n or --follow"
+                                              : "a MESSAGE or --tag needs --append; for the changes of a file, use `coterie history PATH`");
         if (appends)
                 return append(cli, &o);
         if (follows)
@@ -150,8 +151,8 @@ static int cli_log(struct cli *cli) {
                 return exit;
         json_t *list = json_object_get(root, "entries");
         uint64_t last = cli_number(root, "last");
-        if (!cli->json && !follows && json_array_size(list) > 0)
-                pager_begin();
+        if (!follows && json_array_size(list) > 0)
+                pager_begin(cli);
         if (cli->json && !follows)
                 cli_print_json(list);
         else

@@ -6,6 +6,8 @@
  * change what a command does, so an empty value or operand is an error, and so is a value that is
  * one of the command's own options; "--name=--other" passes such a value on purpose.
  *
+ * The value of a one-letter option may follow it directly, as in "-n3".
+ *
  * The global options are the inherited ones of the table that precedes the command. They may follow
  * the command too, unless it has an option of that name or needs the word as text. */
 #pragma once
@@ -36,6 +38,7 @@ struct cli_option {
 #define SUBCOMMANDS(...)   ((const struct cli_command[]){__VA_ARGS__, {0}})
 #define OPTION_JSON        OPTION("--json", "print JSON", .inherited = true)
 #define OPTION_JSON_LINES  OPTION("--json", "print one JSON object per line", .inherited = true)
+#define OPTION_YES(text)   OPTION("--yes", text, .alias = "-y")
 #define POSITIVE_COUNT     .parse = parse_count, .min = 1, .valid = "1 or more"
 #define DURATION(from, to, text)                                                                   \
         .parse = parse_duration, .min = (from), .max = (to), .valid = (text)

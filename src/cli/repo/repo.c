@@ -7,7 +7,9 @@
 #include "common/output.h"
 #include "common/progress.h"
 
+#include <linux/magic.h>
 #include <signal.h>
+#include <sys/vfs.h>
 
 static int repo_command_init(struct repo_session *s) {
         cleanup_free char *shown = cli_shown(s->args->words[0]);
@@ -24,13 +26,21 @@ static void warn(void *ctx, const char *text) {
         (void)cli_fail(ctx, 0, "%s", text);
 }
 
+/* FUSE filesystems, such as sshfs, ignore syncfs(2). */
+static enum repo_sync sync_level(const struct arguments *a) {
+        struct statfs fs;
+
+        if (!arg_given(a, "--sync-level") && statfs(a->words[0], &fs) == 0 &&
+            (uint32_t)fs.f_type == FUSE_SUPER_MAGIC)
+                return REPO_SYNC_FILE;
+        return (enum repo_sync)arg_number(a, "--sync-level");
+}
+
 static int run(struct repo_session *s, int (*command)(struct repo_session *s)) {
         struct repo_hooks hooks = {
                 .interrupted = interrupted, .warn = warn, .progress = progress_done, .ctx = s->cli};
         CLEANUP(repo_freep) struct repo *repo = repo_new(s->args->words[0], &hooks);
-        CLEANUP(chunks_freep)
-        struct chunks *chunks =
-                chunks_new(repo, (enum repo_sync)arg_number(s->args, "--sync-level"));
+        CLEANUP(chunks_freep) struct chunks *chunks = chunks_new(repo, sync_level(s->args));
         s->repo = repo;
         s->chunks = chunks;
 
@@ -93,7 +103,8 @@ static int cli_repo(struct cli *cli) {
 
 #define SYNC_LEVEL                                                                                   \
         OPTION("--sync-level LEVEL",                                                                 \
-               "none, filesystem for one syncfs, or file for an fsync of every chunk and directory", \
+               "none, filesystem for one syncfs, or file for an fsync of every chunk and " \
+ "directory, the default on FUSE", \
                .fallback = "filesystem", .valid = "none, filesystem, file")
 #define KEEP(name, text) OPTION("--keep-" name " N", text, POSITIVE_COUNT, .max = UINT32_MAX)
 

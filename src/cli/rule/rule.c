@@ -117,7 +117,8 @@ static int append_file(const struct cli *cli, GString *text, const char *file) {
                 return cli_fail(cli, CTL_FAILED, "%s: %s", file, why);
         if (strlen(bytes) != len)
                 return cli_fail(cli, CTL_USAGE, "%s is not a text file", file);
-        g_auto(GStrv) lines = g_strsplit(g_strchomp(bytes), "\n", -1);
+        const char *line_end = strchr(g_strchomp(bytes), '\n') ? "\n" : "\r";
+        g_auto(GStrv) lines = g_strsplit(bytes, line_end, -1);
         for (char **line = lines; exit == 0 && *line; line++)
                 exit = append_line(cli, text, *line);
         return exit;
