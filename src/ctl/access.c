@@ -1,8 +1,8 @@
 /* access.c: see access.h. */
 #include "access.h"
 
-#include <linux/posix_acl.h>
-#include <linux/posix_acl_xattr.h>
+#include "base/acl.h"
+
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -49,32 +49,24 @@ bool access_reads(const struct ctl_command *command, const struct ctl_request *r
         return command->reads[0] == '\0' || (request->n > 1 && strcmp(request->words[1], command->reads) == 0);
 }
 
-static void acl_entry(struct enc *e, uint16_t tag, uint16_t perm, uint32_t id) {
-        enc_u16(e, tag);
-        enc_u16(e, perm);
-        enc_u32(e, id);
-}
-
 /* As the unit files bound a daemon it may not change a file's group to one that is not its own, but as the owner it may say who else has
  * which right. */
 static errint_t set_acl(const char *path, uint32_t gid) {
-        const uint16_t rw = ACL_READ | ACL_WRITE;
+        const uint32_t rw = S_IROTH | S_IWOTH;
+        const struct acl_entry entries[] = {{ACL_OWNER, rw, ACL_NO_ID}, {ACL_OWN_GROUP, 0, ACL_NO_ID}, {ACL_GROUP, rw, gid},
+                                            {ACL_MASK, rw, ACL_NO_ID},  {ACL_OTHER, 0, ACL_NO_ID}};
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, 128);
-        enc_u32(&e, POSIX_ACL_XATTR_VERSION);
-        acl_entry(&e, ACL_USER_OBJ, rw, UINT32_MAX);
-        acl_entry(&e, ACL_GROUP_OBJ, 0, UINT32_MAX);
-        acl_entry(&e, ACL_GROUP, rw, gid);
-        acl_entry(&e, ACL_MASK, rw, UINT32_MAX);
-        acl_entry(&e, ACL_OTHER, 0, UINT32_MAX);
-        return lsetxattr(path, "system.posix_acl_access", e.data, e.len, 0) < 0 ? -errno : 0;
+        for (size_t i = 0; i < ARRAY_LEN(entries); i++)
+                acl_put(&e, i, entries[i]);
+        return lsetxattr(path, ACL_ACCESS, e.data, e.len, 0) < 0 ? -errno : 0;
 }
 
 static errint_t make_private(const char *path) {
         struct stat st;
 
-        if (lremovexattr(path, "system.posix_acl_access") < 0 && errno != ENODATA && errno != EOPNOTSUPP)
+        if (lremovexattr(path, ACL_ACCESS) < 0 && errno != ENODATA && errno != EOPNOTSUPP)
                 return -errno;
         if (chmod(path, 0600) < 0 || lstat(path, &st) < 0)
                 return -errno;

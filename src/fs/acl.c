@@ -1,40 +1,18 @@
-/* acl.c: POSIX ACLs as Linux hands them over in xattrs: u32 version 2, then entries of u16 tag, u16 permissions, u32 id, little-endian,
- * in order of tags. acl(5) says what they mean. */
+/* acl.c: what POSIX ACLs (base/acl.h) mean for modes, access and new files; see acl(5). */
 #include "internal.h"
-
-#include "base/codec.h"
-
-enum { VERSION = 2, HEADER = 4, ENTRY = 8 };
-enum { USER_OBJ = 0x01, USER = 0x02, GROUP_OBJ = 0x04, GROUP = 0x08, MASK = 0x10, OTHER = 0x20 };
-
-struct entry {
-        unsigned tag, perm;
-        uint32_t id;
-};
-/* The next entry at d. */
-static struct entry next(struct dec *d) {
-        struct entry e;
-        e.tag = dec_u16(d);
-        e.perm = dec_u16(d);
-        e.id = dec_u32(d);
-        return e;
-}
 
 /* The rules of posix_acl_valid: owner first, then named users, owning group, named groups, mask, others; a mask where there is a named
  * entry. */
 errint_t fs_acl_check(const uint8_t *value, size_t len) {
-        struct dec d;
-        struct entry before = {0};
+        struct acl_entry e, before = {0};
         unsigned seen = 0;
-        if (len < HEADER + ENTRY || (len - HEADER) % ENTRY != 0)
+        if (len < ACL_HEADER_SIZE + ACL_ENTRY_SIZE || (len - ACL_HEADER_SIZE) % ACL_ENTRY_SIZE != 0)
                 return -EINVAL;
-        dec_init(&d, value, len);
-        if (dec_u32(&d) != VERSION)
+        if (!acl_get(value, len, 0, &e))
                 return -EOPNOTSUPP;
-        while (dec_left(&d) > 0) {
-                struct entry e = next(&d);
-                bool named = e.tag == USER || e.tag == GROUP,
-                     single = e.tag == USER_OBJ || e.tag == GROUP_OBJ || e.tag == MASK || e.tag == OTHER;
+        for (size_t i = 0; acl_get(value, len, i, &e); i++) {
+                bool named = e.tag == ACL_USER || e.tag == ACL_GROUP,
+                     single = e.tag == ACL_OWNER || e.tag == ACL_OWN_GROUP || e.tag == ACL_MASK || e.tag == ACL_OTHER;
                 if ((!named && !single) || (e.perm & ~7u) || e.tag < before.tag || (named && e.id == UINT32_MAX))
                         return -EINVAL;
                 if (e.tag == before.tag && single)
@@ -42,33 +20,30 @@ errint_t fs_acl_check(const uint8_t *value, size_t len) {
                 seen |= e.tag;
                 before = e;
         }
-        bool needs_mask = (seen & (USER | GROUP)) != 0;
-        if ((seen & (USER_OBJ | GROUP_OBJ | OTHER)) != (USER_OBJ | GROUP_OBJ | OTHER) || (needs_mask && !(seen & MASK)))
+        bool needs_mask = (seen & (ACL_USER | ACL_GROUP)) != 0;
+        if ((seen & (ACL_OWNER | ACL_OWN_GROUP | ACL_OTHER)) != (ACL_OWNER | ACL_OWN_GROUP | ACL_OTHER) || (needs_mask && !(seen & ACL_MASK)))
                 return -EINVAL;
         return 0;
 }
 
 bool fs_acl_mode(const uint8_t *value, size_t len, uint32_t *mode) {
-        struct dec d;
+        struct acl_entry e;
         uint32_t bits = 0;
         bool all = true, mask = false;
-        dec_init(&d, value, len);
-        (void)dec_u32(&d);
-        while (dec_left(&d) > 0) {
-                struct entry e = next(&d);
+        for (size_t i = 0; acl_get(value, len, i, &e); i++) {
                 switch (e.tag) {
-                case USER_OBJ:
+                case ACL_OWNER:
                         bits |= e.perm << 6;
                         break;
-                case GROUP_OBJ:
+                case ACL_OWN_GROUP:
                         bits |= mask ? 0 : e.perm << 3;
                         break;
-                case MASK:
+                case ACL_MASK:
                         bits = (bits & ~070u) | e.perm << 3;
                         mask = true;
                         all = false;
                         break;
-                case OTHER:
+                case ACL_OTHER:
                         bits |= e.perm;
                         break;
                 default:
@@ -87,22 +62,19 @@ bool fs_credentials_in_group(const struct fs_credentials *c, uint32_t gid) {
 }
 
 bool fs_acl_permits(const uint8_t *value, size_t len, uint32_t gid, const struct fs_credentials *c, unsigned want) {
-        struct dec d;
+        struct acl_entry e;
         bool named = false, matched = false, granted = false;
-        dec_init(&d, value, len);
-        (void)dec_u32(&d);
-        while (dec_left(&d) > 0) {
-                struct entry e = next(&d);
+        for (size_t i = 0; acl_get(value, len, i, &e); i++) {
                 bool enough = (e.perm & want) == want;
-                if (e.tag == USER && e.id == c->uid && !named) {
+                if (e.tag == ACL_USER && e.id == c->uid && !named) {
                         named = matched = true;
                         granted = enough;
-                } else if ((e.tag == GROUP_OBJ || e.tag == GROUP) && !named && fs_credentials_in_group(c, e.tag == GROUP ? e.id : gid)) {
+                } else if ((e.tag == ACL_OWN_GROUP || e.tag == ACL_GROUP) && !named && fs_credentials_in_group(c, e.tag == ACL_GROUP ? e.id : gid)) {
                         matched = true;
                         granted |= enough;
-                } else if (e.tag == MASK) {
+                } else if (e.tag == ACL_MASK) {
                         granted &= enough;
-                } else if (e.tag == OTHER && !matched) {
+                } else if (e.tag == ACL_OTHER && !matched) {
                         granted = enough;
                 }
         }
@@ -119,23 +91,21 @@ static bool mask_off(uint8_t *value, size_t len, uint32_t *mode) {
         size_t group = 0, mask = 0;
         bool all = true;
         uint32_t m = *mode;
-        struct dec d;
-        dec_init(&d, value, len);
-        (void)dec_u32(&d);
-        for (size_t at = HEADER; at < len; at += ENTRY) {
-                struct entry e = next(&d);
-                if (e.tag == USER_OBJ) {
+        struct acl_entry e;
+        for (size_t i = 0; acl_get(value, len, i, &e); i++) {
+                const size_t at = ACL_HEADER_SIZE + i * ACL_ENTRY_SIZE;
+                if (e.tag == ACL_OWNER) {
                         put_perm(value, at, e.perm & m >> 6);
                         m &= (e.perm << 6) | ~0700u;
-                } else if (e.tag == OTHER) {
+                } else if (e.tag == ACL_OTHER) {
                         put_perm(value, at, e.perm & m);
                         m &= e.perm | ~07u;
-                } else if (e.tag == GROUP_OBJ) {
+                } else if (e.tag == ACL_OWN_GROUP) {
                         group = at;
-                } else if (e.tag == MASK) {
+                } else if (e.tag == ACL_MASK) {
                         mask = at;
                 }
-                all = all && e.tag != USER && e.tag != GROUP && e.tag != MASK;
+                all = all && e.tag != ACL_USER && e.tag != ACL_GROUP && e.tag != ACL_MASK;
         }
         size_t class = mask ? mask : group;
         unsigned perm = value[class + 2];

@@ -13,6 +13,7 @@
  * waits for other files. */
 #pragma once
 
+#include "base/acl.h"
 #include "write/edit.h"
 #include "fs/fs.h"
 #include "handle_record.h"
@@ -43,8 +44,6 @@
 #define GATHER_RESERVE (64 * KIB)     /* room in the store is asked for in such steps */
 #define COMPRESS_MIN 64u              /* a smaller payload is not worth trying */
 #define XATTR_CAPABILITY "security.capability"
-#define ACL_ACCESS "system.posix_acl_access"
-#define ACL_DEFAULT "system.posix_acl_default"
 
 struct shared_state {
         pthread_rwlock_t lock; /* guards state and all below it */

@@ -1,7 +1,7 @@
 /* inode_writer.c: see repo/inode_writer.h. */
 #include "repo/inode_writer.h"
 
-#include "base/codec.h"
+#include "base/acl.h"
 #include "base/io.h"
 #include "core/blob.h"
 #include "core/rule.h"
@@ -16,9 +16,6 @@
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
-
-#define ACL_ACCESS  "system.posix_acl_access"
-#define ACL_DEFAULT "system.posix_acl_default"
 
 /* The result of fCALL(fd, ...), or of CALL on the path of an O_PATH descriptor, as 0 or -errno.
  * Trying the descriptor first lets files and directories be written without /proc. */

@@ -1,14 +1,9 @@
-/* target_acl.c: see target_acl.h. As an xattr, an ACL is a u32 version and entries of u16 tag, u16
- * permissions and u32 id; see acl(5) for their meaning. */
+/* target_acl.c: see target_acl.h. */
 #include "target_acl.h"
 
+#include "base/acl.h"
+
 #include <sys/stat.h>
-
-#define ACL_ACCESS  "system.posix_acl_access"
-#define ACL_VERSION 2U
-#define ENTRY_SIZE  8U
-
-enum tag { USER_OBJ = 1, USER = 2, GROUP_OBJ = 4, GROUP = 8, MASK = 0x10, OTHER = 0x20 };
 
 static const char *const labels[] = {"security.SMACK64", "security.selinux"};
 
@@ -27,13 +22,12 @@ static bool find(const struct txn_node *node, const char *wanted, struct dec *re
         return false;
 }
 
-static uint32_t permissions_of(struct dec acl, enum tag wanted) {
-        for ((void)dec_u32(&acl); dec_left(&acl) >= ENTRY_SIZE; (void)dec_u32(&acl)) {
-                const unsigned tag = dec_u16(&acl);
-                const uint32_t bits = dec_u16(&acl) & 7U;
-                if (tag == wanted)
-                        return bits;
-        }
+static uint32_t permissions_of(struct dec acl, unsigned wanted) {
+        struct acl_entry e;
+
+        for (size_t i = 0; acl_get(acl.p, dec_left(&acl), i, &e); i++)
+                if (e.tag == wanted)
+                        return e.perm & 7U;
         return 7;
 }
 
@@ -43,7 +37,8 @@ bool acl_is_present(const struct txn_node *node, uint32_t *ret_mode) {
         if (!find(node, ACL_ACCESS, &acl))
                 return false;
         if (ret_mode)
-                *ret_mode = node->mode & (~(uint32_t)S_IRWXG | permissions_of(acl, GROUP_OBJ) << 3);
+                *ret_mode =
+                        node->mode & (~(uint32_t)S_IRWXG | permissions_of(acl, ACL_OWN_GROUP) << 3);
         return true;
 }
 
@@ -52,12 +47,11 @@ static uint32_t granted(const struct txn_node *node, unsigned wanted, uint32_t i
 
         if (!find(node, ACL_ACCESS, &acl))
                 return 0;
-        const uint32_t mask = permissions_of(acl, MASK);
-        for ((void)dec_u32(&acl); dec_left(&acl) >= ENTRY_SIZE;) {
-                const unsigned tag = dec_u16(&acl), bits = dec_u16(&acl);
-                if (dec_u32(&acl) == id && tag == wanted)
-                        return bits & mask;
-        }
+        const uint32_t mask = permissions_of(acl, ACL_MASK);
+        struct acl_entry e;
+        for (size_t i = 0; acl_get(acl.p, dec_left(&acl), i, &e); i++)
+                if (e.id == id && e.tag == wanted)
+                        return e.perm & mask;
         return 0;
 }
 
@@ -66,24 +60,24 @@ bool acl_grants_more(const struct txn_node *a, const struct txn_node *b) {
 
         if (!find(a, ACL_ACCESS, &acl))
                 return false;
-        for ((void)dec_u32(&acl); dec_left(&acl) >= ENTRY_SIZE;) {
-                const uint32_t tag = dec_u32(&acl) & UINT16_MAX, id = dec_u32(&acl);
-                if ((tag == USER || tag == GROUP) && granted(a, tag, id) & ~granted(b, tag, id))
+        struct acl_entry e;
+        for (size_t i = 0; acl_get(acl.p, dec_left(&acl), i, &e); i++)
+                if ((e.tag == ACL_USER || e.tag == ACL_GROUP) &&
+                    granted(a, e.tag, e.id) & ~granted(b, e.tag, e.id))
                         return true;
-        }
         return false;
 }
 
 /* The mask grows to admit the group, so the named entries are reduced to what it let through. */
 static uint32_t carried(unsigned tag, uint32_t bits, uint32_t mask, uint32_t mode) {
         switch (tag) {
-        case USER_OBJ:
+        case ACL_OWNER:
                 return mode >> 6 & 7;
-        case GROUP_OBJ:
+        case ACL_OWN_GROUP:
                 return mode >> 3 & 7;
-        case MASK:
+        case ACL_MASK:
                 return mask | (mode >> 3 & 7);
-        case OTHER:
+        case ACL_OTHER:
                 return mode & 7;
         default:
                 return bits & mask;
@@ -91,6 +85,7 @@ static uint32_t carried(unsigned tag, uint32_t bits, uint32_t mask, uint32_t mod
 }
 
 void acl_carry_over(const struct target_file *local, uint32_t mode, bool keeps_acl, struct enc *e) {
+        struct acl_entry entry;
         struct dec value;
 
         if (!local || !S_ISREG(local->node.mode) || !S_ISREG(mode))
@@ -101,22 +96,20 @@ void acl_carry_over(const struct target_file *local, uint32_t mode, bool keeps_a
                         enc_bytes(e, value.p, dec_left(&value));
                 }
         if (!keeps_acl || !find(&local->node, ACL_ACCESS, &value) ||
-            dec_left(&value) % ENTRY_SIZE != sizeof(uint32_t))
+            dec_left(&value) % ACL_ENTRY_SIZE != ACL_HEADER_SIZE ||
+            !acl_get(value.p, dec_left(&value), 0, &entry))
                 return;
-        const uint32_t mask = permissions_of(value, MASK);
+        const uint32_t mask = permissions_of(value, ACL_MASK);
         enc_text(e, ACL_ACCESS);
         enc_varint(e, dec_left(&value));
-        enc_u32(e, dec_u32(&value));
-        while (dec_left(&value) > 0) {
-                const uint16_t tag = dec_u16(&value);
-                enc_u16(e, tag);
-                enc_u16(e, (uint16_t)carried(tag, dec_u16(&value), mask, mode));
-                enc_u32(e, dec_u32(&value));
+        for (size_t i = 0; acl_get(value.p, dec_left(&value), i, &entry); i++) {
+                entry.perm = carried(entry.tag, entry.perm, mask, mode);
+                acl_put(e, i, entry);
         }
 }
 
 void acl_append(const struct txn_node *node, struct enc *e) {
-        static const enum tag tags[] = {USER_OBJ, GROUP_OBJ, OTHER};
+        static const unsigned tags[] = {ACL_OWNER, ACL_OWN_GROUP, ACL_OTHER};
         struct dec acl;
 
         enc_text(e, ACL_ACCESS);
@@ -124,13 +117,10 @@ void acl_append(const struct txn_node *node, struct enc *e) {
                 enc_bytes(e, acl.p, dec_left(&acl));
                 return;
         }
-        enc_varint(e, sizeof(uint32_t) + (ARRAY_LEN(tags) * ENTRY_SIZE));
-        enc_u32(e, ACL_VERSION);
-        for (size_t i = 0; i < ARRAY_LEN(tags); i++) {
-                enc_u16(e, (uint16_t)tags[i]);
-                enc_u16(e, (uint16_t)carried(tags[i], 0, 0, node->mode));
-                enc_u32(e, UINT32_MAX);
-        }
+        enc_varint(e, ACL_HEADER_SIZE + (ARRAY_LEN(tags) * ACL_ENTRY_SIZE));
+        for (size_t i = 0; i < ARRAY_LEN(tags); i++)
+                acl_put(e, i,
+                        (struct acl_entry){tags[i], carried(tags[i], 0, 0, node->mode), ACL_NO_ID});
 }
 
 bool acl_equal(const struct txn_node *a, const struct txn_node *b) {
@@ -149,13 +139,11 @@ static uint32_t exceptions(const struct txn_node *node) {
 
         if (!find(node, ACL_ACCESS, &acl))
                 return 0;
-        const uint32_t mask = permissions_of(acl, MASK);
-        for ((void)dec_u32(&acl); dec_left(&acl) >= ENTRY_SIZE; (void)dec_u32(&acl)) {
-                const unsigned tag = dec_u16(&acl);
-                const uint32_t bits = dec_u16(&acl) & mask;
-                if (tag != USER_OBJ && tag != MASK && tag != OTHER)
-                        differing |= bits ^ (node->mode & S_IRWXO);
-        }
+        const uint32_t mask = permissions_of(acl, ACL_MASK);
+        struct acl_entry e;
+        for (size_t i = 0; acl_get(acl.p, dec_left(&acl), i, &e); i++)
+                if (e.tag != ACL_OWNER && e.tag != ACL_MASK && e.tag != ACL_OTHER)
+                        differing |= (e.perm & mask) ^ (node->mode & S_IRWXO);
         return differing;
 }
 

@@ -1,4 +1,5 @@
 # Every parser has a target here and a corpus in corpus/NAME.
+coterie_fuzz(acl fuzz_acl.c base)
 coterie_fuzz(codec fuzz_codec.c base)
 coterie_fuzz(compress fuzz_compress.c base)
 coterie_fuzz(quote fuzz_quote.c base)

@@ -3,6 +3,7 @@
 #include "report_locks.h"
 
 #include "admin/caller.h"
+#include "base/acl.h"
 #include "base/env.h"
 #include "fields.h"
 #include "core/mapping_claim.h"
@@ -15,7 +16,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ACL_ACCESS "system.posix_acl_access"
 /* Many locks under one very long path must not make the report too large for others to read. */
 #define LONG_PATH       256u /* bytes, escaped */
 #define LONG_PATHS_ROOM (2 * MIB)

@@ -1,6 +1,7 @@
 /* adopt_changes.c: see adopt_changes.h. */
 #include "adopt_changes.h"
 
+#include "base/acl.h"
 #include "base/resolve.h"
 #include "cli.h"
 #include "rollout/target.h"
@@ -85,8 +86,8 @@ static char *owner_text(const struct txn_node *n) {
 }
 
 static bool has_acl(const char *path) {
-        return lgetxattr(path, "system.posix_acl_access", NULL, 0) > 0 ||
-               lgetxattr(path, "system.posix_acl_default", NULL, 0) > 0;
+        return lgetxattr(path, ACL_ACCESS, NULL, 0) > 0 ||
+               lgetxattr(path, ACL_DEFAULT, NULL, 0) > 0;
 }
 
 /* Whether the node has the target that the path belongs to. */

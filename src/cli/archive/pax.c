@@ -2,9 +2,8 @@
 #include "pax.h"
 
 #include <glib.h>
-#include <linux/posix_acl.h>
-#include <linux/posix_acl_xattr.h>
 #include <string.h>
+#include <sys/stat.h>
 
 enum { BLOCK = 512, SIZE_AT = 124, SIZE_LEN = 12, TYPEFLAG_AT = 156 };
 
@@ -90,11 +89,6 @@ void pax_decode_name(char *name) {
         }
 }
 
-struct acl_entry {
-        int tag, permissions;
-        int64_t id;
-};
-
 static int64_t parse_id(const char *text) {
         guint64 id;
 
@@ -103,12 +97,12 @@ static int64_t parse_id(const char *text) {
         return (int64_t)id;
 }
 
-static int parse_tag(const char *word, bool named) {
+static uint32_t parse_tag(const char *word, bool named) {
         static const struct {
                 const char *word;
-                int plain, named;
-        } tags[] = {{"user", ACL_USER_OBJ, ACL_USER},
-                    {"group", ACL_GROUP_OBJ, ACL_GROUP},
+                uint32_t plain, named;
+        } tags[] = {{"user", ACL_OWNER, ACL_USER},
+                    {"group", ACL_OWN_GROUP, ACL_GROUP},
                     {"mask", ACL_MASK, 0},
                     {"other", ACL_OTHER, 0}};
 
@@ -118,7 +112,7 @@ static int parse_tag(const char *word, bool named) {
         return 0;
 }
 
-/* [default:]TAG[:QUALIFIER]:PERMISSIONS[:ID] */
+/* [default:]TAG[:QUALIFIER]:PERMISSIONS[:ID]. The tag is 0 if the name is unknown. */
 static errint_t parse_entry(const char *text, pax_lookup_fn lookup, void *ctx,
                             struct acl_entry *ret) {
         g_auto(GStrv) all = g_strsplit(text, ":", 5);
@@ -127,23 +121,23 @@ static errint_t parse_entry(const char *text, pax_lookup_fn lookup, void *ctx,
         if (!fields[0] || !fields[1])
                 return -EBADMSG;
         const char *who = fields[2] ? fields[1] : "", *bits = fields[2] ? fields[2] : fields[1];
-        struct acl_entry e = {.tag = parse_tag(fields[0], who[0] != '\0'),
-                              .id = who[0] ? parse_id(who) : UINT32_MAX};
+        struct acl_entry e = {.tag = parse_tag(fields[0], who[0] != '\0')};
+        int64_t id = who[0] ? parse_id(who) : ACL_NO_ID;
 
         if (e.tag == 0 || bits[strspn(bits, "rwx-")] != '\0' || g_str_has_suffix(who, "\\"))
                 return -EBADMSG;
-        e.permissions = (strchr(bits, 'r') ? ACL_READ : 0) | (strchr(bits, 'w') ? ACL_WRITE : 0) |
-                        (strchr(bits, 'x') ? ACL_EXECUTE : 0);
-        if (e.id < 0) {
+        e.perm = (strchr(bits, 'r') ? S_IROTH : 0u) | (strchr(bits, 'w') ? S_IWOTH : 0u) |
+                 (strchr(bits, 'x') ? S_IXOTH : 0u);
+        if (id < 0) {
                 g_autofree char *name = g_strcompress(who); /* libacl writes a space as \040 */
-                e.id = lookup(ctx, e.tag == ACL_GROUP, name, parse_id(fields[3]));
+                id = lookup(ctx, e.tag == ACL_GROUP, name, parse_id(fields[3]));
         }
-        *ret = e;
+        *ret = (struct acl_entry){id < 0 ? 0 : e.tag, e.perm, (uint32_t)id};
         return 0;
 }
 
 static int by_tag(const void *a, const void *b) {
-        return ((const struct acl_entry *)a)->tag - ((const struct acl_entry *)b)->tag;
+        return (int)((const struct acl_entry *)a)->tag - (int)((const struct acl_entry *)b)->tag;
 }
 
 errint_t pax_encode_acl(const char *text, pax_lookup_fn lookup, void *ctx, struct enc *out) {
@@ -158,17 +152,13 @@ errint_t pax_encode_acl(const char *text, pax_lookup_fn lookup, void *ctx, struc
                         continue;
                 if (parse_entry(*line, lookup, ctx, &e) < 0)
                         return -EBADMSG;
-                if (e.id >= 0)
+                if (e.tag != 0)
                         g_array_append_val(entries, e);
         }
         g_array_sort(entries, by_tag); /* the kernel requires it; the sort is stable */
-        enc_u32(out, POSIX_ACL_XATTR_VERSION);
-        for (guint i = 0; i < entries->len; i++) {
-                struct acl_entry e = g_array_index(entries, struct acl_entry, i);
-
-                enc_u16(out, (uint16_t)e.tag);
-                enc_u16(out, (uint16_t)e.permissions);
-                enc_u32(out, (uint32_t)e.id);
-        }
+        if (entries->len == 0)
+                enc_u32(out, ACL_VERSION);
+        for (guint i = 0; i < entries->len; i++)
+                acl_put(out, i, g_array_index(entries, struct acl_entry, i));
         return out->err ? -EBADMSG : 0;
 }

@@ -4,12 +4,9 @@
  * percent-encoded; no option turns that off. These functions do no I/O and keep no state. */
 #pragma once
 
-#include "base/codec.h"
+#include "base/acl.h"
 
 #include <time.h>
-
-#define ACL_ACCESS  "system.posix_acl_access"
-#define ACL_DEFAULT "system.posix_acl_default"
 
 /* Key and value end with a NUL and last for the call. The value may contain further NULs. */
 typedef void (*pax_record_fn)(void *ctx, const char *key, const char *value, size_t len);

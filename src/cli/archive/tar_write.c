@@ -6,7 +6,7 @@
 #include "lent_files.h"
 #include "losses.h"
 
-#include "base/codec.h"
+#include "base/acl.h"
 #include "repo/owners.h"
 #include <archive.h>
 #include <archive_entry.h>
@@ -15,8 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define ACL_VERSION 2u /* of the xattr: u32 version; per entry u16 tag, u16 permissions, u32 id (linux/posix_acl_xattr.h) */
-#define PIECE       (1u << 20)
+#define PIECE (1u << 20)
 
 void tar_locale(void) {
         (void)setlocale(LC_CTYPE, "C.UTF-8"); /* where it is missing, names that are not ASCII are told as problems */
@@ -63,38 +62,18 @@ static bool failed(struct writer *w, int code) {
 }
 
 /* --- attributes */
-static int acl_tag(unsigned tag) {
-        switch (tag) {
-        case 0x01:
-                return ARCHIVE_ENTRY_ACL_USER_OBJ;
-        case 0x02:
-                return ARCHIVE_ENTRY_ACL_USER;
-        case 0x04:
-                return ARCHIVE_ENTRY_ACL_GROUP_OBJ;
-        case 0x08:
-                return ARCHIVE_ENTRY_ACL_GROUP;
-        case 0x10:
-                return ARCHIVE_ENTRY_ACL_MASK;
-        case 0x20:
-                return ARCHIVE_ENTRY_ACL_OTHER;
-        default:
-                return 0;
-        }
-}
-
 static void add_acl(struct archive_entry *entry, int type, const uint8_t *value, size_t len) {
-        struct dec d;
+        static const int tags[] = {[ACL_OWNER] = ARCHIVE_ENTRY_ACL_USER_OBJ,      [ACL_USER] = ARCHIVE_ENTRY_ACL_USER,
+                                   [ACL_OWN_GROUP] = ARCHIVE_ENTRY_ACL_GROUP_OBJ, [ACL_GROUP] = ARCHIVE_ENTRY_ACL_GROUP,
+                                   [ACL_MASK] = ARCHIVE_ENTRY_ACL_MASK,           [ACL_OTHER] = ARCHIVE_ENTRY_ACL_OTHER};
+        struct acl_entry e;
 
-        dec_init(&d, value, len);
-        if (dec_u32(&d) != ACL_VERSION)
-                return;
-        while (dec_left(&d) >= 8) {
-                int tag = acl_tag(dec_u16(&d));
-                int bits = dec_u16(&d) & 7; /* read, write, execute, as libarchive numbers them */
-                uint32_t id = dec_u32(&d);
+        for (size_t i = 0; acl_get(value, len, i, &e); i++) {
+                int tag = e.tag < ARRAY_LEN(tags) ? tags[e.tag] : 0;
+                int bits = (int)(e.perm & 7); /* read, write, execute, as libarchive numbers them */
                 bool named = tag == ARCHIVE_ENTRY_ACL_USER || tag == ARCHIVE_ENTRY_ACL_GROUP;
                 char number[16]; /* passed as a name, because libarchive's ids end at INT_MAX */
-                (void)snprintf(number, sizeof(number), "%u", id);
+                (void)snprintf(number, sizeof(number), "%u", e.id);
                 if (tag != 0)
                         (void)archive_entry_acl_add_entry(entry, type, bits, tag, -1, named ? number : NULL);
         }

@@ -1,5 +1,6 @@
 /* color.h: colors for standard output, if it goes to a terminal, also through the pager.
- * NO_COLOR (https://no-color.org) and TERM=dumb turn them off; --color overrides. Main thread only. */
+ * NO_COLOR (https://no-color.org) and TERM=dumb turn them off; --color overrides. Main thread only.
+ */
 #pragma once
 
 #include "base/base.h"

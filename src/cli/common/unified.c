@@ -132,7 +132,8 @@ static int run_diff_for_terminal(const struct cli *cli, const char *old_label,
 
 int cli_unified_diff(const struct cli *cli, const char *old_label, const struct blob *old,
                      const char *new_label, const struct blob *new) {
-        const bool terminal = cli_terminal_width() > 0 || color_on(COLOR_BOLD)[0], adds = blob_size(old) == 0;
+        const bool terminal = cli_terminal_width() > 0 || color_on(COLOR_BOLD)[0],
+                   adds = blob_size(old) == 0;
         g_autoptr(GString) text =
                 adds != (blob_size(new) == 0)
                         ? whole_file(old_label, new_label, adds ? '+' : '-', adds ? new : old)

@@ -1,6 +1,7 @@
 /* legacy_state.c: derives final states from folded version 1 records; see legacy.h. */
 #include "legacy.h"
 
+#include "base/acl.h"
 #include "core/op_traits.h"
 #include "item.h"
 #include <sys/stat.h>
@@ -79,10 +80,8 @@ static errint_t created(const struct op *op, struct discarded_item *x) {
                                 .atime = op->time,
                                 .mtime = op->time};
         enc_init(&e, OP_HEAD_MAX);
-        add_xattr(&e, "system.posix_acl_access", op->create.acl_access.data,
-                  op->create.acl_access.len);
-        add_xattr(&e, "system.posix_acl_default", op->create.acl_default.data,
-                  op->create.acl_default.len);
+        add_xattr(&e, ACL_ACCESS, op->create.acl_access.data, op->create.acl_access.len);
+        add_xattr(&e, ACL_DEFAULT, op->create.acl_default.data, op->create.acl_default.len);
         x->xattrs = e.data;
         x->xattrs_len = e.len;
         return e.err ? e.err

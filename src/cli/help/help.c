@@ -9,7 +9,8 @@ struct row {
 };
 
 static void print_wrapped(FILE *f, const char *head, const char *text) {
-        cleanup_free char *wrapped = wrap_beside(head, text, wrap_help_width(f == stdout ? pager_destination() : fileno(f)));
+        cleanup_free char *wrapped = wrap_beside(
+                head, text, wrap_help_width(f == stdout ? pager_destination() : fileno(f)));
 
         (void)fprintf(f, "%s\n", wrapped);
 }
@@ -86,7 +87,8 @@ static void print_examples(const struct cli_command *c, const char *name) {
         for (char **line = examples; *line; line++) {
                 if (!g_regex_match_simple(pattern, *line, 0, 0))
                         continue;
-                cleanup_free char *wrapped = wrap_command(*line, wrap_help_width(pager_destination()));
+                cleanup_free char *wrapped =
+                        wrap_command(*line, wrap_help_width(pager_destination()));
                 (void)printf("%s%s\n", before, wrapped);
                 before = "";
         }

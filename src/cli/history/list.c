@@ -106,7 +106,9 @@ static void print_table(const struct listing *l) {
         table_row(t, (const char *const[]){"POSITION", "TIME", "NODE", "USER", "PROGRAM", "PATH",
                                            "CHANGE"});
         for (guint i = 0, n = l->versions->len; i < n; i++)
-                add_row(l->session, t, &g_array_index(l->versions, struct row, on_terminal ? n - 1 - i : i), on_terminal ? day : NULL);
+                add_row(l->session, t,
+                        &g_array_index(l->versions, struct row, on_terminal ? n - 1 - i : i),
+                        on_terminal ? day : NULL);
         if (l->versions->len > 0)
                 table_print_folded(t, PATH_COLUMN);
         else

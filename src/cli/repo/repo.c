@@ -101,10 +101,10 @@ static int cli_repo(struct cli *cli) {
         return run(&(struct repo_session){.cli = cli, .args = a}, commands[a->command->id]);
 }
 
-#define SYNC_LEVEL                                                                                   \
-        OPTION("--sync-level LEVEL",                                                                 \
-               "none, filesystem for one syncfs, or file for an fsync of every chunk and " \
- "directory, the default on FUSE", \
+#define SYNC_LEVEL                                                                                 \
+        OPTION("--sync-level LEVEL",                                                               \
+               "none, filesystem for one syncfs, or file for an fsync of every chunk and "         \
+               "directory, the default on FUSE",                                                   \
                .fallback = "filesystem", .valid = "none, filesystem, file")
 #define KEEP(name, text) OPTION("--keep-" name " N", text, POSITIVE_COUNT, .max = UINT32_MAX)
 
