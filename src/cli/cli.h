@@ -25,6 +25,15 @@ struct cli {
 
 /* One line on standard error; returns the exit code. */
 int cli_fail(const struct cli *cli, int exit, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+/* What a helper returns if its caller decides what to print. Pass it to cli_tell or cli_drop. */
+struct cli_problem {
+        int exit;   /* 0: none, or only a warning */
+        char *text; /* may be NULL */
+};
+#define CLI_NO_PROBLEM         ((struct cli_problem){0})
+#define cli_problem(exit, ...) ((struct cli_problem){(exit), g_strdup_printf(__VA_ARGS__)})
+int cli_tell(const struct cli *cli, struct cli_problem p); /* as cli_fail; frees it */
+int cli_drop(struct cli_problem p);                        /* the same without a message */
 /* A usage error: the problem, then the usage of the command. */
 int cli_usage(const struct cli *cli, const char *problem);
 /* Says in one line what a command has changed, unless --json was given; returns 0. */
@@ -32,17 +41,21 @@ int cli_done(const struct cli *cli, const char *fmt, ...) __attribute__((format(
 /* With --json, prints whether the command has changed anything; returns 0. */
 int cli_changed(const struct cli *cli, bool changed);
 #define OPTION_CHANGED OPTION("--json", "print JSON that says whether anything changed")
-/* Asks for a yes if standard input is a terminal. Otherwise it returns true, so that scripts go on. */
-bool cli_confirm(const char *question);
+/* Asks for a yes. If standard input is no terminal, the answer is assumed, or read all the same. */
+enum unattended { UNATTENDED_YES, UNATTENDED_NO, UNATTENDED_READ };
+bool cli_confirm(const char *question, enum unattended unattended);
 int cli_bad_value(const struct cli *cli, const char *option, const char *value, const char *valid);
-int cli_fail_asking(const struct cli *cli, errint_t error); /* what ctl_connect or ctl_ask returned */
-/* Asks the daemon; 0 with the answer (ret may be NULL), or the exit code after the line was printed. */
-int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret);
+struct cli_problem cli_asking_problem(const char *run_dir, uint64_t timeout_ms, errint_t error); /* of ctl_connect or ctl_ask */
+#define cli_fail_asking(cli, error) cli_tell(cli, cli_asking_problem((cli)->run_dir, (cli)->timeout_ms, error))
+/* Asks the daemon; ret may be NULL. cli_ask prints the problem, and returns its exit code. */
+struct cli_problem cli_try(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret);
+#define cli_ask(cli, ...) cli_tell(cli, cli_try(cli, __VA_ARGS__))
 /* The same, but a refusal by the daemon is left to the caller. */
 int cli_request(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret);
 int cli_mountpoint(const struct cli *cli, char **ret); /* free it, also after a failure */
 /* Asks and parses the body. */
-int cli_ask_json(const struct cli *cli, size_t n, const char *const *words, json_t **ret);
+struct cli_problem cli_try_json(const struct cli *cli, size_t n, const char *const *words, json_t **ret);
+#define cli_ask_json(cli, ...) cli_tell(cli, cli_try_json(cli, __VA_ARGS__))
 /* Asks for a report, and prints it as JSON or through `print`. */
 int cli_report(const struct cli *cli, const char *request, void (*print)(const json_t *report));
 /* NULL: no daemon answers, or not with JSON. Any thread. */

@@ -278,20 +278,11 @@ static int show_changes(struct adoption *a, const struct member *m) {
         return 0;
 }
 
-static bool is_answered_yes(const char *question) {
-        char answer[16] = "";
-
-        (void)fprintf(stderr, "%s [y/N] ", question);
-        if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
-                (void)fputc('\n', stderr);
-        return g_ascii_tolower(answer[0]) == 'y';
-}
-
 static int confirm(const struct cli *cli) {
         if (cli->json)
                 return cli_fail(cli, CTL_FAILED,
                                 "files differ; see them without --json, or accept them with --yes");
-        if (is_answered_yes("Go on?"))
+        if (cli_confirm("Go on?", UNATTENDED_READ))
                 return 0;
         return cli_fail(cli, CTL_FAILED, "nothing was changed; --yes accepts the differences");
 }
@@ -299,8 +290,8 @@ static int confirm(const struct cli *cli) {
 /* Without a terminal it asks nothing, since a script's input may be meant for something else. */
 static bool is_accepted(const struct cli *cli, const char *option, const char *question) {
         return arg_given(&cli->args, option) ||
-               (!arg_given(&cli->args, "--dry-run") && !cli->json && isatty(STDIN_FILENO) &&
-                is_answered_yes(question));
+               (!arg_given(&cli->args, "--dry-run") && !cli->json &&
+                cli_confirm(question, UNATTENDED_NO));
 }
 
 static struct blob *blob_of(const char *text) {

@@ -53,12 +53,10 @@ static int ask(struct lent_files *f, uint64_t offset) {
                 g_string_append_printf(inodes, "%s%" PRIx64, i > f->next ? "," : "",
                                        g_array_index(f->plan, uint64_t, i));
         ctl_result_done(&f->answer);
-        g_autofree char *error = NULL;
-        struct cli quiet = *f->cli;
-        quiet.error = &error;
-        f->exit = cli_ask(&quiet, 5,
-                          (const char *const[]){"image", "files", f->token, from, inodes->str},
-                          &f->answer);
+        const char *const words[] = {"image", "files", f->token, from, inodes->str};
+        const struct cli_problem p = cli_try(f->cli, ARRAY_LEN(words), words, &f->answer);
+        g_autofree char *error = p.text;
+        f->exit = p.exit;
         dec_init(&f->pieces, f->answer.body, f->answer.len);
         return error ? cli_fail(f->cli, f->exit, "the archive is incomplete: %s", error) : f->exit;
 }

@@ -13,19 +13,16 @@ struct lock_filter {
 };
 
 struct lock_filter *lock_filter_new(const struct cli *cli, const char *directory) {
-        g_autofree char *error = NULL;
         CLEANUP(lock_filter_freep) struct lock_filter *f = NEW(struct lock_filter);
-        struct cli quiet = *cli;
         cleanup_fd int root = -1;
 
         *f = (struct lock_filter){.cli = cli, .rules = rule_shaper_new()};
-        quiet.error = &error;
         /* A restore to another filesystem must not wait for the daemon. */
         if (!tree_mount_holds(directory))
                 return NULL;
         const struct tree_path_options options = {.follow = true, .past = true};
-        if (tree_path_open(&quiet, directory, options, &root, &f->top) != 0 ||
-            submit_load_rules(&quiet, f->rules) != 0 || !rule_shaper_has_locks(f->rules))
+        if (cli_drop(tree_path_try(cli, directory, options, &root, &f->top)) != 0 ||
+            cli_drop(submit_try_rules(cli, f->rules)) != 0 || !rule_shaper_has_locks(f->rules))
                 return NULL;
         return steal_pointer(&f);
 }

@@ -58,7 +58,7 @@ int ring_users_confirm(const struct cli *cli, const json_t *status, const char *
                 return 0;
         (void)cli_fail(cli, 0, "warning: other programs use corosync (process groups: %s). %s",
                        users, harm);
-        return arg_given(&cli->args, "--yes") || cli_confirm("Go on?")
+        return arg_given(&cli->args, "--yes") || cli_confirm("Go on?", UNATTENDED_YES)
                        ? 0
                        : cli_fail(cli, CTL_FAILED, "nothing was changed");
 }

@@ -30,6 +30,16 @@ int cli_fail(const struct cli *cli, int exit, const char *fmt, ...) {
         return exit;
 }
 
+int cli_drop(struct cli_problem p) {
+        g_free(p.text);
+        return p.exit;
+}
+
+int cli_tell(const struct cli *cli, struct cli_problem p) {
+        g_autofree char *text = p.text;
+        return text ? cli_fail(cli, p.exit, "%s", text) : p.exit;
+}
+
 int cli_usage(const struct cli *cli, const char *problem) {
         g_autofree char *error = usage_error(&cli->args, "%s", problem);
         return cli_fail(cli, CTL_USAGE, "%s", error);
@@ -64,38 +74,38 @@ int cli_bad_value(const struct cli *cli, const char *option, const char *value, 
         return cli_fail(cli, CTL_USAGE, "%s", error);
 }
 
-int cli_fail_asking(const struct cli *cli, errint_t error) {
+struct cli_problem cli_asking_problem(const char *run_dir, uint64_t timeout_ms, errint_t error) {
         switch (error) {
         case -ENOENT:
         case -ECONNREFUSED:
         case -ENOTDIR:
         case -ENAMETOOLONG: /* longer than a daemon takes */
-                return cli_fail(cli, CTL_NO_DAEMON,
-                                "coteried is not running (run directory %s); start it, or use --run-dir", cli->run_dir);
+                return cli_problem(CTL_NO_DAEMON,
+                                   "coteried is not running (run directory %s); start it, or use --run-dir", run_dir);
         case -EACCES:
-                return cli_fail(
-                        cli, CTL_FAILED,
+                return cli_problem(
+                        CTL_FAILED,
                         "permission denied: %s/control.sock (run as root or the daemon's user; members of control_group have read-only access)",
-                        cli->run_dir);
+                        run_dir);
         case -ECONNRESET:
-                return cli_fail(cli, CTL_NO_DAEMON,
-                                "the daemon closed the connection; it may be stopping, or you may lack permission");
+                return cli_problem(CTL_NO_DAEMON,
+                                   "the daemon closed the connection; it may be stopping, or you may lack permission");
         case -ETIMEDOUT:
-                return cli_fail(cli, CTL_FAILED,
-                                "the daemon at %s has not responded for %llu s: it is stopped (resume it with kill -CONT) or hung; use "
-                                "--timeout to wait longer",
-                                cli->run_dir, (unsigned long long)cli->timeout_ms / 1000u);
+                return cli_problem(CTL_FAILED,
+                                   "the daemon at %s has not responded for %llu s: it is stopped (resume it with kill -CONT) or hung; use "
+                                   "--timeout to wait longer",
+                                   run_dir, (unsigned long long)timeout_ms / 1000u);
         case -EINTR: /* ^C: whoever ended it knows */
-                return CTL_FAILED;
+                return (struct cli_problem){.exit = CTL_FAILED};
         case -EPROTO:
-                return cli_fail(cli, CTL_FAILED,
-                                "the daemon uses a different control protocol; use the same version of coterie and coteried");
+                return cli_problem(CTL_FAILED,
+                                   "the daemon uses a different control protocol; use the same version of coterie and coteried");
         default:
-                return cli_fail(cli, CTL_FAILED, "%s", strerror(-error));
+                return cli_problem(CTL_FAILED, "%s", strerror(-error));
         }
 }
 
-int cli_request(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
+static struct cli_problem exchange(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
         cleanup_fd int fd = -1;
         bool alone = !progress_active(); /* else this is a part of a step */
 
@@ -106,30 +116,34 @@ int cli_request(const struct cli *cli, size_t n, const char *const *words, struc
                 error = ctl_ask(fd, n, words, ret);
         if (alone)
                 progress_end();
-        return error < 0 ? cli_fail_asking(cli, error) : 0;
+        return error < 0 ? cli_asking_problem(cli->run_dir, cli->timeout_ms, error) : CLI_NO_PROBLEM;
 }
 
-int cli_ask(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
+int cli_request(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
+        return cli_tell(cli, exchange(cli, n, words, ret));
+}
+
+struct cli_problem cli_try(const struct cli *cli, size_t n, const char *const *words, struct ctl_result *ret) {
         CLEANUP(ctl_result_done) struct ctl_result unused = {0};
         struct ctl_result *r = ret ?: &unused;
-        int exit = cli_request(cli, n, words, r);
+        struct cli_problem p = exchange(cli, n, words, r);
 
-        if (exit != 0 || r->status == CTL_OK)
-                return exit;
-        exit = cli_fail(cli, (int)r->status, "%s", r->message);
+        if (p.exit != 0 || r->status == CTL_OK)
+                return p;
+        p = cli_problem((int)r->status, "%s", r->message);
         ctl_result_done(r);
-        return exit;
+        return p;
 }
 
-int cli_ask_json(const struct cli *cli, size_t n, const char *const *words, json_t **ret) {
+struct cli_problem cli_try_json(const struct cli *cli, size_t n, const char *const *words, json_t **ret) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
         json_error_t error;
-        int exit = cli_ask(cli, n, words, &result);
+        struct cli_problem p = cli_try(cli, n, words, &result);
 
-        if (exit != 0)
-                return exit;
+        if (p.exit != 0)
+                return p;
         *ret = json_loadb(result.body, result.len, JSON_DECODE_ANY, &error);
-        return *ret ? 0 : cli_fail(cli, CTL_FAILED, "the daemon's reply is not valid JSON: %s", error.text);
+        return *ret ? p : cli_problem(CTL_FAILED, "the daemon's reply is not valid JSON: %s", error.text);
 }
 
 int cli_mountpoint(const struct cli *cli, char **ret) {
@@ -204,15 +218,17 @@ void cli_bytes(uint64_t v, char *buf, size_t size) {
         (void)snprintf(buf, size, i == 0 ? "%.0f %s" : "%.1f %s", d, units[i]);
 }
 
-bool cli_confirm(const char *question) {
+bool cli_confirm(const char *question, enum unattended unattended) {
         char answer[16] = "";
 
-        if (!isatty(STDIN_FILENO))
-                return true;
+        if (!isatty(STDIN_FILENO) && unattended != UNATTENDED_READ)
+                return unattended == UNATTENDED_YES;
         (void)fflush(stdout);
         /* Standard error may go to a file, where nobody would see the question. */
         const char *terminal = isatty(STDERR_FILENO) ? NULL : ttyname(STDIN_FILENO);
         cleanup_fd int fd = terminal ? open(terminal, O_WRONLY | O_NOCTTY | O_CLOEXEC) : -1;
         (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "%s [y/N] ", question);
-        return fgets(answer, sizeof(answer), stdin) && g_ascii_tolower(answer[0]) == 'y';
+        if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
+                (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "\n");
+        return g_ascii_tolower(answer[0]) == 'y';
 }

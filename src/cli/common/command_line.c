@@ -41,29 +41,34 @@ char *cli_command_line(const struct cli *cli, ...) {
         return g_string_free(line, false);
 }
 
-/* Groups: a verb of `repo` if DIR follows it, and the other words. */
-#define NAMED_COMMAND "(?<![^ (\n])`coterie(?! --run-dir )(?:( repo [a-z]+) DIR)?( [^`]*|)`"
-
-static gboolean complete(const GMatchInfo *match, GString *out, void *ctx) {
-        const struct cli *cli = ctx;
-        g_autofree char *verb = g_match_info_fetch(match, 1), *rest = g_match_info_fetch(match, 2);
+static void append_completed(const struct cli *cli, GString *out, char **words, bool elsewhere) {
         g_autofree char *here = cli_command_line(cli, NULL);
-        int end = 0;
 
-        (void)g_match_info_fetch_pos(match, 0, NULL, &end); /* it has matched */
-        const char *after = g_match_info_get_string(match) + end;
-        const bool elsewhere = g_str_has_prefix(after, " there") || g_str_has_prefix(after, " on ");
-        g_string_append_printf(out, "`%s%s", elsewhere ? "coterie" : here, verb);
-        if (verb[0])
-                append_word(out, cli->repository ?: "DIR");
-        g_string_append_printf(out, "%s`", rest);
-        return false;
+        g_string_append(out, elsewhere ? "coterie" : here);
+        for (size_t i = 1; words[i]; i++)
+                if (i == 3 && strcmp(words[1], "repo") == 0 && strcmp(words[i], "DIR") == 0)
+                        append_word(out, cli->repository ?: "DIR");
+                else
+                        g_string_append_printf(out, " %s", words[i]);
 }
 
 char *cli_complete_commands(const struct cli *cli, const char *text) {
-        if (!strchr(text, '`'))
-                return g_strdup(text);
-        g_autoptr(GRegex) named = g_regex_new(NAMED_COMMAND, G_REGEX_RAW, 0, NULL);
-        return g_regex_replace_eval(named, text, -1, 0, 0, complete, (void *)(uintptr_t)cli, NULL)
-                       ?: g_strdup(text);
+        GString *out = g_string_new(NULL);
+        const char *rest = text;
+
+        for (const char *at, *end;
+             (at = strstr(rest, "`coterie")) && (end = strchr(at + 1, '`'));) {
+                g_autofree char *command = g_strndup(at + 1, (size_t)(end - at - 1));
+                g_auto(GStrv) words = g_strsplit(command, " ", -1);
+                const bool is_named = (at == text || strchr(" (\n", at[-1])) &&
+                                      strcmp(words[0], "coterie") == 0 &&
+                                      g_strcmp0(words[1], "--run-dir") != 0;
+                g_string_append_len(out, rest, at + 1 - rest);
+                if (is_named)
+                        append_completed(cli, out, words,
+                                         g_str_has_prefix(end, "` there") ||
+                                                 g_str_has_prefix(end, "` on "));
+                rest = is_named ? end : at + 1;
+        }
+        return g_string_free(g_string_append(out, rest), false);
 }

@@ -26,19 +26,20 @@ void patience_done(struct patience *p) {
 
 json_t *patience_ask(struct patience *p, size_t n, const char *const *words) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
-        struct cli quiet = *p->cli;
         cleanup_fd int fd = -1;
 
         g_clear_pointer(&p->reason, g_free);
-        quiet.error = &p->reason;
-        quiet.timeout_ms = MAX_OF(left_ms(p), (uint64_t)ANSWER_MIN_MS);
-        errint_t error = ctl_connect(quiet.run_dir, quiet.timeout_ms, &fd);
+        const uint64_t timeout_ms = MAX_OF(left_ms(p), (uint64_t)ANSWER_MIN_MS);
+        errint_t error = ctl_connect(p->cli->run_dir, timeout_ms, &fd);
         if (error == 0)
                 error = ctl_ask(fd, n, words, &result);
         if (error == -EACCES || error == -EPROTO || error == -EINTR)
                 p->until_ms = 0;
         if (error < 0) {
-                p->exit = cli_fail_asking(&quiet, error);
+                const struct cli_problem why =
+                        cli_asking_problem(p->cli->run_dir, timeout_ms, error);
+                p->exit = why.exit;
+                p->reason = why.text;
                 return NULL;
         }
         if (result.status != CTL_OK) {

@@ -41,16 +41,14 @@ static GHashTable *read_streaks(const struct doctor *d) {
         GHashTable *streaks = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free);
         const uint64_t seq = (uint64_t)cli_number(d->status, "sequence");
         CLEANUP(ctl_result_done) struct ctl_result reply = {0};
-        g_autofree char *refusal = NULL; /* only root may read the feed */
-        struct cli quiet = *d->cli;
         char since[POSITION_TEXT];
 
-        quiet.error = &refusal;
         position_text((struct position){(uint64_t)cli_number(d->status, "epoch"),
                                         seq - MIN_OF(seq, (uint64_t)EVENTS_MAX)},
                       since);
-        if (cli_ask(&quiet, 2, (const char *const[]){"events", since}, &reply) != 0 || !reply.body)
-                return streaks;
+        if (cli_drop(cli_try(d->cli, 2, (const char *const[]){"events", since}, &reply)) != 0 ||
+            !reply.body)
+                return streaks; /* only root may read the feed */
         const char *line = (const char *)reply.body, *end = line + reply.len;
         for (const char *stop; (stop = memchr(line, '\n', (size_t)(end - line))); line = stop + 1) {
                 json_auto_t *event = json_loadb(line, (size_t)(stop - line), 0, NULL);

@@ -284,12 +284,11 @@ static void print_json(const struct listing *l) {
 /* --- hints */
 
 static bool name_target(const struct session *of, const char *link, const char *since) {
-        g_autofree char *followed = g_strconcat(link, "/", NULL), *error = NULL;
-        struct cli quiet = *of->cli;
-        SESSION(s, &quiet);
+        g_autofree char *followed = g_strconcat(link, "/", NULL);
+        SESSION(s, of->cli);
         CLEANUP(listing_done) struct listing l = listing_of(&s);
 
-        quiet.error = &error;
+        s.quiet = true;
         if (!g_file_test(link, G_FILE_TEST_IS_SYMLINK))
                 return false;
         (void)session_open_as(&s, followed, false); /* an ambiguous target is named too */
@@ -318,16 +317,15 @@ bool list_changed_targets(const struct session *s, const char *since, bool entri
 
 /* Whether the link has other text than it had at that time, or that cannot be ruled out. */
 static bool is_retargeted(const struct session *of, const char *link, const char *since) {
-        g_autofree char *whole = g_strconcat(of->mountpoint, link, NULL), *error = NULL;
+        g_autofree char *whole = g_strconcat(of->mountpoint, link, NULL);
         CLEANUP(mounted_state_done) struct mounted_state now = {0};
         CLEANUP(blob_unrefp) struct blob *then = NULL;
-        struct cli quiet = *of->cli;
-        SESSION(s, &quiet);
+        SESSION(s, of->cli);
         CLEANUP(listing_done) struct listing l = listing_of(&s);
         struct path_change change;
         bool kept = false;
 
-        quiet.error = &error;
+        s.quiet = true;
         if (session_open_as(&s, whole, true) != 0 || listing_fetch(&l, since) != 0 ||
             l.versions->len + l.pruned->len + l.damaged->len == 0)
                 return false;

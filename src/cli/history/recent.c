@@ -168,9 +168,10 @@ static int open_window(struct session *s, uint64_t versions, struct window *w) {
         const char *const words[] = {"recent", s->path, count};
 
         w->since = (struct history_mark){0};
+        const bool quiet = s->quiet;
         s->quiet = true;
         int exit = session_ask(s, words, 3, true, take_job, w);
-        s->quiet = false;
+        s->quiet = quiet;
         if (exit == CTL_USAGE) /* an older daemon */
                 return 0;
         if (exit != 0) /* aloud */
@@ -354,13 +355,11 @@ struct position recent_beginning(const struct recent *r, const struct user_chang
 }
 
 void recent_print_commands(const struct cli *cli, const char *argument) {
-        g_autofree char *error = NULL;
         bool widened = false;
-        struct cli quiet = *cli;
-        SESSION(s, &quiet);
+        SESSION(s, cli);
         CLEANUP(recent_done) struct recent r = {.listing = listing_of(&s)};
 
-        quiet.error = &error;
+        s.quiet = true;
         if (session_open(&s, argument) != 0 || recent_read(&r, CHANGES_SHOWN) != 0)
                 return;
         if (r.changes->len > 0)
@@ -379,7 +378,6 @@ void recent_print_commands(const struct cli *cli, const char *argument) {
                 (void)fputs(
                         "That also undoes all later changes in that directory; try --dry-run.\n",
                         stderr);
-        s.cli = cli;
         list_changed_targets(&s, "", false);
         session_warn_if_behind(&s);
 }

@@ -44,6 +44,7 @@ int retention_confirm(const struct cli *cli, const char *assignment) {
                 "This changes %s from %s to %s.\nAll nodes will permanently drop %s. Go on?",
                 info->name, from, to,
                 info->max == 1 ? "all old versions" : "the versions beyond that limit");
-        return cli_confirm(question) ? 0
-                                     : cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
+        return cli_confirm(question, UNATTENDED_YES)
+                       ? 0
+                       : cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
 }

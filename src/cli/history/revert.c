@@ -212,7 +212,7 @@ static bool fits_history(const struct revert *r, uint64_t limit) {
 }
 
 static int confirm(const struct revert *r) {
-        return r->request->confirmed || cli_confirm("Revert anyway?")
+        return r->request->confirmed || cli_confirm("Revert anyway?", UNATTENDED_YES)
                        ? 0
                        : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
 }

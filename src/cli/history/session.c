@@ -25,6 +25,10 @@ void session_done(struct session *s) {
         g_clear_pointer(&s->damaged, g_hash_table_destroy);
 }
 
+static int tell(const struct session *s, struct cli_problem p) {
+        return s->quiet ? cli_drop(p) : cli_tell(s->cli, p);
+}
+
 /* --- texts */
 
 char *session_shown(const struct session *s, const char *path) {
@@ -87,10 +91,12 @@ static int refuse_ambiguous(struct session *s, const char *literal) {
         if (exit != 0 || (!known && !missed))
                 return exit;
         cleanup_free char *own = session_shown(s, literal), *other = session_shown(s, s->path);
-        return cli_fail(s->cli, CTL_USAGE,
-                        "%s %s a history of its own, but a symlink now leads to %s; give the "
-                        "first path with --no-follow, or give the second",
-                        own, known ? "has" : "may have", other);
+        return tell(
+                s,
+                cli_problem(CTL_USAGE,
+                            "%s %s a history of its own, but a symlink now leads to %s; give the "
+                            "first path with --no-follow, or give the second",
+                            own, known ? "has" : "may have", other));
 }
 
 int session_open(struct session *s, const char *argument) {
@@ -108,7 +114,7 @@ int session_open_as(struct session *s, const char *argument, bool literal) {
                                                   .unsure = !s->forgets,
                                                   .links = s->links,
                                                   .unfollowed = unfollowed};
-        int exit = tree_path_open(s->cli, argument, options, &s->root, &s->path);
+        int exit = tell(s, tree_path_try(s->cli, argument, options, &s->root, &s->path));
         if (exit != 0)
                 return exit;
         s->mountpoint = tree_mount_path(s->root);
@@ -312,7 +318,8 @@ static int refuse_excluded(const struct session *s, const char *path) {
 
         if (!history_excludes(s->exclude, path))
                 return 0;
-        return cli_fail(s->cli, CTL_FAILED, "%s has no history: history_exclude matches it", shown);
+        return tell(
+                s, cli_problem(CTL_FAILED, "%s has no history: history_exclude matches it", shown));
 }
 
 int session_compare(struct session *s, const char *from, const char *to, GTree **ret) {

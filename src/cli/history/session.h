@@ -17,7 +17,7 @@ struct session {
         int root, socket; /* the mount, and the connection to the daemon */
         char *mountpoint;
         char *path;               /* in the tree */
-        bool quiet;               /* failed requests print nothing */
+        bool quiet;               /* refused paths and failed requests print nothing */
         bool aside;               /* answers leave the fields of the last request as they are */
         bool forgets;             /* it acts on the history of other nodes too */
         GPtrArray *links;         /* the symlinks in the tree that led to `path` */

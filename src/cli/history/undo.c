@@ -238,7 +238,7 @@ static int ask_and_revert(struct session *s, struct revert_request request) {
         if (!isatty(STDIN_FILENO))
                 return cli_fail(cli, CTL_USAGE,
                                 "nothing was changed; without a terminal, give --yes to undo this");
-        if (!cli_confirm("Undo this change?"))
+        if (!cli_confirm("Undo this change?", UNATTENDED_NO))
                 return cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
         request.dry_run = false;
         request.confirmed = request.listed = true;

@@ -16,10 +16,12 @@ GHashTable *unfinished_at(struct session *s, struct position at) {
         char when[POSITION_TEXT];
 
         position_text(at, when);
+        const bool quiet = s->quiet;
         s->aside = s->quiet = true;
         (void)session_ask(s, (const char *const[]){"unfinished", s->path, when}, 3, false,
                           take_save, saves); /* the comparison meets the same errors */
-        s->aside = s->quiet = false;
+        s->aside = false;
+        s->quiet = quiet;
         return saves;
 }
 

@@ -39,12 +39,9 @@ enum renewal turn_renew(int fd) {
 }
 
 bool turn_reaches_cluster(const struct view *v) {
-        g_autofree char *error = NULL;
-        struct cli quiet = *v->cli;
         size_t stayed = 0;
 
-        quiet.error = &error;
-        if (submit_catch_up(&quiet) != 0)
+        if (cli_drop(submit_try_catch_up(v->cli)) != 0)
                 return false;
         json_auto_t *members = view_ask_members(v);
         for (size_t i = 0; i < json_array_size(members); i++)

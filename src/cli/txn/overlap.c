@@ -7,7 +7,7 @@
 #include <string.h>
 
 struct overlap {
-        struct cli cli;
+        const struct cli *cli;
         char position[POSITION_TEXT]; /* up to which the feed was read; "": unknown */
         uint64_t node, pid;           /* of this process, as the daemon sees it; pid 0: unknown */
         GTree *changes;               /* path -> struct overlap_change */
@@ -18,13 +18,10 @@ struct overlap {
 static json_t *fetch_events(struct overlap *o) {
         CLEANUP(ctl_result_done) struct ctl_result reply = {0};
         const bool continues = o->position[0];
-        g_autofree char *error = NULL;
         json_t *events = json_array();
 
-        o->cli.error = &error;
-        const int exit = cli_ask(&o->cli, continues ? 2 : 1,
-                                 (const char *const[]){"events", o->position}, &reply);
-        o->cli.error = NULL;
+        const int exit = cli_drop(cli_try(o->cli, continues ? 2 : 1,
+                                          (const char *const[]){"events", o->position}, &reply));
         for (size_t at = 0, len = 0; exit == 0 && at < reply.len; at += len + 1) {
                 const char *line = (const char *)reply.body + at;
                 const char *end = memchr(line, '\n', reply.len - at);
@@ -43,7 +40,7 @@ static json_t *fetch_events(struct overlap *o) {
 struct overlap *overlap_new(const struct cli *cli) {
         struct overlap *o = NEW(struct overlap);
 
-        o->cli = *cli;
+        o->cli = cli;
         o->changes = g_tree_new_full(path_compare, NULL, g_free, free);
         json_decref(fetch_events(o));
         return o;

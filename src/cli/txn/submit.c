@@ -12,11 +12,11 @@
 
 #define TIMEOUT_MS_PER_MIB 1000U /* the daemon may send no heartbeat while it applies */
 
-int submit_fail_path(const struct cli *cli, int exit, const char *path, const char *why) {
+struct cli_problem submit_path_problem(int exit, const char *path, const char *why) {
         char quoted[1024];
 
-        return cli_fail(cli, exit, "%s: %s", log_quote(path, strlen(path), quoted, sizeof(quoted)),
-                        why);
+        return cli_problem(exit, "%s: %s", log_quote(path, strlen(path), quoted, sizeof(quoted)),
+                           why);
 }
 
 static errint_t seal(const struct enc *bytes, int *ret_fd) {
@@ -33,8 +33,8 @@ static errint_t seal(const struct enc *bytes, int *ret_fd) {
         return 0;
 }
 
-static int request(const struct cli *cli, struct txn_builder *b, bool dry_run,
-                   struct ctl_result *ret) {
+static struct cli_problem request(const struct cli *cli, struct txn_builder *b, bool dry_run,
+                                  struct ctl_result *ret) {
         cleanup_fd int memfd = -1, socket = -1;
         struct op op = {0};
         char table_len[24];
@@ -43,8 +43,7 @@ static int request(const struct cli *cli, struct txn_builder *b, bool dry_run,
         if (r == 0)
                 r = seal(&b->payload, &memfd);
         if (r < 0)
-                return cli_fail(cli, CTL_FAILED, "cannot prepare the transaction: %s",
-                                strerror(-r));
+                return cli_problem(CTL_FAILED, "cannot prepare the transaction: %s", strerror(-r));
         (void)snprintf(table_len, sizeof(table_len), "%zu", op.txn.table_len);
         r = ctl_connect(cli->run_dir, cli->timeout_ms + b->content_bytes / MIB * TIMEOUT_MS_PER_MIB,
                         &socket);
@@ -52,79 +51,72 @@ static int request(const struct cli *cli, struct txn_builder *b, bool dry_run,
                 r = ctl_send_attached(socket, dry_run ? 3 : 2,
                                       (const char *const[]){"txn", table_len, "dry-run"}, memfd);
         if (r < 0)
-                return cli_fail_asking(cli, r);
+                return cli_asking_problem(cli->run_dir, cli->timeout_ms, r);
         progress_step(cli, "waiting for the daemon", 0, PROGRESS_SHARE);
         r = ctl_next(socket, ret);
         progress_end();
         if (r < 0 && dry_run)
-                return cli_fail_asking(cli, r);
+                return cli_asking_problem(cli->run_dir, cli->timeout_ms, r);
         if (r < 0)
-                return cli_fail(cli, r == -ECONNRESET ? CTL_NO_DAEMON : CTL_FAILED,
-                                "the outcome is unknown: the daemon did not answer (%s); the "
-                                "transaction is applied either completely or not at all",
-                                strerror(-r));
-        return 0;
+                return cli_problem(r == -ECONNRESET ? CTL_NO_DAEMON : CTL_FAILED,
+                                   "the outcome is unknown: the daemon did not answer (%s); the "
+                                   "transaction is applied either completely or not at all",
+                                   strerror(-r));
+        return ret->status == CTL_OK ? CLI_NO_PROBLEM
+                                     : cli_problem((int)ret->status, "%s", ret->message);
 }
 
-static int report(const struct cli *cli, const struct ctl_result *result) {
-        return result->status == CTL_OK ? 0
-                                        : cli_fail(cli, (int)result->status, "%s", result->message);
-}
-
-int submit_txn(const struct cli *cli, struct txn_builder *b) {
-        return submit_txn_if_room(cli, b, NULL);
+struct cli_problem submit_try_txn(const struct cli *cli, struct txn_builder *b) {
+        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        return request(cli, b, false, &result);
 }
 
 int submit_txn_if_room(const struct cli *cli, struct txn_builder *b, bool *ret_no_room) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
-        int exit = request(cli, b, false, &result);
+        const struct cli_problem p = request(cli, b, false, &result);
 
-        if (exit != 0 || !ret_no_room)
-                return exit != 0 ? exit : report(cli, &result);
-        *ret_no_room = result.status == CTL_FAILED && result.len == strlen(CTL_TXN_NO_ROOM) &&
-                       memcmp(result.body, CTL_TXN_NO_ROOM, result.len) == 0;
-        return *ret_no_room ? 0 : report(cli, &result);
+        if (ret_no_room)
+                *ret_no_room = result.status == CTL_FAILED &&
+                               result.len == strlen(CTL_TXN_NO_ROOM) &&
+                               memcmp(result.body, CTL_TXN_NO_ROOM, result.len) == 0;
+        if (!ret_no_room || !*ret_no_room)
+                return cli_tell(cli, p);
+        g_free(p.text);
+        return 0;
 }
 
 bool submit_attempt(const struct cli *cli, struct txn_builder *b) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
+        const struct cli_problem p = request(cli, b, false, &result);
 
-        if (request(cli, b, false, &result) == 0)
-                return result.status == CTL_OK;
+        if (p.exit == (int)result.status) /* the daemon has answered */
+                return cli_drop(p) == 0;
+        (void)cli_tell(cli, p);
         (void)cli_fail(cli, 0, "writing those files through the mount instead");
         return false;
 }
 
-int submit_dry_run(const struct cli *cli, struct txn_builder *b) {
+struct cli_problem submit_try_dry_run(const struct cli *cli, struct txn_builder *b) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
-        int exit = request(cli, b, true, &result);
+        const struct cli_problem p = request(cli, b, true, &result);
 
-        if (exit == 0 && result.status == CTL_USAGE)
-                return cli_fail(cli, 0,
-                                "rules and limits were not checked: the daemon is older than this "
-                                "command; run `coterie restart`");
-        return exit != 0 ? exit : report(cli, &result);
+        if (p.exit != CTL_USAGE)
+                return p;
+        g_free(p.text);
+        return cli_problem(0, "rules and limits were not checked: the daemon is older than this "
+                              "command; run `coterie restart`");
 }
 
-int submit_catch_up(const struct cli *cli) {
-        CLEANUP(ctl_result_done) struct ctl_result result = {0};
+struct cli_problem submit_try_catch_up(const struct cli *cli) {
+        const struct cli_problem p = cli_try(cli, 1, (const char *const[]){"catch-up"}, NULL);
         CLEANUP(txn_builder_done) struct txn_builder b;
 
         txn_builder_init(&b);
-        int exit = cli_request(cli, 1, (const char *const[]){"catch-up"}, &result);
-        if (exit != 0 || result.status != CTL_USAGE)
-                return exit ?: report(cli, &result);
-        /* Daemons up to 0.4.0 do not know the request. */
+        if (p.exit != CTL_USAGE)
+                return p;
+        g_free(p.text); /* daemons up to 0.4.0 do not know the request */
         errint_t r = txn_builder_add(&b, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
-        return r < 0 ? submit_fail_path(cli, CTL_FAILED, "/", strerror(-r)) : submit_txn(cli, &b);
-}
-
-void submit_try_catch_up(const struct cli *cli) {
-        g_autofree char *error = NULL;
-        struct cli quiet = *cli;
-
-        quiet.error = &error;
-        (void)submit_catch_up(&quiet); /* see submit.h */
+        return r < 0 ? submit_path_problem(CTL_FAILED, "/", strerror(-r)) : submit_try_txn(cli, &b);
 }
 
 static bool parse_id(const char *text, uint32_t *ret) {
@@ -175,18 +167,19 @@ int submit_take_attributes(const struct cli *cli, struct txn_entry *e) {
         return submit_take_owner(cli, &e->node, &e->set);
 }
 
-int submit_load_rules(const struct cli *cli, struct rule_shaper *shaper) {
+struct cli_problem submit_try_rules(const struct cli *cli, struct rule_shaper *shaper) {
         json_auto_t *rules = NULL;
-        int exit = cli_ask_json(cli, 2, (const char *const[]){"rule", "list"}, &rules);
+        const struct cli_problem p =
+                cli_try_json(cli, 2, (const char *const[]){"rule", "list"}, &rules);
 
-        for (size_t i = 0; exit == 0 && i < json_array_size(rules); i++) {
+        for (size_t i = 0; i < json_array_size(rules); i++) {
                 json_t *rule = json_array_get(rules, i), *lines = json_object_get(rule, "lines");
                 g_autoptr(GString) text = g_string_new(NULL);
                 for (size_t k = 0; k < json_array_size(lines); k++)
                         g_string_append_printf(text, "%s%s", k > 0 ? "\n" : "",
                                                json_string_value(json_array_get(lines, k)));
                 if (rule_shaper_add(shaper, cli_text(rule, "name"), text->str) < 0)
-                        exit = cli_fail_asking(cli, -EPROTO);
+                        return cli_asking_problem(cli->run_dir, cli->timeout_ms, -EPROTO);
         }
-        return exit;
+        return p;
 }

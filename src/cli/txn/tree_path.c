@@ -44,14 +44,14 @@ bool tree_mount_holds(const char *directory) {
         return true;
 }
 
-static int open_mount(const struct cli *cli, char **ret_mountpoint, int *ret_root) {
-        cleanup_free char *mountpoint = NULL;
-        int exit = cli_mountpoint(cli, &mountpoint);
+static struct cli_problem open_mount(const struct cli *cli, char **ret_mountpoint, int *ret_root) {
+        json_auto_t *status = NULL;
+        const struct cli_problem p = cli_try_json(cli, 1, (const char *const[]){"status"}, &status);
+        const char *mountpoint = cli_text(status, "mountpoint");
 
-        if (exit != 0 || tree_mount_open(mountpoint, ret_mountpoint, ret_root))
-                return exit;
-        return submit_fail_path(cli, CTL_FAILED, mountpoint,
-                                "the daemon's tree is not mounted here");
+        if (p.exit != 0 || tree_mount_open(mountpoint, ret_mountpoint, ret_root))
+                return p;
+        return submit_path_problem(CTL_FAILED, mountpoint, "the daemon's tree is not mounted here");
 }
 
 char *tree_mount_guess(const struct cli *cli) {
@@ -197,33 +197,33 @@ static char *outside_hint(const struct opening *o, const char *argument) {
 }
 
 /* `whole` is the resolved argument. If that is NULL, `why` has the reason. */
-static int refuse_outside(const struct cli *cli, const struct opening *o, const char *argument,
-                          const char *whole, const char *why) {
+static struct cli_problem refuse_outside(const struct opening *o, const char *argument,
+                                         const char *whole, const char *why) {
         cleanup_free char *target = whole && o->options.past ? realpath(whole, NULL) : NULL;
 
         if (target && resolve_below(o->mountpoint, target)) {
                 cleanup_free char *name = cli_shown(target);
                 g_autofree char *text =
                         g_strconcat("a symlink outside the tree; give its target, ", name, NULL);
-                return submit_fail_path(cli, CTL_USAGE, argument, text);
+                return submit_path_problem(CTL_USAGE, argument, text);
         }
         g_autofree char *hint = outside_hint(o, argument);
         g_autofree char *text =
                 whole ? g_strdup_printf("outside the tree, which is mounted at %s%s", o->mountpoint,
                                         hint)
                       : g_strconcat(why, hint, NULL);
-        return submit_fail_path(cli, whole ? CTL_USAGE : CTL_FAILED, argument, text);
+        return submit_path_problem(whole ? CTL_USAGE : CTL_FAILED, argument, text);
 }
 
-int tree_path_open(const struct cli *cli, const char *argument, struct tree_path_options options,
-                   int *ret_root, char **ret_path) {
+struct cli_problem tree_path_try(const struct cli *cli, const char *argument,
+                                 struct tree_path_options options, int *ret_root, char **ret_path) {
         cleanup_free char *mountpoint = NULL, *whole = NULL;
         cleanup_fd int root = -1;
         char why[RESOLVE_WHY];
-        int exit = open_mount(cli, &mountpoint, &root);
+        const struct cli_problem p = open_mount(cli, &mountpoint, &root);
 
-        if (exit != 0 || !mountpoint)
-                return exit;
+        if (!mountpoint)
+                return p;
         struct opening o = {mountpoint, root, options};
         const struct resolve_options walk = {.missing = !options.past,
                                              .past = options.past,
@@ -236,15 +236,15 @@ int tree_path_open(const struct cli *cli, const char *argument, struct tree_path
         errint_t r = resolve_path(mounted, walk, &whole, why);
         const char *path = r == 0 ? resolve_below(mountpoint, whole) : NULL;
         if (!path)
-                return refuse_outside(cli, &o, mounted, whole, why);
+                return refuse_outside(&o, mounted, whole, why);
         r = txn_path_check(path);
         if (r < 0)
-                return submit_fail_path(cli, CTL_USAGE, given,
-                                        r == -EINVAL ? "a virtual file, not part of the tree"
-                                                     : strerror(-r));
+                return submit_path_problem(CTL_USAGE, given,
+                                           r == -EINVAL ? "a virtual file, not part of the tree"
+                                                        : strerror(-r));
         *ret_path = xstrdup(path);
         *ret_root = steal_fd(&root);
-        return 0;
+        return CLI_NO_PROBLEM;
 }
 
 bool tree_path_open_direct(const struct cli *cli, const char *argument, bool follow, int *ret_root,
@@ -253,13 +253,11 @@ bool tree_path_open_direct(const struct cli *cli, const char *argument, bool fol
         g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
         const struct tree_path_options options = {
                 .follow = follow, .links = links, .unfollowed = unfollowed};
-        g_autofree char *error = NULL;
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
-        struct cli quiet = *cli;
 
-        quiet.error = &error;
-        if (tree_path_open(&quiet, argument, options, &root, &path) != 0 || !path || links->len > 0)
+        if (cli_drop(tree_path_try(cli, argument, options, &root, &path)) != 0 || !path ||
+            links->len > 0)
                 return false;
         *ret_root = steal_fd(&root);
         *ret_path = steal_pointer(&path);

@@ -38,8 +38,9 @@ struct tree_path_options {
  * The rooted reading is taken only if the argument cannot mean a file outside the tree: its first
  * component is missing on this machine and, without `unsure`, present in the tree.
  * The caller closes *ret_root and frees *ret_path. */
-int tree_path_open(const struct cli *cli, const char *argument, struct tree_path_options options,
-                   int *ret_root, char **ret_path);
+struct cli_problem tree_path_try(const struct cli *cli, const char *argument,
+                                 struct tree_path_options options, int *ret_root, char **ret_path);
+#define tree_path_open(cli, ...) cli_tell(cli, tree_path_try(cli, __VA_ARGS__))
 /* The same without a message. False: it failed, or the path leads through a symlink in the tree. */
 bool tree_path_open_direct(const struct cli *cli, const char *argument, bool follow, int *ret_root,
                            char **ret_path);

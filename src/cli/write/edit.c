@@ -116,23 +116,20 @@ static errint_t read_copy(struct edit *e, bool *ret_changed) {
 }
 
 /* Asks before the editor too, so that nobody types a change that cannot be saved. */
-static int send(const struct edit *e, int (*submit)(const struct cli *cli, struct txn_builder *b),
-                const struct txn_entry *entry) {
+static int send(const struct edit *e, bool dry_run, const struct txn_entry *entry) {
         CLEANUP(txn_builder_done) struct txn_builder b;
-        g_autofree char *error = NULL;
-        struct cli quiet = *e->cli;
 
         txn_builder_init(&b);
         errint_t r = txn_builder_add(&b, entry);
         if (r < 0)
                 return fail_file(e, e->argument, r);
-        quiet.error = &error;
-        const int exit = submit(&quiet, &b);
-        if (exit == CTL_CONDITION)
+        const struct cli_problem p = (dry_run ? submit_try_dry_run : submit_try_txn)(e->cli, &b);
+        g_autofree char *error = p.text;
+        if (p.exit == CTL_CONDITION)
                 return submit_fail_path(
-                        e->cli, exit, e->argument,
+                        e->cli, p.exit, e->argument,
                         "somebody else changed it while you were editing; their version stays");
-        return exit == 0 ? 0 : cli_fail(e->cli, exit, "%s", error);
+        return p.exit == 0 || !error ? p.exit : cli_fail(e->cli, p.exit, "%s", error);
 }
 
 static bool edits_again(const struct edit *e) {
@@ -194,7 +191,7 @@ static int edit(struct edit *e, int root) {
                         return keep_copy(e, CTL_FAILED);
                 exit = check_services(e->cli, &e->entry, 1);
         } while (exit == CTL_FAILED && edits_again(e));
-        exit = exit ?: plan_put_mode(e->cli, root, &e->entry) ?: send(e, submit_txn, &e->entry);
+        exit = exit ?: plan_put_mode(e->cli, root, &e->entry) ?: send(e, false, &e->entry);
         if (exit != 0)
                 return keep_copy(e, exit);
         remove_copy(e);
@@ -214,11 +211,11 @@ static int cli_edit(struct cli *cli) {
         e.mountpoint = tree_mount_path(root);
         e.entry.path = path;
         exit = plan_protect(cli, root, &e.entry) ?: read_original(&e, root);
-        exit = exit ?: send(&e, submit_txn, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
-        exit = exit ?: send(&e, submit_dry_run, &e.entry);
+        exit = exit ?: send(&e, false, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
+        exit = exit ?: send(&e, true, &e.entry);
         if (exit == 0 &&
             forewarn(cli, root, &(struct txn_entry){.path = path, .action = TXN_CHECK}, 1) &&
-            !cli_confirm("Edit the tree's version all the same?"))
+            !cli_confirm("Edit the tree's version all the same?", UNATTENDED_YES))
                 return cli_fail(cli, CTL_FAILED, "nothing was changed");
         return exit ?: make_copy(&e) ?: edit(&e, root);
 }
