@@ -13,7 +13,7 @@ from machine import need_program
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
-GLOBAL = ['--run-dir', '--timeout', '--json', '--help']
+GLOBAL = ['--run-dir', '--timeout', '--json', '--color', '--no-pager', '--help']
 # How to start each shell, and to make ^T print the line that is being edited, and clear it.
 SHELLS = {
     'bash': ('--norc', r'''source <(coterie completion bash)
@@ -77,7 +77,7 @@ def only_valid_words_are_offered(t):
         'typo ': [], 'cluster typo ': [], 'cluster en': [], 'status --help ': [],
         'help cluster conf ': ['apply', 'put', 'install', 'reload'], 'help edit ': [],
         'conflicts ap': ['apply'], 'conflicts --all ap': ['apply'], 'rule --fix a': ['add'],
-        'backup --re': ['--replace'], 'sync --c': ['--checkpoint'],
+        'backup --re': ['--replace'], 'sync --ch': ['--checkpoint'],
         'cluster --': GLOBAL, 'cluster leave ': ['--force', *GLOBAL],
         'cluster add ': ['<hosts>'], '"cluster" \\\n conf \'put\' ': ['<files>'],
         'repo list --k': [], 'repo list ': ['<directories>'], 'repo cat x ': ['latest'],

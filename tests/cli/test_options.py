@@ -11,7 +11,7 @@ from harness import eq, group_options, test
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
 # These would configure the machine or run for long, if their arguments were accepted.
-GLOBAL = ('--run-dir', '--timeout')
+GLOBAL = ('--run-dir', '--timeout', '--color', '--no-pager')
 NOT_RUN = {'cluster create', 'bench stream', 'service run'}
 REQUIRED = {'restore': ['--db', 'new.db'], 'import pmxcfs': ['--db', 'new.db'],
             'cluster join': ['--db', 'new.db'], 'show': ['--at', '1.1'], 'revert': ['--to', '1.1'],
@@ -33,7 +33,7 @@ def tables(t):
         found[name] = (re.sub(r'\[-[^]]*\]+|--\S+ \S+|\[forget …\]', '', usage).split(), {})
         rows = text.split('\n\n')[-2] if '[' in usage or '…' in usage else ''
         for head in re.findall(r'(?m)^ {2,4}(\S+(?: \S+)*)  ', rows):
-            words = head.removeprefix('-f, ').split()
+            words = re.sub(r'^-\w, ', '', head).split()
             if words[0].startswith('-'):
                 found[current][1][words[0].split('[')[0]] = len(words) > 1
             else:

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import signal
+import struct
 import subprocess
 from pathlib import Path
 
@@ -18,10 +19,11 @@ BLOCK = 256 << 10
 EVERY_MOMENT = volume(False, True)
 
 
-def traced(t, r, calls, *words):
+def traced(t, r, calls, *words, options=()):
     """The command's calls, in order, as (name, arguments with the paths of descriptors)."""
     need_program('strace')
-    r.run(*words, prefix=['strace', '-qq', '-y', '-s0', '-o', t.dir / 'trace', '-e', calls])
+    r.run(*words, prefix=['strace', '-qq', '-y', '-s0', '-o', t.dir / 'trace', '-e', calls,
+                          *options])
     return re.findall(r'^(\w+)\((.*)\) += \d+$', (t.dir / 'trace').read_text(), re.M)
 
 
@@ -52,6 +54,18 @@ def each_level_makes_the_syncs_that_it_names(t):
             eq(counts, {'fsync': len(r.chunks()) + len(directories) + 3})  # chunks, index, backups
         else:
             eq((counts, names[-3:]), ({'syncfs': 1, 'fsync': 1}, ['syncfs', 'renameat2', 'fsync']))
+
+
+@test
+def a_repository_on_fuse_is_synced_file_by_file(t):
+    d = t.daemon()
+    fill(d.mnt, 2, 1000)
+    r = Repository(t.dir / 'repo', d)
+    magic = struct.pack('l', 0x65735546).hex()  # FUSE's, in the first field of struct statfs
+    for words, syncs in ([], 0), (['--sync-level', 'filesystem'], 1):
+        names = [name for name, _ in traced(t, r, 'fsync,syncfs,statfs', 'backup', *words,
+                                            options=[f'--inject=statfs:poke_exit=@arg2={magic}'])]
+        eq((names.count('syncfs'), names.count('fsync') > len(r.chunks())), (syncs, not syncs))
 
 
 @test

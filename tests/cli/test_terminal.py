@@ -22,13 +22,13 @@ COLOR = re.compile(r'\x1b\[\d+m')
 class Terminal:
     """coterie as the foreground job of a terminal with 80 columns. A value of None unsets."""
 
-    def __init__(self, d, *argv, **env):
+    def __init__(self, d, *argv, prefix=(), **env):
         env = {**os.environ, 'TERM': 'xterm', 'PAGER': '', 'TZ': 'IST-5:30', 'NO_COLOR': None,
                'LESS': None, 'LESSSECURE': None, 'SUDO_UID': None, **env}
         self.master, slave = os.openpty()
         termios.tcsetwinsize(slave, (24, 80))
         self.process = subprocess.Popen(
-            [BIN / 'coterie', '--run-dir', d.run_dir, *argv], stdin=slave, stdout=slave,
+            [*prefix, BIN / 'coterie', '--run-dir', d.run_dir, *argv], stdin=slave, stdout=slave,
             stderr=slave, env={k: str(v) for k, v in env.items() if v is not None},
             start_new_session=True, preexec_fn=self.take_over)
         os.close(slave)
@@ -83,6 +83,13 @@ def listings_use_the_pager(t):
     eq(shown(d, 'log', PAGER='less', PATH=path, LESS='S', SUDO_UID=1), 'less S 1\n' + plain)
     eq(shown(d, 'log', PAGER='no-such-pager').endswith('not found\n' + plain), True)
     eq(shown(d, 'log', PAGER='false', TERM='dumb'), plain)
+    for script in '"$@" </dev/null', 'echo -n; "$@"; exit':
+        (t.dir / 'script').write_text(f'set -- {BIN}/coterie --run-dir {d.run_dir} log; {script}')
+        eq(shown(d, prefix=['sh', t.dir / 'script'], PAGER='false'), plain, script)
+    for argv in ['log'], ['help'], ['help', 'undo']:
+        text = shown(d, '--no-pager', *argv, PAGER='false')
+        eq(shown(d, *argv, '--no-pager', PAGER='false'), text)
+        eq(shown(d, *argv, PAGER='echo paged; cat'), 'paged\n' + text)
     eq(json.loads(shown(d, 'log', '--json', PAGER='false'))[-1]['text'], 'hello')
     eq(Terminal(d, 'log', '-f', PAGER='false').after(b'hello', b'\x03').end()[0], 0)
     status, text = Terminal(d, 'log', PAGER='false').end()
@@ -135,6 +142,9 @@ def colors_are_optional_and_content_is_escaped(t):
                           (['doctor'], '\x1b[32mok\x1b[0m   '), (['log'], 'bad\x1b[0m')):
         text = Terminal(d, *argv).end()[1]
         eq(colored in text, True, text)
+        eq(colored in d.coterie(*argv, '--color', check=False).stdout, True, argv)
+        eq(colored in Terminal(d, '--color=always', *argv, NO_COLOR=1).end()[1], True)
+        eq('\x1b' in Terminal(d, *argv, '--color=never').end()[1], False)
         for env in {'NO_COLOR': 1}, {'TERM': 'dumb'}:
             plain = Terminal(d, *argv, **env).end()[1]
             eq('\x1b' in plain, False, plain)
@@ -156,7 +166,7 @@ def listings_have_names_and_zones(t):
     d.coterie('repo', 'init', t.dir / 'repo')
     d.coterie('repo', 'backup', t.dir / 'repo')
     history, watch = ['history', d.mnt], ['watch', '--since', '1.1', '--count', '1']
-    for argv in (history, watch, ['log'], ['get', '--verbose'], ['node', 'get'], ['status'],
+    for argv in (['changes'], watch, ['log'], ['get', '--verbose'], ['node', 'get'], ['status'],
                  ['repo', 'list', t.dir / 'repo'], ['repo', 'ls', t.dir / 'repo', 'latest']):
         zones = re.findall(r'\d\d:\d\d:\d\d(.{0,6})', shown(d, *argv))
         eq((argv, set(zones)), (argv, {' +0530'}))
@@ -166,8 +176,14 @@ def listings_have_names_and_zones(t):
         eq(socket.gethostname() in d.coterie(*argv).stdout.split(), False)
     text = shown(d, *history)
     eq([line for line in text.splitlines() if len(line) > 80 and str(d.mnt) not in line], [])
-    eq(re.findall(r'(?m)^    /\S+/(\w)\s+created$', text), ['a', 'b', 'c'])
-    pasted = re.findall(r'(?m)^\d+\.\d+ +(\S+ \S+ \S+)', text)[-1]
+    rows = re.findall(r'(?m)^\d+\.\d+ +(\d\d:\d\d:\d\d) .*?\s+(\w)\s+created$', text)
+    eq([name for _, name in rows], ['c', 'b', 'a'], text)
+    if len(socket.gethostname()) <= 20:
+        eq(re.findall(r'(?m)^ .*', text), [], 'a row takes one line')
+    day, zone = text[text.index('CHANGE'):].split()[1:3]
+    eq(zone, '+0530')
+    eq(re.findall(r':\d\d (?:\+|UTC)', d.coterie(*history).stdout), [])
+    pasted = f'{day} {rows[0][0]} {zone}'
     eq(changes(d.coterie(*history, '--json', '--since', pasted))[-1], ('/c', 'created'))
     eq(changes(d.coterie(*history, '--json', '-n', 2)), [('/b', 'created'), ('/c', 'created')])
     eq(d.coterie(*history, '-n', 4).stdout, d.coterie(*history).stdout)

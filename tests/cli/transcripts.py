@@ -21,10 +21,12 @@ POSITION = re.compile(r'^\d+\.\d+(?=  )', re.M)
 REPORTS = re.compile(r'coterie (status|doctor|members|conflicts|service status)( \|.*)?$')
 # These findings of doctor describe the host, whose clock and kernel the nodes share.
 HOST_FINDINGS = re.compile(r'^(ok|advice|unknown) +(clock|kernel|memory) .*\n( .*\n)*', re.M)
+# The history has such a line for each day, and midnight may pass during a run.
+DAY = re.compile(r'^\d{4}-\d\d-\d\d +(UTC|[+-]\d{4})$', re.M)
 SIZE = r'[\d.]+ (?:[KMG]i)?B'
 # What differs from run to run. Columns are one space apart by then.
 VARIABLE = [re.compile(pattern, re.M) for pattern in (
-    r'\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d( UTC| [+-]\d{4})?',
+    r'(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d( UTC| [+-]\d{4})?',
     r'\b(\d+-\d+-)?[0-9a-f]{8,}\b',  # ids and digests
     r'(?<![\d.])\d+\.\d+(?!\.?\d)',  # positions, rings and measurements, but no versions
     *(rf'(?<={label})\d+' for label in ('pid ', 'epoch ', 'sequence ', 'committed: ', 'on disk: ',
@@ -35,7 +37,7 @@ VARIABLE = [re.compile(pattern, re.M) for pattern in (
 
 
 def comparable(output):
-    text = re.sub(' +', ' ', HOST_FINDINGS.sub('', output))
+    text = re.sub(' +', ' ', DAY.sub('', HOST_FINDINGS.sub('', output)))
     for pattern in VARIABLE:
         text = pattern.sub('0', text)
     return text.split()

@@ -40,7 +40,7 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         cleanup_fd int root = -1;
 
         if (!merge && tree_mount_holds(into))             /* it has to be empty */
-                (void)cli_drop(submit_try_catch_up(cli)); /* the writes meet any obstacle */
+                (void)cli_drop(submit_try_catch_up(cli)); /* best effort */
         if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);
         /* Without a tree, the lookup of any name gives EIO. */

@@ -38,7 +38,7 @@ int where_find(const struct cli *cli, struct where *ret) {
 /* Some commands must work on a read-only node, and without waiting for it. */
 void where_catch_up(const struct cli *cli, const struct where *w) {
         if (cli_flag(w->status, "writable"))
-                (void)cli_drop(submit_try_catch_up(cli)); /* the writes meet any obstacle */
+                (void)cli_drop(submit_try_catch_up(cli)); /* best effort */
 }
 
 char *conf_address_of(const struct conf *c, const struct conf_node *node) {

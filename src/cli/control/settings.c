@@ -181,7 +181,7 @@ static int read_values(const struct cli *cli, json_t *values) {
                 g_autofree char *name = g_strndup(cli->args.words[i], strcspn(cli->args.words[i], "="));
                 json_auto_t *list = NULL;
                 if (settings_find(name, strlen(name)))
-                        (void)cli_drop(submit_try_catch_up(cli)); /* the writes meet any obstacle */
+                        (void)cli_drop(submit_try_catch_up(cli)); /* best effort */
                 int exit = cli_ask_json(cli, 2, (const char *const[]){"get", name}, &list);
                 if (exit != 0)
                         return exit;

@@ -117,7 +117,7 @@ static int restore_files(struct repo_session *s, const struct backup *b,
                 g_ptr_array_add(paths, snapshot_path_text(snapshot, at));
         }
         if (tree_mount_holds(arg_text(s->args, "--to")))
-                (void)cli_drop(submit_try_catch_up(s->cli)); /* the writes meet any obstacle */
+                (void)cli_drop(submit_try_catch_up(s->cli)); /* best effort */
         CLEANUP(lock_filter_freep)
         struct lock_filter *locks = lock_filter_new(s->cli, arg_text(s->args, "--to"));
         struct extract_options options = {.directory = arg_text(s->args, "--to"),

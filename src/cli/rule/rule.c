@@ -219,8 +219,8 @@ static int change(const struct cli *cli, bool adds) {
                 words[n++] = "replace";
         if (arg_given(&cli->args, "--fix"))
                 words[n++] = "fix";
-        (void)cli_drop(submit_try_catch_up(
-                cli)); /* the daemon words its answer by the rules that it has now */
+        /* The daemon words its answer by the rules that it has now. */
+        (void)cli_drop(submit_try_catch_up(cli));
         return ask(cli, n, words);
 }
 

@@ -15,6 +15,7 @@ START_TEST(few_edits_are_a_typing_error) {
         ck_assert_str_eq(meant("status"), "status");
         ck_assert_str_eq(meant("statsu"), "status");
         ck_assert_str_eq(meant("sync-levle"), "sync_level");
+        ck_assert_str_eq(meant("snyc"), "sync");
         ck_assert_str_eq(meant("synk"), "sync");
         ck_assert_str_eq(meant("et"), "");     /* too short to be anything but itself */
         ck_assert_str_eq(meant("bet"), "set"); /* as near as get, and the first */
