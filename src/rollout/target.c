@@ -45,6 +45,10 @@ static void add_to_note(char **note, const struct saved_files *saved) {
 }
 
 static void installer_done(struct installer *x) {
+        if (g_strcmp0(x->saved.directory, x->own_work.directory) == 0) {
+                x->saved.n += x->own_work.n;
+                x->own_work.n = 0;
+        }
         add_to_note(x->outcome ? &x->outcome->note : x->note, &x->saved);
         add_to_note(x->outcome ? &x->outcome->note : x->note, &x->own_work);
         g_free(x->own_work.directory);
