@@ -3,15 +3,11 @@
 
 #include "rollout/target_disk.h"
 #include "target_acl.h"
+#include "target_local.h"
 
 #include <grp.h>
 #include <pwd.h>
 #include <unistd.h>
-
-/* Packages get their ids from this range in the order of their installation (Debian Policy 9.2.2).
- */
-#define SYSTEM_ID_FIRST 100U
-#define SYSTEM_ID_LAST  999U
 
 static void difference_done(void *difference) {
         g_free(((struct difference *)difference)->path);
@@ -79,8 +75,7 @@ char *owner_text(uint32_t uid, uint32_t gid) {
 /* Without `owner`, a package's account that the installation has kept stands for the tree's. */
 static bool id_differs(const struct target_file *f, uint32_t local, uint32_t installed,
                        uint32_t source) {
-        const bool of_packages = !f->named_owner && MIN_OF(local, source) >= SYSTEM_ID_FIRST &&
-                                 MAX_OF(local, source) <= SYSTEM_ID_LAST;
+        const bool of_packages = !f->named_owner && target_ids_may_be_one(local, source);
 
         return local != source && (local != installed || (!of_packages && source != TARGET_NO_ID));
 }

@@ -135,8 +135,15 @@ static bool is_self_appointed(const struct copy *c) {
         return !is_trusted(parent.stx_uid) || parent.stx_mode & (S_IWGRP | S_IWOTH);
 }
 
-/* The local ids, apart from those that were changed in the tree. Taking a permission away changes
- * both, or a local owner would keep it. A record of version 1 does not have the tree's ids. */
+/* Taking a permission away changes an id too, or a local owner would keep it. A record of version 1
+ * does not have the tree's ids. */
+static bool takes_id(uint32_t local, uint32_t was, uint32_t now, bool revokes) {
+        if (was == TARGET_NO_ID)
+                return local != now && revokes;
+        return local != now && (was != now || (revokes && !target_ids_may_be_one(local, now)));
+}
+
+/* The local ids, apart from those that were changed in the tree. */
 static struct statx follow_tree(const struct copy *c, const struct txn_node *n) {
         const struct target_file *old = c->old;
         struct statx ids = c->local;
@@ -149,12 +156,11 @@ static struct statx follow_tree(const struct copy *c, const struct txn_node *n) 
         }
         if (!old)
                 return ids;
-        const bool known = old->source_uid != TARGET_NO_ID;
         const bool revokes = old->source_mode & ~n->mode & (S_IRWXG | S_IRWXO) ||
                              (has_acl(&old->node) && !acl_equal(&old->node, n));
-        if (ids.stx_uid != n->uid && (revokes || (known && old->source_uid != n->uid)))
+        if (takes_id(ids.stx_uid, old->source_uid, n->uid, revokes))
                 ids.stx_uid = c->withheld ? geteuid() : n->uid;
-        if (ids.stx_gid != n->gid && (revokes || (known && old->source_gid != n->gid)))
+        if (takes_id(ids.stx_gid, old->source_gid, n->gid, revokes))
                 ids.stx_gid = c->withheld ? getegid() : n->gid;
         return ids;
 }

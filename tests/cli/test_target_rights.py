@@ -90,6 +90,19 @@ def a_replaced_directory_follows_the_tree_but_a_local_one_stays_closed(t):
 
 
 @test
+def a_chmod_keeps_the_local_id_of_a_packages_account(t):
+    s = Site(t)
+    s.configure('install = merge')
+    os.chown(s.app / 'conf', 110, 110)
+    write(s.target, {'conf': 'one\n'}, owner=113)
+    with s.runner():
+        s.wait()
+        (s.app / 'conf').chmod(0o640)
+        s.wait()
+        eq(attributes(s.target / 'conf'), (113, 113, 0o640))
+
+
+@test
 def a_local_owner_does_not_stay(t):
     names = 'team/published', 'team/discarded', 'revoked'
     s = site(t, dict.fromkeys(names, '1'))
