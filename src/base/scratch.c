@@ -41,5 +41,5 @@ bool scratch_matches(const char *path) {
         for (size_t i = 0; i < ARRAY_LEN(git_locks) && strstr(name, ".lock"); i++)
                 if (fnmatch(git_locks[i], path, 0) == 0)
                         return true;
-        return scratch_is_swap(name);
+        return name[0] == '.' && scratch_is_swap(name);
 }

@@ -52,10 +52,11 @@ static bool is_within_any(const char *path, GHashTable *tops) {
         return above[0] != '\0';
 }
 
-/* Releases before 0.6.0 have recorded them. */
+/* #FILE# has versions, and before 0.6.0 all of them had. */
 static bool is_scratch(const struct recent *r, const struct row *row) {
-        return scratch_matches(row->path) && strcmp(row->path, r->path) != 0 &&
-               !S_ISDIR(row->version.was.mode) && !S_ISDIR(row->after.mode);
+        return (scratch_matches(row->path) || scratch_is_swap(strrchr(row->path, '/') + 1)) &&
+               strcmp(row->path, r->path) != 0 && !S_ISDIR(row->version.was.mode) &&
+               !S_ISDIR(row->after.mode);
 }
 
 /* `others`: the paths outside the user's whose rows count too. */

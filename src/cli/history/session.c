@@ -288,6 +288,16 @@ static void merge_side(struct side *into, struct side side, bool temporary) {
                 *into = side;
 }
 
+/* Earlier releases have recorded scratch files. Of #FILE#, only its creation counts. */
+static bool is_left_as_scratch(const char *path, const struct side *from, const struct side *to) {
+        const char *slash = strrchr(path, '/');
+
+        if (!slash || S_ISDIR(from->state.mode) || S_ISDIR(to->state.mode))
+                return false;
+        return scratch_matches(path) ||
+               (scratch_is_swap(slash + 1) && (!from->known || from->state.mode != 0));
+}
+
 static void take_change(void *ctx, enum history_item kind, const char *path, struct dec *d) {
         struct comparison *c = ctx;
 
@@ -298,9 +308,8 @@ static void take_change(void *ctx, enum history_item kind, const char *path, str
 
         if (history_excludes(c->session->exclude, path) && !history_path_is_merged(path))
                 return;
-        if (!S_ISDIR(from.state.mode) && !S_ISDIR(to.state.mode) && scratch_matches(path) &&
-            strcmp(path, c->session->path) != 0)
-                return; /* an earlier release has recorded it */
+        if (is_left_as_scratch(path, &from, &to) && strcmp(path, c->session->path) != 0)
+                return;
         if (!change) {
                 change = NEW(struct path_change);
                 *change = (struct path_change){
