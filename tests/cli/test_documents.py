@@ -420,3 +420,10 @@ def every_documented_message_exists(t):
     eq(len(entries) > 50, True, 'messages found in the page')
     eq([entry for entry in entries if not messages.appears(entry, strings)], [], 'in no source')
     eq([entry for entry in set(entries) if entries.count(entry) > 1], [], 'twice')
+
+
+@test
+def the_manual_stays_short(t):
+    pages = [ROOT / 'README.md', ROOT / 'NEWS.md', *ROOT.glob('docs/guide/*.md'), *ROOT.glob('docs/reference/*.md')]
+    words = sum(len(page.read_text().split()) for page in pages)
+    assert words <= 58000, f'the manual has {words} words'
