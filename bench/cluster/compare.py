@@ -206,8 +206,7 @@ class Bench:
             Coterie(report.COTERIE, o.bin, o.daemon_option),
             Coterie(report.LOCAL, o.bin, [*o.daemon_option, LOCAL]),
             Coterie(report.MINUTE, o.bin, [*o.daemon_option, '--commit-interval=60s']),
-            Coterie(report.LAZY, o.bin, [*o.daemon_option, idle_day.LAZY]),
-            Coterie(report.SMALL_LOG, o.bin, [*o.daemon_option, idle_day.LAZY], log_mib=1)]
+            Coterie(report.LAZY, o.bin, [*o.daemon_option, idle_day.LAZY])]
         if o.pmxcfs:
             contenders.append(Pmxcfs(report.PMXCFS, o.pmxcfs))
         with ExitStack() as stack:
@@ -332,7 +331,7 @@ def parse_options() -> argparse.Namespace:
     add('--only', default='', metavar='REGEX', help='measure only the rows whose name matches')
     add('--rounds', type=int, default=4, help='default: %(default)s')
     add('--seconds', type=float, default=0.4, help='per row and round (default: %(default)s)')
-    add('--idle-minutes', type=int, default=5,
+    add('--idle-minutes', type=int, default=25,
         help='for the row "idle day"; 0 leaves it out (default: %(default)s)')
     add('--wire-nodes', type=int, nargs='*', default=[3, 9, 16, 32], metavar='N',
         help='the sizes for the row "on the wire", which --nodes leaves out (default: 3 9 16 32)')

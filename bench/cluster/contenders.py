@@ -177,10 +177,6 @@ class Contender:
     def checkpoint(self) -> None:
         """Makes the contender do the disk writes that it has put off."""
 
-    def checkpoints_due(self) -> float:
-        """How many of those its writes so far amount to."""
-        return 0
-
     def pids(self) -> list[int]:
         return [pid for box in self.boxes for pid in box.pids()]
 
@@ -225,10 +221,9 @@ class Coterie(Filesystem):
     DATABASE = '/var/lib/coterie/tree.db'
 
     def __init__(self, name: str, binaries: Path, options: Sequence[str] = (),
-                 settings: Sequence[str] = (), log_mib: int = 16) -> None:
+                 settings: Sequence[str] = ()) -> None:
         super().__init__(name)
         self.binaries, self.options, self.settings = binaries, options, settings
-        self.log_size = log_mib << 20
 
     def launch(self, box: Sandbox) -> None:
         box.run('mkdir', '-p', self.mountpoint, '/var/lib/coterie', '/run/coterie')
@@ -236,8 +231,8 @@ class Coterie(Filesystem):
         if not alone and box.node == 1:
             box.run(self.binaries / 'coterie', 'cluster', 'init', '--db', self.DATABASE)
         box.spawn(self.binaries / 'coteried', '--foreground', '--db', self.DATABASE,
-                  '--standalone' if alone else f'--group={self.name}',
-                  f'--log-size={self.log_size}', *self.options, self.mountpoint)
+                  '--standalone' if alone else f'--group={self.name}', *self.options,
+                  self.mountpoint)
 
     def prepare(self) -> None:
         super().prepare()
@@ -247,9 +242,6 @@ class Coterie(Filesystem):
     def checkpoint(self) -> None:
         for box in self.boxes:
             box.run(self.binaries / 'coterie', 'sync', '--checkpoint')
-
-    def checkpoints_due(self) -> float:
-        return self.counter('log_bytes') / len(self.boxes) / (self.log_size / 2)
 
     def counter(self, name: str) -> int:
         """The sum over all nodes."""

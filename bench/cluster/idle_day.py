@@ -48,7 +48,8 @@ def run(contenders: Sequence[Filesystem], seconds: int) -> None:
 def measure(contenders: Sequence[Filesystem], minutes: int) -> dict[tuple[str, str], float]:
     """MiB per node and day, by filesystem and contender, and the row CPU.
 
-    The checkpoint after the run is charged by the share of it that the run has made necessary."""
+    The run ends with a checkpoint, so it is a whole cycle of the log. The history makes one due
+    about every 36 minutes; a shorter run overstates Coterie's bytes."""
     def written(contender: Filesystem) -> list[int]:
         return [box.disk_bytes() for box in contender.boxes]
 
@@ -57,15 +58,13 @@ def measure(contenders: Sequence[Filesystem], minutes: int) -> dict[tuple[str, s
     print(f'idle day: {writeback.statement()}', file=sys.stderr)
     with writeback.as_by_default([box.root / 'var/lib' for c in contenders for box in c.boxes]):
         run(contenders, WARM_UP)
-        before = [(written(c), c.checkpoints_due()) for c in contenders]
+        before = [written(c) for c in contenders]
         used = {c: cpu_seconds(c.pids()) for c in contenders}
         run(contenders, minutes * 60)
         result = {(CPU, c.name): (cpu_seconds(c.pids()) - used[c]) * 1000 / (minutes * 60)
                   / len(c.boxes) for c in contenders}
-        after = [(written(c), c.checkpoints_due()) for c in contenders]
-    for contender, (first, due_first), (last, due_last) in zip(contenders, before, after):
+    for contender, first in zip(contenders, before):
         contender.checkpoint()
-        for name, start, end, final in zip(FILESYSTEMS, first, last, written(contender)):
-            total = end - start + (final - end) * min(1, due_last - due_first)
-            result[name, contender.name] = total * DAY / (minutes * 60) / KIB / KIB
+        for name, start, end in zip(FILESYSTEMS, first, written(contender)):
+            result[name, contender.name] = (end - start) * DAY / (minutes * 60) / KIB / KIB
     return result

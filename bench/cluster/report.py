@@ -13,7 +13,7 @@ COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
     'coterie', 'temp_names', 'baseline', 'pmxcfs', 'etcd', 'corosync')
 FLOOR, TEMP_FLOOR, LEVEL_FILE, MINUTE = 'floor', 'temp_floor', 'level_file', 'minute'
 LOCAL, LOCAL_TEMP, BASELINE_LOCAL = 'local', 'local_temp', 'baseline_local'
-LAZY, SMALL_LOG = 'lazy', 'small_log'
+LAZY = 'lazy'
 TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
 PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
 HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC,
@@ -192,7 +192,6 @@ def idle_day_table(phase: Phase) -> str:
     return table({'MiB per node and day': fs, 'Coterie': daily(phase, fs, COTERIE),
                   'with `commit_interval=60s`': daily(phase, fs, MINUTE),
                   'with `lazy_paths`': daily(phase, fs, LAZY),
-                  'and `log_size=1M`': daily(phase, fs, SMALL_LOG),
                   'pmxcfs': daily(phase, fs, PMXCFS)} for fs in (*FILESYSTEMS, CPU))
 
 
