@@ -57,7 +57,7 @@ def pages_know_every_command_and_option(t):
     eq(items(commands, 'Ic'), helped)
     eq(items(text, 'Fl'), {'run-dir', 'timeout', 'color', 'no-pager', 'json', 'help', 'h', 'version'})
     flags = set(re.findall(r'(?<=[ ,])--([a-z-]+)', output(str(BIN / 'coterie'), '--help')))
-    eq(flags - {'run-dir', 'timeout', 'json', 'help', 'version'} - set(re.findall(r'--([a-z-]+)', commands.replace('\\', ''))), set())
+    eq(flags - items(text, 'Fl') - set(re.findall(r'--([a-z-]+)', commands.replace('\\', ''))), set())
 
     usage = output(str(BIN / 'coteried'), '--help')
     head, tail = usage.split('Options, as', 1)
