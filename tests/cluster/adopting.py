@@ -1,6 +1,7 @@
 """Three nodes with stand-ins for ssh, systemctl and a service, ready for `service adopt`."""
 import contextlib
 import json
+import os
 import pty
 import shutil
 import subprocess
@@ -73,9 +74,14 @@ class Machines(Rollout):
         ours, theirs = pty.openpty()
         with open(ours, 'w') as keyboard, open(theirs) as terminal:
             print(answer, file=keyboard, flush=True)
-            return subprocess.run([self.dir / 'ssh', str(node), command], stdin=terminal, text=True,
+            said = subprocess.run([self.dir / 'ssh', str(node), command], stdin=terminal, text=True,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=140,
                                   check=True).stdout
+            os.write(theirs, b'\0')  # marks the end of the questions, which go to the terminal
+            asked = b''
+            while b'\0' not in asked:
+                asked += os.read(ours, 4096)
+            return said + asked.decode()
 
     def definitions(self):
         return [path.read_text() for path in sorted(self.dir.glob('[123]/*.conf'))]
