@@ -96,6 +96,61 @@ def a_colleagues_change_amid_a_job_is_not_undone(t):
 
 
 @test
+def a_colleagues_step_amid_a_burst_outlasts_pruning(t):
+    d = t.daemon()
+    d.coterie('set', 'history_versions_max=24')
+    burst = 'for n in $(seq 40); do echo $n >>f; done'
+    job(d, 'echo old >f')
+    job(d, f'{burst}; setsid -w sh -c "{LOGIN}; echo theirs >>f"; {burst}')
+    d.sync(checkpoint=True)
+    done = d.coterie('changes', '-p', '--user', 'nobody')
+    assert '+theirs' in done.stdout and 'are pruned' in done.stderr, done
+    undo(d)
+    assert 'theirs' in (d.mnt / 'f').read_text()
+
+
+@test
+def a_directory_that_is_no_longer_private_is_named(t):
+    d = t.daemon()
+    for mode in '700', '755':
+        job(d, f'mkdir -m 700 {mode}; echo secret >{mode}/x')
+        job(d, f'rm -r {mode}; mkdir -m {mode} {mode}')
+        for option in '--dry-run', '--yes':
+            said = d.coterie('undo', d.mnt / mode / 'x', option).stderr
+            eq(f'{d.mnt / mode} was more private' in said, mode == '755', said)
+
+
+@test
+def the_undo_of_a_file_deletes_nothing_beside_it(t):
+    d = t.daemon()
+    job(d, 'mkdir d; echo 1 >d/x')
+    job(d, 'mv d e; echo work >e/new')
+    after = state(d.mnt)
+    for path in 'e/x', 'd/x':
+        done = d.coterie('undo', d.mnt / path, '--yes', check=False)
+        eq((done.returncode, 'e/new' in done.stderr, state(d.mnt)), (1, True, after), done)
+    d.coterie('undo', d.mnt / 'e', '--yes')
+    eq((d.mnt / 'e/new').exists(), False)
+
+
+@test
+def a_rename_names_its_target_even_if_that_is_gone(t):
+    d = t.daemon()
+    job(d, 'echo 1 >new')
+    job(d, 'mv new n2; rm n2')
+    said = d.coterie('undo', d.mnt / 'new', '--dry-run', check=False).stdout
+    assert f'renamed to {d.mnt}/n2' in said, said
+
+
+@test
+def a_file_that_another_login_renames_is_not_temporary(t):
+    d = t.daemon()
+    job(d, f'echo old >a; echo draft >b; ({LOGIN}; mv b a)')
+    undo(d)
+    eq([(d.mnt / name).read_text() for name in 'ab'], ['old\n', 'draft\n'])
+
+
+@test
 def wrong_choices_are_refused(t):
     d = t.daemon()
     job(d, 'mkdir a')

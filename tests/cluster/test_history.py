@@ -51,6 +51,15 @@ def any_node_reverts_what_another_deleted(c):
 
 
 @test(timeout=240)
+def a_file_that_another_node_renames_is_not_temporary(c):
+    for name in 'live', 'draft':
+        (c.mnt(1) / name).write_text(name)
+    (c.mnt(2) / 'draft').rename(c.mnt(2) / 'live')
+    c.coterie(3, 'undo', '/mnt/live', '--yes')
+    eq([(c.mnt(3) / name).read_text() for name in ('live', 'draft')], ['live', 'draft'])
+
+
+@test(timeout=240)
 def undo_tells_two_nodes_that_write_at_once_apart(c):
     (c.mnt(1) / 'both').mkdir()
     script = ('mkdir -p /tmp/s/$0; for i in $(seq 40); do echo 1 | tee /tmp/s/$0/f$i >/tmp/s/$0$i; '

@@ -88,8 +88,12 @@ static int cli_changes(struct cli *cli) {
                 return exit;
         exit = cli->json ? print_json(&r) : print_list(&r);
         (void)fflush(stdout); /* main checks the stream */
-        if (r.listing.pruned->len + r.listing.damaged->len > 0)
-                (void)cli_fail(cli, 0, "some versions are missing; `coterie history` says which");
+        bool incomplete = r.listing.pruned->len + r.listing.damaged->len > 0;
+        for (guint i = 0; i < r.rows->len; i++)
+                incomplete |= history_follows_gap(&((struct row *)r.rows->pdata[i])->version);
+        if (incomplete)
+                (void)cli_fail(cli, 0,
+                               "some versions are pruned or missing; see `coterie history`");
         list_changed_targets(&s, "", r.changes->len == 0);
         session_warn_if_behind(&s);
         return pager_end(cli, exit);

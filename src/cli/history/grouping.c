@@ -38,7 +38,7 @@ struct grouper {
 
 /* --- rows */
 
-static bool is_rename(const struct row *row) {
+bool row_is_rename(const struct row *row) {
         return row->version.what & (VERSION_MOVED_IN | VERSION_MOVED_OUT) && !row->temporary;
 }
 
@@ -46,7 +46,7 @@ bool row_changes_nothing(const struct row *row) {
         struct path_state was = row->version.was, after = row->after;
 
         was.xattrs_len = after.xattrs_len = 0; /* a listing has none */
-        return !history_follows_gap(&row->version) && !is_rename(row) &&
+        return !history_follows_gap(&row->version) && !row_is_rename(row) &&
                !(row->version.what & (VERSION_XATTRS | VERSION_TOO_DEEP)) && was.mode != 0 &&
                (version_what(&was, &after) & ~(unsigned)VERSION_REPLACED) == 0;
 }
@@ -56,7 +56,7 @@ bool row_is_by_us(const struct row *row) {
 }
 
 static bool is_save(const struct row *row) {
-        return S_ISREG(row->after.mode) && !is_rename(row) &&
+        return S_ISREG(row->after.mode) && !row_is_rename(row) &&
                row->version.what & (VERSION_CREATED | VERSION_CONTENT | VERSION_REPLACED);
 }
 
@@ -160,8 +160,8 @@ static bool is_passing(const GPtrArray *life, GHashTable *ends) {
         const struct row *first = life->pdata[0], *last = life->pdata[life->len - 1];
 
         return last->after.mode == 0 &&
-               (pid_of(last) != 0 || is_rename(first) ||
-                (is_rename(last) && g_hash_table_lookup(ends, last->path) == last));
+               (pid_of(last) != 0 || row_is_rename(first) ||
+                (row_is_rename(last) && g_hash_table_lookup(ends, last->path) == last));
 }
 
 /* Finds the temporary files, lock files and backups: a process makes them, and removes them or
@@ -242,7 +242,8 @@ static void piece_add(const struct grouper *g, struct piece *p, struct row *row)
                 g_hash_table_insert(p->first, (char *)row->path, row);
         g_hash_table_insert(p->last, (char *)row->path, row);
         p->in_place = p->in_place && is_in_place(row);
-        p->in_git = p->in_git || (is_in_git(g, row->path) && (row->temporary || is_rename(row)));
+        p->in_git =
+                p->in_git || (is_in_git(g, row->path) && (row->temporary || row_is_rename(row)));
 }
 
 /* Moves the rows after that position to a new piece, and returns it. */
@@ -455,7 +456,7 @@ static enum role role_of(const struct grouper *g, const struct piece *p) {
                         continue;
                 if (is_save(row) && !may_be_link)
                         return WRITER;
-                role = is_rename(row) ? RENAMER : role;
+                role = row_is_rename(row) ? RENAMER : role;
         }
         return stands_alone(p) ? WRITER : role;
 }
@@ -561,7 +562,8 @@ static void sum_up(const struct row *first, struct row *last) {
 
         after.xattrs_len = 0; /* a listing has none */
         const unsigned what = version_what(&first->version.was, &after);
-        if (first != last && !history_follows_gap(&first->version) && what != 0 && !is_rename(last))
+        if (first != last && !history_follows_gap(&first->version) && what != 0 &&
+            !row_is_rename(last))
                 last->version.what =
                         what | (last->version.what & (VERSION_XATTRS | VERSION_TOO_DEEP));
 }

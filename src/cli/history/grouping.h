@@ -52,6 +52,7 @@ void change_absorb(struct user_change *c, struct user_change *earlier);
 
 /* Its job is known, and is not a script that has called this command. */
 bool row_has_other_job(const struct row *row);
+bool row_is_rename(const struct row *row); /* other than of a temporary file */
 bool row_changes_nothing(const struct row *row);
 bool row_is_by_us(const struct row *row); /* by a command of coterie */
 /* Whether the change has made, removed or replaced the path or a directory above it, or has

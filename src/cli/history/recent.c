@@ -310,7 +310,7 @@ char *recent_change_text(const struct recent *r, const struct user_change *c) {
         struct row shown = *row;
         char mark[MARK_TEXT];
 
-        g_autofree char *other = row_other_path(row);
+        g_autofree char *other = row_source(row);
         shown.temporary = row->temporary || (other && !g_hash_table_contains(c->paths, other));
         g_autofree char *change = row_change_text(s, &shown);
         cleanup_free char *path = session_shown(s, row->path), *what = cli_shown(change);

@@ -471,6 +471,11 @@ static void print_notes(const struct revert *r) {
                 (void)cli_fail(s->cli, 0,
                                "paths that match %s have no history and stay as they are",
                                s->exclude);
+        if (x->opened)
+                (void)cli_fail(
+                        s->cli, 0,
+                        "%s was more private then, so other users may now read what is restored; check its mode and owner",
+                        x->opened);
         if (x->skips_locks)
                 (void)cli_fail(s->cli, 0, "lock directories stay as they are");
         if (x->forced > 0)

@@ -65,6 +65,31 @@ static int refuse_entangled(const struct recent *r, const struct user_change *c)
         return 0;
 }
 
+/* Renaming a directory above the user's path back would undo the change's other work in it too. */
+static int refuse_wider(const struct recent *r, const struct user_change *c) {
+        const struct session *s = r->listing.session;
+        const char *above = r->path, *beside = NULL;
+
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
+                const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
+                if (!owner || (owner != c && owner->absorbed_by != c) ||
+                    history_path_within(row->path, r->path))
+                        continue;
+                if (!row_is_rename(row))
+                        beside = row->path;
+                else if (history_path_within(above, row->path))
+                        above = row->path;
+        }
+        if (above == r->path || !beside)
+                return 0;
+        cleanup_free char *directory = session_shown(s, above), *shown = session_shown(s, beside);
+        return cli_fail(s->cli, CTL_FAILED,
+                        "this change renamed a directory above the path, and also changed %s; "
+                        "nothing was changed; to undo all of it, give %s",
+                        shown, directory);
+}
+
 /* `undone`: a second position whose state the paths may have, or zeros. */
 static int refuse_changed_since(struct session *s, const struct user_change *c,
                                 struct position undone) {
@@ -331,7 +356,7 @@ static int undo_change(struct recent *r, struct position first, struct revert_re
         add_missing(r, c, r->listing.pruned);
         add_missing(r, c, r->listing.damaged);
         exit = chosen(r) ? refuse_changed_since(s, c, undone) : 0;
-        return exit ?: refuse_entangled(r, c) ?: ask_and_revert(s, request);
+        return exit ?: refuse_entangled(r, c) ?: refuse_wider(r, c) ?: ask_and_revert(s, request);
 }
 
 static int cli_undo(struct cli *cli) {

@@ -24,10 +24,12 @@ void gaps_choose_pending(struct pending *const *versions, size_t n, uint64_t ver
         cleanup_free struct thin_step *steps = xcalloc(n, sizeof(*steps));
         bool thins = n > versions_max && versions_max >= THIN_VERSIONS_MIN;
 
-        for (size_t i = 0; i < n; i++) {
+        for (size_t i = 0; thins && i < n; i++) {
+                const struct history_version v = pending_version(versions[i]);
+                steps[i].author = history_author(&v);
                 steps[i].ns = timeline_ns(versions[i]->at.time);
                 steps[i].continues = versions[i]->continues;
-                thins = thins && versions[i]->path_len > 0 && !hides_earlier(versions[i]->what);
+                thins = versions[i]->path_len > 0 && !hides_earlier(versions[i]->what);
         }
         if (thins)
                 thin_choose(steps, n, (struct thin_goal){.versions = versions_max});
@@ -101,7 +103,7 @@ errint_t gaps_thin(struct pruning *p, struct thin_goal goal, const uint64_t *byt
                         return r == -ENOENT ? -EBADMSG : r;
                 was_gap[i] = row.what == VERSION_LOST && row.has_size;
                 steps[i] = (struct thin_step){row.ns, bytes ? bytes[i] : 0, x->refs[i].continues,
-                                              was_gap[i] ? THIN_ENDS_GAP : THIN_KEPT};
+                                              was_gap[i] ? THIN_ENDS_GAP : THIN_KEPT, row.author};
                 if (i == (size_t)was_gap[0] && row.existed)
                         goal.oldest_ns = steps[i].ns - since;
                 since = steps[i].ns;

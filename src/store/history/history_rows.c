@@ -151,9 +151,9 @@ errint_t history_rows_outline(struct history_rows *r, uint64_t id, struct histor
                 struct dec d;
                 dec_init(&d, b->records.data + x->record_at, x->record_len);
                 const struct history_version v = history_version_decode(&d);
-                r->outlines[x->id % OUTLINES] =
-                        (struct history_outline){x->id, timeline_ns(v.at.time), (uint16_t)v.what,
-                                                 v.was.mode != 0, v.was.size + x->inlined_len > 0};
+                r->outlines[x->id % OUTLINES] = (struct history_outline){
+                        x->id,           timeline_ns(v.at.time),          (uint16_t)v.what,
+                        v.was.mode != 0, v.was.size + x->inlined_len > 0, history_author(&v)};
         }
         if (error < 0 || r->outlines[id % OUTLINES].id != id)
                 return error ?: -ENOENT;

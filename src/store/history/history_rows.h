@@ -3,6 +3,7 @@
 #pragma once
 
 #include "history_db.h"
+#include "history_thin.h"
 
 /* One version. It owns what it points to; all zeros is an empty one. */
 struct history_row {
@@ -22,7 +23,16 @@ struct history_outline {
         int64_t ns;
         uint16_t what;
         bool existed, has_size;
+        struct thin_author author;
 };
+
+static inline struct thin_author history_author(const struct history_version *v) {
+        const uint32_t prime = 16777619;
+
+        return (struct thin_author){(v->node * prime + v->caller.uid) * prime +
+                                            v->caller.facts.login.uid,
+                                    (uint32_t)v->caller.facts.job};
+}
 
 /* The versions of one path lie in as many blocks as it has versions, and those of the next path
  * often in the same ones, as after the renames of their directory. */

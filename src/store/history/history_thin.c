@@ -6,7 +6,13 @@
 #define OWN_WEIGHT   32.0 /* of a state's duration, against that of a gap */
 #define BURST_FACTOR 4.0  /* a burst may take so many times longer than the state before it */
 #define STOOD_NS     1e9
-#define BEFORE_BURST 1e9 /* a factor that outweighs any other */
+#define BEFORE_BURST 1e9  /* a factor that outweighs any other */
+#define CREDIT_NS    6e10 /* at most, since a gap can hide that a run was interrupted */
+
+struct credit {
+        double ns;
+        bool begins_last_run;
+};
 
 struct save {
         size_t first, end; /* its steps */
@@ -17,7 +23,24 @@ struct save {
 struct choice {
         struct save *kept;
         size_t n, newest;
+        const struct credit *credits; /* by step */
 };
+
+static void credit_runs(const struct thin_step *steps, size_t n, bool by_job, struct credit *ret) {
+        for (size_t previous = 0, begin = 0, end = 1; end < n; end++) {
+                const struct thin_author a = steps[begin].author, b = steps[end].author;
+                if (end + 1 < n && a.person == b.person && (!by_job || a.job == b.job))
+                        continue;
+                const double ns =
+                        MIN((double)steps[end - 1].ns - (double)steps[begin].ns, CREDIT_NS);
+                ret[previous].ns = MAX(ret[previous].ns, ns);
+                ret[begin].ns = MAX(ret[begin].ns, ns);
+                ret[end].ns = MAX(ret[end].ns, ns);
+                ret[begin].begins_last_run |= end + 1 == n;
+                previous = begin;
+                begin = end;
+        }
+}
 
 static size_t gap_begin(const struct choice *c, size_t k) {
         return k > 0 ? c->kept[k - 1].end : 0;
@@ -34,9 +57,11 @@ static size_t count_versions(const struct choice *c) {
 static double worth(const struct choice *c, size_t k) {
         const struct save *s = &c->kept[k];
         const double lasted = MAX(s->to - s->from, 0), age = c->kept[c->n - 1].from - s->to;
-        const double sum = OWN_WEIGHT * lasted + MAX(s[1].from - s[-1].to, 0);
+        const struct credit credit = c->credits[s->first];
+        const double sum = OWN_WEIGHT * (lasted + credit.ns) + MAX(s[1].from - s[-1].to, 0);
+        const bool stood = lasted >= STOOD_NS && BURST_FACTOR * lasted >= age;
 
-        return lasted >= STOOD_NS && BURST_FACTOR * lasted >= age ? BEFORE_BURST * sum : sum;
+        return stood || credit.begins_last_run ? BEFORE_BURST * sum : sum;
 }
 
 /* False: none should go before the oldest. */
@@ -63,10 +88,14 @@ static size_t end_of_save(const struct thin_step *steps, size_t n, size_t i) {
 void thin_choose(struct thin_step *steps, size_t n, struct thin_goal goal) {
         const bool by_size = goal.bytes > 0;
         cleanup_free struct save *kept = xcalloc(by_size ? n : goal.versions + 2, sizeof(*kept));
+        cleanup_free struct credit *credits = xcalloc(n, sizeof(*credits));
         struct choice c = {.kept = kept,
+                           .credits = credits,
                            .newest = MAX_OF(goal.versions / 8, CLAMP(goal.versions / 2, 1u, 3u))};
 
         PRE(by_size || goal.versions >= THIN_VERSIONS_MIN);
+        credit_runs(steps, n, false, credits);
+        credit_runs(steps, n, true, credits);
         for (size_t i = 0; i < n;) {
                 struct save s = {i, end_of_save(steps, n, i), (double)steps[i - (i > 0)].ns,
                                  (double)steps[i].ns, 0};

@@ -2,7 +2,12 @@
  *
  * A save holds the state before it, which lasted from the end of the previous save. Those whose
  * states lasted the shortest time go first. To a lesser degree, a state also counts for the length
- * of the gap that it would leave, so that equal ones end up evenly spread. These go last:
+ * of the gap that it would leave, so that equal ones end up evenly spread.
+ *
+ * A run is a series of steps by one person, or by one job. The state between two runs is credited
+ * with the duration of the longest run near it, so the steps within that run go first. Writers that
+ * alternate have no long runs, and so gain nothing. These go last:
+ * - the state before the last run;
  * - a state that lasted long compared with all that followed it, since an undo of a burst needs it;
  * - the oldest one and the newest few, which only go from the old end (history_prune.c).
  *
@@ -15,11 +20,16 @@
 
 enum thin_fate { THIN_KEPT, THIN_ENDS_GAP, THIN_GONE };
 
+struct thin_author {
+        uint32_t person, job; /* hashes */
+};
+
 struct thin_step {
         int64_t ns;     /* not needed for the last step */
         uint64_t bytes; /* that it would free */
         bool continues; /* a save */
         enum thin_fate fate;
+        struct thin_author author; /* not needed for the last step */
 };
 
 struct thin_goal {

@@ -2,6 +2,7 @@
 #include "core/clusterlog.h"
 #include "core/conflict_record.h"
 #include "history/history_format.h"
+#include "history/history_gaps.h"
 #include "unit.h"
 
 #include <glib.h>
@@ -117,6 +118,26 @@ START_TEST(saves_have_the_bytes_of_the_golden_file) {
 }
 END_TEST
 
+START_TEST(a_gap_has_the_bytes_of_the_golden_file) {
+        struct history_version v = {.at = {{3, 1042}, {1800000000, 5}},
+                                    .node = 2,
+                                    .caller = {.uid = 1000, .pid = 310, .program = "sh"},
+                                    .what = VERSION_CONTENT,
+                                    .was = {.mode = 0100644, .ino = 7, .check = 11},
+                                    .step_back = 300};
+        CLEANUP(enc_done) struct enc e;
+        struct dec d;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        v = gaps_placeholder(&v);
+        history_version_encode(&v, &e);
+        assert_golden(&e, TEST_DATA_DIR "/history/gap-1.hex");
+        dec_init(&d, e.data, e.len);
+        v = history_version_decode(&d);
+        ck_assert(d.err == 0 && gaps_is_placeholder(&v));
+}
+END_TEST
+
 START_TEST(a_damaged_byte_costs_one_content_or_is_refused) {
         CLEANUP(enc_done) struct enc e;
         unsigned confined = 0;
@@ -140,10 +161,10 @@ START_TEST(a_damaged_byte_costs_one_content_or_is_refused) {
 END_TEST
 
 static Suite *history_block_suite(void) {
-        const TTest *const tests[] = {authors_have_the_bytes_of_the_golden_file,
-                                      the_bytes_are_those_of_the_golden_file,
-                                      saves_have_the_bytes_of_the_golden_file,
-                                      a_damaged_byte_costs_one_content_or_is_refused};
+        const TTest *const tests[] = {
+                authors_have_the_bytes_of_the_golden_file, the_bytes_are_those_of_the_golden_file,
+                saves_have_the_bytes_of_the_golden_file, a_gap_has_the_bytes_of_the_golden_file,
+                a_damaged_byte_costs_one_content_or_is_refused};
 
         return suite_of("history_block", tests, ARRAY_LEN(tests));
 }

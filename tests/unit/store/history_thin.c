@@ -8,10 +8,12 @@
 static struct thin_step steps[2000];
 static size_t n;
 static int64_t now;
+static struct thin_author author;
 
 static void begin(void) {
         n = 0;
         now = 0;
+        author = (struct thin_author){0};
 }
 
 static void checkpoint(void) {
@@ -28,7 +30,7 @@ static void checkpoint(void) {
 /* Returns the time of the last one. */
 static int64_t change(size_t count, int64_t pause) {
         while (count-- > 0) {
-                steps[n++] = (struct thin_step){.ns = now += pause};
+                steps[n++] = (struct thin_step){.ns = now += pause, .author = author};
                 if (n == ARRAY_LEN(steps))
                         checkpoint();
         }
@@ -73,6 +75,44 @@ START_TEST(a_burst_takes_no_long_lived_version) {
 }
 END_TEST
 
+START_TEST(the_states_around_another_author_stay) {
+        (void)change(40, DAY);
+        author.job = 1;
+        (void)change(_i % 2 ? 2 : 100, SECOND / 10);
+        author = _i / 2 ? (struct thin_author){1, 1} : (struct thin_author){0, 2};
+        const int64_t theirs = change(1, 1);
+        author = (struct thin_author){0, 1};
+        const int64_t next = change(1, 1);
+        (void)change(3000, SECOND / 10);
+        checkpoint();
+        ck_assert(has_state_before(theirs) && has_state_before(next));
+}
+END_TEST
+
+START_TEST(a_brief_state_before_a_slow_burst_stays) {
+        (void)change(_i ? 100 : 1, DAY);
+        author.job = 1;
+        const int64_t first = change(1, SECOND / 2);
+        (void)change(3000, SECOND);
+        checkpoint();
+        ck_assert(has_state_before(first));
+}
+END_TEST
+
+START_TEST(changing_authors_take_no_long_lived_version) {
+        const int64_t stood = _i % 2 ? DAY : 5 * SECOND;
+
+        (void)change(45, stood);
+        for (uint32_t i = 0; i < 5000; i++) {
+                author = _i / 2 ? (struct thin_author){i % 2, 0} : (struct thin_author){0, i};
+                (void)change(1, stood / 5000);
+        }
+        checkpoint();
+        for (int64_t i = 1; i <= 45; i++)
+                ck_assert(has_state_before(i * stood));
+}
+END_TEST
+
 static Suite *suite(void) {
         Suite *s = suite_create("store.history_thin");
         TCase *t = tcase_create("thin");
@@ -82,6 +122,9 @@ static Suite *suite(void) {
         tcase_add_test(t, a_heartbeat_is_spread_over_the_month);
         tcase_add_test(t, the_state_before_a_burst_stays_among_longer_ones);
         tcase_add_test(t, a_burst_takes_no_long_lived_version);
+        tcase_add_loop_test(t, the_states_around_another_author_stay, 0, 4);
+        tcase_add_loop_test(t, a_brief_state_before_a_slow_burst_stays, 0, 2);
+        tcase_add_loop_test(t, changing_authors_take_no_long_lived_version, 0, 4);
         suite_add_tcase(s, t);
         return s;
 }
