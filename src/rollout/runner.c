@@ -138,6 +138,20 @@ static int rest(struct runner *r, enum phase phase, int ms) {
         return published ? ms : RUNNER_RETRY_MS;
 }
 
+/* The last reload may have read a local file that is gone now, and that no report would name. Only
+ * `wait` makes this count, and not beside local changes, which may be unfinished. */
+static bool runs_removed_file(struct runner *r) {
+        const struct findings *f = &r->report.findings;
+
+        if (f->survey != SURVEY_COMPLETE)
+                return false;
+        if (!r->has_counted)
+                r->new_at_load = f->added.count;
+        r->has_counted = true;
+        return r->asked > r->report.answered && f->added.count < r->new_at_load &&
+               f->changed.count == 0;
+}
+
 static int finish(struct runner *r, enum phase phase, int ms) {
         bool over = !r->facts.blocked;
 
@@ -149,6 +163,10 @@ static int finish(struct runner *r, enum phase phase, int ms) {
         r->host->survey(r->ctx, f);
         if (r->retry.due_ms && f->changed.count + f->added.count < local_changes) {
                 r->retry.due_ms = runner_now(r); /* the cause may be gone */
+                return 0;
+        }
+        if (runs_removed_file(r) && phase == PHASE_CURRENT && !r->facts.blocked) {
+                r->report.loaded = (struct loaded){0};
                 return 0;
         }
         r->report.answered = r->asked;
@@ -176,6 +194,7 @@ static int act(struct runner *r) {
                                : RUNNER_RETRY_MS;
         case ACTION_LOAD:
                 runner_load(r);
+                r->has_counted = false;
                 break;
         case ACTION_CATCH_UP:
                 runner_catch_up(r);

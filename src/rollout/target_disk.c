@@ -270,6 +270,14 @@ errint_t disk_rename(const char *from, const char *to, unsigned flags) {
         return renameat2(a, name_of(from), b, name_of(to), flags) < 0 ? -errno : 0;
 }
 
+errint_t disk_touch(const char *path) {
+        cleanup_fd int dir = open_parent(path);
+
+        return dir < 0                                                        ? dir
+               : utimensat(dir, name_of(path), NULL, AT_SYMLINK_NOFOLLOW) < 0 ? -errno
+                                                                              : 0;
+}
+
 errint_t disk_link(const char *from, const char *to) {
         cleanup_fd int a = open_parent(from), b = open_parent(to);
 

@@ -170,3 +170,27 @@ def publish_makes_links_relative_and_needs_the_tree(t):
     eq((contents(s.app), contents(s.target), s.saved()), (files, files, []))
     s.d.stop()
     s.run('service', 'publish', 'app', status=3)
+
+
+@test
+def a_published_file_is_as_new_as_the_other_nodes_copies(t):
+    s = site(t, {'zone': '1'})
+    roll_out(s)
+    write(s.target, {'zone': 'from a backup'})
+    os.utime(s.target / 'zone', (1000, 1000))
+    s.run('service', 'publish', 'app')
+    assert (s.target / 'zone').stat().st_mtime > 1000
+
+
+@test
+def wait_reloads_once_after_a_loaded_local_file_is_removed(t):
+    s = Site(t)
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\n{MERGE}\nsettle = 100ms\n'
+             f'reload = echo $(ls {s.target}) >>{s.log}\n')
+    write(s.target, {'stray': 'x'})
+    with s.runner():
+        s.run('service', 'wait', 'app', '--exact', status=1)
+        (s.target / 'stray').unlink()
+        for _ in range(2):
+            s.run('service', 'wait', 'app', '--exact')
+            eq(s.log.read_text(), 'conf stray\nconf\n')

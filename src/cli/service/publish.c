@@ -343,8 +343,16 @@ static int publish(struct publication *p) {
         g_autoptr(GArray) entries = plan_entries(p->plan);
         if ((exit = check_services(s->cli, (const void *)entries->data, entries->len)) != 0)
                 return exit;
-        FOR_FILES (f, p->sent)
+        FOR_FILES (f, p->sent) {
                 link_respell(f->path, &f->node);
+                /* The other nodes' copies are new, and named skips a file that looks old. */
+                if (S_ISREG(f->node.mode) && disk_touch(f->path) < 0)
+                        (void)service_fail(
+                                s->cli,
+                                disk_refusal(
+                                        f->path,
+                                        "it keeps its old time, so the service may not notice it"));
+        }
         /* A name that has appeared in the tree just now takes nothing from this. */
         if ((exit = plan_submit(p->plan)) != 0)
                 return exit;

@@ -108,6 +108,8 @@ struct runner {
         struct position caught_up;    /* the good state that this runner has fetched */
         bool has_turn, in_turn;       /* it has the lease; the running step ends with it */
         bool probe_passed, good_is_known;
+        bool has_counted;
+        uint64_t new_at_load; /* the files that only this node had after its last turn */
         uint64_t renewed_ms, ttl_ms, beat_ms, good_ms, probed_ms, restored_ms;
         char taken_back[STATE_TEXT]; /* the change that this runner last tried to revert */
         char pardoned[STATE_TEXT];   /* one that has passed the check here after all */

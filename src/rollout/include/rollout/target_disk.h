@@ -28,6 +28,7 @@ errint_t disk_write(const char *path, const struct txn_node *node);
 errint_t disk_flush_all(const GPtrArray *paths);
 errint_t disk_create_parents(const char *path, mode_t mode); /* flushed */
 errint_t disk_rename(const char *from, const char *to, unsigned flags);
+errint_t disk_touch(const char *path);
 errint_t disk_link(const char *from, const char *to);
 errint_t disk_remove(const char *path); /* a missing path is no error */
 errint_t disk_flush(const char *directory);
