@@ -16,7 +16,7 @@ FILES = 1000  # as in the benchmark; pmxcfs writes 30 % less with an otherwise e
 TURN_SECONDS = 5
 FLUSH_SECONDS = 57  # a twentieth before the default lazy_interval ends
 TURNS_PER_DAY = 24 * 3600 // TURN_SECONDS
-PMXCFS_PER_DAY = 3063 * MIB  # as in the README; used unless a pmxcfs is given
+PMXCFS_PER_DAY = 3062 * MIB  # as in the README; used unless a pmxcfs is given
 OPTIONS = ['--lazy-paths=/*/status,/priv/lock', '--lazy-interval=1h']
 
 
