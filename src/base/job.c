@@ -22,7 +22,7 @@ static pid_t calling_group(const struct proc_status *leader) {
                 return 0;
         if (parent.thread_group == parent.session && ignores(&parent, SIGTTOU))
                 return proc_peek(parent.parent).group;
-        return ignores(leader, SIGTTOU) ? parent.group : 0;
+        return ignores(leader, SIGTTOU) || ignores(&parent, SIGTTOU) ? parent.group : 0;
 }
 
 struct proc_job proc_job_of(const struct proc_status *process) {

@@ -130,3 +130,11 @@ def a_job_reaches_through_sudo_and_timeout(t):
     eq([' '.join(names) for names in jobs.values()],
        ['a1 a2 a3 a4 a5', 'b1', 'c1 c2', 'd1', 'e1', 'f1', 'g1 g2'])
     eq(rows['a3']['process_group'] == rows['a3']['job'], False)
+
+
+@test
+def a_command_under_a_lease_stays_in_its_job(t):
+    d = t.daemon()
+    group = logged_in(d, 'coterie lock z -- sh -c "for x in good bad; do echo \\$x | coterie put f; '
+                         'done"; coterie lock z -- coterie undo f --yes; :')
+    eq((last_rows(d)['f']['job'], (d.mnt / 'f').read_text()), (group, 'good\n'))

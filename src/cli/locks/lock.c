@@ -32,6 +32,7 @@ struct lock {
         char wait_text[24], token[24], why[CTL_MESSAGE_MAX]; /* why: it was lost, or was not kept last */
         int fd, signals, death_pipe[2];
         sigset_t before;
+        struct sigaction on_ttou; /* as inherited */
         pid_t child;
         bool own_group, keeping, lost, ended;
         int status;        /* of the child */
@@ -202,6 +203,7 @@ static int run_child(void *lock) {
         (void)setenv("COTERIE_LOCK_NAME", k->name, 1);
         (void)setenv("COTERIE_LOCK_TOKEN", k->token, 1);
         (void)fcntl(k->fd, F_SETFD, 0);
+        (void)sigaction(SIGTTOU, &k->on_ttou, NULL);
         (void)sigprocmask(SIG_SETMASK, &k->before, NULL);
         (void)execvp(k->command[0], k->command);
         int error = errno;
@@ -213,6 +215,9 @@ static int run_child(void *lock) {
 
 static int start(struct lock *k) {
         k->own_group = !isatty(STDIN_FILENO); /* a terminal belongs to our group: the command may want to read from it */
+        /* This keeps the command in the caller's job (base/job.h). A session's leader has no caller there. */
+        const bool wraps = k->own_group && getsid(0) != getpid();
+        (void)sigaction(SIGTTOU, wraps ? &(struct sigaction){.sa_handler = SIG_IGN} : NULL, &k->on_ttou);
         (void)fflush(stdout);
         const struct child c = {.run = run_child, .ctx = k, .own_group = k->own_group, .death_signal = SIGKILL};
         errint_t r = pipe2(k->death_pipe, O_CLOEXEC) < 0 ? -errno : child_start(&c, &k->child);

@@ -2,7 +2,8 @@
  *
  * A shell gives each command a process group. Two kinds of wrapper take a program out of it, and
  * the job is the group that they were called from:
- * - one that makes itself the leader of a new group, as timeout(1) does;
+ * - one that makes itself the leader of a new group, as timeout(1) does, or its child, as
+ *   `coterie lock` does;
  * - one that leads a new session and runs the program in a further group, as sudo(8) with use_pty.
  *
  * Both stay in the background of a terminal, so they ignore SIGTTOU. An interactive shell ignores
