@@ -82,7 +82,7 @@ static bool id_differs(const struct target_file *f, uint32_t local, uint32_t ins
 
 /* The records lack most of the tree's ACLs. Without the tree, no entry is known to come from there.
  */
-static bool acl_differs(const struct definition *d, const struct target_file *local) {
+static char *acl_difference(const struct definition *d, const struct target_file *local) {
         for (const struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++) {
                 cleanup_free char *root = realpath(t->local, NULL);
                 if (!root || !resolve_below(root, local->path))
@@ -91,9 +91,14 @@ static bool acl_differs(const struct definition *d, const struct target_file *lo
                 cleanup_free char *source = realpath(path, NULL);
                 DISK_STATE(shared);
                 (void)disk_describe(source ?: path, &shared, NULL);
-                return acl_grants_more(&local->node, &shared.node);
+                if (acl_grants_more(&local->node, &shared.node))
+                        return g_strdup("an ACL that grants more");
+                /* Releases up to 0.5.0 install none. Behind a link, none may be due. */
+                if (g_strcmp0(source, path) == 0 && acl_decides_reading(&shared.node) &&
+                    acl_grants_more(&shared.node, &local->node))
+                        return g_strdup("without the tree's ACL");
         }
-        return false;
+        return NULL;
 }
 
 /* A file's other mode is a local change, which can be published. */
@@ -115,7 +120,7 @@ static char *access_difference(const struct definition *d, const struct target_f
                                        f->source_mode & ALLPERMS);
         if (acl_is_present(&f->node, NULL) && !acl_equal(&f->node, n))
                 return g_strdup("another ACL than in the tree");
-        return has_acl && acl_differs(d, local) ? g_strdup("an ACL that grants more") : NULL;
+        return has_acl || !(n->mode & S_IROTH) ? acl_difference(d, local) : NULL;
 }
 
 static void add_access(GArray *list, const struct definition *d,

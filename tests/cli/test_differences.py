@@ -222,3 +222,16 @@ def adopt_writes_the_key_only_when_there_is_no_way_back(t):
         s.run('service', 'adopt', 'app', '--yes', '--exclude', 'b')
     eq((s.services / 'app.conf').read_text().splitlines()[-2:],
        ['# adopt excludes: a', 'exclude = b'])
+
+
+@test(programs=['setfacl'])
+def an_acl_that_was_never_installed_is_a_difference(t):
+    """As after a rollout by 0.5.0."""
+    s = site(t)
+    (s.app / 'conf').chmod(0o600)
+    with s.runner():
+        differs(s)
+    run('setfacl', '-m', f'u:{USER}:r', s.app / 'conf')
+    eq("without the tree's ACL" in s.run('service', 'diff', 'app'), True)
+    with s.runner():
+        differs(s)
