@@ -92,7 +92,7 @@ static errint_t add_to_loan(struct survey *s, struct loan *loan, uint64_t id) {
         CLEANUP(history_row_done) struct history_row held = {0};
         errint_t r = history_rows_get(&s->pruning->rows, id, &held);
 
-        loan->deleted = (held.version.what & VERSION_DELETED) != 0;
+        loan->deleted = held.version.what & VERSION_DELETED && !gaps_is_placeholder(&held.version);
         while (r == 0 &&
                g_hash_table_insert(s->loans, g_memdup2(&id, sizeof(id)), g_rc_box_acquire(loan))) {
                 CLEANUP(history_row_done) struct history_row row = {0};
