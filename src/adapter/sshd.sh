@@ -52,13 +52,13 @@ sshd_prepare() {
 sshd_confirm() {
         local pid=${MASTER:-$(main_pid)} ports
         ! sshd_has_socket || return 0
-        mapfile -t ports < <(sshd -T | sed -En 's/^listenaddress \S*:([0-9]+).*/\1/Ip')
         until sshd_has_reloaded "$pid" "${BEFORE:-}"; do sleep 0.1; done
         if ! is_alive "$pid"; then
                 within 10 sshd_has_failed
                 refused "journalctl -u $UNIT"
         fi
         # Ports, not addresses: a shared file may list the addresses of all nodes.
+        mapfile -t ports < <(sshd -T | sed -En 's/^listenaddress \S*:([0-9]+).*/\1/Ip')
         within 2 listens "$pid" "${ports[@]}" ||
                 fail "sshd does not listen on port $MISSING; see journalctl -u $UNIT"
 }
