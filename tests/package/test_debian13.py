@@ -27,8 +27,10 @@ cd "$root"; pivot_root . mnt; umount -l /mnt; unset TMPDIR; exec "$@"'''
 
 
 def inside(build: Path, *argv: object) -> str:
-    return run('unshare', '--mount', 'sh', '-ec', ENTER, 'sh', build / 'debian13', SOURCE, build,
-               *argv, timeout=3600).stdout
+    done = run('unshare', '--mount', 'sh', '-ec', ENTER, 'sh', build / 'debian13', SOURCE, build,
+               *argv, timeout=3600, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
 
 
 def install(build: Path) -> None:

@@ -69,8 +69,9 @@ START_TEST(facts_are_read_once_and_end_with_their_process) {
         const pid_t child = fork();
 
         ck_assert_int_ge(child, 0);
-        while (child == 0)
-                (void)pause();
+        if (child == 0)
+                for (;;)
+                        (void)pause();
         ck_assert_int_eq(setpgid(child, child), 0);
         ck_assert_int_eq(group_of(child), child);
         ck_assert_int_eq(setpgid(child, getpgrp()), 0);
