@@ -127,7 +127,7 @@ def nginx_takes_444_and_another_spelling_of_its_pid_file(net: Network, one: Node
     one.run(f"sed -i 's,/run/nginx.pid,/var/run/nginx.pid,' {main}")
     nginx.put(one, nginx.content(3) + 'server { listen 80; server_name localhost; return 444; }\n')
     nginx.wait(one)
-    one.run('curl --noproxy "*" http://localhost/', 52)
+    one.run('curl -4 --noproxy "*" http://localhost/', 52)
     assert one.run('cat /run/nginx.pid') == master
     fails(net, nginx, nginx.file, f'server {{ listen {BUSY}; }}', 'has refused the reload')
 
