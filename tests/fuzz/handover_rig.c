@@ -51,6 +51,10 @@ static uint64_t monotonic_ms(void *ctx) {
         return 1;
 }
 
+static void identify(struct op_caller *caller) {
+        (void)caller;
+}
+
 static bool kernel_knows(void *ctx, uint64_t ino) {
         return fuse_edge_knows(((struct handover_rig *)ctx)->edge, ino);
 }
@@ -77,6 +81,7 @@ static errint_t adopt(struct handover_rig *r, struct dec *mount) {
         struct fs_config config = {.state = r->shared,
                                    .backend = {.realtime = realtime,
                                                .monotonic_ms = monotonic_ms,
+                                               .identify = identify,
                                                .kernel_knows = kernel_knows,
                                                .self = self,
                                                .ctx = r},
