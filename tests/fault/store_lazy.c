@@ -231,13 +231,16 @@ static void lives(uint64_t seed) {
                                      &(struct simdisk_fault){SIMDISK_WRITE, NULL, nth, true, -EIO});
                 const uint64_t other = work(r);
                 const uint64_t kept = fate < 2 ? r->written : fate == 2 ? other : r->durable;
+                /* An earlier power cut's torn record stays until something is written over it. */
+                const bool still_cut = r->loaded.cut && r->state.pos.seq == began;
                 kill_daemon(&n);
                 if (fate == 2)
                         lose_run_dir(&n);
                 if (fate == 3)
                         cut_power(&n, SIMDISK_ANY, seed);
                 POST(comes_back(&n, MAX_OF(began, kept), r->state.pos.seq));
-                POST(fate != 1 || !r->loaded.cut);
+                /* Without stamps, old records can look like a cut (oplog_seems_to_continue). */
+                POST(fate != 1 || still_cut || RIG_FEATURE_LEVEL(seed) == 0 || !r->loaded.cut);
         }
 }
 
