@@ -271,7 +271,7 @@ def a_new_owner_is_known_at_once(m):
     mode = m.sh('''set -e; cd %s; echo a >handed; exec 3<handed
         setpriv --reuid 1234 --regid 1234 --clear-groups perl -e '$| = 1; print "ready\\n";
             select undef, undef, undef, 0.1 until -e "/tmp/handed"; chmod 0604, *STDIN or die $!' <&3 |
-        { read ready; echo b | coterie put "$PWD/handed" --owner 1234:1234 >&2; touch /tmp/handed; }
+        { read ready; echo a | coterie put "$PWD/handed" --owner 1234:1234 >&2; touch /tmp/handed; }
         stat -c %%a handed; rm handed''' % CLUSTER)
     assert mode == '604\n', mode
 
