@@ -228,7 +228,7 @@ struct flight {
         struct fs_guard *guard;
         GSList *sequences;   /* CONTENT */
         struct fence *fence; /* its guard's, if it has one */
-        uint64_t kept_until_ms; /* after a close has failed; see retry.h */
+        bool unsure;         /* CONTENT: an earlier attempt may have happened; see retry.h */
         uint64_t number;     /* CONTENT: of its request, once that was applied here */
         struct unchanged unchanged; /* CONTENT */
         struct path_use *use; /* of a call; a content's are those of its sequences */

@@ -133,6 +133,46 @@ def accepted_writes_and_stores_arrive_under_the_lock(c):
         do('sys.exit()')
 
 
+@contextmanager
+def sending_to_a_dead_corosync(c):
+    c.inside(3, 'sh', '-c', 'kill -STOP $(cat /run/corosync.pid)')
+    yield
+    with without_corosync(c):
+        c.wait(lambda: c.is_refused(3), 30, 'node 3 is read-only')
+
+
+@contextmanager
+def sending_to_a_frozen_disk(c):
+    c.inside(3, 'fsfreeze', '--freeze', DISK)
+    try:
+        yield
+    finally:
+        c.inside(3, 'fsfreeze', '--unfreeze', DISK)
+
+
+@test(timeout=120)
+def stores_that_are_under_way_are_not_lost(c):
+    """The timer sends an idle program's page just as the node drops out."""
+    c.wait_primary(ALL, 30, synced=3)
+    c.coterie(3, 'set', 'gather_time=10ms')
+    for absence in (sending_to_a_dead_corosync, sending_to_a_frozen_disk):
+        name = absence.__name__
+        records = c.status(3)['conflicts']['records']
+        c.write(1, name, '.' * mmap.PAGESIZE)
+        with ExitStack() as stack:
+            do = actor(c, stack)
+            eq(do(f'import mmap; g = open("/mnt/{name}", "r+"); lockf(g, LOCK_SH); '
+                  'm = mmap.mmap(g.fileno(), 0); m[0] = 65; m.flush(); m[1] = 66'), 'ok')
+            with absence(c):
+                eq(do(WRITE_BACK), 'ok', name)
+                c.wait(lambda: not held(c, 1), 30, 'the lock is free')
+            c.wait_primary(ALL, 60, synced=3)
+            eq(do('lockf(g, LOCK_EX); m[2] = 67; m.flush()'), 'ok', name)
+            eq((c.read(1, name)[:4], c.status(3)['conflicts']['records']), ('ABC.', records), name)
+            do('sys.exit()')
+    c.coterie(3, 'set', 'gather_time=1s')
+
+
 @test(timeout=120)
 def a_service_that_logs_during_a_freeze_goes_on(c):
     """Its first line is applied everywhere, but gets no answer before the node steps out."""

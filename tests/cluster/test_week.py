@@ -191,13 +191,14 @@ def daemon_restart(week, node):
     eq(week.c.wait_ended(restart, 'the restart'), 0)
 
 
-def start_sync(week, node):
-    """Returns once the kernel has handed the daemon a changed page."""
-    def written():
-        return week.c.status(node)['counters']['fuse_write_bytes']
+def written(c, node):
+    return c.status(node)['counters']['fuse_write_bytes']
 
-    before, sync = written(), week.start(node, 'sync', '--file-system', '/mnt')
-    week.c.wait(lambda: written() > before, 10, 'a page is written back')
+
+def start_sync(week, node, before):
+    """Returns once the kernel has handed the daemon a changed page, which it may do by itself."""
+    sync = week.start(node, 'sync', '--file-system', '/mnt')
+    week.c.wait(lambda: written(week.c, node) > before, 10, 'a page is written back')
     return sync
 
 
@@ -206,8 +207,9 @@ def live_through(week, absence, node, write_back):
     c, what = week.c, f'{absence.__name__} on node {node}'
     c.inside(node, 'sync', '--file-system', '/mnt')
     eq(week.attempt(node, 'wal-recent'), 'ok', 'before ' + what)
+    before = written(c, node)
     with absence(week, node):
-        sync = start_sync(week, node) if write_back else None
+        sync = start_sync(week, node, before) if write_back else None
         week.work(others(node), 'during ' + what)
     c.wait_primary(ALL, 30, synced=3)
     if sync:

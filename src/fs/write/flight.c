@@ -272,7 +272,7 @@ static void launch_to_backend(struct flight *f) {
         uint64_t token = 0;
         bool synced = f->node && atomic_load(&f->node->fsyncs) > 0 && (f->kind == FLIGHT_CONTENT || op.kind == OP_ADOPT);
         unsigned flags = (synced ? SUBMIT_SYNCED : 0u) | (f->followed ? SUBMIT_FOLLOWED : 0u) | (f->background ? SUBMIT_BACKGROUND : 0u) |
-                         (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u);
+                         (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u) | (retry_may_repeat(f) ? SUBMIT_REPEATABLE : 0u);
         f->use_mark = path_uses_mark(fs);
         f->sent_ms = fs_can_lag(fs) ? fs_now_ms(fs) : 0;
         b->submit(b->ctx, &op, fence_of(f), flags, flight_done, f, &token);
@@ -521,6 +521,7 @@ void flight_done(void *ctx, const struct op_result *result) {
                 flight_unref(f);
                 return;
         }
+        r.error = retry_outcome(f, r.error);
         if (f->kind == FLIGHT_CONTENT && r.error < 0)
                 keep_lost_bytes(f, r.error);
         waiting_remove(f->fs, &f->w);

@@ -11,7 +11,7 @@ static uint8_t *merge(struct node *n, uint64_t offset, const void *pages, size_t
         CLEANUP(blob_unrefp) struct blob *cached = past_cached(fs, n->ino);
         bool pending = cached && tree_content(s->tree, n->ino, &current) == 0;
         shared_state_done_read(fs->config.state);
-        if (!pending)
+        if (!pending || retry_is_repeating(n)) /* then the change came from these pages */
                 return NULL;
 
         cleanup_free uint8_t *before = xcalloc(len, 1);

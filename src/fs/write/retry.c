@@ -1,6 +1,7 @@
 /* retry.c: see retry.h. */
 #include "retry.h"
 
+#include "base/hold.h"
 #include "internal.h"
 
 static bool has_only_content(const struct node *n) {
@@ -90,19 +91,39 @@ static void fail_fence(gpointer fence) {
         flight_unref(f);
 }
 
+bool retry_may_repeat(const struct flight *f) {
+        return f->kind == FLIGHT_CONTENT && !f->edit.append && guard_has_stores(f->guard);
+}
+
+bool retry_is_repeating(struct node *n) {
+        HOLD(&n->lock);
+        return n->queue && n->queue->unsure;
+}
+
+errint_t retry_outcome(struct flight *f, errint_t error) {
+        if (error == -EROFS && f->unsure)
+                return -EIO;
+        if (error != -EIO || !retry_may_repeat(f))
+                return error;
+        HOLD(&f->node->lock);
+        return f->in_tree && f->node->retry.until_ms != 0 ? 0 : error;
+}
+
 bool retry_takes(struct flight *f, errint_t error) {
         const struct fs_backend *b = backend_of(f->fs);
         struct node *n = f->node;
 
         if (error == -ENOLCK && guard_is_suspended(f->guard))
                 return waits_for_lock(f);
-        if (error != -EROFS)
+        const bool unsure = error == -EIO && f->submitted && retry_may_repeat(f);
+        if (error != -EROFS && !unsure)
                 return false;
         const uint64_t now_ms = b->monotonic_ms(b->ctx);
         (void)pthread_mutex_lock(&n->lock);
         uint64_t until_ms = n->retry.until_ms;
-        if (f->guard && f->fs->config.clustered && only_closes_of_logs_wait(n))
-                until_ms = f->kept_until_ms = f->kept_until_ms ?: now_ms + RETRY_MS;
+        if (f->guard && f->fs->config.clustered && (until_ms != 0 || only_closes_of_logs_wait(n)))
+                until_ms = UINT64_MAX;
+        f->unsure |= unsure;
         const bool takes = now_ms < until_ms && requeue(f);
         GSList *fences = takes ? take_fences(n) : NULL;
         if (takes)

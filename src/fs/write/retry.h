@@ -6,7 +6,12 @@
  * it, so a lock that is lost meanwhile still refuses it.
  *
  * The next attempt is the last once a call waits for the file, as close(2) does, or after
- * RETRY_MS, which does not apply to a mapped file. So calls without a quorum still fail at once.
+ * RETRY_MS, which does not apply under a lock or to a mapped file. So calls without a quorum still
+ * fail at once.
+ *
+ * Mapped pages also outlast an unknown outcome. No other node writes the file under the claim, so
+ * sending them twice does no harm. If this node has applied them, they count as written: only a
+ * takeover can undo that, and it ends the claim.
  *
  * Every child of a script closes a copy of the script's log, and a lost line would cost the script
  * its lock. So appends under a lock outlast such a close, which fails with EIO: outcome unknown.
@@ -32,3 +37,7 @@ struct retry {
 errint_t retry_timer(struct node *n, uint64_t now_ms); /* the timer's node_flush */
 /* A content flight has been answered. True: it is queued again. */
 bool retry_takes(struct flight *f, errint_t error);
+/* The result of one that is not. */
+errint_t retry_outcome(struct flight *f, errint_t error);
+bool retry_may_repeat(const struct flight *f); /* after an unknown outcome */
+bool retry_is_repeating(struct node *n);       /* so its first attempt may still arrive */

@@ -63,6 +63,10 @@ static struct position position_of_loss(const struct repl *r, const struct late_
  * sent again, its record does not wait for an epoch, which this daemon may never see. */
 static void give_up(struct repl *r, struct request *q) {
         reply_error(r, q->token, -EIO);
+        if (q->flags & SUBMIT_REPEATABLE) {
+                request_remove(r, q);
+                return;
+        }
         if (q->fate == FATE_APPLIED && conflict_one(r, r->state, q->op, r->state->pos))
                 log_kept(r, 1);
         else if (r->given_up.bytes + q->op->len <= REPL_CONFLICT_BYTES)
@@ -144,7 +148,7 @@ bool request_is_fenced(const struct repl *r, const struct request *q) {
 
 /* One that was sent in an earlier round is not in this epoch's state, but other nodes may have applied it. */
 void request_refuse_fenced(struct repl *r, struct request *q) {
-        if (q->unsure)
+        if (q->unsure && !(q->flags & SUBMIT_REPEATABLE))
                 (void)conflict_one(r, r->state, q->op, r->state->pos);
         int refusal = fence_refuses(q->fence) ? -ENOLCK : -ESTALE;
         reply_error(r, q->token, q->unsure ? -EIO : refusal);
@@ -188,7 +192,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 .token = ev->request.token,
                 .number = r->next_number - 1, /* repl_next_origin gave it out just before */
                 .fate = FATE_QUEUED,
-                .flags = r->n_members > 1 ? ev->request.flags : 0,
+                .flags = r->n_members > 1 ? ev->request.flags : ev->request.flags & SUBMIT_REPEATABLE,
                 .op = opbuf_new(ev->request.head, ev->request.head_len, ev->request.payload.data, ev->request.payload.len),
                 .source = blob_ref(ev->request.payload.source),
                 .fence = fence_ref(ev->request.fence),

@@ -161,6 +161,22 @@ START_TEST(a_lost_write_keeps_the_holder_fenced) {
 }
 END_TEST
 
+START_TEST(a_write_under_a_lock_outlasts_a_long_absence) {
+        struct scene s = scene_in_cluster();
+
+        ck_assert_int_eq(lock_range(&s, F_WRLCK, 0, 0), 0);
+        ck_assert_int_eq(write_as(&s, &child, s.data_fh, "new"), 0);
+        leave(&s);
+        for (int i = 0; i < 60; i++)
+                fake_advance(s.k, 1000);
+        rejoin(&s);
+        ck_assert_int_eq(do_fsync(s.k, s.data, s.data_fh), 0);
+        expect_data(&s, "new");
+        ck_assert_uint_eq(fenced(&s), 0);
+        fake_free(s.k);
+}
+END_TEST
+
 START_TEST(a_write_that_was_on_its_way_waits_for_the_lock) {
         struct scene s = scene_new();
         struct answer closed;
@@ -352,6 +368,7 @@ static Suite *suite_reclaim(void) {
                                       a_move_that_the_holder_has_worked_past_does_not_count,
                                       a_lock_that_is_granted_too_late_is_released_again,
                                       a_request_that_fails_is_repeated,
+                                      a_write_under_a_lock_outlasts_a_long_absence,
                                       what_was_unlocked_meanwhile_stays_free,
                                       a_write_does_not_outlast_the_range_that_it_was_made_under,
                                       the_owners_next_request_comes_after_its_old_lock};

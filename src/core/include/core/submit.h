@@ -11,6 +11,8 @@ enum submit_flag {
         /* No caller depends on it. It waits a moment for a message to share, and is answered once
          * it is applied here. */
         SUBMIT_BACKGROUND = 1 << 3,
+        /* Its submitter deals with an unknown outcome, which therefore gets no conflict record. */
+        SUBMIT_REPEATABLE = 1 << 4,
 };
 
 /* The members that run with `acknowledge = local`. */
