@@ -84,6 +84,53 @@ def sigterm_ends_a_paused_command(t):
 
 
 @test
+def the_token_is_on_disk(t):
+    d = t.daemon(options=['--commit-interval=1h'])
+    token = int(run(d, 'a', '--ttl=1h', '--', 'printenv', 'COTERIE_LOCK_TOKEN')[1])
+    eq(d.status()['store']['flushed_sequence'] >= token, True)
+
+
+@test
+def a_standby_outlasts_its_daemon(t):
+    d = t.daemon()
+    a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', 'echo in; exec sleep 1000')
+    eq(a.line(), 'in')
+    standby = Lock(d, 'a', '--ttl=1h', '--wait', '--', 'echo', 'mine')
+    wait_until(lambda: len(leases(d)) == 2, 100, 'it waits')
+    d.stop()
+    eq((a.end(), run(d, 'a', '--wait', '--', 'true')[0]), (1, 3))
+    d.db = t.dir / 'new.db'  # in which the lease is free
+    d.start()
+    eq((standby.end(), standby.out, standby.err.count('still waiting')), (0, 'mine', 1))
+
+
+@test
+def only_a_normal_end_leaves_processes_behind(t):
+    d = t.daemon()
+    detach = 'setsid -f sh -c "$0 echo \\$\\$; exec sleep 1000 >&- 2>&-"; '
+    pid = int(run(d, 'a', '--ttl=1h', '--', 'sh', '-c', detach, '')[1])
+    eq((bool(process_state(pid)), leases(d)), (True, []))
+    os.kill(pid, signal.SIGKILL)
+    for trap, end, code in (('', lambda: a.p.terminate(), 143), ('trap "" TERM;', d.kill, 1)):
+        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', detach + 'exec sleep 1000', trap)
+        pid = int(a.line())
+        end()
+        eq(a.end(), code)
+        wait_until(lambda: process_state(pid) is None, 30, 'the end of the detached process')
+
+
+@test
+def children_of_the_caller_are_spared(t):
+    d = t.daemon()
+    with subprocess.Popen(['sh', '-c', 'sleep 1000 & exec "$@" "echo $!; exec sleep 1000"', 'sh', BIN / 'coterie', '--run-dir', d.run_dir,
+                           'lock', 'a', '--ttl=1h', '--', 'sh', '-c'], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as p:
+        pid = int(p.stdout.readline())
+        p.terminate()
+    eq((p.returncode, bool(process_state(pid))), (143, True))
+    os.kill(pid, signal.SIGKILL)
+
+
+@test
 def in_turn(t):
     d = t.daemon()
     out = d.base / 'out'

@@ -12,10 +12,12 @@ enum {
 
 static void save_lease(const struct lease *l, struct enc *e, struct fdlist *fds) {
         PRE(l->asked == l->answered);
+        /* The next daemon asks again for a grant that waits for its barrier, and gets the same. */
+        const bool fresh = l->fresh || (l->granted && !l->asked && !l->leaving);
         enc_fd(e, fds, l->fd);
         enc_text(e, l->name);
         enc_u8(e, (uint8_t)l->phase);
-        enc_u8(e, (uint8_t)((l->fresh ? SAVED_FRESH : 0) | (l->leaving ? SAVED_LEAVING : 0) |
+        enc_u8(e, (uint8_t)((fresh ? SAVED_FRESH : 0) | (l->leaving ? SAVED_LEAVING : 0) |
                             (l->keep_wanted ? SAVED_KEEP_WANTED : 0) |
                             (l->answered ? SAVED_ANSWERED : 0)));
         enc_varint(e, l->owner);

@@ -10,7 +10,7 @@
 /* The numbers of the phases are part of the handed-over state. */
 enum phase {
         TAKING,  /* LEASE_TAKE is under way */
-        WAITING, /* it is queued */
+        WAITING, /* it is queued, or its grant is not on disk yet */
         HELD,
         KEEPING,     /* LEASE_KEEP is under way */
         WITHDRAWING, /* of those that leave: WITHDRAW, */
@@ -34,6 +34,9 @@ struct lease {
         bool asked;    /* an operation is under way */
         bool answered; /* protected by the server's lock, as the result */
         struct op_result result;
+        uint64_t granted;       /* the token that waits for a barrier; 0: none */
+        uint64_t barrier_token; /* the one for which the last barrier began */
+        _Atomic int barrier;    /* -EINPROGRESS, or its result */
 };
 struct lease_server {
         const struct cluster *cluster;

@@ -72,6 +72,8 @@ static void reply_error(struct lease *l, errint_t error, enum ctl_status otherwi
         struct engine_status s;
         char reason[512];
 
+        if (error == -EIO && l->until_ms && !l->token) /* the cluster was lost meanwhile: a client that waits will ask again */
+                error = -EROFS;
         if (error != -EROFS) {
                 reply(l, otherwise, "%s",
                       error == -ENOLCK ? "the limit on locks is reached (locks_max, lock_waits_max)" : strerror(-error));
@@ -170,6 +172,7 @@ static void take(struct lease *l, bool wait) {
 static void give_up(struct lease *l, uint64_t now) {
         if (now < l->retry_ms)
                 return;
+        l->token = l->token ?: l->granted;
         if (l->token) {
                 struct op op = {.kind = OP_LEASE_DROP, .lease_drop = {.name = name_of(l), .token = l->token}};
                 submit(l, DROPPING, &op);
@@ -185,15 +188,8 @@ static void give_up(struct lease *l, uint64_t now) {
 }
 
 static void taken(struct lease *l, const struct op_result *r, uint64_t now) {
-        if (r->error == 0 && r->offset == 0) {
-                l->token = r->ino;
-                l->phase = HELD;
-                if (l->leaving)
-                        return;
-                fs_lease_taken(l->server->fs, l->owner, l->caller.pid, holder_connection(l->fd));
-                reply(l, CTL_OK, "%llu", (unsigned long long)l->token);
-                return;
-        }
+        l->granted = r->error == 0 && r->offset == 0 ? r->ino : 0;
+        l->looked_ms = now;
         l->phase = WAITING;
         if (r->error == 0)
                 return;
@@ -207,6 +203,40 @@ static void taken(struct lease *l, const struct op_result *r, uint64_t now) {
         leave(l);
         if (nothing && find(l).waits == 0)
                 l->phase = GONE;
+}
+
+static void flushed(void *ctx, const struct op_result *result) {
+        struct lease *l = ctx;
+        struct lease_server *s = l->server;
+
+        (void)pthread_mutex_lock(&s->lock); /* as in done() */
+        l->barrier = result->error;
+        waker_wake(s->loop.wake);
+        (void)pthread_mutex_unlock(&s->lock);
+}
+
+/* A token is a position, which a power cut could hand out again. So the client learns it only after a barrier. A slow disk may take
+ * longer than the time to live: until then, taking the lease again renews it. */
+static void confirm(struct lease *l, uint64_t now) {
+        const errint_t error = l->barrier;
+
+        if (error == -EINPROGRESS) {
+                if (now >= l->looked_ms + l->ttl_ms / 3)
+                        take(l, l->until_ms != 0);
+        } else if (l->barrier_token != l->granted) {
+                l->barrier_token = l->granted;
+                l->barrier = -EINPROGRESS;
+                engine_barrier(l->server->cluster->engine, flushed, l);
+        } else if (error < 0) {
+                reply_error(l, error, CTL_FAILED);
+                leave(l);
+        } else {
+                l->token = l->granted;
+                l->granted = 0;
+                l->phase = HELD;
+                fs_lease_taken(l->server->fs, l->owner, l->caller.pid, holder_connection(l->fd));
+                reply(l, CTL_OK, "%llu", (unsigned long long)l->token);
+        }
 }
 
 static void kept(struct lease *l, const struct op_result *r) {
@@ -276,6 +306,8 @@ static void act(struct lease *l, uint64_t now, bool moved) {
                 l->phase = l->leaving ? GONE : WAITING;
         if (l->fresh && !l->leaving)
                 take(l, l->until_ms != 0);
+        else if (!l->leaving && l->granted)
+                confirm(l, now);
         else if (!l->leaving && l->phase == WAITING)
                 wait_on(l, now, moved);
         l->fresh = false;
@@ -358,8 +390,8 @@ static uint64_t next_look(const struct lease *l) {
         uint64_t at = FOREVER;
 
         if (l->phase == WAITING && !l->leaving)
-                at = MIN_OF(l->until_ms, l->looked_ms + LEASE_LOOK_MS);
-        if (l->leaving && !l->asked)
+                at = l->granted ? l->looked_ms + l->ttl_ms / 3 : MIN_OF(l->until_ms, l->looked_ms + LEASE_LOOK_MS);
+        if (l->leaving && !l->asked && l->phase != GONE)
                 at = l->retry_ms;
         if (l->fd >= 0 && !l->token)
                 at = MIN_OF(at, l->told_ms + LEASE_TELL_MS);
@@ -369,7 +401,7 @@ static uint64_t next_look(const struct lease *l) {
 static void drop_gone(struct lease_server *s) {
         for (struct lease **link = &s->leases; *link;) {
                 struct lease *l = *link;
-                if (l->phase != GONE) {
+                if (l->phase != GONE || l->barrier == -EINPROGRESS) {
                         link = &l->next;
                         continue;
                 }

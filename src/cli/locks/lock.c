@@ -6,6 +6,7 @@
 #include "base/child.h"
 #include "commands.h"
 #include "common/progress.h"
+#include "descendants.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -22,24 +23,29 @@
 #define WAIT_MAX_MS  (UINT64_C(365) * 24u * 3600u * 1000u)
 #define GRACE_MAX_MS 10000u
 #define DROP_MS      5000u /* for the daemon to give it up */
+#define RETRY_MS     500u
+#define SWEEP_MS     200u /* between two looks at what the command has left */
 #define NEVER        UINT64_MAX
 
 struct lock {
         struct cli *cli;
-        const char *name, *wait; /* wait: as the daemon likes it */
+        const char *name;
         uint64_t ttl_ms, grace_ms;
         char **command;
-        char wait_text[24], token[24], why[CTL_MESSAGE_MAX]; /* why: it was lost, or was not kept last */
+        char token[24], why[CTL_MESSAGE_MAX]; /* why: it was lost, or was not kept last */
         int fd, signals, death_pipe[2];
         sigset_t before;
         struct sigaction on_ttou; /* as inherited */
         pid_t child;
-        bool own_group, keeping, lost, ended;
+        struct descendants descendants;
+        bool own_group, may_retry, keeping, lost, ended;
+        bool stopped;      /* by SIGTERM */
         int status;        /* of the child */
         uint64_t sent_ms;  /* the keep that is under way */
         uint64_t until_ms; /* it surely is ours */
         uint64_t keep_ms;  /* when to keep it */
         uint64_t kill_ms;  /* SIGKILL */
+        uint64_t swept_ms; /* when sweep() began; 0: not yet */
 };
 
 /* It goes on while the machine sleeps, as the others' clocks do. */
@@ -79,28 +85,64 @@ static void tell_holder(void *ctx, char buf[PROGRESS_TOLD]) {
         }
 }
 
-static int take(struct lock *k) {
-        CLEANUP(ctl_result_done) struct ctl_result r = {0}, again = {0};
-        char ttl[24];
+/* k->may_retry tells whether a failure can pass by itself. */
+static struct cli_problem try_take(struct lock *k, uint64_t wait_ms) {
+        CLEANUP(ctl_result_done) struct ctl_result r = {0};
+        g_autofree char *ttl = g_strdup_printf("%" PRIu64, k->ttl_ms), *wait = g_strdup_printf("%" PRIu64, wait_ms);
+        cleanup_fd int fd = -1;
         uint64_t sent = now_ms();
+        errint_t error = ctl_connect(k->cli->run_dir, k->cli->timeout_ms, &fd);
 
-        (void)snprintf(ttl, sizeof(ttl), "%" PRIu64, k->ttl_ms);
-        take_name(k->command[0]);
-        errint_t error = ctl_connect(k->cli->run_dir, k->cli->timeout_ms, &k->fd);
-        if (error < 0 || (error = ctl_ask(k->fd, 4, (const char *const[]){"lease", k->name, ttl, k->wait}, &r)) < 0)
-                return cli_fail_asking(k->cli, error);
-        if (r.status != CTL_OK)
-                return cli_fail(k->cli, (int)r.status, "%s", r.message);
-        (void)snprintf(k->token, sizeof(k->token), "%s", r.message);
-        if (now_ms() >= sent + k->ttl_ms / 8) { /* we have waited, and do not know since when it is ours */
+        if (error == 0)
+                error = ctl_ask(fd, 4, (const char *const[]){"lease", k->name, ttl, wait_ms == NEVER ? "forever" : wait}, &r);
+        const bool granted = error == 0 && r.status == CTL_OK;
+        if (granted)
+                (void)snprintf(k->token, sizeof(k->token), "%s", r.message);
+        if (granted && now_ms() >= sent + k->ttl_ms / 8) { /* we have waited, and do not know since when it is ours */
                 sent = now_ms();
-                if ((error = ctl_ask(k->fd, 1, (const char *const[]){"keep"}, &again)) < 0)
-                        return cli_fail_asking(k->cli, error);
-                if (again.status != CTL_OK)
-                        return cli_fail(k->cli, (int)again.status, "%s", again.message);
+                ctl_result_done(&r);
+                error = ctl_ask(fd, 1, (const char *const[]){"keep"}, &r);
         }
+        k->may_retry = granted || error == -ETIMEDOUT || r.status == CTL_NO_QUORUM;
+        if (error < 0)
+                return cli_asking_problem(k->cli->run_dir, k->cli->timeout_ms, error);
+        if (r.status != CTL_OK)
+                return cli_problem((int)r.status, "%s", r.message);
+        k->fd = steal_fd(&fd);
         kept(k, sent);
+        return CLI_NO_PROBLEM;
+}
+
+/* Returns the time that is left, or 0. Asking for the lease instead would fill the daemon's table: it keeps each refused request until it
+ * can tell the cluster. */
+static uint64_t await_writable(const struct lock *k, uint64_t end_ms) {
+        for (uint64_t now; (now = now_ms()) < end_ms;) {
+                (void)poll(NULL, 0, (int)MIN_OF(end_ms - now, (uint64_t)RETRY_MS));
+                json_auto_t *status = cli_ask_quietly(k->cli, k->cli->timeout_ms, 1, (const char *const[]){"status"});
+                now = now_ms();
+                if (cli_flag(status, "writable") && now < end_ms)
+                        return end_ms == NEVER ? NEVER : end_ms - now;
+        }
         return 0;
+}
+
+static int take(struct lock *k, uint64_t wait_ms) {
+        const uint64_t end_ms = wait_ms == NEVER ? NEVER : now_ms() + wait_ms;
+        /* Only a daemon that has answered once is waited for: the run directory or the user may be wrong. */
+        const int exit = wait_ms ? cli_ask(k->cli, 1, (const char *const[]){"status"}, NULL) : 0;
+
+        take_name(k->command[0]);
+        for (bool told = false; exit == 0; told = true) {
+                struct cli_problem p = try_take(k, wait_ms);
+                if (p.exit == 0 || !(k->may_retry || p.exit == CTL_NO_DAEMON) || now_ms() >= end_ms)
+                        return cli_tell(k->cli, p);
+                if (!told)
+                        (void)cli_fail(k->cli, 0, "still waiting for the lease: %s", p.exit == CTL_NO_DAEMON ? "the daemon exited" : p.text);
+                if ((wait_ms = await_writable(k, end_ms)) == 0)
+                        return cli_tell(k->cli, p);
+                (void)cli_drop(p);
+        }
+        return exit;
 }
 
 static void signal_command(const struct lock *k, int number) {
@@ -219,6 +261,7 @@ static int start(struct lock *k) {
         const bool wraps = k->own_group && getsid(0) != getpid();
         (void)sigaction(SIGTTOU, wraps ? &(struct sigaction){.sa_handler = SIG_IGN} : NULL, &k->on_ttou);
         (void)fflush(stdout);
+        descendants_adopt(&k->descendants);
         const struct child c = {.run = run_child, .ctx = k, .own_group = k->own_group, .death_signal = SIGKILL};
         errint_t r = pipe2(k->death_pipe, O_CLOEXEC) < 0 ? -errno : child_start(&c, &k->child);
         return r < 0 ? cli_fail(k->cli, CTL_FAILED, "the command could not be started: %s", strerror(-r)) : 0;
@@ -228,28 +271,51 @@ static void take_signals(struct lock *k) {
         struct signalfd_siginfo s;
 
         while (read(k->signals, &s, sizeof(s)) == (ssize_t)sizeof(s)) {
-                if (s.ssi_signo == SIGCHLD)
-                        k->ended = k->ended || child_has_ended(k->child, &k->status);
-                else if (!k->ended && (k->own_group || s.ssi_code <= 0)) /* what a terminal sends, it sends to both */
+                k->stopped = k->stopped || s.ssi_signo == SIGTERM;
+                if (s.ssi_signo != SIGCHLD && !k->ended && (k->own_group || s.ssi_code <= 0)) /* what a terminal sends, it sends to both */
                         signal_command(k, (int)s.ssi_signo);
         }
+        for (int pid, status; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
+                if (pid == k->child && !k->ended) {
+                        k->ended = true;
+                        k->status = status;
+                }
+}
+
+/* After the command's end. If it was stopped or the lease is lost, ends what it has left. True while we have to wait for that. */
+static bool sweep(struct lock *k) {
+        const uint64_t now = now_ms();
+
+        if (!k->lost && !k->stopped)
+                return false;
+        if (k->lost && k->own_group && !k->swept_ms)
+                signal_command(k, SIGKILL); /* this needs no /proc */
+        else if (!k->swept_ms) /* the command's own group has had its SIGTERM */
+                (void)descendants_signal(&k->descendants, SIGTERM, k->own_group ? k->child : -1);
+        k->swept_ms = k->swept_ms ?: now;
+        const uint64_t kill_ms = k->swept_ms + (k->lost ? 0 : GRACE_MAX_MS);
+        /* A process in state D outlasts SIGKILL. */
+        return descendants_signal(&k->descendants, now >= kill_ms ? SIGKILL : 0, -1) && now < kill_ms + DROP_MS;
 }
 
 static void watch_over(struct lock *k) {
         bool connected = true, dropped;
 
         k->kill_ms = NEVER;
-        while (!k->ended) {
+        while (!k->ended || sweep(k)) {
                 uint64_t now = now_ms(), lose_ms = k->until_ms - k->grace_ms;
                 if (!k->lost && now >= lose_ms)
                         lose(k, "the daemon did not respond");
                 if (!k->lost && !k->keeping && now >= k->keep_ms)
                         keep(k);
                 if (now >= k->kill_ms) {
-                        signal_command(k, SIGKILL);
+                        if (!k->ended)
+                                signal_command(k, SIGKILL);
+                        (void)descendants_signal(&k->descendants, SIGKILL, -1);
                         k->kill_ms = NEVER;
                 }
                 uint64_t at = k->lost ? k->kill_ms : k->keeping ? lose_ms : MIN_OF(lose_ms, k->keep_ms);
+                at = MIN_OF(at, k->ended ? now + SWEEP_MS : NEVER);
                 struct pollfd fds[2] = {{.fd = k->signals, .events = POLLIN}, {.fd = connected && !k->lost ? k->fd : -1, .events = POLLIN}};
                 int timeout = at == NEVER ? -1 : at <= now ? 0 : (int)MIN_OF(at - now, (uint64_t)1000000);
                 if (poll(fds, 2, timeout) <= 0)
@@ -258,9 +324,9 @@ static void watch_over(struct lock *k) {
                         connected = hear(k, &dropped);
                 if (fds[0].revents)
                         take_signals(k);
+                if (now_ms() >= k->until_ms)
+                        lose(k, "the daemon did not respond");
         }
-        if (!k->lost && now_ms() >= k->until_ms)
-                lose(k, "the daemon did not respond");
 }
 
 static int cli_lock(struct cli *cli) {
@@ -268,21 +334,17 @@ static int cli_lock(struct cli *cli) {
         const uint64_t wait_ms = arg_number(&cli->args, "--wait");
         char quoted[1024];
 
-        (void)snprintf(k.wait_text, sizeof(k.wait_text), "%" PRIu64, wait_ms);
-        k.wait = wait_ms == 0 && arg_given(&cli->args, "--wait") ? "forever" : k.wait_text;
         k.ttl_ms = arg_number(&cli->args, "--ttl");
         k.grace_ms = MIN_OF(k.ttl_ms / 4, (uint64_t)GRACE_MAX_MS);
         progress_step(cli, "waiting for the lease", 0, PROGRESS_SHARE);
         progress_ask(tell_holder, &k);
-        int exit = take(&k);
+        int exit = take(&k, wait_ms == 0 && arg_given(&cli->args, "--wait") ? NEVER : wait_ms);
         progress_end();
         if (exit != 0 || (exit = catch_signals(&k)) != 0 || (exit = start(&k)) != 0)
                 return exit;
         watch_over(&k);
         if (!k.lost)
                 drop(&k);
-        else if (k.own_group)
-                (void)kill(-k.child, SIGKILL); /* what the command has left */
         if (k.lost)
                 return cli_fail(cli, CTL_FAILED, "%s was lost: %s; the command was terminated",
                                 log_quote(k.name, strlen(k.name), quoted, sizeof(quoted)), k.why);
@@ -301,7 +363,7 @@ const struct cli_command command_lock = COMMAND(
                 "live.\n\n"
                 "Examples of a DURATION: 500ms, 30s, 5min, 1h.",
         .examples = "coterie lock backup -- /usr/local/sbin/backup --full\n"
-                    "coterie lock deploy --ttl 10s --wait=5min -- sh -c 'echo $COTERIE_LOCK_TOKEN; make deploy'",
+                    "coterie lock deploy --ttl 1min --wait=5min -- sh -c 'echo $COTERIE_LOCK_TOKEN; make deploy'",
         .options = OPTIONS(OPTION("--ttl DURATION", "how long the lease lasts without renewal, 1s to 24h; others can take it at most an eighth later",
                                   .fallback = "30s", DURATION(TTL_MIN_MS, TTL_MAX_MS, "1s to 24h, like 500ms, 30s, 5min, 1h")),
                            OPTION("--wait[=DURATION]", "wait in line for the lease, instead of failing with exit status 1 if it is held",

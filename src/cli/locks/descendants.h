@@ -1,0 +1,15 @@
+/* descendants.h: finds all processes that a command has started, also those that have left its
+ * session or lost their parent. For the main thread, which has to reap the orphans. */
+#pragma once
+
+#include "base/proc.h"
+
+struct descendants {
+        pid_t spared[64]; /* children from before our execve(2), such as a shell's >(logger) */
+        size_t n_spared;
+        bool known; /* false: none is found */
+};
+
+void descendants_adopt(struct descendants *d); /* before the command starts */
+/* Signals those outside `except_group`, which may be -1. Returns whether there was any. */
+bool descendants_signal(const struct descendants *d, int number, pid_t except_group);
