@@ -1,40 +1,9 @@
 /* grouping.c: see grouping.h. */
-#include "grouping.h"
-
-#include "store/timeline.h"
+#include "grouper.h"
 
 #include <sys/stat.h>
 
-/* Ends the change of a process that has only written files in place, which is all that a shell does
- * itself, and of processes that the daemon cannot see. */
-#define SHORT_PAUSE_NS INT64_C(1000000000)
-/* More than a loop or a playbook usually takes from one program to the next. */
-#define STEP_PAUSE_NS (4 * SHORT_PAUSE_NS)
-
 #define OF_NAME (VERSION_CREATED | VERSION_DELETED | VERSION_REPLACED)
-
-/* A piece saves files, or else renames some, or does neither. */
-enum role { WRITER, RENAMER, HELPER };
-
-/* Consecutive rows of one process, or after join_jobs of one job. */
-struct piece {
-        GPtrArray *rows;
-        GHashTable *first, *last; /* path -> its row */
-        GHashTable *saved;        /* the paths that have a content from this piece */
-        bool in_place;            /* all rows are */
-        bool in_git;              /* it has renamed a file in .git, as git does with its locks */
-        struct position floor;    /* where the process's previous piece ended; zeros: it has none */
-        struct user_change *change; /* NULL if it left nothing different */
-        enum role role;
-        unsigned more_processes;
-};
-
-struct grouper {
-        const char *top;
-        GPtrArray *pieces;
-        GHashTable *current; /* process -> piece */
-        GHashTable *passing; /* the rows of files that one process has both made and removed */
-};
 
 /* --- rows */
 
@@ -64,26 +33,10 @@ static bool is_in_place(const struct row *row) {
         return is_save(row) && !row->temporary;
 }
 
-static bool is_later(const struct row *a, const struct row *b) {
-        return !b || position_cmp(a->version.at.pos, b->version.at.pos) > 0;
-}
-
-static int64_t ns_between(const struct row *earlier, const struct row *later) {
-        return timeline_ns(later->version.at.time) - timeline_ns(earlier->version.at.time);
-}
-
 static guint program_hash(gconstpointer row) {
         const struct history_version *v = &((const struct row *)row)->version;
 
         return v->node * 31 + v->caller.uid * 7 + (uint8_t)v->caller.program[0];
-}
-
-static gboolean same_program(gconstpointer a, gconstpointer b) {
-        const struct history_version *x = &((const struct row *)a)->version,
-                                     *y = &((const struct row *)b)->version;
-
-        return x->node == y->node && x->caller.uid == y->caller.uid &&
-               strncmp(x->caller.program, y->caller.program, LIMIT_PROGRAM) == 0;
 }
 
 static int32_t pid_of(const struct row *row) {
@@ -94,43 +47,8 @@ static guint process_hash(gconstpointer row) {
         return program_hash(row) + 131 * (guint)pid_of(row);
 }
 
-static gboolean same_process(gconstpointer a, gconstpointer b) {
-        return same_program(a, b) && history_same_process(&((const struct row *)a)->version,
-                                                          &((const struct row *)b)->version);
-}
-
-static const struct author_facts *facts_of(const struct row *row) {
-        return &row->version.caller.facts;
-}
-
-static bool has_command(const struct row *row) {
-        return facts_of(row)->job != 0 && !facts_of(row)->at_prompt && !row->by_caller;
-}
-
 bool row_has_other_job(const struct row *row) {
         return has_command(row) || facts_of(row)->at_prompt;
-}
-
-/* Without a login, an account on another node may be used by somebody else. */
-static bool same_person(const struct row *a, const struct row *b) {
-        const struct login x = facts_of(a)->login, y = facts_of(b)->login;
-
-        if (x.known || y.known)
-                return x.known == y.known && x.uid == y.uid;
-        return a->version.node == b->version.node && a->version.caller.uid == b->version.caller.uid;
-}
-
-static bool same_job(const struct row *a, const struct row *b) {
-        return a->version.node == b->version.node && facts_of(a)->job == facts_of(b)->job;
-}
-
-static guint job_hash(gconstpointer row) {
-        return (guint)facts_of(row)->job;
-}
-
-/* A file server works for several people in one job. */
-static gboolean same_command(gconstpointer a, gconstpointer b) {
-        return same_job(a, b) && same_person(a, b);
 }
 
 /* The part of the path that the user has not named, with its first slash. */
@@ -195,15 +113,7 @@ static void find_passing(struct grouper *g, const GPtrArray *rows) {
 
 /* --- pieces */
 
-static const struct row *first_of(const struct piece *p) {
-        return p->rows->pdata[0];
-}
-
-static const struct row *last_of(const struct piece *p) {
-        return p->rows->pdata[p->rows->len - 1];
-}
-
-static struct piece *piece_new(struct grouper *g, struct position floor) {
+struct piece *piece_new(struct grouper *g, struct position floor) {
         struct piece *p = NEW(struct piece);
 
         *p = (struct piece){.rows = g_ptr_array_new(),
@@ -232,7 +142,7 @@ static bool has_created(const struct piece *p, const char *path) {
         return first && first->version.was.mode == 0;
 }
 
-static void piece_add(const struct grouper *g, struct piece *p, struct row *row) {
+void piece_add(const struct grouper *g, struct piece *p, struct row *row) {
         g_autofree char *source = row_source(row);
 
         g_ptr_array_add(p->rows, row);
@@ -333,7 +243,7 @@ static bool is_result(const struct piece *p, const struct row *row) {
                (row->after.mode != 0 || !has_created(p, row->path));
 }
 
-static bool has_result(const struct grouper *g, const struct piece *p) {
+bool piece_has_result(const struct grouper *g, const struct piece *p) {
         for (guint i = 0; i < p->rows->len; i++) {
                 const struct row *row = p->rows->pdata[i];
                 if (is_result(p, row) &&
@@ -345,7 +255,7 @@ static bool has_result(const struct grouper *g, const struct piece *p) {
 
 /* If a process has deleted all that it wrote, those were no temporary files for something else. */
 static void split_if_void(struct grouper *g, struct piece *p) {
-        const guint n = has_result(g, p) ? 0 : p->rows->len;
+        const guint n = piece_has_result(g, p) ? 0 : p->rows->len;
 
         for (guint i = 0; i < n; i++) {
                 const struct row *row = p->rows->pdata[i];
@@ -353,86 +263,6 @@ static void split_if_void(struct grouper *g, struct piece *p) {
                         (void)piece_split(g, p, version_before(&row->version));
                         return;
                 }
-        }
-}
-
-/* --- pieces of one job */
-
-static gint by_row(gconstpointer a, gconstpointer b) {
-        return position_cmp((*(struct row *const *)a)->version.at.pos,
-                            (*(struct row *const *)b)->version.at.pos);
-}
-
-static gint by_first_row(gconstpointer a, gconstpointer b) {
-        return by_row((*(struct piece *const *)a)->rows->pdata,
-                      (*(struct piece *const *)b)->rows->pdata);
-}
-
-/* `saves`: path -> the row of the command that last gave it a content. */
-static int64_t pause_allowed(GHashTable *saves, const struct piece *next) {
-        for (guint i = 0; i < next->rows->len; i++) {
-                const struct row *row = next->rows->pdata[i];
-                const struct row *save = g_hash_table_lookup(saves, row->path);
-                if (save && same_program(save, row))
-                        return same_process(save, row) ? SHORT_PAUSE_NS : STEP_PAUSE_NS;
-        }
-        return LONG_PAUSE_NS;
-}
-
-/* Joins the job's pieces from `begin` to its next pause, and returns the index after them. If they
- * add up to nothing they stay apart, so that what the job wrote and deleted can be brought back. */
-static guint join_command(struct grouper *g, const GPtrArray *job, guint begin) {
-        g_autoptr(GHashTable) saves = g_hash_table_new(g_str_hash, g_str_equal);
-        g_autoptr(GHashTable) pids = g_hash_table_new(g_int_hash, g_int_equal);
-        g_autoptr(GPtrArray) rows = g_ptr_array_new();
-        const struct row *last = NULL;
-        guint end = begin;
-
-        for (; end < job->len; end++) {
-                const struct piece *p = job->pdata[end];
-                /* Pruning has taken the steps before such a row, so that time was no pause. */
-                const bool bridged = history_follows_gap(&first_of(p)->version);
-                if (last && !bridged && ns_between(last, first_of(p)) > pause_allowed(saves, p))
-                        break;
-                last = is_later(last_of(p), last) ? last_of(p) : last;
-                for (guint i = 0; i < p->rows->len; i++) {
-                        struct row *row = p->rows->pdata[i];
-                        g_ptr_array_add(rows, row);
-                        g_hash_table_add(pids, &row->version.caller.pid);
-                        if (g_hash_table_contains(p->saved, row->path))
-                                g_hash_table_insert(saves, (char *)row->path, row);
-                }
-        }
-        if (end == begin + 1)
-                return end;
-        struct piece *whole = piece_new(g, ((struct piece *)job->pdata[begin])->floor);
-        whole->more_processes = g_hash_table_size(pids) - 1;
-        g_ptr_array_sort(rows, by_row);
-        for (guint i = 0; i < rows->len; i++)
-                piece_add(g, whole, rows->pdata[i]);
-        for (guint i = has_result(g, whole) ? begin : end; i < end; i++)
-                g_ptr_array_set_size(((struct piece *)job->pdata[i])->rows, 0);
-        return end;
-}
-
-static void join_jobs(struct grouper *g) {
-        g_autoptr(GHashTable) jobs = g_hash_table_new_full(job_hash, same_command, NULL,
-                                                           (GDestroyNotify)g_ptr_array_unref);
-        GHashTableIter all;
-
-        for (guint i = 0; i < g->pieces->len; i++) {
-                struct piece *p = g->pieces->pdata[i];
-                if (p->rows->len == 0 || !has_command(first_of(p)))
-                        continue;
-                if (!g_hash_table_contains(jobs, first_of(p)))
-                        g_hash_table_insert(jobs, p->rows->pdata[0], g_ptr_array_new());
-                g_ptr_array_add(g_hash_table_lookup(jobs, first_of(p)), p);
-        }
-        g_hash_table_iter_init(&all, jobs);
-        for (void *job; g_hash_table_iter_next(&all, NULL, &job);) {
-                g_ptr_array_sort(job, by_first_row);
-                for (guint i = 0; i < ((GPtrArray *)job)->len;)
-                        i = join_command(g, job, i);
         }
 }
 
@@ -608,7 +438,7 @@ static void make_changes(const struct grouper *g, struct grouping *ret) {
         for (enum role role = WRITER; role <= HELPER; role++)
                 for (guint i = 0; i < g->pieces->len; i++) {
                         struct piece *p = g->pieces->pdata[i];
-                        if (!has_result(g, p))
+                        if (!piece_has_result(g, p))
                                 continue;
                         p->role = role_of(g, p);
                         if (p->role != role)
@@ -641,7 +471,7 @@ struct grouping grouping_make(const GPtrArray *rows, const char *top) {
                 take_row(&g, rows->pdata[i]);
         for (guint i = 0, n = pieces->len; i < n; i++)
                 split_if_void(&g, pieces->pdata[i]);
-        join_jobs(&g);
+        grouper_join_jobs(&g);
         make_changes(&g, &ret);
         g_ptr_array_sort(ret.changes, by_last_row);
         return ret;
@@ -655,7 +485,7 @@ void grouping_done(struct grouping *g) {
 bool change_may_be_part(const struct grouping *g, const struct user_change *c) {
         if (c->continues && g_hash_table_size(c->paths) > 1)
                 return true;
-        for (guint i = 0; g->changes->pdata[i] != c; i++) {
+        for (guint i = 0; i < g->changes->len && g->changes->pdata[i] != c; i++) {
                 const struct user_change *other = g->changes->pdata[i];
                 if (has_command(c->first) && same_job(other->last, c->first))
                         return true;
