@@ -2,11 +2,11 @@
 import json
 import os
 import re
-import struct
 import subprocess
 
 import releases
-from daemon import BIN, preloading
+from clocked import Clocked
+from daemon import BIN
 from harness import eq, group_options, test
 from logins import LOGIN, LOGIN_UID, SHOWN
 from versions import refused, state
@@ -28,18 +28,6 @@ def paths(changes):
 
 def undo(d, *words):
     return d.coterie('undo', d.mnt, '--yes', *words, check=False)
-
-
-def with_clock(t):
-    """A daemon, and a function that sets its clock so many seconds ahead."""
-    d, file = t.daemon(start=False), t.dir / 'clock'
-    file.write_bytes(bytes(8))
-    d.start(env=dict(os.environ, **preloading('libclockjump.so'), COTERIE_CLOCK_FILE=str(file)))
-
-    def set_clock(seconds):
-        with open(file, 'r+b') as f:
-            f.write(struct.pack('=q', seconds))
-    return d, set_clock
 
 
 @test
@@ -163,13 +151,14 @@ def wrong_choices_are_refused(t):
 
 @test
 def a_job_that_saves_again_makes_another_change(t):
-    d, set_clock = with_clock(t)
+    clock = Clocked(t)
+    d = clock.start()
     for n, save in enumerate(('echo $x >0', 'echo $x | tee 1 >/dev/null')):
         with subprocess.Popen(['sh', '-c', f'while read x; do {save}; echo; done'], cwd=d.mnt,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                               start_new_session=True) as writer:
             for beat in range(3):
-                set_clock(100 * n + 5 * beat)
+                clock.set(100 * n + 5 * beat)
                 print(beat, file=writer.stdin, flush=True)
                 writer.stdout.readline()
         undo(d)
@@ -186,13 +175,14 @@ def received(d, *words):
 
 @test(programs=['strace'])
 def only_the_newest_versions_are_read(t):
-    d, set_clock = with_clock(t)
+    clock = Clocked(t)
+    d = clock.start()
     (t.dir / 'many').mkdir()
     for n in range(1500):
         (t.dir / f'many/{n}').touch()
     for name in 'old', 'older':
         d.coterie('apply', t.dir / 'many', '--to', d.mnt / name)
-    set_clock(100)
+    clock.set(100)
     job(d, 'echo 1 >a')
     for _ in 'from the log', 'from the database':
         for words in ('changes', '-n', '1'), ('diff', d.mnt), ('undo', d.mnt, '--dry-run'):

@@ -169,14 +169,11 @@ static int open_window(struct session *s, uint64_t versions, struct window *w) {
         const char *const words[] = {"recent", s->path, count};
 
         w->since = (struct history_mark){0};
-        const bool quiet = s->quiet;
-        s->quiet = true;
-        int exit = session_ask(s, words, 3, true, take_job, w);
-        s->quiet = quiet;
+        s->optional = true;
+        const int exit = session_ask(s, words, 3, true, take_job, w);
+        s->optional = false;
         if (exit == CTL_USAGE) /* an older daemon */
                 return 0;
-        if (exit != 0) /* aloud */
-                exit = session_ask(s, words, 3, true, take_job, w);
         /* A catch-up can take the sequence back, and such a position would count as future. */
         if (position_cmp(s->from.pos, s->span.begin.pos) > 0 &&
             s->from.pos.seq <= s->span.end.pos.seq)

@@ -135,7 +135,7 @@ static int ask(struct session *s, const char *const *words, size_t n, struct ctl
                 r = ctl_connect(s->cli->run_dir, s->cli->timeout_ms, &s->socket);
                 r = r < 0 ? r : ctl_ask(s->socket, n, words, ret);
         }
-        if (s->quiet)
+        if (s->quiet || (s->optional && r >= 0 && ret->status == CTL_USAGE))
                 return r < 0 ? CTL_FAILED : (int)ret->status;
         if (r < 0)
                 return cli_fail_asking(s->cli, r);

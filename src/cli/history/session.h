@@ -18,6 +18,7 @@ struct session {
         char *mountpoint;
         char *path;               /* in the tree */
         bool quiet;               /* refused paths and failed requests print nothing */
+        bool optional;            /* nor does a request that the daemon does not know */
         bool aside;               /* answers leave the fields of the last request as they are */
         bool forgets;             /* it acts on the history of other nodes too */
         GPtrArray *links;         /* the symlinks in the tree that led to `path` */

@@ -11,7 +11,6 @@
 #include "turn.h"
 
 #include <inttypes.h>
-#include <pwd.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -195,11 +194,9 @@ static struct author last_author(struct worker *w) {
                 return (struct author){0};
         struct author a = {
                 .known = true, .node = cli_number(e, "node"), .uid = cli_number(e, "uid")};
-        const struct passwd *user = getpwuid((uid_t)a.uid);
-        g_autofree char *uid = g_strdup_printf("uid %" PRIu64, a.uid);
         g_autofree char *node = g_strdup_printf("node %" PRIu64, a.node);
         REPORT_SET(a.name, view_node_name(&w->view, a.node) ?: node);
-        REPORT_SET(a.user, user ? user->pw_name : uid);
+        REPORT_SET(a.user, user_text((uint32_t)a.uid, (char[USER_TEXT]){0}));
         a.login = login_from_json(e);
         if (a.login.known)
                 REPORT_SET(a.login_user, user_text(a.login.uid, (char[USER_TEXT]){0}));
