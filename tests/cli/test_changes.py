@@ -84,6 +84,16 @@ def a_colleagues_change_amid_a_job_is_not_undone(t):
 
 
 @test
+def no_command_is_offered_that_would_be_refused(t):
+    for name, steps in ('between', 'a theirs b'), ('afterwards', 'a b theirs'):
+        d = t.daemon(name)
+        for step in steps.split():
+            job(d, f'{LOGIN}; echo 2 >>a' if step == 'theirs' else f'echo 1 >{step}')
+        said = undo(d, '--dry-run', '--change', listed(d, d.mnt / 'b')[0]['position'])
+        eq((said.returncode, 'To undo all' in said.stdout), (0, False), said)
+
+
+@test
 def a_colleagues_step_amid_a_burst_outlasts_pruning(t):
     d = t.daemon()
     d.coterie('set', 'history_versions_max=24')

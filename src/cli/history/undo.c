@@ -42,32 +42,37 @@ static int refuse_no_change(const struct recent *r) {
 }
 
 /* One position for all paths would take back what somebody else did to one of them meanwhile. */
-static int refuse_entangled(const struct recent *r, const struct user_change *c) {
-        const struct session *s = r->listing.session;
-
+static const struct row *find_entangled(const struct recent *r, const struct user_change *c) {
         for (guint i = r->rows->len; i-- > 0;) {
                 const struct row *row = r->rows->pdata[i];
                 const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
                 if (position_cmp(row->version.at.pos, c->before) <= 0)
                         break;
-                if (!owner || owner == c || owner->absorbed_by == c || is_afterwards(r, c, row) ||
-                    !change_concerns(c, row->path))
-                        continue;
-                cleanup_free char *shown = session_shown(s, row->path);
-                g_autofree char *author = recent_author_text(r, row);
-                g_autofree char *line = session_revert_line(s, c->before);
-                return cli_fail(s->cli, CTL_FAILED,
-                                "this change cannot be undone alone, because %s was also changed "
-                                "by %s since it began; nothing was changed; to undo all that came "
-                                "after its beginning: %s",
-                                shown, author, line);
+                if (owner && owner != c && owner->absorbed_by != c && !is_afterwards(r, c, row) &&
+                    change_concerns(c, row->path))
+                        return row;
         }
-        return 0;
+        return NULL;
+}
+
+static int refuse_entangled(const struct recent *r, const struct user_change *c) {
+        const struct session *s = r->listing.session;
+        const struct row *row = find_entangled(r, c);
+
+        if (!row)
+                return 0;
+        cleanup_free char *shown = session_shown(s, row->path);
+        g_autofree char *author = recent_author_text(r, row);
+        g_autofree char *line = session_revert_line(s, c->before);
+        return cli_fail(s->cli, CTL_FAILED,
+                        "this change cannot be undone alone, because %s was also changed "
+                        "by %s since it began; nothing was changed; to undo all that came "
+                        "after its beginning: %s",
+                        shown, author, line);
 }
 
 /* Renaming a directory above the user's path back would undo the change's other work in it too. */
-static int refuse_wider(const struct recent *r, const struct user_change *c) {
-        const struct session *s = r->listing.session;
+static const char *find_beside(const struct recent *r, const struct user_change *c, const char **ret_above) {
         const char *above = r->path, *beside = NULL;
 
         for (guint i = 0; i < r->rows->len; i++) {
@@ -81,7 +86,15 @@ static int refuse_wider(const struct recent *r, const struct user_change *c) {
                 else if (history_path_within(above, row->path))
                         above = row->path;
         }
-        if (above == r->path || !beside)
+        *ret_above = above;
+        return above == r->path ? NULL : beside;
+}
+
+static int refuse_wider(const struct recent *r, const struct user_change *c) {
+        const struct session *s = r->listing.session;
+        const char *above = NULL, *beside = find_beside(r, c, &above);
+
+        if (!beside)
                 return 0;
         cleanup_free char *directory = session_shown(s, above), *shown = session_shown(s, beside);
         return cli_fail(s->cli, CTL_FAILED,
@@ -153,6 +166,24 @@ static bool spans_gap(const struct recent *r, const struct user_change *c) {
         return false;
 }
 
+/* A path for which the undo of all these changes would be refused, or NULL. g_free it. */
+static char *find_obstacle(const struct recent *r, const GPtrArray *adjoining) {
+        g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
+        struct user_change all = *(struct user_change *)adjoining->pdata[0];
+        const char *above = NULL;
+
+        all.paths = paths;
+        for (guint i = 0; i < adjoining->len; i++)
+                change_absorb(&all, adjoining->pdata[i]);
+        const struct row *row = find_entangled(r, &all);
+        char *path = g_strdup(row ? row->path : find_beside(r, &all, &above));
+        if (!path && chosen(r)) /* refuse_changed_since meets the same errors */
+                (void)range_changed_since(r->listing.session, &all, all.last->version.at.pos, &path);
+        for (guint i = 0; i < adjoining->len; i++)
+                ((struct user_change *)adjoining->pdata[i])->absorbed_by = NULL;
+        return path;
+}
+
 static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, const char *path,
                             FILE *out) {
         const struct cli *cli = r->listing.session->cli;
@@ -175,6 +206,12 @@ static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, 
                 (void)fprintf(out, "  and %u more\n", adjoining->len - 1 - ADJOINING_SHOWN);
         if (oldest->absorbed_by)
                 return;
+        g_autofree char *obstacle = find_obstacle(r, adjoining);
+        if (obstacle) {
+                cleanup_free char *shown = session_shown(r->listing.session, obstacle);
+                (void)fprintf(out, "They cannot be undone together without losing other work on %s.\n", shown);
+                return;
+        }
         position_text(oldest->last->version.at.pos, first);
         position_text(newest->last->version.at.pos, last);
         g_autofree char *range = g_strconcat(first, "..", last, NULL);
