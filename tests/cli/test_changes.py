@@ -1,4 +1,5 @@
 """`coterie changes` lists what each job has done, and `undo --change` takes one of them back."""
+import fcntl
 import json
 import os
 import re
@@ -108,14 +109,48 @@ def a_colleagues_step_amid_a_burst_outlasts_pruning(t):
 
 
 @test
-def a_directory_that_is_no_longer_private_is_named(t):
+def what_a_private_directory_has_protected_is_not_exposed(t):
     d = t.daemon()
-    for mode in '700', '755':
-        job(d, f'mkdir -m 700 {mode}; echo secret >{mode}/x')
-        job(d, f'rm -r {mode}; mkdir -m {mode} {mode}')
-        for option in '--dry-run', '--yes':
-            said = d.coterie('undo', d.mnt / mode / 'x', option).stderr
-            eq(f'{d.mnt / mode} was more private' in said, mode == '755', said)
+    for n, (first, change, later, status) in enumerate((
+            (':', 'rm p/x', 'rmdir p; mkdir -m 755 p', 1),
+            (':', 'echo public >p/x', 'chmod 755 p', 1),
+            (':', 'chmod 600 p/x', 'chmod 755 p', 1),
+            (':', 'rm p/x', 'chgrp 7 p; chmod 750 p', 1),
+            (':', 'rm p/x', 'rmdir p; mkdir -m 700 p', 0),
+            (':', 'rm p/x', 'chmod 755 p; chmod 700 .', 0),
+            (':', 'chmod +x p/x', 'chmod 755 p', 0),
+            ('chmod 600 p/x', 'rm p/x', 'chmod 755 p', 0))):
+        file = d.mnt / f'{n}/p/x'
+        job(d, f'umask 22; mkdir {n}; cd {n}; mkdir -m 700 p; echo secret >p/x; {first}')
+        then = listed(d)[0]['position']
+        job(d, f'cd {n}; {change}')
+        position = listed(d)[0]['position']
+        job(d, f'cd {n}; {later}')
+        now = state(d.mnt)
+        if status == 0:
+            d.coterie('undo', file, '--yes')
+            continue
+        assert 'was more private' in d.coterie('undo', file, '--dry-run').stderr
+        for words in (('undo', file, '--yes'), ('undo', d.mnt, '--change', position, '--yes'),
+                      ('revert', file, '--to', then)):
+            done = d.coterie(*words, check=False, input='')
+            eq((done.returncode, state(d.mnt)), (1, now), done)
+            assert f'{file.parent} was more private' in done.stderr, done
+        d.coterie('revert', file.parent, '--to', then)
+        eq(file.read_text(), 'secret\n')
+
+
+@test
+def a_process_that_keeps_the_replaced_file_is_named(t):
+    d = t.daemon()
+    job(d, 'echo 1 >f')
+    for mode, locks, named in ('a', False, True), ('r', True, True), ('r', False, False):
+        job(d, 'echo 2 >>f')
+        with open(d.mnt / 'f', mode) as f:
+            if locks:
+                fcntl.flock(f, fcntl.LOCK_EX)
+            done = undo(d)
+        eq((done.returncode, f'process {os.getpid()} ' in done.stderr), (0, named), done)
 
 
 @test

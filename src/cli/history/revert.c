@@ -12,6 +12,7 @@
  * what is left. After an interruption or a failure the hold stays, so that the versions do too. */
 #include "revert.h"
 #include "commands.h"
+#include "hazards.h"
 #include "list.h"
 #include "range.h"
 #include "recent.h"
@@ -46,6 +47,7 @@ struct revert {
         bool resumes;           /* an earlier one had, and was interrupted */
         bool started;           /* the tree may have changed */
         bool overtaken;         /* all steps were made, but their result is not that state */
+        bool exposes;           /* hazards_warn_exposed has warned */
         bool undoable;
         char *incomplete; /* restoration_shortfall */
 };
@@ -289,6 +291,24 @@ static int check_emptying(const struct revert *r) {
         return confirm(r);
 }
 
+/* --yes is no consent to this, because every script has to give it. */
+static int check_exposure(struct revert *r) {
+        const int exit = hazards_warn_exposed(&r->restoration, &r->exposes);
+
+        if (exit != 0 || !r->exposes || r->request->dry_run ||
+            (!arg_given(&r->cli->args, "--yes") && cli_confirm("Let them read it?", UNATTENDED_NO)))
+                return exit;
+        return cli_fail(r->cli, CTL_FAILED,
+                        "nothing was changed; give that directory its former mode and group "
+                        "first, or confirm this on a terminal, without --yes");
+}
+
+static int check_in_use(const struct revert *r) {
+        if (r->request->listed || !hazards_warn_in_use(&r->restoration))
+                return 0;
+        return r->request->dry_run || !cli_is_typed(r->cli) ? 0 : confirm(r);
+}
+
 /* --- changing the tree */
 
 static struct plan *new_plan(struct revert *r, bool is_step) {
@@ -471,7 +491,7 @@ static void print_notes(const struct revert *r) {
                 (void)cli_fail(s->cli, 0,
                                "paths that match %s have no history and stay as they are",
                                s->exclude);
-        if (x->opened)
+        if (x->opened && !r->exposes)
                 (void)cli_fail(
                         s->cli, 0,
                         "%s was more private then, so other users may now read what is restored; check its mode and owner",
@@ -526,7 +546,8 @@ static void print_result(const struct revert *r) {
 static int run(struct revert *r) {
         r->plan = new_plan(r, false);
         plan_cover(r->plan, r->session->path, ignores);
-        int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_emptying(r) ?: check_undoable(r);
+        int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_emptying(r);
+        exit = exit ?: check_exposure(r) ?: check_in_use(r) ?: check_undoable(r);
         if (exit != 0)
                 return exit;
         r->before = r->session->span.end.pos;
