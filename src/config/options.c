@@ -339,6 +339,10 @@ static bool take_flag(struct options *o, const char *arg) {
                 o->check_config = true;
         else if (strcmp(arg, "--keep-network") == 0)
                 o->keep_network = true;
+        else if (strcmp(arg, "--seal") == 0)
+                o->seal = true;
+        else if (strcmp(arg, "--unseal") == 0)
+                o->unseal = true;
         else if (strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0)
                 o->help = true;
         else if (strcmp(arg, "--version") == 0 || strcmp(arg, "-V") == 0)
@@ -441,7 +445,7 @@ errint_t options_parse(struct options *o, int argc, char **argv, char reason[OPT
                 (void)snprintf(reason, OPTIONS_REASON, "no mount point given; usage: coteried --standalone --db FILE MOUNTPOINT");
                 return -EINVAL;
         }
-        if (!o->db.text[0]) {
+        if (!o->db.text[0] && !o->seal && !o->unseal) {
                 (void)snprintf(reason, OPTIONS_REASON, "no database given; add --db FILE, or db = FILE to the configuration file");
                 return -EINVAL;
         }
@@ -471,6 +475,8 @@ void options_usage(int fd) {
         print_row(fd, "      --config FILE    ", "read options from FILE (name = value); the command line overrides them");
         print_row(fd, "      --check-config   ", "only check the options and the file; by itself, the installed file");
         print_row(fd, "      --keep-network   ", "for the unit files: pass the network namespace to the service manager");
+        print_row(fd, "      --seal           ", "for the unit files: make the empty directory below the mount immutable");
+        print_row(fd, "      --unseal         ", "make that directory writable again");
         print_row(fd, "      --restart DIR    ", "for package scripts: the same as `coterie --run-dir DIR restart`");
         print_row(fd, "  -o NAME=VALUE,…      ", "options as for mount(8)");
         print_row(fd, "  -h, --help           ", "show this help");

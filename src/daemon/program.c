@@ -2,6 +2,7 @@
 #include "base/child.h"
 #include "daemon/daemon.h"
 #include "inotify/process.h"
+#include "seal.h"
 
 #include <fcntl.h>
 #include <malloc.h>
@@ -58,6 +59,12 @@ int daemon_program_run(int argc, char **argv, char **shown, const struct extensi
                                                    : "the options are valid");
         } else if (o.keep_network) {
                 status = daemon_keep_network();
+        } else if (o.seal || o.unseal) {
+                const errint_t error = seal_mountpoint(o.mountpoint, o.seal);
+                if (error < 0)
+                        (void)fprintf(stderr, "coteried: cannot %s the immutable flag of %s: %s\n",
+                                      o.seal ? "set" : "clear", o.mountpoint, strerror(-error));
+                status = error < 0;
         } else {
                 status = daemon_main(&o, shown, extension);
         }

@@ -133,7 +133,7 @@ def what_a_private_directory_has_protected_is_not_exposed(t):
         assert 'was more private' in d.coterie('undo', file, '--dry-run').stderr
         for words in (('undo', file, '--yes'), ('undo', d.mnt, '--change', position, '--yes'),
                       ('revert', file, '--to', then)):
-            done = d.coterie(*words, check=False, input='')
+            done = d.coterie(*words, check=False)
             eq((done.returncode, state(d.mnt)), (1, now), done)
             assert f'{file.parent} was more private' in done.stderr, done
         d.coterie('revert', file.parent, '--to', then)

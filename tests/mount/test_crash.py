@@ -10,8 +10,8 @@ import subprocess
 import time
 from pathlib import Path
 
-from daemon import wait_until
-from harness import at_most, eq, fails, group_options, test, volume
+from daemon import BIN, wait_until
+from harness import Skip, at_most, eq, fails, group_options, test, volume
 from machine import need_program, run
 from model_worker import Worker
 from workload import difference, snapshot
@@ -245,6 +245,33 @@ def dead_mount_stays_until_the_new_one_is_at_hand(t):
     eq(os.listdir(d.mnt), ['f'])
     d.stop()
     eq(os.listdir(d.mnt), [], 'below the mount')
+
+
+@test
+def a_sealed_mount_point_takes_no_writes(t):
+    d = t.daemon()
+
+    def coteried(option):
+        return subprocess.run([BIN / 'coteried', option, d.mnt], capture_output=True, text=True)
+
+    d.stop()
+    d.mnt.chmod(0o755)
+    need_program('chattr')
+    if subprocess.run(['sh', '-c', 'chattr +i "$0" && chattr -i "$0"', d.mnt]).returncode != 0:
+        raise Skip('needs a filesystem with the immutable flag')
+    try:
+        d.start()
+        eq(coteried('--seal').returncode, 0)
+        (d.mnt / 'f').touch()
+        d.stop()
+        fails(errno.EPERM, (d.mnt / 'lost').touch)
+        d.start()
+    finally:
+        eq(coteried('--unseal').returncode, 0)
+    d.stop()
+    (d.mnt / 'hidden').touch()
+    assert 'not empty' in coteried('--seal').stderr
+    (d.mnt / 'hidden').unlink()
 
 
 @test

@@ -405,6 +405,8 @@ def stop_leaves_nothing(m):
     result = m.show('coterie.service', 'Result')
     assert result == 'success', result
     assert m.inside('mountpoint', '-q', CLUSTER, check=False).returncode != 0, 'still mounted'
+    if m.inside('lsattr', '-d', '/run', check=False).returncode == 0:  # tmpfs has flags since Linux 6.0
+        assert m.inside('touch', CLUSTER + '/lost', check=False).returncode != 0, 'not sealed'
     wait(lambda: not m.path('/sys/fs/cgroup/system.slice/coterie.service').exists(), 10, 'no process is left in its cgroup')
     left = [p for p in m.path('/run/coterie').glob('*') if p.name != 'watermark']  # that is for the next start
     assert not left, left

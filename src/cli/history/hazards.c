@@ -12,7 +12,8 @@
 
 /* Adds the directories above the path as struct path_change, whose `to` is their state after the
  * revert. `known` owns them. */
-static int read_ancestors(const struct restoration *r, const char *path, GHashTable *known, GPtrArray *ancestors) {
+static int read_ancestors(const struct restoration *r, const char *path, GHashTable *known,
+                          GPtrArray *ancestors) {
         struct session *s = r->session;
 
         for (const char *slash = path; slash; slash = strchr(slash + 1, '/')) {
@@ -22,7 +23,9 @@ static int read_ancestors(const struct restoration *r, const char *path, GHashTa
                         const struct path_change *restored = g_tree_lookup(r->changes, dir);
                         struct path_change state = restored ? *restored : (struct path_change){0};
                         s->aside = true;
-                        const int exit = restored || history_excludes(s->exclude, dir) ? 0 : session_state(s, dir, r->when, &state);
+                        const int exit = restored || history_excludes(s->exclude, dir)
+                                                 ? 0
+                                                 : session_state(s, dir, r->when, &state);
                         s->aside = false;
                         if (exit != 0)
                                 return exit;
@@ -43,7 +46,8 @@ static bool admits(const struct path_state *directory, uint32_t group) {
 }
 
 /* The directory that kept a member of the group from the file, if nothing will; else NULL. */
-static const char *opened_to(const GPtrArray *ancestors, const struct txn_node *file, uint32_t group) {
+static const char *opened_to(const GPtrArray *ancestors, const struct txn_node *file,
+                             uint32_t group) {
         const char *opened = NULL;
 
         for (guint i = 0; i < ancestors->len; i++) {
@@ -57,7 +61,8 @@ static const char *opened_to(const GPtrArray *ancestors, const struct txn_node *
 }
 
 int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
-        g_autoptr(GHashTable) known = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        g_autoptr(GHashTable) known =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 
         for (guint i = 0; i < r->paths->len; i++) {
                 const struct restored *x = &g_array_index(r->paths, struct restored, i);
@@ -67,16 +72,21 @@ int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
                 const int exit = read_ancestors(r, x->path, known, ancestors);
                 if (exit != 0)
                         return exit;
-                const char *opened = opened_to(ancestors, &x->node, NO_GROUP) ?: opened_to(ancestors, &x->node, x->node.gid);
+                const char *opened = opened_to(ancestors, &x->node, NO_GROUP)
+                                             ?: opened_to(ancestors, &x->node, x->node.gid);
                 for (guint k = 0; !opened && k < ancestors->len; k++) {
                         const struct path_change *c = ancestors->pdata[k];
                         opened = opened_to(ancestors, &x->node, c->to.state.gid);
                 }
                 if (!opened)
                         continue;
-                cleanup_free char *directory = session_shown(r->session, opened), *file = session_shown(r->session, x->path);
+                cleanup_free char *directory = session_shown(r->session, opened),
+                                  *file = session_shown(r->session, x->path);
                 *ret_found = true;
-                return cli_fail(r->session->cli, 0, "%s was more private then, so other users could read the restored %s", directory, file);
+                return cli_fail(
+                        r->session->cli, 0,
+                        "%s was more private then, so other users could read the restored %s",
+                        directory, file);
         }
         *ret_found = false;
         return 0;
@@ -85,7 +95,8 @@ int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
 /* --- files in use */
 
 /* `replaced`: inode number -> path. Each file is named once, and then taken out. */
-static void warn_user(const struct session *s, GHashTable *replaced, uint64_t ino, uint64_t pid, const char *how) {
+static void warn_user(const struct session *s, GHashTable *replaced, uint64_t ino, uint64_t pid,
+                      const char *how) {
         const char *path = g_hash_table_lookup(replaced, &ino);
 
         if (!path)
@@ -110,7 +121,9 @@ static void warn_writers(const struct session *s, GHashTable *replaced) {
                 if (statx(AT_FDCWD, *fd, AT_STATX_DONT_SYNC, STATX_INO, &file) == 0 &&
                     makedev(file.stx_dev_major, file.stx_dev_minor) == root.st_dev &&
                     lstat(*fd, &link) == 0 && link.st_mode & S_IWUSR)
-                        warn_user(s, replaced, file.stx_ino, strtoull(*fd + strlen("/proc/"), NULL, 10), "has it open for writing");
+                        warn_user(s, replaced, file.stx_ino,
+                                  strtoull(*fd + strlen("/proc/"), NULL, 10),
+                                  "has it open for writing");
         globfree(&all);
 }
 
@@ -127,10 +140,12 @@ bool hazards_warn_in_use(const struct restoration *r) {
         if (count == 0)
                 return false;
         warn_writers(s, replaced);
-        json_auto_t *locks = cli_ask_quietly(s->cli, s->cli->timeout_ms, 1, (const char *const[]){"locks"});
+        json_auto_t *locks =
+                cli_ask_quietly(s->cli, s->cli->timeout_ms, 1, (const char *const[]){"locks"});
         for (size_t i = 0; i < json_array_size(locks); i++) {
                 const json_t *l = json_array_get(locks, i);
-                warn_user(s, replaced, cli_number(l, "inode"), cli_number(l, "pid"), "locks it (see coterie locks)");
+                warn_user(s, replaced, cli_number(l, "inode"), cli_number(l, "pid"),
+                          "locks it (see coterie locks)");
         }
         return g_hash_table_size(replaced) < count;
 }

@@ -72,7 +72,8 @@ static int refuse_entangled(const struct recent *r, const struct user_change *c)
 }
 
 /* Renaming a directory above the user's path back would undo the change's other work in it too. */
-static const char *find_beside(const struct recent *r, const struct user_change *c, const char **ret_above) {
+static const char *find_beside(const struct recent *r, const struct user_change *c,
+                               const char **ret_above) {
         const char *above = r->path, *beside = NULL;
 
         for (guint i = 0; i < r->rows->len; i++) {
@@ -178,7 +179,8 @@ static char *find_obstacle(const struct recent *r, const GPtrArray *adjoining) {
         const struct row *row = find_entangled(r, &all);
         char *path = g_strdup(row ? row->path : find_beside(r, &all, &above));
         if (!path && chosen(r)) /* refuse_changed_since meets the same errors */
-                (void)range_changed_since(r->listing.session, &all, all.last->version.at.pos, &path);
+                (void)range_changed_since(r->listing.session, &all, all.last->version.at.pos,
+                                          &path);
         for (guint i = 0; i < adjoining->len; i++)
                 ((struct user_change *)adjoining->pdata[i])->absorbed_by = NULL;
         return path;
@@ -209,7 +211,9 @@ static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, 
         g_autofree char *obstacle = find_obstacle(r, adjoining);
         if (obstacle) {
                 cleanup_free char *shown = session_shown(r->listing.session, obstacle);
-                (void)fprintf(out, "They cannot be undone together without losing other work on %s.\n", shown);
+                (void)fprintf(out,
+                              "They cannot be undone together without losing other work on %s.\n",
+                              shown);
                 return;
         }
         position_text(oldest->last->version.at.pos, first);

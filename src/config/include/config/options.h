@@ -84,7 +84,7 @@ struct options {
 #undef X
         char *mountpoint;
         char *config_file;
-        bool foreground, check_config, keep_network, help, version;
+        bool foreground, check_config, keep_network, seal, unseal, help, version;
         bool defers_group; /* a group's name is not looked up, and has the number GROUP_NONE */
         struct option_late { /* of the command line, for after the file */
                 char *name;  /* NULL: value is a list, of -o */
