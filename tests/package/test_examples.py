@@ -90,6 +90,18 @@ def a_good_change_is_loaded(net: Network, one: Node, two: Node) -> None:
 
 
 @test
+def a_directory_that_sudo_would_ignore_is_held(net: Network, one: Node, two: Node) -> None:
+    sudoers = EXAMPLES['sudoers']
+    for mistake, remedy in (('chown 2003', 'chown 0'), ('chmod o+w', 'chmod o-w')):
+        one.run(f'{mistake} {TREE}/sudoers.d')
+        assert 'visudo: /etc/sudoers.d is' in sudoers.wait(one, 1)
+        for node in (one, two):
+            eventually(node, sudoers.question, 'release2')
+        one.run(f'{remedy} {TREE}/sudoers.d')
+        sudoers.wait(one)
+
+
+@test
 def a_typo_is_refused_or_held(net: Network, one: Node, two: Node) -> None:
     def mistype(example: Example) -> None:
         text = example.content(3) + 'typo\n'
