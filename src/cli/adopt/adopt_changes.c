@@ -4,12 +4,11 @@
 #include "base/acl.h"
 #include "base/resolve.h"
 #include "cli.h"
+#include "rollout/differences.h"
 #include "rollout/target.h"
 #include "rollout/target_disk.h"
 #include "service/links.h"
 
-#include <grp.h>
-#include <pwd.h>
 #include <sys/xattr.h>
 
 char *adopt_content_text(const struct blob *content) {
@@ -39,7 +38,7 @@ struct blob *adopt_content_unpack(const json_t *packed) {
 
 /* --- one step */
 
-struct change {
+struct listed {
         json_t *list;
         const struct target_plan *plan;
         const struct target_step *step;
@@ -77,14 +76,6 @@ static bool is_public(GTree *files, const struct target_file *f) {
         return true;
 }
 
-static char *owner_text(const struct txn_node *n) {
-        const struct passwd *user = getpwuid(n->uid);
-        const struct group *group = getgrgid(n->gid);
-        g_autofree char *uid = g_strdup_printf("%u", n->uid), *gid = g_strdup_printf("%u", n->gid);
-
-        return g_strconcat(user ? user->pw_name : uid, ":", group ? group->gr_name : gid, NULL);
-}
-
 static bool has_acl(const char *path) {
         return lgetxattr(path, ACL_ACCESS, NULL, 0) > 0 ||
                lgetxattr(path, ACL_DEFAULT, NULL, 0) > 0;
@@ -100,7 +91,7 @@ static bool has_target(const struct target_plan *plan, const char *path) {
         return false;
 }
 
-static void describe_new(const struct change *c) {
+static void describe_new(const struct listed *c) {
         const struct target_file *f = c->step->after;
         const bool asks = !c->mountpoint || has_target(c->plan, f->path);
 
@@ -108,7 +99,7 @@ static void describe_new(const struct change *c) {
                 (void)say(c->list, f->path, asks, "will be added");
                 return;
         }
-        g_autofree char *owner = owner_text(&f->node);
+        g_autofree char *owner = owner_text(f->node.uid, f->node.gid);
         g_autofree char *source = g_strconcat(c->mountpoint, f->source, NULL);
         (void)say(c->list, f->path, asks, "will be added with owner %s and mode %04o%s", owner,
                   f->node.mode & ALLPERMS,
@@ -116,7 +107,7 @@ static void describe_new(const struct change *c) {
                                                  : "");
 }
 
-static void describe_content(const struct change *c) {
+static void describe_content(const struct listed *c) {
         const struct target_step *s = c->step;
 
         if (S_ISLNK(s->before->node.mode) && S_ISLNK(s->after->node.mode)) {
@@ -141,7 +132,7 @@ static bool owner_matters(const struct txn_node *old, const struct txn_node *now
                old->mode & S_ISGID || old->xattrs_len > 0;
 }
 
-static void describe_access(const struct change *c) {
+static void describe_access(const struct listed *c) {
         const struct target_step *s = c->step;
         const struct txn_node *old = &s->before->node, *now = &s->after->node;
 
@@ -149,7 +140,8 @@ static void describe_access(const struct change *c) {
                 (void)say(c->list, s->path, true, "will get mode %04o instead of %04o",
                           now->mode & ALLPERMS, old->mode & ALLPERMS);
         if (old->uid != now->uid || old->gid != now->gid) {
-                g_autofree char *from = owner_text(old), *to = owner_text(now);
+                g_autofree char *from = owner_text(old->uid, old->gid);
+                g_autofree char *to = owner_text(now->uid, now->gid);
                 (void)say(c->list, s->path, !S_ISLNK(old->mode) && owner_matters(old, now),
                           "will belong to %s instead of %s", to, from);
         }
@@ -162,7 +154,7 @@ static void describe_access(const struct change *c) {
                 (void)say(c->list, s->path, true, "has an ACL, which that mode will restrict");
 }
 
-static void describe(const struct change *c) {
+static void describe(const struct listed *c) {
         const struct target_step *s = c->step;
 
         if (!s->after) {
@@ -190,7 +182,7 @@ static char *refuse_obstacle(const struct target_plan *plan) {
 
 /* --- a plan */
 
-static char *add_step(struct change c, const char *service) {
+static char *add_step(struct listed c, const char *service) {
         const struct target_step *s = c.step;
         CLEANUP(blob_unrefp) struct blob *after = NULL;
         DISK_STATE(before);
@@ -208,7 +200,7 @@ static char *add_step(struct change c, const char *service) {
 }
 
 /* The service has read this file in the tree so far, so only its owner and mode can change. */
-static void describe_copy(struct change c) {
+static void describe_copy(struct listed c) {
         struct target_step step = *c.step;
         struct target_file original = {.has_acl = has_acl(step.path)};
         struct stat st;
@@ -235,7 +227,7 @@ static bool replaces_link(const struct target_step *s, const char *mountpoint) {
 
 char *adopt_changes_add(json_t *changes, const struct target_plan *plan, const char *service,
                         const char *mountpoint) {
-        struct change c = {.list = changes, .plan = plan, .mountpoint = mountpoint};
+        struct listed c = {.list = changes, .plan = plan, .mountpoint = mountpoint};
         char *problem = refuse_obstacle(plan);
         const char *link = NULL;
 
@@ -278,7 +270,7 @@ char *adopt_changes_estimate(json_t *changes, json_t *has, json_t *gets) {
 
         plan = target_plan_make(nothing, wanted, local);
         FOR_STEPS (s, &plan)
-                describe(&(struct change){.list = changes,
+                describe(&(struct listed){.list = changes,
                                           .plan = &plan,
                                           .step = s,
                                           .before = s->before ? s->before->node.content : NULL,
