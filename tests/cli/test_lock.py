@@ -95,10 +95,10 @@ def a_standby_outlasts_its_daemon(t):
     d = t.daemon()
     a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', 'echo in; exec sleep 1000')
     eq(a.line(), 'in')
-    standby = Lock(d, 'a', '--ttl=1h', '--wait', '--', 'echo', 'mine')
+    standby = Lock(d, 'a', '--ttl=1h', '--wait=1h', '--', 'echo', 'mine')
     wait_until(lambda: len(leases(d)) == 2, 100, 'it waits')
     d.stop()
-    eq((a.end(), run(d, 'a', '--wait', '--', 'true')[0]), (1, 3))
+    eq((a.end(), run(d, 'a', '--wait=1h', '--', 'true')[0]), (1, 3))
     d.db = t.dir / 'new.db'  # in which the lease is free
     d.start()
     eq((standby.end(), standby.out, standby.err.count('still waiting')), (0, 'mine', 1))

@@ -105,7 +105,7 @@ def node_cut_off(c, t):
     c.script('partition', n, ','.join(map(str, others)))
     c.notes.append('node %d cut off: %.2f s' % (n, t.wait_for(others, 30)))
     c.wait_not_primary(n, 20)
-    refused = c.coterie(n, 'lock', 'other', '--', 'true', check=False)
+    refused = c.coterie(n, 'lock', 'other', '--wait', '--', 'true', check=False)
     eq((refused.returncode, refused.stderr.count('\n')), (NO_QUORUM, 1), refused.stderr)
     t.let_go(n)
     c.script('heal')

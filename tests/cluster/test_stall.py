@@ -129,14 +129,12 @@ def locks_fail_and_none_is_left_behind(c):
             be_impatient(c)
             eq((taker.answer(), waiter.answer()), ('ENOLCK', 'ENOLCK'))
             eq(releaser.do('lock', 'un', 0, 10), 'ok')
-            assert 'stalled' in second.stderr.readline()
-            eq(c.coterie(3, 'lock', '--wait=1s', 'job', '--', 'true', check=False).returncode,
-               NO_QUORUM)
+            eq((c.wait_ended(second, 'the wait for the lease ends'),
+                'stalled' in second.stderr.read()), (NO_QUORUM, True))
         finally:
             c.script('cont', 3, 'corosync')
         eq(holder.do('flock', 'un'), 'ok')
         recover(c)
-    eq((c.wait_ended(second, 'the second gets the lease'), second.stderr.read()), (0, ''))
     for name, how in (('held', ('flock', 'ex')), ('free', ('flock', 'ex')),
                       ('ranges', ('lock', 'wr', 0, 10))):
         other = Locker(c, 2, name)

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/utc.h"
 #include "base/waker.h"
+#include "ctl/service_report.h"
 #include <glib.h>
 #include <poll.h>
 #include <pthread.h>
@@ -216,14 +217,14 @@ static void flushed(void *ctx, const struct op_result *result) {
 }
 
 /* A token is a position, which a power cut could hand out again. So the client learns it only after a barrier. A slow disk may take
- * longer than the time to live: until then, taking the lease again renews it. */
+ * longer than the time to live: until then, taking the lease again renews it. The turns of rollouts use no token. */
 static void confirm(struct lease *l, uint64_t now) {
         const errint_t error = l->barrier;
 
         if (error == -EINPROGRESS) {
                 if (now >= l->looked_ms + l->ttl_ms / 3)
                         take(l, l->until_ms != 0);
-        } else if (l->barrier_token != l->granted) {
+        } else if (l->barrier_token != l->granted && !g_str_has_prefix(l->name, SERVICE_KEY)) {
                 l->barrier_token = l->granted;
                 l->barrier = -EINPROGRESS;
                 engine_barrier(l->server->cluster->engine, flushed, l);

@@ -121,15 +121,16 @@ static uint64_t await_writable(const struct lock *k, uint64_t end_ms) {
                 json_auto_t *status = cli_ask_quietly(k->cli, k->cli->timeout_ms, 1, (const char *const[]){"status"});
                 now = now_ms();
                 if (cli_flag(status, "writable") && now < end_ms)
-                        return end_ms == NEVER ? NEVER : end_ms - now;
+                        return end_ms - now;
         }
         return 0;
 }
 
 static int take(struct lock *k, uint64_t wait_ms) {
-        const uint64_t end_ms = wait_ms == NEVER ? NEVER : now_ms() + wait_ms;
+        /* Without a limit, waiting for a quorum would hang scripts that rely on the failure. */
+        const uint64_t end_ms = wait_ms == NEVER || wait_ms == 0 ? 0 : now_ms() + wait_ms;
         /* Only a daemon that has answered once is waited for: the run directory or the user may be wrong. */
-        const int exit = wait_ms ? cli_ask(k->cli, 1, (const char *const[]){"status"}, NULL) : 0;
+        const int exit = end_ms ? cli_ask(k->cli, 1, (const char *const[]){"status"}, NULL) : 0;
 
         take_name(k->command[0]);
         for (bool told = false; exit == 0; told = true) {

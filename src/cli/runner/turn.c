@@ -19,7 +19,7 @@ static enum ctl_status ask(int fd, size_t n, const char *const *words) {
 
 /* During a membership change, a renewal gets no answer. That must not end the lease. */
 bool turn_take(int *fd, const struct view *v, uint64_t ttl_ms) {
-        g_autofree char *name = g_strconcat("coterie.service.", v->service, NULL);
+        g_autofree char *name = g_strconcat(SERVICE_KEY, v->service, NULL);
         g_autofree char *ttl = g_strdup_printf("%" PRIu64, ttl_ms);
         const uint64_t timeout_ms = MAX_OF(v->cli->timeout_ms, view_patience_ms(v));
 
