@@ -55,7 +55,9 @@ set_tests_properties(sim.txn_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESS
 add_test(NAME sim.local COMMAND coterie-sim --local --plan mem:10,sqlite:1,script:16,cluster:30,unheard:12 --seed 1 --keep-going)
 add_test(NAME sim.local_calm COMMAND coterie-sim --local --faults none --store mem --ticks 8000 --count 6 --keep-going)
 add_test(NAME sim.local_files COMMAND coterie-sim --local --temp-names --slow-writers --txn --script unheard --count 12 --keep-going)
-set_tests_properties(sim.local sim.local_calm sim.local_files PROPERTIES LABELS full)
+# One side moves a directory, and the other sets the access time of a file in it.
+add_test(NAME sim.local_moved COMMAND coterie-sim --local --temp-names --txn --cluster weighted --seed 122)
+set_tests_properties(sim.local sim.local_calm sim.local_files sim.local_moved PROPERTIES LABELS full)
 add_test(NAME sim.local_long COMMAND coterie-sim --local --temp-names --txn --plan mem:500,sqlite:50,script:500,cluster:2000,unheard:500 --seed 1 --jobs 2 --keep-going)
 set_tests_properties(sim.local_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
 add_test(NAME sim.lazy COMMAND coterie-sim --lazy --store sqlite --count 4 --keep-going)

@@ -320,8 +320,10 @@ static const struct fork_span *removed_by(const struct walk *w, const struct pat
                 return span;
         if (dir->moved && name_touched(w, &dir->theirs, p))
                 return span; /* before we removed or moved the directory */
-        if (dir->moved && fork_may_share(w->fork, p->theirs.ino) &&
-            child_of(w->ours, &dir->theirs, p->name, p->name_len).ino != 0)
+        const uint64_t along = child_of(w->ours, &dir->theirs, p->name, p->name_len).ino;
+        if (dir->moved && along != 0 &&
+            (fork_may_share(w->fork, p->theirs.ino) ||
+             (along == p->theirs.ino && along < w->fork->unsure_ino)))
                 return span; /* it moved with the directory */
         if (fork_tracks(w->fork, &p->theirs))
                 return NULL;
