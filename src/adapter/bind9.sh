@@ -46,13 +46,37 @@ bind9_is_new() {
                 [ "$changed" -ge "$BEFORE" ]
 }
 
+# named skips a file that looks old, also if a symlink has only just begun to lead to it.
+bind9_touch_linked() {
+        local time link
+        find /etc/bind/ -type l -newermt "@$BEFORE" -printf '%T@ %p\0' |
+                while read -rd '' time link; do
+                        [[ $(realpath -qe "$link") != /etc/bind/* ]] ||
+                                find -H "$link" -type f ! -newermt "@$time" -exec touch -c {} +
+                done
+}
+
+# Whether other machines can reach named over IPv4, and whether `listen-on` means them to.
+bind9_is_public() {
+        [ -n "$(ss -4Hlunp | awk -v owner="pid=$MASTER," 'index($0, owner) && $4 !~ /^(127|0)\./')" ]
+}
+
+bind9_wants_public() {
+        [ -n "$(bind9_checkconf -p | sed -n '/^\tlisten-on /,/^\t}/{/^\s*127\./d; /^\s*[0-9]/p}')" ]
+}
+
 bind9_prepare() {
         MASTER=$(main_pid)
         BEFORE=$(date -d "$(rndc status | sed -n 's/^last configured: //p')" +%s)
+        ! bind9_is_public || WAS_PUBLIC=yes
+        bind9_touch_linked
 }
 
 bind9_confirm() {
         local zones zone class rest
+        if [ -n "${WAS_PUBLIC:-}" ] && bind9_wants_public && ! within 3 bind9_is_public; then
+                fail "named has stopped listening on this node's addresses; add one to listen-on"
+        fi
         SERIALS=$(bind9_checkconf -z | sed 's/$/ /; s,^zone \./,zone /,')
         zones=$(bind9_checkconf -l) || fail "$zones"
         while read -r zone class rest; do # the view, whose name may have spaces, and the type

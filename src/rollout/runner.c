@@ -138,20 +138,6 @@ static int rest(struct runner *r, enum phase phase, int ms) {
         return published ? ms : RUNNER_RETRY_MS;
 }
 
-/* The last reload may have read a local file that is gone now, and that no report would name. Only
- * `wait` makes this count, and not beside local changes, which may be unfinished. */
-static bool runs_removed_file(struct runner *r) {
-        const struct findings *f = &r->report.findings;
-
-        if (f->survey != SURVEY_COMPLETE)
-                return false;
-        if (!r->has_counted)
-                r->new_at_load = f->added.count;
-        r->has_counted = true;
-        return r->asked > r->report.answered && f->added.count < r->new_at_load &&
-               f->changed.count == 0;
-}
-
 static int finish(struct runner *r, enum phase phase, int ms) {
         bool over = !r->facts.blocked;
 
@@ -165,7 +151,8 @@ static int finish(struct runner *r, enum phase phase, int ms) {
                 r->retry.due_ms = runner_now(r); /* the cause may be gone */
                 return 0;
         }
-        if (runs_removed_file(r) && phase == PHASE_CURRENT && !r->facts.blocked) {
+        if (r->asked > r->report.answered && phase == PHASE_CURRENT && !r->facts.blocked &&
+            r->host->notice_withdrawal && r->host->notice_withdrawal(r->ctx)) {
                 r->report.loaded = (struct loaded){0};
                 return 0;
         }
@@ -194,7 +181,6 @@ static int act(struct runner *r) {
                                : RUNNER_RETRY_MS;
         case ACTION_LOAD:
                 runner_load(r);
-                r->has_counted = false;
                 break;
         case ACTION_CATCH_UP:
                 runner_catch_up(r);

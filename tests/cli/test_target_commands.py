@@ -194,3 +194,26 @@ def wait_reloads_once_after_a_loaded_local_file_is_removed(t):
         for _ in range(2):
             s.run('service', 'wait', 'app', '--exact')
             eq(s.log.read_text(), 'conf stray\nconf\n')
+
+
+@test
+def wait_reloads_after_a_loaded_fix_is_taken_back_but_loads_no_later_edit(t):
+    s = Site(t)
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\n{MERGE}\nsettle = 100ms\n'
+             f'reload = cat {s.target}/[ab] >{s.log}\n')
+
+    def served_after(place, files):
+        write(place, files)
+        s.run('service', 'wait', 'app')
+        return s.log.read_text()
+
+    write(s.app, {'a': 'a', 'b': 'b'})
+    with s.runner():
+        s.run('service', 'wait', 'app')
+        eq(served_after(s.target, {'a': 'A', 'b': 'B'}), 'ab')
+        eq(served_after(s.app, {'other': '1'}), 'AB')
+        eq(served_after(s.target, {'a': 'a'}), 'aB')
+        eq(served_after(s.target, {'a': 'A'}), 'aB')
+        eq(served_after(s.app, {'other': '2'}), 'AB')
+        eq(served_after(s.target, {'a': 'a', 'b': 'unfinished'}), 'AB')
+        eq(served_after(s.target, {'b': 'b'}), 'ab')

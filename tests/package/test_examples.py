@@ -156,6 +156,19 @@ def named_must_read_and_load_its_zones(net: Network, one: Node) -> None:
     assert 'has not loaded the zone site.test: it has the serial 3' in said, said
     one.run('coterie service discard bind9')
     bind.wait(one)
+    said = one.run(r'''cd /etc/bind; cp named.conf.local named.conf.options /root
+        echo 'zone "link.test" { type primary; file "/etc/bind/db.link"; };' >>named.conf.local
+        for color in blue green; do
+            printf '@ 1 %s\n' 'SOA . . 1 1 1 1 1' 'NS localhost.' "TXT $color" >$color
+            touch -d 2001-01-01 $color; chmod 644 $color; ln -sf $color db.link
+            coterie-adapter bind9 reload
+            timeout 60 sh -c "until host -t TXT link.test 127.0.0.1 | grep $color; do sleep 1; done"
+        done
+        cp /root/named.conf.local .; rm blue green db.link
+        sed -i 's/^options {/& listen-on { 127.0.0.1; 203.0.113.99; };/' named.conf.options
+        coterie-adapter bind9 reload 2>&1 || true
+        cp /root/named.conf.options .; coterie-adapter bind9 reload''')
+    assert 'has stopped listening' in said, said
 
 
 def postfix_is_restarted_only_if_it_must_be(net: Network, one: Node, two: Node) -> None:

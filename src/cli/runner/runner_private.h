@@ -34,6 +34,9 @@ struct worker {
         struct file_count conflicts, reowned; /* of the installation, as in struct findings */
         char saved[REPORT_TEXT];
         uint64_t pulsed_ms;
+
+        json_t *loaded_changes; /* the local ones at the last reload, or else at the first survey */
+        bool has_reloaded;
 };
 
 /* Without a beat, the others would take a runner that reads many files for dead. */

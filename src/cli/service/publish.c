@@ -346,7 +346,7 @@ static int publish(struct publication *p) {
         FOR_FILES (f, p->sent) {
                 link_respell(f->path, &f->node);
                 /* The other nodes' copies are new, and named skips a file that looks old. */
-                if (S_ISREG(f->node.mode) && disk_touch(f->path) < 0)
+                if ((S_ISREG(f->node.mode) || S_ISLNK(f->node.mode)) && disk_touch(f->path) < 0)
                         (void)service_fail(
                                 s->cli,
                                 disk_refusal(

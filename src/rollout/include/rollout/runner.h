@@ -59,6 +59,9 @@ struct runner_host {
         void (*describe)(void *ctx, struct failure *f); /* adds `name`, `author` and `spared` */
         void (*note_good)(void *ctx);                   /* the state has just become good */
         void (*survey)(void *ctx, struct findings *f);  /* at rest, or after a failure */
+        /* Returns true, once, if a local change that the last reload saw is gone, so that no report
+         * names it. It returns false beside a later one, which may be unfinished. May be NULL. */
+        bool (*notice_withdrawal)(void *ctx);
 };
 
 /* What the host has seen in one look. */
@@ -108,8 +111,6 @@ struct runner {
         struct position caught_up;    /* the good state that this runner has fetched */
         bool has_turn, in_turn;       /* it has the lease; the running step ends with it */
         bool probe_passed, good_is_known;
-        bool has_counted;
-        uint64_t new_at_load; /* the files that only this node had after its last turn */
         uint64_t renewed_ms, ttl_ms, beat_ms, good_ms, probed_ms, restored_ms;
         char taken_back[STATE_TEXT]; /* the change that this runner last tried to revert */
         char pardoned[STATE_TEXT];   /* one that has passed the check here after all */
