@@ -108,7 +108,7 @@ def a_colleagues_step_amid_a_burst_outlasts_pruning(t):
     assert 'theirs' in (d.mnt / 'f').read_text()
 
 
-@test
+@test(programs=['setfacl'])
 def what_a_private_directory_has_protected_is_not_exposed(t):
     d = t.daemon()
     for n, (first, change, later, status) in enumerate((
@@ -116,6 +116,11 @@ def what_a_private_directory_has_protected_is_not_exposed(t):
             (':', 'echo public >p/x', 'chmod 755 p', 1),
             (':', 'chmod 600 p/x', 'chmod 755 p', 1),
             (':', 'rm p/x', 'chgrp 7 p; chmod 750 p', 1),
+            (':', 'rm p/x', 'chown 7 p', 1),
+            ('setfacl -m u:7:rx p', 'rm p/x', 'setfacl -m g:8:rx p', 1),
+            ('setfacl -m u:7:-,g::rx,o::rx p', 'rm p/x', 'setfacl -x u:7 p', 1),
+            ('setfacl -m u:7:rx,u:8:rx p', 'rm p/x', 'setfacl -x u:8 p', 0),
+            ('chgrp 7 p; chmod 750 p', 'rm p/x', 'chown 7 p', 0),  # lp is in the group lp
             (':', 'rm p/x', 'rmdir p; mkdir -m 700 p', 0),
             (':', 'rm p/x', 'chmod 755 p; chmod 700 .', 0),
             (':', 'chmod +x p/x', 'chmod 755 p', 0),

@@ -1,12 +1,22 @@
 /* hazards.c: see hazards.h. */
 #include "hazards.h"
 
+#include "base/acl.h"
+
 #include <fcntl.h>
 #include <glob.h>
+#include <grp.h>
+#include <pwd.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
-#define NO_GROUP UINT32_MAX
+#define GROUPS_MAX 256
+
+struct reader {
+        uint32_t uid; /* ACL_NO_ID: none that is named anywhere */
+        gid_t groups[GROUPS_MAX];
+        int n_groups;
+};
 
 /* --- files that a directory has protected */
 
@@ -41,23 +51,96 @@ static int read_ancestors(const struct restoration *r, const char *path, GHashTa
         return 0;
 }
 
-static bool admits(const struct path_state *directory, uint32_t group) {
-        return directory->mode & (directory->gid == group ? S_IXGRP : S_IXOTH);
+static struct txn_node rights_of(const struct path_state *s) {
+        return (struct txn_node){.mode = s->mode,
+                                 .uid = s->uid,
+                                 .gid = s->gid,
+                                 .xattrs = s->xattrs,
+                                 .xattrs_len = s->xattrs_len};
 }
 
-/* The directory that kept a member of the group from the file, if nothing will; else NULL. */
-static const char *opened_to(const GPtrArray *ancestors, const struct txn_node *file,
-                             uint32_t group) {
+/* Whether the reader has the permission, given as S_IROTH or S_IXOTH. See acl(5). */
+static bool admits(struct txn_node n, const struct reader *who, uint32_t permission) {
+        const uint32_t masked = permission & (n.mode >> 3);
+        size_t len = 0;
+        const uint8_t *acl = txn_node_access_acl(&n, &len);
+        bool by_group = false;
+        uint32_t of_groups = 0;
+        struct acl_entry e = {.tag = ACL_OWN_GROUP, .perm = S_IRWXO};
+
+        if (who->uid == n.uid)
+                return true; /* an owner can change the mode */
+        for (size_t i = 0; acl ? acl_get(acl, len, i, &e) : i == 0; i++) {
+                if (e.tag == ACL_USER && e.id == who->uid)
+                        return e.perm & masked;
+                for (int k = 0; e.tag & (ACL_OWN_GROUP | ACL_GROUP) && k < who->n_groups; k++)
+                        if (who->groups[k] == (e.tag == ACL_GROUP ? e.id : n.gid)) {
+                                by_group = true;
+                                of_groups |= e.perm;
+                        }
+        }
+        return by_group ? of_groups & masked : n.mode & permission;
+}
+
+/* For a user, or for anybody who has only this group: the directory that kept them from the file,
+ * if nothing will; else NULL. */
+static const char *opened_to(const GPtrArray *ancestors, const struct txn_node *file, uint32_t uid,
+                             uint32_t gid) {
+        struct reader who = {.uid = uid, .groups = {gid}, .n_groups = 1};
         const char *opened = NULL;
 
+        if (uid == 0 || uid == file->uid)
+                return NULL;
+        const struct passwd *user = uid == ACL_NO_ID ? NULL : getpwuid(uid);
+        if (user) {
+                who.n_groups = GROUPS_MAX;
+                if (getgrouplist(user->pw_name, user->pw_gid, who.groups, &who.n_groups) < 0)
+                        who.n_groups = GROUPS_MAX;
+        }
         for (guint i = 0; i < ancestors->len; i++) {
                 const struct path_change *c = ancestors->pdata[i];
-                if (!admits(&c->to.state, group))
+                if (!admits(rights_of(&c->to.state), &who, S_IXOTH))
                         return NULL;
-                if (!admits(&c->from.state, group))
+                if (!admits(rights_of(&c->from.state), &who, S_IXOTH))
                         opened = c->path;
         }
-        return file->mode & (file->gid == group ? S_IRGRP : S_IROTH) ? opened : NULL;
+        return admits(*file, &who, S_IROTH) ? opened : NULL;
+}
+
+/* The same for any user or group that `n` names. */
+static const char *opened_to_any(const GPtrArray *ancestors, const struct txn_node *file,
+                                 struct txn_node n) {
+        size_t len = 0;
+        const uint8_t *acl = txn_node_access_acl(&n, &len);
+        const char *opened = opened_to(ancestors, file, n.uid, ACL_NO_ID)
+                                     ?: opened_to(ancestors, file, ACL_NO_ID, n.gid);
+        struct acl_entry e;
+
+        for (size_t i = 0; !opened && acl && acl_get(acl, len, i, &e); i++)
+                opened = opened_to(ancestors, file, e.tag == ACL_USER ? e.id : ACL_NO_ID,
+                                   e.tag == ACL_GROUP ? e.id : ACL_NO_ID);
+        return opened;
+}
+
+static const char *find_opened(const GPtrArray *ancestors, const struct txn_node *file) {
+        bool changed = false;
+
+        for (guint i = 0; i < ancestors->len && !changed; i++) { /* saves looking up accounts */
+                const struct path_change *c = ancestors->pdata[i];
+                const struct txn_node from = rights_of(&c->from.state);
+                const struct txn_node to = rights_of(&c->to.state);
+                changed = !hash128_equal(txn_node_state(&from), txn_node_state(&to));
+        }
+        if (!changed)
+                return NULL;
+        const char *opened = opened_to(ancestors, file, ACL_NO_ID, ACL_NO_ID)
+                                     ?: opened_to_any(ancestors, file, *file);
+        for (guint i = 0; i < ancestors->len && !opened; i++) {
+                const struct path_change *c = ancestors->pdata[i];
+                opened = opened_to_any(ancestors, file, rights_of(&c->to.state))
+                                 ?: opened_to_any(ancestors, file, rights_of(&c->from.state));
+        }
+        return opened;
 }
 
 int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
@@ -72,12 +155,7 @@ int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
                 const int exit = read_ancestors(r, x->path, known, ancestors);
                 if (exit != 0)
                         return exit;
-                const char *opened = opened_to(ancestors, &x->node, NO_GROUP)
-                                             ?: opened_to(ancestors, &x->node, x->node.gid);
-                for (guint k = 0; !opened && k < ancestors->len; k++) {
-                        const struct path_change *c = ancestors->pdata[k];
-                        opened = opened_to(ancestors, &x->node, c->to.state.gid);
-                }
+                const char *opened = find_opened(ancestors, &x->node);
                 if (!opened)
                         continue;
                 cleanup_free char *directory = session_shown(r->session, opened),

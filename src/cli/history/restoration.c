@@ -28,7 +28,6 @@ void restoration_done(struct restoration *r) {
         g_clear_pointer(&r->holders, g_hash_table_unref);
         g_clear_pointer(&r->saves, g_ptr_array_unref);
         g_clear_pointer(&r->obstacle, g_free);
-        free(steal_pointer(&r->opened));
         r->links = r->forced = r->restored_bytes = r->displaced_bytes = 0;
 }
 
@@ -218,12 +217,6 @@ static bool is_directory_now(const struct session *s, const char *path) {
         return S_ISDIR(mounted_type(s->root, path));
 }
 
-static bool may_admit_more(const struct path_state *then, const struct path_state *now) {
-        return S_ISDIR(then->mode) && !(then->mode & S_IXOTH) &&
-               (now->mode & ~then->mode & (S_IXGRP | S_IXOTH) || now->uid != then->uid ||
-                now->gid != then->gid);
-}
-
 /* What becomes of the directory that holds a path. */
 enum parent { PARENT_STAYS, PARENT_GOES, PARENT_MISSING };
 
@@ -354,16 +347,9 @@ static int want_ancestors(struct restoration *r) {
                 g_autofree char *dir = g_strndup(s->path, (size_t)(slash - s->path));
                 cleanup_free char *shown = session_shown(s, dir);
                 struct path_change c;
-                const bool exists = is_directory_now(s, dir);
-                if (exists && top->to.state.mode != 0)
+                if (is_directory_now(s, dir))
                         continue;
                 int exit = session_state(s, dir, r->when, &c);
-                if (exit == 0 && exists) {
-                        if (!r->opened && c.from.known &&
-                            may_admit_more(&c.from.state, &c.to.state))
-                                r->opened = steal_pointer(&shown);
-                        continue;
-                }
                 if (exit == 0 && c.to.state.mode != 0)
                         exit = cli_fail(s->cli, CTL_FAILED,
                                         "%s is no longer a directory; revert that instead", shown);

@@ -40,7 +40,6 @@ struct restoration {
         uint64_t displaced_bytes; /* about what the revert adds to the history, uncompressed */
         /* Why it would delete or leave behind something without a history; NULL: it would not. */
         char *obstacle;
-        char *opened; /* a directory above a deleted path that may admit more users than it did */
         GPtrArray *saves; /* paths whose present content came from an excluded name, and goes */
         GHashTable *directories, *renamed, *stranded, *holders; /* private */
 };

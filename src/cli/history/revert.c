@@ -47,7 +47,6 @@ struct revert {
         bool resumes;           /* an earlier one had, and was interrupted */
         bool started;           /* the tree may have changed */
         bool overtaken;         /* all steps were made, but their result is not that state */
-        bool exposes;           /* hazards_warn_exposed has warned */
         bool undoable;
         char *incomplete; /* restoration_shortfall */
 };
@@ -293,13 +292,14 @@ static int check_emptying(const struct revert *r) {
 
 /* --yes is no consent to this, because every script has to give it. */
 static int check_exposure(struct revert *r) {
-        const int exit = hazards_warn_exposed(&r->restoration, &r->exposes);
+        bool exposes = false;
+        const int exit = hazards_warn_exposed(&r->restoration, &exposes);
 
-        if (exit != 0 || !r->exposes || r->request->dry_run ||
+        if (exit != 0 || !exposes || r->request->dry_run ||
             (!arg_given(&r->cli->args, "--yes") && cli_confirm("Let them read it?", UNATTENDED_NO)))
                 return exit;
         return cli_fail(r->cli, CTL_FAILED,
-                        "nothing was changed; give that directory its former mode and group "
+                        "nothing was changed; give that directory its former permissions "
                         "first, or confirm this on a terminal, without --yes");
 }
 
@@ -491,11 +491,6 @@ static void print_notes(const struct revert *r) {
                 (void)cli_fail(s->cli, 0,
                                "paths that match %s have no history and stay as they are",
                                s->exclude);
-        if (x->opened && !r->exposes)
-                (void)cli_fail(
-                        s->cli, 0,
-                        "%s was more private then, so other users may now read what is restored; check its mode and owner",
-                        x->opened);
         if (x->skips_locks)
                 (void)cli_fail(s->cli, 0, "lock directories stay as they are");
         if (x->forced > 0)

@@ -212,10 +212,14 @@ const uint8_t *txn_node_default_acl(const struct txn_node *n, size_t *ret_len) {
         return node_xattr(n, XATTR_ACL_DEFAULT, ret_len);
 }
 
+const uint8_t *txn_node_access_acl(const struct txn_node *n, size_t *ret_len) {
+        return node_xattr(n, XATTR_ACL_ACCESS, ret_len);
+}
+
 bool txn_node_has_acl(const struct txn_node *n) {
         size_t len = 0;
 
-        return node_xattr(n, XATTR_ACL_ACCESS, &len) || txn_node_default_acl(n, &len);
+        return txn_node_access_acl(n, &len) || txn_node_default_acl(n, &len);
 }
 
 errint_t txn_node_inherit(struct txn_node *n, const struct txn_node *dir, void **ret_buffer) {

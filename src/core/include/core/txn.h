@@ -66,7 +66,8 @@ struct txn_node {
 struct hash128 txn_node_state(const struct txn_node *n);
 
 bool txn_node_has_acl(const struct txn_node *n); /* of either kind */
-/* Points into the node's xattrs; NULL if it has none. */
+/* These point into the node's xattrs; NULL if it has none. */
+const uint8_t *txn_node_access_acl(const struct txn_node *n, size_t *ret_len);
 const uint8_t *txn_node_default_acl(const struct txn_node *n, size_t *ret_len);
 /* Gives the node the mode and ACLs that open(2) or mkdir(2) would make of its mode under the
  * default ACL of `dir`. Its xattrs then point into *ret_buffer, which the caller frees. -ENOMEM. */
