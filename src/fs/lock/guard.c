@@ -197,7 +197,8 @@ void guards_suspend(struct fs *fs, struct lock_id id) {
 void guards_unlocked(struct fs *fs, struct lock_id id) {
         for (const GList *l = fs->guards.head; l; l = l->next) {
                 struct fs_guard *g = l->data;
-                if (!guard_has(g, id))
+                /* The claim keeps other nodes from the record locks of a mapped file. */
+                if (!guard_has(g, id) || (guard_has_stores(g) && id.ino == g->ino && !id.flock))
                         continue;
                 g->unlocked = true;
                 update_suspension(g);

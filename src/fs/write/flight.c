@@ -321,6 +321,8 @@ static bool has_to_wait(const struct node *n, const struct flight *f) {
 
 static struct flight *next_to_launch(const struct node *n) {
         struct flight *f = n->queue;
+        if (n->retry.waiting)
+                return retry_passing(n);
         while (f && f->launched)
                 f = f->next;
         return f && !has_to_wait(n, f) ? f : NULL;

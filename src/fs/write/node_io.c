@@ -229,8 +229,7 @@ errint_t node_flush_behind(struct node *n, struct gate *g) {
         (void)pthread_mutex_lock(&n->lock);
         gate_fence(g, n, seen);
         (void)pthread_mutex_unlock(&n->lock);
-        if (g->closes_log)
-                node_pump(n);
+        node_pump(n); /* a write that was kept makes its last attempt */
         return r;
 }
 

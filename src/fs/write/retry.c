@@ -2,6 +2,7 @@
 #include "retry.h"
 
 #include "base/hold.h"
+#include "core/mapping_claim.h"
 #include "internal.h"
 
 static bool has_only_content(const struct node *n) {
@@ -10,6 +11,33 @@ static bool has_only_content(const struct node *n) {
         while (f && f->kind == FLIGHT_CONTENT)
                 f = f->next;
         return !f;
+}
+
+static bool is_record_lock(const struct flight *f) {
+        return (f->op.kind == OP_LOCK || f->op.kind == OP_UNLOCK) &&
+               !(f->op.lock.flags & LOCK_WHOLE) && f->op.lock.owner != MAPPING_OWNER;
+}
+
+/* The node's lock is held. */
+static bool has_pages(const struct flight *f) {
+        return retry_may_repeat(f) && mapping_keeps_stores(&f->node->mapping);
+}
+
+/* The same, and neither a call nor a restart needs their outcome. */
+static bool keeps_pages(const struct flight *f) {
+        const struct flight *other = f->node->queue;
+
+        while (other && (other->kind == FLIGHT_CONTENT || is_record_lock(other)))
+                other = other->next;
+        return !other && has_pages(f) && !atomic_load(&f->fs->paused);
+}
+
+struct flight *retry_passing(const struct node *n) {
+        struct flight *f = n->queue;
+
+        while (f && (f->launched || f->kind == FLIGHT_CONTENT))
+                f = f->next;
+        return f && is_record_lock(f) && !f->held_back ? f : NULL;
 }
 
 static uint64_t deadline(const struct node *n, uint64_t now_ms) {
@@ -35,8 +63,11 @@ errint_t retry_timer(struct node *n, uint64_t now_ms) {
 
 /* Sending f again would put it after another open file's later writes. */
 static bool is_overtaken(const struct flight *f) {
+        const bool pages = has_pages(f);
+
         for (f = f->next; f; f = f->next)
-                if (f->launched && f->kind != FLIGHT_FENCE && !guard_is_suspended(f->guard))
+                if (f->launched && f->kind != FLIGHT_FENCE && !guard_is_suspended(f->guard) &&
+                    !(pages && is_record_lock(f)))
                         return true;
         return false;
 }
@@ -67,27 +98,29 @@ static bool only_closes_of_logs_wait(const struct node *n) {
         return !has_only_content(n);
 }
 
-/* The node's lock is held. */
-static GSList *take_fences(struct node *n) {
-        GSList *fences = NULL;
+/* Takes out the fences, and the locks that have passed. The node's lock is held. */
+static GSList *take_calls(struct node *n) {
+        GSList *calls = NULL;
 
         for (n->queue_tail = &n->queue; *n->queue_tail;) {
                 struct flight *f = *n->queue_tail;
-                if (f->kind != FLIGHT_FENCE) {
+                if (f->kind != FLIGHT_FENCE && !(f->done && is_record_lock(f))) {
                         n->queue_tail = &f->next;
                         continue;
                 }
                 *n->queue_tail = steal_pointer(&f->next);
-                fences = g_slist_prepend(fences, f);
+                calls = g_slist_prepend(calls, f);
         }
-        return fences;
+        return calls;
 }
 
-static void fail_fence(gpointer fence) {
-        struct flight *f = fence;
+static void end_call(gpointer call) {
+        struct flight *f = call;
 
-        gate_fail(f->gate, -EIO);
-        gate_pass(f->gate);
+        if (f->kind == FLIGHT_FENCE) {
+                gate_fail(f->gate, -EIO);
+                gate_pass(f->gate);
+        }
         flight_unref(f);
 }
 
@@ -106,7 +139,7 @@ errint_t retry_outcome(struct flight *f, errint_t error) {
         if (error != -EIO || !retry_may_repeat(f))
                 return error;
         HOLD(&f->node->lock);
-        return f->in_tree && f->node->retry.until_ms != 0 ? 0 : error;
+        return f->in_tree && keeps_pages(f) ? 0 : error;
 }
 
 bool retry_takes(struct flight *f, errint_t error) {
@@ -121,16 +154,19 @@ bool retry_takes(struct flight *f, errint_t error) {
         const uint64_t now_ms = b->monotonic_ms(b->ctx);
         (void)pthread_mutex_lock(&n->lock);
         uint64_t until_ms = n->retry.until_ms;
-        if (f->guard && f->fs->config.clustered && (until_ms != 0 || only_closes_of_logs_wait(n)))
+        if (f->guard && f->fs->config.clustered &&
+            (until_ms != 0 || only_closes_of_logs_wait(n) || keeps_pages(f)))
                 until_ms = UINT64_MAX;
         f->unsure |= unsure;
         const bool takes = now_ms < until_ms && requeue(f);
-        GSList *fences = takes ? take_fences(n) : NULL;
+        GSList *calls = takes ? take_calls(n) : NULL;
         if (takes)
                 n->retry = (struct retry){.until_ms = until_ms, .waiting = true};
         (void)pthread_mutex_unlock(&n->lock);
-        if (takes)
+        if (takes) {
                 node_list_again(n, now_ms);
-        g_slist_free_full(fences, fail_fence);
+                node_pump(n);
+        }
+        g_slist_free_full(calls, end_call);
         return takes;
 }

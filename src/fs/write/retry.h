@@ -11,7 +11,8 @@
  *
  * Mapped pages also outlast an unknown outcome. No other node writes the file under the claim, so
  * sending them twice does no harm. If this node has applied them, they count as written: only a
- * takeover can undo that, and it ends the claim.
+ * takeover can undo that, and it ends the claim. Nor can another node take a record lock on the
+ * file, so requests for those pass the pages that wait.
  *
  * Every child of a script closes a copy of the script's log, and a lost line would cost the script
  * its lock. So appends under a lock outlast such a close, which fails with EIO: outcome unknown.
@@ -41,3 +42,5 @@ bool retry_takes(struct flight *f, errint_t error);
 errint_t retry_outcome(struct flight *f, errint_t error);
 bool retry_may_repeat(const struct flight *f); /* after an unknown outcome */
 bool retry_is_repeating(struct node *n);       /* so its first attempt may still arrive */
+/* While the queue stands still: a flight that may go all the same. The node's lock is held. */
+struct flight *retry_passing(const struct node *n);

@@ -57,6 +57,7 @@ void writers_released(struct handle *h) {
                 gate_fence(g, n, n->error_seq);
         }
         (void)pthread_mutex_unlock(&n->lock);
+        node_pump(n);
         if (g)
                 gate_pass(g);
         else

@@ -341,6 +341,33 @@ START_TEST(a_mapping_goes_on_unless_another_node_used_the_file) {
 }
 END_TEST
 
+/* As SQLite does. 0: the timer has not sent the page yet. */
+START_TEST(record_locks_during_an_absence_cost_no_page) {
+        struct scene s = scene_in_cluster();
+
+        ck_assert_int_eq(lock_range(&s, F_RDLCK, 0, 0), 0);
+        ck_assert_int_eq(lock_range(&s, F_WRLCK, 5, 5), 0);
+        ck_assert_int_eq(store(&s, "one"), 0);
+        ck_assert_int_eq(do_fsync(s.k, s.data, s.data_fh), 0);
+        s.k->refuse = s.k->not_writable = -EROFS;
+        for (int i = 0; i < 3; i++) {
+                ck_assert_int_eq(store(&s, "two"), 0);
+                fake_advance(s.k, _i == 0 ? 0 : 2000);
+                ck_assert_int_eq(lock_range(&s, F_WRLCK, 7, 7), -ENOLCK);
+                ck_assert_int_eq(lock_range(&s, F_UNLCK, 5, 5), 0);
+        }
+        s.k->refuse = 0;
+        leave(&s);
+        rejoin(&s);
+        ck_assert_int_eq(lock_range(&s, F_WRLCK, 7, 7), 0);
+        ck_assert_int_eq(do_fsync(s.k, s.data, s.data_fh), 0);
+        expect_data(&s, "two");
+        ck_assert(!table_has(s.k, s.data, s.data_fh, 0, 5, 5));
+        ck_assert_uint_eq(fenced(&s), 0);
+        fake_free(s.k);
+}
+END_TEST
+
 /* The node was never excluded. 0: it is the first store, which is refused at once. */
 START_TEST(a_lost_store_fences_those_who_rely_on_the_mapping) {
         struct scene s = scene_in_cluster();
@@ -382,6 +409,7 @@ static Suite *suite_reclaim(void) {
         tcase_add_loop_test(c, a_mapping_goes_on_unless_another_node_used_the_file, 0,
                             N_MAPPED_CASES);
         tcase_add_loop_test(c, a_lost_store_fences_those_who_rely_on_the_mapping, 0, 2);
+        tcase_add_loop_test(c, record_locks_during_an_absence_cost_no_page, 0, 2);
         suite_add_tcase(s, c);
         return s;
 }
