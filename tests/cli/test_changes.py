@@ -256,3 +256,12 @@ def without_jobs_each_program_makes_a_change(t):
         eq(undo(d, '--change', changes[1]['position']).returncode, 0)
         eq((os.listdir(d.mnt), (d.mnt / 'a').read_text()), (['a'], '1\n'))
         d.stop()
+
+
+@test
+def an_old_daemon_cannot_finish_the_upgrade(t):
+    d = t.daemon(start=False)
+    ours, old = d.command, releases.programs(BIN.parent, '0.5.0') / 'coteried'
+    d.command = lambda: [old, *ours()[1:]]
+    done = d.start().coterie('cluster', 'upgrade', check=False)
+    eq((done.returncode, 'too old for feature level' in done.stderr), (1, True), done)

@@ -2,6 +2,7 @@
 #include "cluster_conf.h"
 
 #include "base/env.h"
+#include "core/feature.h"
 #include "ring_users.h"
 #include <inttypes.h>
 #include <unistd.h>
@@ -23,6 +24,11 @@ int cluster_upgrade(struct cli *cli) {
                 (void)printf("raised the feature level from %" PRIu64 " to %" PRIu64
                              "; older versions can no longer join or open the database\n",
                              from, to);
+        if (to < FEATURE_LEVEL_NEWEST)
+                return cli_fail(cli, CTL_FAILED,
+                                "the running daemon is too old for feature level %u; run `coterie "
+                                "restart` on every node, and then this command again",
+                                (unsigned)FEATURE_LEVEL_NEWEST);
         return 0;
 }
 
