@@ -66,6 +66,12 @@ struct statx disk_stat(const char *path) {
                        : (struct statx){0};
 }
 
+int64_t disk_ctime_us(const char *path) {
+        const struct statx st = disk_stat(path);
+
+        return st.stx_ctime.tv_sec * G_USEC_PER_SEC + st.stx_ctime.tv_nsec / 1000;
+}
+
 errint_t disk_read(const char *path, struct mounted_state *ret) {
         cleanup_fd int self = open_directory(path, O_PATH); /* it may be a mount point */
         cleanup_fd int dir = open_parent(path);

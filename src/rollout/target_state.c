@@ -460,6 +460,13 @@ char *target_state_confirm(struct target_state *s) {
         return disk_problem(s->directory, r);
 }
 
+int64_t target_confirmed_us(const char *service) {
+        g_autofree char *directory = target_state_directory(service);
+        g_autofree char *record = g_build_filename(directory, INSTALLED, NULL);
+
+        return disk_ctime_us(record);
+}
+
 /* Without `installed`, version 1 takes `good` for it. */
 static errint_t abandon_old(const struct target_state *s) {
         TARGET_RECORD(good);

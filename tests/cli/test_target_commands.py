@@ -2,6 +2,7 @@
 import os
 import shutil
 import subprocess
+import time
 
 from daemon import BIN, wait_until
 from harness import eq, group_options, test
@@ -217,3 +218,39 @@ def wait_reloads_after_a_loaded_fix_is_taken_back_but_loads_no_later_edit(t):
         eq(served_after(s.app, {'other': '2'}), 'AB')
         eq(served_after(s.target, {'a': 'a', 'b': 'unfinished'}), 'AB')
         eq(served_after(s.target, {'b': 'b'}), 'ab')
+
+
+@test
+def wait_reloads_after_a_fix_that_somebody_else_has_loaded_is_taken_back(t):
+    s = Site(t)
+    load = f'echo $(cat {s.target}/[abc]) >>{s.log}'
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\n{MERGE}\nsettle = 100ms\n'
+             f'exclude = *.jnl\nreload = {load}\n')
+
+    def loads():
+        for _ in range(2):
+            s.run('service', 'wait', 'app', '--exact')
+        lines = s.log.read_text().split()
+        s.log.write_text('')
+        time.sleep(0.05)  # the clock of files has to move on
+        return lines
+
+    write(s.app, {'a': 'a', 'b': 'b'})
+    with s.runner():
+        eq(loads(), ['ab'])
+        write(s.target, {'a': 'A', 'b': 'B'})
+        s.run('service', 'discard', 'app', s.target / 'b')
+        time.sleep(0.05)
+        write(s.target, {'a': 'a'})
+        eq(loads(), ['Ab', 'ab'])
+
+        write(s.target, {'c': 'C'})
+        subprocess.run(['sh', '-c', load], check=True)
+        (s.target / 'c').unlink()
+        eq(loads(), ['abC', 'ab'])
+
+        write(s.target, {'a': 'A'})
+        s.run('service', 'discard', 'app')
+        eq(loads(), ['ab'])
+        write(s.target, {'of the service.jnl': 'x'})
+        eq(loads(), [])

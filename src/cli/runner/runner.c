@@ -157,5 +157,5 @@ void runner_run(const struct cli *cli, const struct definition *d) {
         changes_done(&w.changes);
         view_done(&w.view);
         json_decref(w.named);
-        json_decref(w.loaded_changes);
+        withdrawal_done(&w.withdrawal);
 }

@@ -5,6 +5,7 @@
 #include "changes.h"
 #include "reporter.h"
 #include "rollout/runner.h"
+#include "withdrawal.h"
 
 /* Work whose cost grows with the number of files, and that nothing has asked for. */
 struct chore {
@@ -35,8 +36,7 @@ struct worker {
         char saved[REPORT_TEXT];
         uint64_t pulsed_ms;
 
-        json_t *loaded_changes; /* the local ones at the last reload, or else at the first survey */
-        bool has_reloaded;
+        struct withdrawal withdrawal;
 };
 
 /* Without a beat, the others would take a runner that reads many files for dead. */

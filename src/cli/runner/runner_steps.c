@@ -7,7 +7,6 @@
 #include "past.h"
 #include "rollback.h"
 #include "rollout/differences.h"
-#include "rollout/target_disk.h"
 #include "rollout/target_memory.h"
 #include "turn.h"
 
@@ -34,48 +33,17 @@ static void pulse(void *worker) {
         w->pulsed_ms = env_now_ms();
 }
 
-/* Maps the path of each local change to a text that a further edit alters. NULL if unknown. */
-static json_t *stamp_local_changes(struct worker *w, void (*progress)(void *worker)) {
-        TARGET_CHANGES(changes);
-
-        w->pulsed_ms = env_now_ms();
-        target_on_progress(progress, w);
-        g_autofree char *problem = target_changes_read(w->definition, true, &changes);
-        target_on_progress(NULL, NULL);
-        if (problem)
-                return NULL;
-        json_t *stamps = json_object();
-        FOR_CHANGES (c, &changes) {
-                if (c->excluded)
-                        continue;
-                const struct statx st = disk_stat(c->path);
-                (void)json_object_set_new_nocheck(
-                        stamps, c->path,
-                        S_ISDIR(st.stx_mode)
-                                ? json_string("directory")
-                                : json_sprintf("%o %" PRIu64 " %" PRId64 ".%u", st.stx_mode,
-                                               (uint64_t)st.stx_size, (int64_t)st.stx_mtime.tv_sec,
-                                               st.stx_mtime.tv_nsec));
-        }
-        return stamps;
-}
-
+/* A local chown or ACL sets the ctime too, and is still there to be reported. */
 static bool notice_withdrawal(void *worker) {
         struct worker *w = worker;
-        const size_t n_loaded = json_object_size(w->loaded_changes);
-        json_auto_t *now = n_loaded > 0 ? stamp_local_changes(w, worker_on_reading) : NULL;
-        const char *path = NULL;
-        json_t *stamp = NULL;
 
-        if (!now || json_object_size(now) >= n_loaded)
-                return false;
-        json_object_foreach(now, path, stamp) {
-                if (!w->has_reloaded ||
-                    !json_equal(stamp, json_object_get(w->loaded_changes, path)))
-                        return false;
-        }
-        (void)json_object_clear(w->loaded_changes); /* on standby, no reload follows */
-        return true;
+        w->pulsed_ms = env_now_ms();
+        target_on_progress(worker_on_reading, w);
+        const bool noticed =
+                withdrawal_notice(&w->withdrawal, w->definition, w->runner.asked,
+                                  w->runner.report.findings.counts[DIFFERENCE_ACCESS] == 0);
+        target_on_progress(NULL, NULL);
+        return noticed;
 }
 
 static bool enter_preview(void *worker) {
@@ -213,9 +181,10 @@ static void run(void *worker, enum step step, struct command_result *ret) {
         struct worker *w = worker;
 
         if (step == STEP_RELOAD) {
-                json_decref(w->loaded_changes);
-                w->loaded_changes = stamp_local_changes(w, pulse);
-                w->has_reloaded = w->loaded_changes != NULL;
+                w->pulsed_ms = env_now_ms();
+                target_on_progress(pulse, w);
+                withdrawal_on_reload(&w->withdrawal, w->definition);
+                target_on_progress(NULL, NULL);
         }
         if (command_of(w->definition, step)) {
                 run_command(w, step, ret);
@@ -230,6 +199,8 @@ static void run(void *worker, enum step step, struct command_result *ret) {
         target_on_progress(pulse, w);
         g_autofree char *problem = work_on_files(w, step);
         target_on_progress(NULL, NULL);
+        if (step == STEP_KEEP || step == STEP_RESTORE)
+                withdrawal_on_turn_end(&w->withdrawal);
         REPORT_SET(ret->output, problem);
         if (!problem)
                 ret->end = COMMAND_SUCCEEDED;
@@ -303,8 +274,8 @@ static void survey(void *worker, struct findings *f) {
         w->pulsed_ms = began_ms;
         target_on_progress(worker_on_reading, w);
         g_array_unref(differences_survey(w->definition, true, f));
+        withdrawal_on_survey(&w->withdrawal, w->definition);
         target_on_progress(NULL, NULL);
-        w->loaded_changes = w->loaded_changes ?: stamp_local_changes(w, worker_on_reading);
         chore_done(&w->survey, began_ms);
 }
 

@@ -59,8 +59,9 @@ struct runner_host {
         void (*describe)(void *ctx, struct failure *f); /* adds `name`, `author` and `spared` */
         void (*note_good)(void *ctx);                   /* the state has just become good */
         void (*survey)(void *ctx, struct findings *f);  /* at rest, or after a failure */
-        /* Returns true, once, if a local change that the last reload saw is gone, so that no report
-         * names it. It returns false beside a later one, which may be unfinished. May be NULL. */
+        /* Returns true, once, if a local change that may have been loaded is gone, so that no
+         * report names it. It returns false beside a later one, which may be unfinished. May be
+         * NULL. */
         bool (*notice_withdrawal)(void *ctx);
 };
 

@@ -70,6 +70,8 @@ char *target_discard(const char *service, const GPtrArray *only, char **ret_note
 char *target_confirm_discard(const char *service);
 
 GTree *target_installed(const char *service); /* empty if that is unknown */
+/* When the last turn that changed a file has succeeded, by the clock of files; or 0. */
+int64_t target_confirmed_us(const char *service);
 
 struct target_changes {
         GArray *list;             /* of struct target_change; it points into the listings */

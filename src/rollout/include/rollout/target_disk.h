@@ -13,6 +13,7 @@ char *disk_refusal(const char *path, const char *text);
 char *disk_problem(const char *path, errint_t r); /* NULL for 0 */
 
 struct statx disk_stat(const char *path);                        /* zeros if it cannot be reached */
+int64_t disk_ctime_us(const char *path);                         /* likewise */
 errint_t disk_read(const char *path, struct mounted_state *ret); /* a missing path has mode 0 */
 /* The same without the content. ret_digest may be NULL. Needs little memory for any file. */
 errint_t disk_describe(const char *path, struct mounted_state *ret,
