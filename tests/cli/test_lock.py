@@ -112,11 +112,23 @@ def only_a_normal_end_leaves_processes_behind(t):
     eq((bool(process_state(pid)), leases(d)), (True, []))
     os.kill(pid, signal.SIGKILL)
     for trap, end, code in (('', lambda: a.p.terminate(), 143), ('trap "" TERM;', d.kill, 1)):
-        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', detach + 'exec sleep 1000', trap)
+        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', detach.replace('-f', '-fw') + ':', trap)
         pid = int(a.line())
         end()
         eq(a.end(), code)
-        wait_until(lambda: process_state(pid) is None, 30, 'the end of the detached process')
+        wait_until(lambda: process_state(pid) is None, 30, 'the end of the process in another session')
+
+
+@test
+def a_daemon_that_the_command_has_started_is_spared(t):
+    d = t.daemon()
+    script = 'echo $(setsid -f sh -c "echo \\$\\$; exec sleep 1000 >&- 2>&-"); exec sleep 1000'
+    for end, code in ((lambda: a.p.terminate(), 143), (d.kill, 1)):
+        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', script)
+        pid = int(a.line())
+        end()
+        eq((a.end(), process_state(pid) in (None, 'Z')), (code, False))
+        os.kill(pid, signal.SIGKILL)
 
 
 @test

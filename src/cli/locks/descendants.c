@@ -12,20 +12,30 @@ static bool has_child(idtype_t type, pid_t pid) {
         return waitid(type, (id_t)pid, &(siginfo_t){0}, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
-void descendants_adopt(struct descendants *d) {
+/* Spares our children, except for `command` and those in `session`. False if not all fit. */
+static bool spare_children(struct descendants *d, pid_t command, pid_t session) {
         cleanup_free pid_t *all = NULL;
-        char self[16] = "";
         size_t n = 0;
 
-        /* In the /proc of another pid namespace, the numbers would mean other processes. */
-        if (readlink("/proc/self", self, sizeof(self) - 1) < 0 ||
-            strtol(self, NULL, 10) != getpid() ||
-            (has_child(P_ALL, 0) && proc_list(0, &all, &n) < 0))
-                return;
+        if (has_child(P_ALL, 0) && proc_list(0, &all, &n) < 0)
+                return false;
         for (size_t i = 0; i < n && d->n_spared < ARRAY_LEN(d->spared); i++)
-                if (has_child(P_PID, all[i]))
+                if (all[i] != command && has_child(P_PID, all[i]) && getsid(all[i]) != session)
                         d->spared[d->n_spared++] = all[i];
-        d->known = d->n_spared < ARRAY_LEN(d->spared) && prctl(PR_SET_CHILD_SUBREAPER, 1) == 0;
+        return d->n_spared < ARRAY_LEN(d->spared);
+}
+
+void descendants_adopt(struct descendants *d) {
+        char self[16] = "";
+
+        /* In the /proc of another pid namespace, the numbers would mean other processes. */
+        d->known = readlink("/proc/self", self, sizeof(self) - 1) > 0 &&
+                   strtol(self, NULL, 10) == getpid() && spare_children(d, -1, -1) &&
+                   prctl(PR_SET_CHILD_SUBREAPER, 1) == 0;
+}
+
+void descendants_spare_daemons(struct descendants *d, pid_t command) {
+        d->known = d->known && spare_children(d, command, getsid(0));
 }
 
 static bool descends(const struct descendants *d, pid_t pid) {

@@ -155,6 +155,8 @@ static void lose(struct lock *k, const char *why) {
 
         if (k->lost)
                 return;
+        if (!k->stopped)
+                descendants_spare_daemons(&k->descendants, k->child);
         k->lost = true;
         if (!k->why[0])
                 (void)snprintf(k->why, sizeof(k->why), "%s", why);
@@ -272,6 +274,8 @@ static void take_signals(struct lock *k) {
         struct signalfd_siginfo s;
 
         while (read(k->signals, &s, sizeof(s)) == (ssize_t)sizeof(s)) {
+                if (s.ssi_signo == SIGTERM && !k->stopped && !k->lost)
+                        descendants_spare_daemons(&k->descendants, k->child);
                 k->stopped = k->stopped || s.ssi_signo == SIGTERM;
                 if (s.ssi_signo != SIGCHLD && !k->ended && (k->own_group || s.ssi_code <= 0)) /* what a terminal sends, it sends to both */
                         signal_command(k, (int)s.ssi_signo);
