@@ -1,7 +1,7 @@
 """A directory that a team shares: through a default ACL, or a mode rule with quiet=yes."""
 import os
 import stat
-from errno import EOPNOTSUPP, EPERM
+from errno import EACCES, EOPNOTSUPP, EPERM
 from pathlib import Path
 
 from daemon import BIN
@@ -98,6 +98,19 @@ def apply_spares_older_files_and_the_acls_of_its_source(t):
     for target in 'team/new', 'team':
         d.coterie('apply', source, '--to', d.mnt / target, '--delete')
         assert_equal(Path(target), source)
+
+
+@test
+def apply_keeps_a_private_source_from_others_and_sets_the_owner(t):
+    d, source = begin(t)
+    source.chmod(0o700)
+    sh('install -dm 775 -o 8 team; setfacl -m g:3000:rwx,d:g:3000:rwX team')
+    command = 'apply', source, '--to', d.mnt / 'team', '--owner', '5:6'
+    d.coterie(*command)
+    eq((access('team'), d.coterie(*command).stdout), ('5:6 0770', ''))
+    assert '\nother::---' in run('getfacl', 'team').stdout
+    as_user(8, lambda: fails(EACCES, Path('team/file').read_text))
+    as_user(7, lambda: eq(Path('team/file').read_text(), 'text\n'), groups=[3000])
 
 
 @test

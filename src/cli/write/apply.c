@@ -49,7 +49,17 @@ static void change_owner(const struct apply *a, struct txn_node *node) {
         node->gid = gid;
 }
 
-/* The tree's root, and a directory that was given a default ACL, take only the source's mtime. */
+/* The files of a private source may have no other protection. The team keeps its access. */
+static void shut_out_others(const struct apply *a, struct txn_node *target) {
+        if (geteuid() == 0 || geteuid() == target->uid)
+                target->mode &= ~(uint32_t)S_IRWXO;
+        else
+                (void)submit_fail_path(a->cli, 0, a->target,
+                                       "unlike the source, it is open to all users, and only its "
+                                       "owner can change that");
+}
+
+/* The tree's root, and a directory that was given a default ACL, keep their own rights. */
 static int keep_target(const struct apply *a, struct default_acl *acl,
                        const struct txn_node *source) {
         CLEANUP(mounted_state_done) struct mounted_state item = {0};
@@ -57,6 +67,13 @@ static int keep_target(const struct apply *a, struct default_acl *acl,
         struct txn_node node = item.node;
 
         node.mtime = source->mtime;
+        if (r == 0 && a->to) {
+                if (node.mode & ~source->mode & S_IXOTH)
+                        shut_out_others(a, &node);
+                change_owner(a, &node);
+                if (!mounted_same(&node, &item.node))
+                        r = rule_shape(a->rules, a->target, &node);
+        }
         if (!txn_node_has_acl(source))
                 default_acl_pass_on(acl, a->target, &node);
         return r < 0 ? submit_fail_path(a->cli, CTL_FAILED, a->target, strerror(-r))
