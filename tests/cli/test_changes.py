@@ -123,6 +123,7 @@ def what_a_private_directory_has_protected_is_not_exposed(t):
             ('chgrp 7 p; chmod 750 p', 'rm p/x', 'chown 7 p', 0),  # lp is in the group lp
             (':', 'rm p/x', 'rmdir p; mkdir -m 700 p', 0),
             (':', 'rm p/x', 'chmod 755 p; chmod 700 .', 0),
+            (':', 'echo typo >>p/x', 'chmod 755 p', 0),
             (':', 'chmod +x p/x', 'chmod 755 p', 0),
             ('chmod 600 p/x', 'rm p/x', 'chmod 755 p', 0))):
         file = d.mnt / f'{n}/p/x'
@@ -143,6 +144,19 @@ def what_a_private_directory_has_protected_is_not_exposed(t):
             assert f'{file.parent} was more private' in done.stderr, done
         d.coterie('revert', file.parent, '--to', then)
         eq(file.read_text(), 'secret\n')
+
+
+@test
+def a_rename_back_exposes_nothing_either(t):
+    d = t.daemon()
+    for n, (moved, to, status) in enumerate((('s/x', 'vault/x', 1), ('s', 'vault/s', 1),
+                                             ('s/x', 'p/y', 0), ('s', 'public', 0))):
+        job(d, f'umask 22; mkdir {n}; cd {n}; mkdir -m 700 p vault; mkdir p/s; echo secret >p/s/x')
+        job(d, f'cd {n}; mv p/{moved} {to}')
+        job(d, f'chmod 755 {n}/p')
+        done = d.coterie('undo', d.mnt / f'{n}/{to}', '--yes', check=False)
+        eq((done.returncode, 'more private' in done.stderr, (d.mnt / f'{n}/{to}').exists()),
+           (status, status == 1, status == 1), done)
 
 
 @test

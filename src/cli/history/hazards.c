@@ -2,6 +2,7 @@
 #include "hazards.h"
 
 #include "base/acl.h"
+#include "mounted/mounted.h"
 
 #include <fcntl.h>
 #include <glob.h>
@@ -16,6 +17,14 @@ struct reader {
         uint32_t uid; /* ACL_NO_ID: none that is named anywhere */
         gid_t groups[GROUPS_MAX];
         int n_groups;
+};
+
+/* A file that the revert restores or renames. */
+struct returning {
+        const char *path;
+        struct txn_node node;     /* without a content if it keeps its own */
+        const char *present_path; /* before the renames */
+        int root;
 };
 
 /* --- files that a directory has protected */
@@ -82,14 +91,38 @@ static bool admits(struct txn_node n, const struct reader *who, uint32_t permiss
         return by_group ? of_groups & masked : n.mode & permission;
 }
 
+static bool begins_with(struct blob *whole, const struct blob *start) {
+        CLEANUP(blob_unrefp) struct blob *cut = NULL;
+        const uint64_t n = blob_size(start);
+
+        return blob_size(whole) >= n && blob_edit(whole, n, NULL, 0, NULL, 0, n, &cut) == 0 &&
+               blob_equal(cut, start);
+}
+
+/* Whether the reader can get at all those bytes without the revert. */
+static bool reads_already(const struct returning *file, const struct reader *who) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+        const char *path = file->present_path;
+
+        for (const char *slash = path; slash; slash = strchr(slash + 1, '/')) {
+                g_autofree char *above = g_strndup(path, (size_t)MAX_OF(slash - path, 1));
+                CLEANUP(mounted_state_done) struct mounted_state dir = {0};
+                if (mounted_read(file->root, above, &dir) < 0 || !admits(dir.node, who, S_IXOTH))
+                        return false;
+        }
+        return mounted_read(file->root, path, &now) == 0 && S_ISREG(now.node.mode) &&
+               admits(now.node, who, S_IROTH) &&
+               (!file->node.content || begins_with(now.node.content, file->node.content));
+}
+
 /* For a user, or for anybody who has only this group: the directory that kept them from the file,
  * if nothing will; else NULL. */
-static const char *opened_to(const GPtrArray *ancestors, const struct txn_node *file, uint32_t uid,
+static const char *opened_to(const GPtrArray *ancestors, const struct returning *file, uint32_t uid,
                              uint32_t gid) {
         struct reader who = {.uid = uid, .groups = {gid}, .n_groups = 1};
         const char *opened = NULL;
 
-        if (uid == 0 || uid == file->uid)
+        if (uid == 0 || uid == file->node.uid)
                 return NULL;
         const struct passwd *user = uid == ACL_NO_ID ? NULL : getpwuid(uid);
         if (user) {
@@ -104,11 +137,12 @@ static const char *opened_to(const GPtrArray *ancestors, const struct txn_node *
                 if (!admits(rights_of(&c->from.state), &who, S_IXOTH))
                         opened = c->path;
         }
-        return admits(*file, &who, S_IROTH) ? opened : NULL;
+        return opened && admits(file->node, &who, S_IROTH) && !reads_already(file, &who) ? opened
+                                                                                         : NULL;
 }
 
 /* The same for any user or group that `n` names. */
-static const char *opened_to_any(const GPtrArray *ancestors, const struct txn_node *file,
+static const char *opened_to_any(const GPtrArray *ancestors, const struct returning *file,
                                  struct txn_node n) {
         size_t len = 0;
         const uint8_t *acl = txn_node_access_acl(&n, &len);
@@ -122,7 +156,7 @@ static const char *opened_to_any(const GPtrArray *ancestors, const struct txn_no
         return opened;
 }
 
-static const char *find_opened(const GPtrArray *ancestors, const struct txn_node *file) {
+static const char *find_opened(const GPtrArray *ancestors, const struct returning *file) {
         bool changed = false;
 
         for (guint i = 0; i < ancestors->len && !changed; i++) { /* saves looking up accounts */
@@ -134,7 +168,7 @@ static const char *find_opened(const GPtrArray *ancestors, const struct txn_node
         if (!changed)
                 return NULL;
         const char *opened = opened_to(ancestors, file, ACL_NO_ID, ACL_NO_ID)
-                                     ?: opened_to_any(ancestors, file, *file);
+                                     ?: opened_to_any(ancestors, file, file->node);
         for (guint i = 0; i < ancestors->len && !opened; i++) {
                 const struct path_change *c = ancestors->pdata[i];
                 opened = opened_to_any(ancestors, file, rights_of(&c->to.state))
@@ -143,19 +177,40 @@ static const char *find_opened(const GPtrArray *ancestors, const struct txn_node
         return opened;
 }
 
-int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
-        g_autoptr(GHashTable) known =
-                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+static GArray *list_returning(const struct restoration *r) {
+        GArray *files = g_array_new(FALSE, FALSE, sizeof(struct returning));
+        GTree *moved = r->moves.rest;
 
         for (guint i = 0; i < r->paths->len; i++) {
                 const struct restored *x = &g_array_index(r->paths, struct restored, i);
+                const struct path_change *c = moved ? g_tree_lookup(moved, x->path) : NULL;
+                const struct returning f = {x->path, x->node, c ? c->path : x->path,
+                                            r->session->root};
+                if (x->reveals)
+                        g_array_append_val(files, f);
+        }
+        for (GTreeNode *n = moved ? g_tree_node_first(moved) : NULL; n; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                const struct returning f = {g_tree_node_key(n), rights_of(&c->from.state), c->path,
+                                            r->session->root};
+                if (S_ISREG(f.node.mode) && c->from.state.size > 0 && strcmp(f.path, c->path) != 0)
+                        g_array_append_val(files, f);
+        }
+        return files;
+}
+
+int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
+        g_autoptr(GHashTable) known =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        g_autoptr(GArray) files = list_returning(r);
+
+        for (guint i = 0; i < files->len; i++) {
+                const struct returning *x = &g_array_index(files, struct returning, i);
                 g_autoptr(GPtrArray) ancestors = g_ptr_array_new();
-                if (!x->reveals)
-                        continue;
                 const int exit = read_ancestors(r, x->path, known, ancestors);
                 if (exit != 0)
                         return exit;
-                const char *opened = find_opened(ancestors, &x->node);
+                const char *opened = find_opened(ancestors, x);
                 if (!opened)
                         continue;
                 cleanup_free char *directory = session_shown(r->session, opened),

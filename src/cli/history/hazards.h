@@ -3,8 +3,8 @@
 
 #include "restoration.h"
 
-/* Warns of the first restored file that users could read whom a directory kept out then. Returns
- * an exit status. */
+/* Warns of the first restored or renamed file that users could read whom a directory kept out
+ * then, and who cannot read its bytes now. Returns an exit status. */
 int hazards_warn_exposed(const struct restoration *r, bool *ret_found);
 /* A replaced file is a new inode. Warns of each that is locked on any node, or open for writing on
  * this one; no node knows what is open on the others. Returns whether there is any. */
