@@ -5,6 +5,7 @@ import pty
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 from daemon import BIN, process_state, wait_until
 from harness import eq, group_options, test
@@ -88,6 +89,19 @@ def the_token_is_on_disk(t):
     d = t.daemon(options=['--commit-interval=1h'])
     token = int(run(d, 'a', '--ttl=1h', '--', 'printenv', 'COTERIE_LOCK_TOKEN')[1])
     eq(d.status()['store']['flushed_sequence'] >= token, True)
+
+
+@test
+def the_cron_recipe_flushes_its_record(t):
+    d = t.daemon(options=['--commit-interval=1h'])
+    page = (Path(__file__).parents[2] / 'docs/guide/recipes.md').read_text()
+    script = t.dir / 'once'
+    script.write_text(page.split("once <<'END'\n")[1].split('END\n')[0].replace('/etc/cluster.d', str(d.mnt))
+                      .replace('coterie ', f'"{BIN}/coterie" --run-dir "{d.run_dir}" '))
+    script.chmod(0o755)
+    subprocess.run([script, 'job', 'monday', 'true'], check=True)
+    recorded = json.loads(d.coterie('history', '--json', d.mnt / 'once/job').stdout)['versions'][-1]['position']
+    eq(d.status()['store']['flushed_sequence'] >= int(recorded.split('.')[1]), True)
 
 
 @test
