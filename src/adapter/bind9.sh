@@ -56,6 +56,14 @@ bind9_touch_linked() {
                 done
 }
 
+# The same goes for a backup that was moved into place. But a chmod looks alike, and a zone whose
+# differences named tracks must not be read again with the same serial.
+bind9_touch_restored() {
+        [[ $(bind9_checkconf -p) != *'ixfr-from-differences '[!n]* ]] || return 0
+        find /etc/bind/ -type f -newerct "@$BEFORE" ! -newermt "@$BEFORE" \
+                ! -exec test -e {}.signed \; -exec touch -c {} +
+}
+
 # Whether other machines can reach named over IPv4, and whether `listen-on` means them to.
 bind9_is_public() {
         [ -n "$(ss -4Hlunp | awk -v owner="pid=$MASTER," 'index($0, owner) && $4 !~ /^(127|0)\./')" ]
@@ -70,6 +78,7 @@ bind9_prepare() {
         BEFORE=$(date -d "$(rndc status | sed -n 's/^last configured: //p')" +%s)
         ! bind9_is_public || WAS_PUBLIC=yes
         bind9_touch_linked
+        bind9_touch_restored
 }
 
 bind9_confirm() {

@@ -254,3 +254,8 @@ def wait_reloads_after_a_fix_that_somebody_else_has_loaded_is_taken_back(t):
         eq(loads(), ['ab'])
         write(s.target, {'of the service.jnl': 'x'})
         eq(loads(), [])
+    (s.target / 'a').write_text('A')
+    subprocess.run(['sh', '-c', load], check=True)
+    (s.target / 'a').write_text('a')
+    with s.runner():
+        eq(loads(), ['Ab', 'ab'])

@@ -164,6 +164,9 @@ def named_must_read_and_load_its_zones(net: Network, one: Node) -> None:
             coterie-adapter bind9 reload
             timeout 60 sh -c "until host -t TXT link.test 127.0.0.1 | grep $color; do sleep 1; done"
         done
+        sleep 1; coterie-adapter bind9 reload
+        touch -d 2001-01-01 blue; cp -p blue green; coterie-adapter bind9 reload
+        timeout 60 sh -c "until host -t TXT link.test 127.0.0.1 | grep blue; do sleep 1; done"
         cp /root/named.conf.local .; rm blue green db.link
         sed -i 's/^options {/& listen-on { 127.0.0.1; 203.0.113.99; };/' named.conf.options
         coterie-adapter bind9 reload 2>&1 || true

@@ -58,7 +58,10 @@ static bool any_has_later_ctime(const struct withdrawal *w, const char *service)
 }
 
 void withdrawal_on_survey(struct withdrawal *w, const struct definition *d) {
-        w->turn_us = w->turn_us ?: g_get_real_time();
+        /* The service has read its files since the boot. Records of version 1 have no time. */
+        if (w->turn_us == 0)
+                w->turn_us = g_get_real_time() -
+                             (target_confirmed_us(d->name) != 0 ? g_get_monotonic_time() : 0);
         w->loaded = w->loaded ?: stamp_local_changes(d);
 }
 

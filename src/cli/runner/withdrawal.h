@@ -13,7 +13,7 @@
 struct withdrawal {
         json_t *loaded; /* the local changes at the last reload, or else at the first survey */
         bool has_reloaded;
-        int64_t turn_us;  /* when the runner last changed the targets, or began */
+        int64_t turn_us;  /* when the runner last changed the targets, or else the boot */
         uint64_t request; /* the last one of `wait` that caused a reload */
 };
 
