@@ -71,17 +71,18 @@ exec /busybox switch_root /root /bin/bash /coterie-job
 END
 } >"$work/initrd/init"
 cat >"$work/initrd/job" <<END
-export PATH=/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8 PYTHONUNBUFFERED=1 TMPDIR=/run/tmp
+export PATH=/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8 PYTHONUNBUFFERED=1 TMPDIR=/scratch
 export COTERIE_KILLS=${kills@Q}
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mount -t devtmpfs devtmpfs /dev
 mount -t tmpfs tmpfs /run
-mkdir /dev/shm /run/tmp
+mkdir /dev/shm /scratch
 mount -t tmpfs tmpfs /dev/shm
 # The model needs user xattrs, which tmpfs has only since Linux 6.6.
+# The nodes of a cluster have a /run of their own, so this is mounted elsewhere.
 truncate -s 64G /run/tmp.img && mkfs.ext4 -q -O ^has_journal -N 100000 /run/tmp.img
-mount -o loop,discard,noinit_itable /run/tmp.img /run/tmp && chmod 1777 /run/tmp
+mount -o loop,discard,noinit_itable /run/tmp.img /scratch && chmod 1777 /scratch
 ln -s /proc/self/fd /dev/fd
 ip link set lo up
 echo "Linux \$(uname -r)"
