@@ -12,8 +12,10 @@ char *local_plan(GTree *installed, GTree *wanted, struct target_plan *ret);
  * only its owner can reach does not count. */
 bool local_has_own(GTree *installed, const char *directory, bool private_too);
 
+#define SYSTEM_ID_MAX 999U
+
 /* Packages get ids from 100 to 999 in the order of their installation (Debian Policy 9.2.2), so two
  * such ids can be the same account on two nodes. */
 static inline bool target_ids_may_be_one(uint32_t a, uint32_t b) {
-        return MIN_OF(a, b) >= 100 && MAX_OF(a, b) <= 999;
+        return MIN_OF(a, b) >= 100 && MAX_OF(a, b) <= SYSTEM_ID_MAX;
 }

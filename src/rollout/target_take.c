@@ -135,12 +135,12 @@ static bool is_self_appointed(const struct copy *c) {
         return !is_trusted(parent.stx_uid) || parent.stx_mode & (S_IWGRP | S_IWOTH);
 }
 
-/* Taking a permission away changes an id too, or a local owner would keep it. A record of version 1
- * does not have the tree's ids. */
+/* Taking a permission away changes an id too, or a local owner would keep it. A system account
+ * stays, since the service may read through it. A record of version 1 lacks the tree's ids. */
 static bool takes_id(uint32_t local, uint32_t was, uint32_t now, bool revokes) {
         if (was == TARGET_NO_ID)
                 return local != now && revokes;
-        return local != now && (was != now || (revokes && !target_ids_may_be_one(local, now)));
+        return local != now && (was != now || (revokes && (local == 0 || local > SYSTEM_ID_MAX)));
 }
 
 /* The local ids, apart from those that were changed in the tree. */

@@ -103,6 +103,18 @@ def a_chmod_keeps_the_local_id_of_a_packages_account(t):
 
 
 @test
+def a_chmod_keeps_the_group_through_which_the_service_reads(t):
+    s = site(t, {'conf': '1'})
+    with s.runner():
+        s.wait()
+        os.chown(s.target / 'conf', 0, 33)
+        (s.app / 'conf').chmod(0o640)
+        s.wait()
+        eq(attributes(s.target / 'conf'), (0, 33, 0o640))
+        s.run('service', 'wait', 'app', '--exact', status=1)
+
+
+@test
 def a_local_owner_does_not_stay(t):
     names = 'team/published', 'team/discarded', 'revoked'
     s = site(t, dict.fromkeys(names, '1'))

@@ -114,6 +114,19 @@ def apply_keeps_a_private_source_from_others_and_sets_the_owner(t):
 
 
 @test
+def apply_does_not_shut_out_whom_a_private_source_admits(t):
+    d, source = begin(t)
+    for n, (owner, mode) in enumerate((((0, 33), 0o750), ((33, 33), 0o700))):
+        os.chown(source, *owner)
+        source.chmod(mode)
+        sh(f'install -d -o 8 {n}; setfacl -dm u:5:rx {n}')
+        assert 'closed to others' in d.coterie('apply', source, '--to', d.mnt / str(n)).stderr
+        file = Path(f'{n}/file')
+        as_user(33, lambda file=file: eq(file.read_text(), 'text\n'), groups=[33])
+        as_user(8, lambda file=file: fails(EACCES, file.read_text))
+
+
+@test
 def copying_programs_succeed_under_a_quiet_rule(t):
     need_program('rsync')
     d, source = begin(t)

@@ -49,14 +49,22 @@ static void change_owner(const struct apply *a, struct txn_node *node) {
         node->gid = gid;
 }
 
-/* The files of a private source may have no other protection. The team keeps its access. */
-static void shut_out_others(const struct apply *a, struct txn_node *target) {
-        if (geteuid() == 0 || geteuid() == target->uid)
-                target->mode &= ~(uint32_t)S_IRWXO;
-        else
-                (void)submit_fail_path(a->cli, 0, a->target,
-                                       "unlike the source, it is open to all users, and only its "
-                                       "owner can change that");
+/* The files of a private source may have no other protection. The team keeps its ACL entries, and
+ * those whom the source admits may have entered as others so far. */
+static void shut_out_others(const struct apply *a, const struct txn_node *source,
+                            struct txn_node *target) {
+        const bool may = geteuid() == 0 || (geteuid() == target->uid && geteuid() == source->uid);
+
+        (void)submit_fail_path(
+                a->cli, 0, a->target,
+                may ? "like the source, it is closed to others, until you run chmod"
+                    : "unlike the source, it stays open to others; root can close it");
+        if (!may)
+                return;
+        target->mode &= ~(uint32_t)S_IRWXO;
+        target->uid = source->uid;
+        if (source->mode & S_IXGRP)
+                target->gid = source->gid;
 }
 
 /* The tree's root, and a directory that was given a default ACL, keep their own rights. */
@@ -69,7 +77,7 @@ static int keep_target(const struct apply *a, struct default_acl *acl,
         node.mtime = source->mtime;
         if (r == 0 && a->to) {
                 if (node.mode & ~source->mode & S_IXOTH)
-                        shut_out_others(a, &node);
+                        shut_out_others(a, source, &node);
                 change_owner(a, &node);
                 if (!mounted_same(&node, &item.node))
                         r = rule_shape(a->rules, a->target, &node);
