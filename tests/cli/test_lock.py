@@ -134,6 +134,16 @@ def only_a_normal_end_leaves_processes_behind(t):
 
 
 @test
+def a_signal_that_ends_a_wrapper_ends_its_job(t):
+    d = t.daemon()
+    for number in signal.SIGUSR1, signal.SIGUSR2:
+        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', 'sh -c "$0"; :', 'trap "" USR1 USR2; echo $$; exec sleep 100 >&- 2>&-')
+        pid = int(a.line())
+        a.p.send_signal(number)
+        eq((a.end(), process_state(pid)), (128 + number, None))
+
+
+@test
 def a_daemon_that_the_command_has_started_is_spared(t):
     d = t.daemon()
     script = 'echo $(setsid -f sh -c "echo \\$\\$; exec sleep 1000 >&- 2>&-"); exec sleep 1000'

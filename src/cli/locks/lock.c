@@ -38,8 +38,9 @@ struct lock {
         struct sigaction on_ttou; /* as inherited */
         pid_t child;
         struct descendants descendants;
+        sigset_t received;
         bool own_group, may_retry, keeping, lost, ended;
-        bool stopped;      /* by SIGTERM */
+        bool stopped;      /* by SIGTERM, or by a signal that has ended the command */
         int status;        /* of the child */
         uint64_t sent_ms;  /* the keep that is under way */
         uint64_t until_ms; /* it surely is ours */
@@ -222,6 +223,7 @@ static const int forwarded[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUS
 static int catch_signals(struct lock *k) {
         sigset_t set;
 
+        (void)sigemptyset(&k->received);
         (void)sigemptyset(&set);
         (void)sigaddset(&set, SIGCHLD);
         for (size_t i = 0; i < ARRAY_LEN(forwarded); i++)
@@ -270,13 +272,24 @@ static int start(struct lock *k) {
         return r < 0 ? cli_fail(k->cli, CTL_FAILED, "the command could not be started: %s", strerror(-r)) : 0;
 }
 
+static int exit_status(const struct lock *k) {
+        return WIFSIGNALED(k->status) ? 128 + WTERMSIG(k->status) : WEXITSTATUS(k->status);
+}
+
+static void stop(struct lock *k) {
+        if (!k->stopped && !k->lost)
+                descendants_spare_daemons(&k->descendants, k->child);
+        k->stopped = true;
+}
+
 static void take_signals(struct lock *k) {
         struct signalfd_siginfo s;
 
         while (read(k->signals, &s, sizeof(s)) == (ssize_t)sizeof(s)) {
-                if (s.ssi_signo == SIGTERM && !k->stopped && !k->lost)
-                        descendants_spare_daemons(&k->descendants, k->child);
-                k->stopped = k->stopped || s.ssi_signo == SIGTERM;
+                if (s.ssi_signo == SIGTERM)
+                        stop(k);
+                if (s.ssi_signo != SIGCHLD)
+                        (void)sigaddset(&k->received, (int)s.ssi_signo);
                 if (s.ssi_signo != SIGCHLD && !k->ended && (k->own_group || s.ssi_code <= 0)) /* what a terminal sends, it sends to both */
                         signal_command(k, (int)s.ssi_signo);
         }
@@ -285,6 +298,9 @@ static void take_signals(struct lock *k) {
                         k->ended = true;
                         k->status = status;
                 }
+        /* A wrapper dies of a signal that its job may take as a request to reload. */
+        if (k->ended && sigismember(&k->received, exit_status(k) - 128) == 1)
+                stop(k);
 }
 
 /* After the command's end. If it was stopped or the lease is lost, ends what it has left. True while we have to wait for that. */
@@ -295,8 +311,8 @@ static bool sweep(struct lock *k) {
                 return false;
         if (k->lost && k->own_group && !k->swept_ms)
                 signal_command(k, SIGKILL); /* this needs no /proc */
-        else if (!k->swept_ms) /* the command's own group has had its SIGTERM */
-                (void)descendants_signal(&k->descendants, SIGTERM, k->own_group ? k->child : -1);
+        else if (!k->swept_ms) /* the command's own group gets no second SIGTERM */
+                (void)descendants_signal(&k->descendants, SIGTERM, k->own_group && sigismember(&k->received, SIGTERM) ? k->child : -1);
         k->swept_ms = k->swept_ms ?: now;
         const uint64_t kill_ms = k->swept_ms + (k->lost ? 0 : GRACE_MAX_MS);
         /* A process in state D outlasts SIGKILL. */
@@ -353,7 +369,7 @@ static int cli_lock(struct cli *cli) {
         if (k.lost)
                 return cli_fail(cli, CTL_FAILED, "%s was lost: %s; the command was terminated",
                                 log_quote(k.name, strlen(k.name), quoted, sizeof(quoted)), k.why);
-        return WIFSIGNALED(k.status) ? 128 + WTERMSIG(k.status) : WEXITSTATUS(k.status);
+        return exit_status(&k);
 }
 
 const struct cli_command command_lock = COMMAND(
