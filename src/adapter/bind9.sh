@@ -46,22 +46,15 @@ bind9_is_new() {
                 [ "$changed" -ge "$BEFORE" ]
 }
 
-# named skips a file that looks old, also if a symlink has only just begun to lead to it.
-bind9_touch_linked() {
+# named skips a file that looks old, also if it was just restored or a symlink now leads to it.
+bind9_touch_changed() {
         local time link
+        find /etc/bind/ -type f -newerct "@$BEFORE" ! -newermt "@$BEFORE" -exec touch -c {} +
         find /etc/bind/ -type l -newermt "@$BEFORE" -printf '%T@ %p\0' |
                 while read -rd '' time link; do
                         [[ $(realpath -qe "$link") != /etc/bind/* ]] ||
                                 find -H "$link" -type f ! -newermt "@$time" -exec touch -c {} +
                 done
-}
-
-# The same goes for a backup that was moved into place. But a chmod looks alike, and a zone whose
-# differences named tracks must not be read again with the same serial.
-bind9_touch_restored() {
-        [[ $(bind9_checkconf -p) != *'ixfr-from-differences '[!n]* ]] || return 0
-        find /etc/bind/ -type f -newerct "@$BEFORE" ! -newermt "@$BEFORE" \
-                ! -exec test -e {}.signed \; -exec touch -c {} +
 }
 
 # Whether other machines can reach named over IPv4, and whether `listen-on` means them to.
@@ -77,8 +70,7 @@ bind9_prepare() {
         MASTER=$(main_pid)
         BEFORE=$(date -d "$(rndc status | sed -n 's/^last configured: //p')" +%s)
         ! bind9_is_public || WAS_PUBLIC=yes
-        bind9_touch_linked
-        bind9_touch_restored
+        bind9_touch_changed
 }
 
 bind9_confirm() {

@@ -150,8 +150,9 @@ def named_must_read_and_load_its_zones(net: Network, one: Node) -> None:
     assert 'permission denied' in bind.wait(one, 1)
     bind.release(net, 3)
     fails(net, bind, bind.file, 'new A 192.0.2.1', 'refuses the file; raise the serial')
-    # named skips a file that is not newer than what it has.
-    one.run("sed -i 's/root 3/root 9/' /etc/bind/db.site; touch -d 2001-01-01 /etc/bind/db.site")
+    # An old file is read again. named takes the same content, but no lower serial.
+    one.run('touch -d 2001-01-01 /etc/bind/db.site; coterie-adapter bind9 reload')
+    one.run("sed -i 's/root 3/root 2/' /etc/bind/db.site; touch -d 2001-01-01 /etc/bind/db.site")
     said = one.run('coterie-adapter bind9 reload', 1)
     assert 'has not loaded the zone site.test: it has the serial 3' in said, said
     one.run('coterie service discard bind9')
