@@ -6,9 +6,13 @@ bind9_health() { rndc status; }
 
 # Root can read files that named cannot, so this runs as the user that named changes to.
 bind9_checkconf() {
-        local options='-u bind' user=root
+        local options='-u bind' user=root line
         if [ -e /etc/default/named ]; then
-                options=$(sed -n 's/^\s*OPTIONS=//p' /etc/default/named | tail -n 1 | tr -d "\"'")
+                options=
+                while read -r line || [ -n "$line" ]; do
+                        [[ $line != OPTIONS=* ]] || options=${line#*=}
+                done </etc/default/named
+                options=${options//[\"\']/}
         fi
         [[ ! " $options" =~ \ -u\ *([^ ]+) ]] || user=${BASH_REMATCH[1]}
         if [ $EUID = 0 ]; then
@@ -23,14 +27,15 @@ bind9_checkconf() {
 bind9_check() { bind9_checkconf -z 2>&1 | sed '/: loaded serial [0-9]*/d'; }
 
 # bind9_has ZONE CLASS VIEW: whether named has loaded the file. A dynamic zone runs ahead of it.
+# This runs for every zone, so it starts as few programs as it can.
 bind9_has() {
-        local files
+        local files='' line=$'\nfiles: ([^\n]*)' zone=${1%.}/$2
         STATUS=$(rndc zonestatus "$@" 2>&1) || return 1
-        files=$(sed -n 's/^files: //p' <<<"$STATUS")
+        [[ ! $STATUS =~ $line ]] || files=${BASH_REMATCH[1]}
         [[ $STATUS != *$'\ndynamic: yes'* ]] || return 0
         [[ $STATUS =~ [[:cntrl:]]serial:\ ([0-9]+) ]] || return 1
         STATUS="it has the serial ${BASH_REMATCH[1]}"
-        grep -qiF "zone ${1%.}/$2: loaded serial ${BASH_REMATCH[1]} " <<<"$SERIALS" || return 1
+        [[ $SERIALS = *"zone ${zone,,}: loaded serial ${BASH_REMATCH[1]} "* ]] || return 1
         bind9_is_new "$files" || return 0
         # A signed zone, for one, is refused if it has changed but its serial has not.
         STATUS+=", but refuses the file; raise the serial"
@@ -42,7 +47,7 @@ bind9_has() {
 bind9_is_new() {
         local changed
         [[ -z $RESTARTED && $1 != *', '* ]] &&
-                changed=$(env -C "/proc/$MASTER/cwd" stat -Lc %Z -- "$1" 2>/dev/null) &&
+                changed=$(exec 2>/dev/null && cd "/proc/$MASTER/cwd" && exec stat -Lc %Z -- "$1") &&
                 [ "$changed" -ge "$BEFORE" ]
 }
 
@@ -75,10 +80,12 @@ bind9_prepare() {
 
 bind9_confirm() {
         local zones zone class rest
-        if [ -n "${WAS_PUBLIC:-}" ] && bind9_wants_public && ! within 3 bind9_is_public; then
+        if [ -n "${WAS_PUBLIC:-}" ] && ! bind9_is_public && bind9_wants_public &&
+                ! within 3 bind9_is_public; then
                 fail "named has stopped listening on this node's addresses; add one to listen-on"
         fi
         SERIALS=$(bind9_checkconf -z | sed 's/$/ /; s,^zone \./,zone /,')
+        SERIALS=${SERIALS,,}
         zones=$(bind9_checkconf -l) || fail "$zones"
         while read -r zone class rest; do # the view, whose name may have spaces, and the type
                 [[ $rest = *\ @(master|primary) && $rest != *' in-view '* ]] || continue
