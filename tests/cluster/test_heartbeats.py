@@ -28,6 +28,9 @@ def heartbeats_need_no_search(c):
     with Watcher(c, 2, directory) as watcher:
         beat(c, directory)
         watcher.wait_for('CLOSE_WRITE', 'status')
+        # The watch must be gone before the next search, and a kill would end only nsenter.
+        watcher.process.stdin.close()
+        watcher.process.wait()
     after = counters(c, 2)
     replaced = after['callers'] - before['callers']  # a stalled herald's successor searches once
     at_most(after['scans'] - before['scans'], replaced, 'searches')
