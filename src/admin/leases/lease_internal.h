@@ -17,6 +17,8 @@ enum phase {
         DROPPING,    /* LEASE_DROP is under way */
         GONE
 };
+/* A client that waits for a long lease gets it in steps; see ask() in leases.c. */
+enum take_step { STEP_NONE, STEP_QUEUE, STEP_EXTEND };
 struct lease {
         struct lease *next;
         struct lease_server *server;
@@ -31,6 +33,7 @@ struct lease {
         bool leaving, keep_wanted;
         uint8_t in[LEASE_WORDS_MAX];
         size_t in_len;
+        enum take_step step; /* of the operation that is under way */
         bool asked;    /* an operation is under way */
         bool answered; /* protected by the server's lock, as the result */
         struct op_result result;

@@ -28,6 +28,7 @@
 #define LEASE_TELL_MS   1000u /* between two signs of life to who waits */
 #define LEASE_LOOK_MS   1000u /* a history that was taken over tells no events */
 #define LEASE_RETRY_MS  500u  /* giving up what could not be given up */
+#define LEASE_SHORT_MS  30000u /* how long a lease that no command uses may block others */
 #define FOREVER         UINT64_MAX
 
 /* --- what the client is told */
@@ -90,7 +91,7 @@ static void reply_error(struct lease *l, errint_t error, enum ctl_status otherwi
 struct found {
         const struct lease *lease;
         struct lock_owner self;
-        bool held, orphaned;
+        bool held, ours;
         struct lock_info holder;
         uint64_t waits; /* the number of our request that waits */
 };
@@ -103,6 +104,7 @@ static bool look(void *ctx, const struct lock_info *info) {
                 return true;
         if (info->number == 0) {
                 f->held = true;
+                f->ours = ours;
                 f->holder = *info;
         } else if (ours) {
                 f->waits = info->number;
@@ -145,7 +147,11 @@ static void done(void *ctx, const struct op_result *result) {
         struct lease_server *s = l->server;
 
         (void)pthread_mutex_lock(&s->lock); /* the wake-up too: once the lock is free the lease may be gone, and the server */
-        l->result = *result;
+        /* Noted as "queued", so that a next daemon of any version also asks again. */
+        const bool again = (l->step == STEP_QUEUE && result->error == 0) ||
+                           (l->step == STEP_EXTEND && result->error == -EAGAIN);
+        l->result = again ? (struct op_result){.offset = 1} : *result;
+        s->moved = s->moved || again;
         l->answered = true;
         waker_wake(s->loop.wake);
         (void)pthread_mutex_unlock(&s->lock);
@@ -164,9 +170,20 @@ static struct op_name name_of(const struct lease *l) {
 }
 
 static void take(struct lease *l, bool wait) {
+        const uint64_t ttl_ms = l->step == STEP_QUEUE ? LEASE_SHORT_MS : l->ttl_ms;
         struct op op = {.kind = OP_LEASE_TAKE,
-                        .lease_take = {.name = name_of(l), .owner = l->owner, .ttl_ms = l->ttl_ms, .flags = wait ? LOCK_WAIT : 0}};
+                        .lease_take = {.name = name_of(l), .owner = l->owner, .ttl_ms = ttl_ms, .flags = wait ? LOCK_WAIT : 0}};
         submit(l, TAKING, &op);
+}
+
+/* A queued request is granted even if its node has just died, so it gets a short time to live. The
+ * client is told only after a request that cannot be queued has set the full time. */
+static void ask(struct lease *l) {
+        if (l->until_ms && l->ttl_ms > LEASE_SHORT_MS) {
+                const struct found f = find(l);
+                l->step = f.held && !f.ours ? STEP_QUEUE : STEP_EXTEND;
+        }
+        take(l, l->until_ms && l->step != STEP_EXTEND);
 }
 
 /* Whatever there is of it in the table goes: a token, a request that waits, or what an operation left that nobody has an answer to. */
@@ -223,7 +240,7 @@ static void confirm(struct lease *l, uint64_t now) {
 
         if (error == -EINPROGRESS) {
                 if (now >= l->looked_ms + l->ttl_ms / 3)
-                        take(l, l->until_ms != 0);
+                        ask(l);
         } else if (l->barrier_token != l->granted && !g_str_has_prefix(l->name, SERVICE_KEY)) {
                 l->barrier_token = l->granted;
                 l->barrier = -EINPROGRESS;
@@ -253,11 +270,19 @@ static void kept(struct lease *l, const struct op_result *r) {
         }
 }
 
+static void ignore_result(void *ctx, const struct op_result *result) {
+        (void)ctx;
+        (void)result;
+}
+
 static void dropped(struct lease *l, const struct op_result *r, uint64_t now) {
         if (r->error != 0 && r->error != -ESTALE) {
                 l->retry_ms = now + LEASE_RETRY_MS;
                 return;
         }
+        /* The grant is on disk, and a power cut would bring it back. Nobody has to wait for this. */
+        if (l->ttl_ms > LEASE_SHORT_MS && !g_str_has_prefix(l->name, SERVICE_KEY))
+                engine_barrier(l->server->cluster->engine, ignore_result, NULL);
         reply(l, r->error == 0 ? CTL_OK : CTL_FAILED, "%s", r->error == 0 ? "dropped" : "it expired and was revoked");
         leave(l);
         l->phase = GONE;
@@ -272,6 +297,7 @@ static void take_answer(struct lease *l, uint64_t now) {
         if (!answered)
                 return;
         l->asked = false;
+        l->step = STEP_NONE;
         if (l->phase == TAKING)
                 taken(l, &r, now);
         else if (l->phase == KEEPING)
@@ -295,7 +321,7 @@ static void wait_on(struct lease *l, uint64_t now, bool moved) {
         } else if (moved || now >= l->looked_ms + LEASE_LOOK_MS) {
                 l->looked_ms = now;
                 if (find(l).waits == 0)
-                        take(l, true);
+                        ask(l);
         }
 }
 
@@ -306,7 +332,7 @@ static void act(struct lease *l, uint64_t now, bool moved) {
         if (l->fresh)
                 l->phase = l->leaving ? GONE : WAITING;
         if (l->fresh && !l->leaving)
-                take(l, l->until_ms != 0);
+                ask(l);
         else if (!l->leaving && l->granted)
                 confirm(l, now);
         else if (!l->leaving && l->phase == WAITING)
