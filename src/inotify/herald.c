@@ -420,6 +420,9 @@ static bool work(struct herald *h) {
         uint64_t moved_seq = e->kind == HERALD_MOVE && e->is_dir ? e->seq : 0;
         if (failpoint("herald.taken") < 0)
                 (void)poll(NULL, 0, 1000);
+        /* The replay of a write keeps a program from being run, so it must not rest on a watch that ended long ago. */
+        if (!h->unsure.head && g_hash_table_size(h->watched) > 0 && e->queued_ms >= h->scan_at_ms && herald_is_program(h, e->ino))
+                scan(h);
         h->assumes = herald_note_heartbeat(h, e) && !h->unsure.head; /* it must not overtake those */
         consider(h, e);
         h->assumes = false;

@@ -64,6 +64,7 @@ bool herald_wait_if_paused(struct herald *h);
 /* herald_replay.c */
 enum herald_interest { INTEREST_NONE, INTEREST_UNSURE, INTEREST_SURE };
 enum herald_interest herald_interest(struct herald *h, const struct herald_entry *e);
+bool herald_is_program(struct herald *h, uint64_t ino);
 bool herald_note_heartbeat(struct herald *h, const struct herald_entry *e); /* see heartbeats_note; once per entry */
 void herald_replay(struct herald *h, const struct herald_entry *e);
 struct herald_place {

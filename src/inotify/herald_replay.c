@@ -101,13 +101,20 @@ enum herald_interest herald_interest(struct herald *h, const struct herald_entry
         return known && e->queued_ms >= h->scanned_ms ? INTEREST_UNSURE : INTEREST_NONE;
 }
 
+bool herald_is_program(struct herald *h, uint64_t ino) {
+        struct attr attr;
+        errint_t error = tree_getattr(shared_state_read(h->config.state)->tree, ino, &attr);
+
+        shared_state_done_read(h->config.state);
+        return error == 0 && S_ISREG(attr.mode) && (attr.mode & 0111);
+}
+
 bool herald_note_heartbeat(struct herald *h, const struct herald_entry *e) {
         struct herald_name name = e->kind == HERALD_MOVE ? e->to : e->from;
-        struct attr attr;
+        bool is_program = herald_is_program(h, e->ino);
 
         const struct tree *t = shared_state_read(h->config.state)->tree;
         bool named = name.dir != 0 || tree_name(t, e->ino, &name.dir, name.text) == 0;
-        bool is_program = tree_getattr(t, e->ino, &attr) == 0 && S_ISREG(attr.mode) && (attr.mode & 0111);
         shared_state_done_read(h->config.state);
         if (is_program && e->kind == HERALD_MOVE) /* it may have been written under the old name before it became executable */
                 (void)heartbeats_note(h->heartbeats, e->from.dir, e->from.text, true, e->queued_ms);

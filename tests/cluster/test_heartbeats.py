@@ -8,6 +8,7 @@ from watching import Watcher, all_told, counters, fresh
 
 OPTIONS = ['--ack-timeout=60s']
 PAUSE = 0.6  # at least PAUSE_MIN_MS
+SEARCH_PAUSE = 11  # more than SCAN_MAX_MS
 
 
 def beat(c, directory):
@@ -43,4 +44,22 @@ def heartbeats_need_no_search(c):
             program.write(b'\0')
             os.fsync(program.fileno())
             all_told(c, 2)
+            c.inside(2, f'/mnt/{directory}/program')
+
+
+@test(timeout=180)
+def a_program_can_be_run_once_its_watcher_has_ended(c):
+    directory, d = fresh(c, 'ended')
+    with Watcher(c, 2, directory) as watcher:
+        shutil.copy('/bin/true', d / 'program')
+        watcher.wait_for('CLOSE_WRITE', 'program')
+        all_told(c, 2)
+        watcher.process.stdin.close()
+        watcher.process.wait()
+    time.sleep(SEARCH_PAUSE)
+    with open(d / 'program', 'ab', buffering=0) as program:
+        for _ in range(3):
+            program.write(b'\0')
+            os.fsync(program.fileno())
+            time.sleep(PAUSE)
             c.inside(2, f'/mnt/{directory}/program')
