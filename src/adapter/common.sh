@@ -36,7 +36,15 @@ optional() { ! defines "$1" || "${SERVICE}_$1"; }
 may_start() { [ "$START" = yes ]; }
 main_pid() { systemctl show -P MainPID "$UNIT"; }
 is_alive() { [[ $1 =~ ^[1-9][0-9]*$ ]] && grep -qs '^State:\s[^Z]' "/proc/$1/status"; }
-refused() { fail "$UNIT has refused the reload; see $1"; }
+
+# systemctl does not pass on the cause, which the service or its ExecReload= has logged.
+refused() {
+        {
+                journalctl --sync
+                journalctl -q -o cat -n 4 --since "@$BEGAN" "_SYSTEMD_UNIT=$UNIT.service"
+        } >&2 2>/dev/null
+        fail "$UNIT has refused the reload; see $1"
+}
 
 # within SECONDS COMMAND...: repeats the command until it succeeds.
 within() {
@@ -124,7 +132,7 @@ is_wanted() {
 # The unit's ExecReload= may do more than send a signal, such as saving haproxy's server states.
 # shellcheck disable=SC2034 # RESTARTED is for the services
 reload() {
-        RELOAD=(systemctl reload "$UNIT") RESTARTED=
+        RELOAD=(systemctl reload "$UNIT") RESTARTED='' BEGAN=$EPOCHREALTIME
         if ! runs; then
                 is_wanted ||
                         fail "$UNIT is neither running nor enabled; start it, or reset its state"
