@@ -107,6 +107,8 @@ class Site:
     def boot(self, serial: int) -> None:
         """Boots the virtual machine, whose named must start at once with that release."""
         self.vm.boot()
+        # At real-time priority, corosync leaves little of the emulated processor beside a writer.
+        self.vm.run('chrt --all-tasks --other --pid 0 $(systemctl show -P MainPID corosync)')
         log = self.vm.run('journalctl -b -o cat -u named')
         first = [re.findall(rf'zone {zone}.test/IN: loaded serial (\d+)', log)[:1]
                  for zone in ZONES]
