@@ -229,6 +229,7 @@ struct flight {
         GSList *sequences;   /* CONTENT */
         struct fence *fence; /* its guard's, if it has one */
         bool unsure;         /* CONTENT: an earlier attempt may have happened; see retry.h */
+        bool resumed;        /* it has waited for a pending lock, perhaps after it was sent */
         uint64_t number;     /* CONTENT: of its request, once that was applied here */
         struct unchanged unchanged; /* CONTENT */
         struct path_use *use; /* of a call; a content's are those of its sequences */

@@ -268,6 +268,7 @@ struct repl {
         uint64_t lost_at;      /* now, when the primary view ended; requests are refused after the grace */
         struct op_queue given_up; /* by number: answered EIO, their fate is not known before the next epoch is adopted */
         bool refusing;
+        enum { LINK_KEPT, LINK_LOST, LINK_RESTORED } link; /* to corosync, since the last primary view */
 
         /* catching up */
         struct op_queue late;   /* delivered since the epoch began */
@@ -439,6 +440,7 @@ void request_lost(struct repl *r, const struct state *now, uint64_t lost_ino); /
 bool request_is_fenced(const struct repl *r, const struct request *q); /* it must not be sent */
 void request_refuse_fenced(struct repl *r, struct request *q);
 void request_answer(struct repl *r); /* those that are stable, or early and acknowledged here */
+void request_moved(struct repl *r, enum phase to); /* decides whether requests wait in that phase */
 void request_grace(struct repl *r); /* refuses what has waited long enough */
 void request_refuse_all(struct repl *r, const char *why);
 void request_stalled(struct repl *r, const char *why); /* answers all callers, in any phase */

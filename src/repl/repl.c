@@ -223,10 +223,7 @@ void repl_move(struct repl *r, enum phase to, const char *reason) {
                    *reason ? ": " : "", reason);
         if (was_active && to != PHASE_ACTIVE)
                 r->lost_at = r->now;
-        if (to == PHASE_ACTIVE)
-                r->refusing = false;
-        if (to == PHASE_MINORITY || to == PHASE_LEFT)
-                request_refuse_all(r, reason);
+        request_moved(r, to);
 }
 
 void repl_move_text(struct repl *r, enum phase to, const char *fmt, ...) {

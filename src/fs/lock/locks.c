@@ -100,13 +100,10 @@ static void unlock_send(struct flight *f) {
                 gate_pass(others);
 }
 
-/* g: waits for it; NULL: nobody does. reservation: may be NULL. */
-static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end, struct gate *g,
-                      const struct lock_reservation *reservation) {
-        struct flight *f = unlock_new(n, owner, flags, start, end);
+/* g: waits for it; NULL: nobody does. */
+static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, struct gate *g) {
+        struct flight *f = unlock_new(n, owner, flags, 0, UINT64_MAX);
         f->gate = g;
-        if (reservation)
-                f->reservation = *reservation;
         if (g)
                 (void)atomic_fetch_add(&g->count, 1);
         unlock_send(f);
@@ -358,19 +355,31 @@ static void finish_unlock(struct gate *g, errint_t error) {
         reply_err(r, 0);
 }
 
+static void end_grant(struct handle *h, const struct op *op) {
+        const struct lock_id id = {op->unlock.ino, op->unlock.owner, op->unlock.flags & LOCK_WHOLE};
+        grants_unlocked(h->node->fs, id, op->unlock.start, op->unlock.end);
+        handle_record_unlocked(h, id);
+        reclaims_review(h->node->fs);
+}
+
+static errint_t end_grant_at_launch(struct flight *f) {
+        end_grant(f->gate->handle, &f->op);
+        return 0;
+}
+
 static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end,
                    struct fs_reply *r) {
         const struct op op = {.kind = OP_UNLOCK,
                               .caller.uid = c->uid,
                               .unlock = {.ino = h->node->ino, .owner = owner, .flags = flags, .start = start, .end = end}};
         struct lock_reservation reservation = {0};
-        bool flock = flags & LOCK_WHOLE, held = held_here(fs, h->node->ino, owner, flock);
+        const struct lock_id id = {h->node->ino, owner, flags & LOCK_WHOLE};
+        /* The grant lasts until the writes to other files are answered, so that the lock can come back for them. */
+        g_autoptr(GArray) others = guards_files(fs, id);
+        bool held = (others && reclaim_is_pending(fs, id)) || held_here(fs, id.ino, owner, id.flock);
         errint_t error = held ? admit(fs, &op, &reservation) : 0; /* it may split a range in two */
-        if (error == 0) {
-                grants_unlocked(fs, (struct lock_id){h->node->ino, owner, flock}, start, end);
-                handle_record_unlocked(h, (struct lock_id){h->node->ino, owner, flock});
-                reclaims_review(fs);
-        }
+        if (error == 0 && !(held && others))
+                end_grant(h, &op);
         if (error < 0 || !held) {
                 r->ops->err(r, error);
                 return;
@@ -378,8 +387,12 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
         struct gate *g = gate_new(fs, r, finish_unlock);
         mapping_unlocked(h->node);
         (void)node_flush(h->node); /* whoever locks it next sees what was written */
-        unlock_go(h->node, owner, flags, start, end, g, &reservation);
-        gate_pass(g);
+        struct flight *f = unlock_new(h->node, owner, flags, start, end);
+        g->handle = others ? handle_ref(h) : NULL;
+        f->prepare = others ? end_grant_at_launch : NULL;
+        f->gate = g;
+        f->reservation = reservation;
+        unlock_send(f);
 }
 
 /* --- the calls --- */
@@ -455,7 +468,7 @@ bool locks_closing(struct handle *h, uint64_t owner) {
 }
 
 void locks_close(struct handle *h, uint64_t owner, struct gate *g) {
-        unlock_go(h->node, owner, 0, 0, UINT64_MAX, g, NULL);
+        unlock_go(h->node, owner, 0, g);
 }
 
 void locks_released(struct handle *h) {
@@ -473,7 +486,7 @@ void locks_released(struct handle *h) {
                 (void)node_flush(h->node);
         for (size_t i = 0; i < n; i++)
                 if (held_here(fs, h->node->ino, owners[i].owner, owners[i].flock))
-                        unlock_go(h->node, owners[i].owner, owners[i].flock ? LOCK_WHOLE : 0, 0, UINT64_MAX, NULL, NULL);
+                        unlock_go(h->node, owners[i].owner, owners[i].flock ? LOCK_WHOLE : 0, NULL);
         free(owners);
 }
 

@@ -272,7 +272,7 @@ static void launch_to_backend(struct flight *f) {
         uint64_t token = 0;
         bool synced = f->node && atomic_load(&f->node->fsyncs) > 0 && (f->kind == FLIGHT_CONTENT || op.kind == OP_ADOPT);
         unsigned flags = (synced ? SUBMIT_SYNCED : 0u) | (f->followed ? SUBMIT_FOLLOWED : 0u) | (f->background ? SUBMIT_BACKGROUND : 0u) |
-                         (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u) | (retry_may_repeat(f) ? SUBMIT_REPEATABLE : 0u);
+                         (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u) | retry_flags(f);
         f->use_mark = path_uses_mark(fs);
         f->sent_ms = fs_can_lag(fs) ? fs_now_ms(fs) : 0;
         b->submit(b->ctx, &op, fence_of(f), flags, flight_done, f, &token);
@@ -519,13 +519,13 @@ static void node_retire(struct node *n, struct flight *f) {
 void flight_done(void *ctx, const struct op_result *result) {
         struct flight *f = ctx;
         struct op_result r = f->orphaned ? f->orphan_result : *result;
-        if (f->kind == FLIGHT_CONTENT && (retry_takes(f, r.error) || unchanged_takes(f, r.error))) {
+        if (retry_takes(f, r.error) || (f->kind == FLIGHT_CONTENT && unchanged_takes(f, r.error))) {
                 flight_unref(f);
                 return;
         }
-        r.error = retry_outcome(f, r.error);
         if (f->kind == FLIGHT_CONTENT && r.error < 0)
                 keep_lost_bytes(f, r.error);
+        r.error = retry_outcome(f, r.error);
         waiting_remove(f->fs, &f->w);
         f->not_unique = r.error == -ENOTUNIQ;
         if (f->not_unique)

@@ -18,9 +18,19 @@ static bool is_record_lock(const struct flight *f) {
                !(f->op.lock.flags & LOCK_WHOLE) && f->op.lock.owner != MAPPING_OWNER;
 }
 
+/* After an unknown outcome. */
+static bool may_repeat(const struct flight *f) {
+        return f->kind == FLIGHT_CONTENT && !f->edit.append && guard_has_stores(f->guard);
+}
+
+/* Only content can be prepared twice. */
+static bool may_resume(const struct flight *f) {
+        return f->guard && (f->kind == FLIGHT_CONTENT || !f->prepare);
+}
+
 /* The node's lock is held. */
 static bool has_pages(const struct flight *f) {
-        return retry_may_repeat(f) && mapping_keeps_stores(&f->node->mapping);
+        return may_repeat(f) && mapping_keeps_stores(&f->node->mapping);
 }
 
 /* The same, and neither a call nor a restart needs their outcome. */
@@ -82,12 +92,16 @@ static bool requeue(struct flight *f) {
 }
 
 static bool waits_for_lock(struct flight *f) {
-        (void)pthread_mutex_lock(&f->node->lock);
-        const bool takes = requeue(f);
-        (void)pthread_mutex_unlock(&f->node->lock);
-        if (takes)
-                node_pump(f->node);
-        return takes;
+        f->resumed = true;
+        if (f->node) {
+                HOLD(&f->node->lock);
+                if (!requeue(f))
+                        return false;
+        } else {
+                f->reserved = 0;
+        }
+        flight_resume(flight_ref(f));
+        return true;
 }
 
 /* The node's lock is held. */
@@ -124,8 +138,8 @@ static void end_call(gpointer call) {
         flight_unref(f);
 }
 
-bool retry_may_repeat(const struct flight *f) {
-        return f->kind == FLIGHT_CONTENT && !f->edit.append && guard_has_stores(f->guard);
+unsigned retry_flags(const struct flight *f) {
+        return (may_repeat(f) ? SUBMIT_REPEATABLE : 0u) | (may_resume(f) ? SUBMIT_RESUMABLE : 0u);
 }
 
 bool retry_is_repeating(struct node *n) {
@@ -134,9 +148,9 @@ bool retry_is_repeating(struct node *n) {
 }
 
 errint_t retry_outcome(struct flight *f, errint_t error) {
-        if (error == -EROFS && f->unsure)
+        if (error == -EROFS && (f->unsure || f->resumed))
                 return -EIO;
-        if (error != -EIO || !retry_may_repeat(f))
+        if (error != -EIO || !may_repeat(f))
                 return error;
         HOLD(&f->node->lock);
         return f->in_tree && keeps_pages(f) ? 0 : error;
@@ -146,10 +160,10 @@ bool retry_takes(struct flight *f, errint_t error) {
         const struct fs_backend *b = backend_of(f->fs);
         struct node *n = f->node;
 
-        if (error == -ENOLCK && guard_is_suspended(f->guard))
+        if (error == -ENOLCK && may_resume(f) && guard_is_suspended(f->guard))
                 return waits_for_lock(f);
-        const bool unsure = error == -EIO && f->submitted && retry_may_repeat(f);
-        if (error != -EROFS && !unsure)
+        const bool unsure = error == -EIO && f->submitted && may_repeat(f);
+        if (f->kind != FLIGHT_CONTENT || (error != -EROFS && !unsure))
                 return false;
         const uint64_t now_ms = b->monotonic_ms(b->ctx);
         (void)pthread_mutex_lock(&n->lock);

@@ -17,7 +17,9 @@
  * Every child of a script closes a copy of the script's log, and a lost line would cost the script
  * its lock. So appends under a lock outlast such a close, which fails with EIO: outcome unknown.
  *
- * A flight that is refused because its lock is pending (lock/reclaim.h) is queued again too.
+ * A flight that is refused because its lock is pending (lock/reclaim.h) is queued again too, also
+ * if it was sent before. It cannot happen twice: the node's history lacks it, and a takeover of
+ * another history ends the lock.
  *
  * Private to fs. Any thread, with no lock held. */
 #pragma once
@@ -36,11 +38,11 @@ struct retry {
 };
 
 errint_t retry_timer(struct node *n, uint64_t now_ms); /* the timer's node_flush */
-/* A content flight has been answered. True: it is queued again. */
+/* A flight has been answered. True: it is queued again. */
 bool retry_takes(struct flight *f, errint_t error);
 /* The result of one that is not. */
 errint_t retry_outcome(struct flight *f, errint_t error);
-bool retry_may_repeat(const struct flight *f); /* after an unknown outcome */
-bool retry_is_repeating(struct node *n);       /* so its first attempt may still arrive */
+unsigned retry_flags(const struct flight *f); /* of enum submit_flag */
+bool retry_is_repeating(struct node *n);      /* so its first attempt may still arrive */
 /* While the queue stands still: a flight that may go all the same. The node's lock is held. */
 struct flight *retry_passing(const struct node *n);

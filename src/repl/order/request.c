@@ -148,6 +148,8 @@ bool request_is_fenced(const struct repl *r, const struct request *q) {
 
 /* One that was sent in an earlier round is not in this epoch's state, but other nodes may have applied it. */
 void request_refuse_fenced(struct repl *r, struct request *q) {
+        if ((q->flags & SUBMIT_RESUMABLE) && fence_refuses(q->fence) && !fence_is_closed(q->fence))
+                q->unsure = false;
         if (q->unsure && !(q->flags & SUBMIT_REPEATABLE))
                 (void)conflict_one(r, r->state, q->op, r->state->pos);
         int refusal = fence_refuses(q->fence) ? -ENOLCK : -ESTALE;
@@ -192,7 +194,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 .token = ev->request.token,
                 .number = r->next_number - 1, /* repl_next_origin gave it out just before */
                 .fate = FATE_QUEUED,
-                .flags = r->n_members > 1 ? ev->request.flags : ev->request.flags & SUBMIT_REPEATABLE,
+                .flags = r->n_members > 1 ? ev->request.flags : ev->request.flags & (SUBMIT_REPEATABLE | SUBMIT_RESUMABLE),
                 .op = opbuf_new(ev->request.head, ev->request.head_len, ev->request.payload.data, ev->request.payload.len),
                 .source = blob_ref(ev->request.payload.source),
                 .fence = fence_ref(ev->request.fence),
@@ -426,6 +428,22 @@ void request_stalled(struct repl *r, const char *why) {
                 repl_log(r, 4, "requests with an unknown outcome: %zu (%s)", unknown, why);
         stable_refuse_barriers(r, -EIO);
         echoes_refuse(r);
+}
+
+/* A restarted corosync forms a ring of its own before it finds the other nodes, so that minority does not end the grace. */
+void request_moved(struct repl *r, enum phase to) {
+        if (to == PHASE_ACTIVE) {
+                r->refusing = false;
+                r->link = LINK_KEPT;
+        } else if (to == PHASE_LEFT || (to == PHASE_MINORITY && (r->link == LINK_KEPT || r->refusing))) {
+                request_refuse_all(r, r->reason);
+        } else if (to == PHASE_OFFLINE && r->link == LINK_KEPT) {
+                r->link = LINK_LOST;
+        } else if (r->link == LINK_LOST) {
+                r->link = LINK_RESTORED;
+                if (r->config.grace_follows_ring && !r->stopping)
+                        r->lost_at = r->now;
+        }
 }
 
 void request_grace(struct repl *r) {

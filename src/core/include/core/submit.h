@@ -13,6 +13,9 @@ enum submit_flag {
         SUBMIT_BACKGROUND = 1 << 3,
         /* Its submitter deals with an unknown outcome, which therefore gets no conflict record. */
         SUBMIT_REPEATABLE = 1 << 4,
+        /* Its submitter waits for a suspended fence and submits it again. That refusal is therefore
+         * ENOLCK even if it was sent before: it is not in this node's history. */
+        SUBMIT_RESUMABLE = 1 << 5,
 };
 
 /* The members that run with `acknowledge = local`. */
