@@ -4,8 +4,9 @@
 #include "repo/ranking.h"
 #include "repo/snapshot.h"
 
-#define IMAGE_DELAY_S 10 /* from a backup's date to the moment that it captures */
-#define SOURCES_MAX   4  /* backups of a tree that are tried as the source of a restore */
+#define IMAGE_DELAY_S 10         /* from a backup's date to the moment that it captures */
+#define SOURCES_MAX   4          /* backups of a tree that are tried as the source of a restore */
+#define LEAP_MIN      (1u << 24) /* a gap in positions that suggests a newly founded cluster */
 
 /* The newest ctime; zero if the backup cannot be read. */
 static struct timestamp last_change(struct chunks *c, const struct backup *b) {
@@ -86,7 +87,8 @@ static const struct backup *source_of(struct chunks *c, const struct backup *all
                         continue;
                 if (!backup_same_tree(b, first) && descends(c, first, &all[i], b->info.inodes))
                         return &all[i];
-                tried++;
+                /* After a leap, positions do not tell which backups are too new. */
+                tried += first->info.pos.seq - all[i].info.pos.seq < LEAP_MIN;
         }
         return NULL;
 }

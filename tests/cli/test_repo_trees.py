@@ -268,6 +268,20 @@ def a_prune_keeps_what_shows_that_files_were_restored(t: Any) -> None:
 
 
 @test
+def a_cluster_founded_on_a_much_older_backup_becomes_the_latest(t: Any) -> None:
+    d = t.daemon()
+    r = Repository(t.dir / 'repo', d)
+    good = save(r, 'good')
+    (d.mnt / 'conf').unlink()
+    for i in range(5):
+        save(r, f'bad {i}')
+    replace_database(d, lambda: (r.run('restore', good, '--db', d.db),
+                                 d.coterie('cluster', 'init', '--db', d.db)))
+    newest = r.backup()
+    eq(latest(t, r)[0], newest)
+
+
+@test
 def a_prune_keeps_the_older_backup_that_was_restored(t: Any) -> None:
     d = t.daemon()
     r = Repository(t.dir / 'repo', d)

@@ -22,6 +22,8 @@ def cluster_from_a_backup(c):
     told = json.loads(c.coterie(3, 'backup', '/var/lib/coterie/all.backup', '--json').stdout)
     backup = (place(c, 3) / 'all.backup').read_bytes()
     c.write(1, 'later', 'not in the backup')
+    token = 'lock', 'a', '--', 'printenv', 'COTERIE_LOCK_TOKEN'
+    highest = max(int(c.coterie(n, *token).stdout) for n in ALL)
     c.coterie(1, 'stop')
     old = {p.name: p.read_bytes() for p in place(c, 1).iterdir() if p.name.startswith('tree.db')}
 
@@ -44,6 +46,7 @@ def cluster_from_a_backup(c):
         eq([c.read(n, 'from-%d' % m) for m in ALL], ['text 1', 'text 2', 'text 3'])
         eq((c.mnt(n) / 'later').exists(), False)
         eq(c.coterie(n, 'get', 'file_size_max').stdout.strip(), str(33 << 20))
+    eq(int(c.coterie(3, *token).stdout) > highest, True, 'lease tokens grow')
     c.write(3, 'new', 'life goes on')
     eq(c.read(1, 'new'), 'life goes on')
 
