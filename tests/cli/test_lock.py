@@ -92,6 +92,55 @@ def the_token_is_on_disk(t):
 
 
 @test
+def the_release_of_a_long_lease_is_flushed(t):
+    d = t.daemon(options=['--commit-interval=1h'])
+    eq(run(d, 'a', '--ttl=1h', '--', 'true')[0], 0)
+    released = d.status()['sequence']
+    wait_until(lambda: d.status()['store']['flushed_sequence'] >= released, 30, 'the flush')
+
+
+@test
+def a_waiter_gets_its_full_time_only_when_it_runs(t):
+    """A request in the queue is granted as it stands, also to a node that has just died."""
+    d = t.daemon()
+
+    def times():
+        return [x['ttl_ms'] for x in json.loads(d.coterie('locks', '--json').stdout)]
+    argv = 'a', '--ttl=1h', '--wait', '--', 'sh', '-c', 'echo in; exec sleep 1000'
+    a = Lock(d, *argv)
+    eq(a.line(), 'in')
+    b = Lock(d, *argv)
+    wait_until(lambda: len(leases(d)) == 2, 100, 'it waits')
+    eq(times(), [3600_000, 30_000])
+    d.coterie('restart')
+    a.p.terminate()
+    eq((a.end(), b.line(), times()), (143, 'in', [3600_000]))
+    b.p.terminate()
+    eq((b.end(), leases(d)), (143, []))
+
+
+@test
+def tokens_grow_across_restores(t):
+    d = t.daemon()
+    (d.mnt / 'file').write_text('saved')
+    d.coterie('lock', 'a', '--ttl=1h', '--', BIN / 'coterie', '--run-dir', d.run_dir, 'backup', t.dir / 'backup')
+    token = 'lock', 'b', '--', 'printenv', 'COTERIE_LOCK_TOKEN'
+    for name in 'first.db', 'second.db':
+        before = max(int(d.coterie(*token).stdout) for _ in range(3))
+        d.stop()
+        d.db = t.dir / name
+        d.coterie('restore', t.dir / 'backup', '--db', d.db)
+        d.coterie('cluster', 'init', '--db', d.db)
+        d.start()
+        eq((before < int(d.coterie(*token).stdout) < 2**53, leases(d)), (True, []))
+        (d.mnt / 'file').write_text('changed')
+        d.coterie('undo', d.mnt / 'file', '--yes')
+        eq((d.mnt / 'file').read_text(), 'saved')
+    d.stop()
+    eq(d.check().returncode, 0)
+
+
+@test
 def the_cron_recipe_flushes_its_record(t):
     d = t.daemon(options=['--commit-interval=1h'])
     page = (Path(__file__).parents[2] / 'docs/guide/recipes.md').read_text()
@@ -136,8 +185,8 @@ def only_a_normal_end_leaves_processes_behind(t):
 @test
 def a_signal_that_ends_a_wrapper_ends_its_job(t):
     d = t.daemon()
-    for number in signal.SIGUSR1, signal.SIGUSR2:
-        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', 'sh -c "$0"; :', 'trap "" USR1 USR2; echo $$; exec sleep 100 >&- 2>&-')
+    for number, prefix in (signal.SIGUSR1, ''), (signal.SIGUSR2, 'setsid '):
+        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', prefix + 'sh -c "$0"; :', 'trap "" USR1 USR2; echo $$; exec sleep 100 >&- 2>&-')
         pid = int(a.line())
         a.p.send_signal(number)
         eq((a.end(), process_state(pid)), (128 + number, None))
@@ -147,8 +196,9 @@ def a_signal_that_ends_a_wrapper_ends_its_job(t):
 def a_daemon_that_the_command_has_started_is_spared(t):
     d = t.daemon()
     script = 'echo $(setsid -f sh -c "echo \\$\\$; exec sleep 1000 >&- 2>&-"); exec sleep 1000'
-    for end, code in ((lambda: a.p.terminate(), 143), (d.kill, 1)):
-        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', script)
+    for end, code in ((lambda: a.p.terminate(), 143), (lambda: a.p.send_signal(signal.SIGUSR1), 138),
+                      (lambda: a.p.kill(), -9), (d.kill, 1)):
+        a = Lock(d, f'a{code}', '--ttl=1h', '--', 'sh', '-c', script)
         pid = int(a.line())
         end()
         eq((a.end(), process_state(pid) in (None, 'Z')), (code, False))
@@ -208,6 +258,18 @@ def its_client_is_killed(t):
     eq(process_state(pid), None, 'the command has ended')
     wait_until(lambda: leases(d) == [], 100, 'nobody holds it')
     a.end()
+
+
+@test
+def no_grandchild_outlives_a_killed_client(t):
+    d = t.daemon()
+    for prefix, victim in ('setsid', 'client'), ('setsid', 'group'), ('timeout 1000', 'parent'):
+        a = Lock(d, 'a', '--ttl=1h', '--', 'sh', '-c', f'echo $PPID; {prefix} sh -c "$0"; :',
+                 'trap "" TERM; echo $$; exec sleep 100 >&- 2>&-', start_new_session=True)
+        parent, pid = int(a.line()), int(a.line())
+        os.kill({'client': a.p.pid, 'group': -a.p.pid, 'parent': parent}[victim], signal.SIGKILL)
+        eq((a.end(), a.err), (-signal.SIGKILL, ''))
+        eq((run(d, 'a', '--wait=30s', '--', 'true')[0], process_state(pid)), (0, None), victim)
 
 
 @test

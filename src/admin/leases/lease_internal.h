@@ -34,8 +34,8 @@ struct lease {
         uint8_t in[LEASE_WORDS_MAX];
         size_t in_len;
         enum take_step step; /* of the operation that is under way */
-        bool asked;    /* an operation is under way */
-        bool answered; /* protected by the server's lock, as the result */
+        bool asked;          /* an operation is under way */
+        bool answered;       /* protected by the server's lock, as the result */
         struct op_result result;
         uint64_t granted;       /* the token that waits for a barrier; 0: none */
         uint64_t barrier_token; /* the one for which the last barrier began */

@@ -28,13 +28,16 @@ static bool spare_children(struct descendants *d, pid_t command, pid_t session) 
 void descendants_adopt(struct descendants *d) {
         char self[16] = "";
 
+        d->n_spared = 0;
         /* In the /proc of another pid namespace, the numbers would mean other processes. */
         d->known = readlink("/proc/self", self, sizeof(self) - 1) > 0 &&
                    strtol(self, NULL, 10) == getpid() && spare_children(d, -1, -1) &&
                    prctl(PR_SET_CHILD_SUBREAPER, 1) == 0;
+        d->n_inherited = d->n_spared;
 }
 
 void descendants_spare_daemons(struct descendants *d, pid_t command) {
+        d->n_spared = d->n_inherited;
         d->known = d->known && spare_children(d, command, getsid(0));
 }
 

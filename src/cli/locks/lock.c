@@ -1,8 +1,9 @@
 /* lock.c: `coterie lock`: runs a command under a lease. The daemon has the lease for a connection; we keep it, and know by our own clock
  * how long it surely is ours: its time to live from when we sent what it was kept by. The command is ended before that is over.
  *
- * The command inherits the connection: if we are killed, the kernel kills the command as well, and the daemon, which gives a lease up when
- * its connection is closed, does so when that is done. */
+ * Two processes do this, so that one is left to end the job if the other is killed. The front, which the user has started, takes the
+ * lease and passes signals on. Its child, the keeper, renews the lease and runs the command. Both adopt orphans. They and the command
+ * share the connection, and the daemon gives the lease up when the last of them has closed it. */
 #include "base/child.h"
 #include "commands.h"
 #include "common/progress.h"
@@ -36,7 +37,8 @@ struct lock {
         int fd, signals, death_pipe[2];
         sigset_t before;
         struct sigaction on_ttou; /* as inherited */
-        pid_t child;
+        pid_t front;
+        pid_t child; /* the front's is the keeper, the keeper's is the command */
         struct descendants descendants;
         sigset_t received;
         bool own_group, may_retry, keeping, lost, ended;
@@ -151,13 +153,18 @@ static void signal_command(const struct lock *k, int number) {
         child_signal(k->own_group ? -k->child : k->child, number); /* it may have ended by itself */
 }
 
+/* Once the job is being ended, its own processes become orphans and would pass for daemons. */
+static void spare_daemons(struct lock *k) {
+        if (!k->stopped && !k->lost)
+                descendants_spare_daemons(&k->descendants, k->child);
+}
+
 static void lose(struct lock *k, const char *why) {
         uint64_t now = now_ms();
 
         if (k->lost)
                 return;
-        if (!k->stopped)
-                descendants_spare_daemons(&k->descendants, k->child);
+        spare_daemons(k);
         k->lost = true;
         if (!k->why[0])
                 (void)snprintf(k->why, sizeof(k->why), "%s", why);
@@ -226,6 +233,7 @@ static int catch_signals(struct lock *k) {
         (void)sigemptyset(&k->received);
         (void)sigemptyset(&set);
         (void)sigaddset(&set, SIGCHLD);
+        (void)sigaddset(&set, SIGCONT); /* tells the keeper, even a paused one, that the front has died */
         for (size_t i = 0; i < ARRAY_LEN(forwarded); i++)
                 (void)sigaddset(&set, forwarded[i]);
         (void)sigprocmask(SIG_BLOCK, &set, &k->before);
@@ -260,15 +268,10 @@ static int run_child(void *lock) {
         return error == ENOENT ? 127 : 126; /* as shells do */
 }
 
-static int start(struct lock *k) {
-        k->own_group = !isatty(STDIN_FILENO); /* a terminal belongs to our group: the command may want to read from it */
-        /* This keeps the command in the caller's job (base/job.h). A session's leader has no caller there. */
-        const bool wraps = k->own_group && getsid(0) != getpid();
-        (void)sigaction(SIGTTOU, wraps ? &(struct sigaction){.sa_handler = SIG_IGN} : NULL, &k->on_ttou);
-        (void)fflush(stdout);
+static int start(struct lock *k, int (*run)(void *lock), int death_signal) {
         descendants_adopt(&k->descendants);
-        const struct child c = {.run = run_child, .ctx = k, .own_group = k->own_group, .death_signal = SIGKILL};
-        errint_t r = pipe2(k->death_pipe, O_CLOEXEC) < 0 ? -errno : child_start(&c, &k->child);
+        const struct child c = {.run = run, .ctx = k, .own_group = k->own_group, .death_signal = death_signal};
+        errint_t r = run == run_child && pipe2(k->death_pipe, O_CLOEXEC) < 0 ? -errno : child_start(&c, &k->child);
         return r < 0 ? cli_fail(k->cli, CTL_FAILED, "the command could not be started: %s", strerror(-r)) : 0;
 }
 
@@ -276,23 +279,7 @@ static int exit_status(const struct lock *k) {
         return WIFSIGNALED(k->status) ? 128 + WTERMSIG(k->status) : WEXITSTATUS(k->status);
 }
 
-static void stop(struct lock *k) {
-        if (!k->stopped && !k->lost)
-                descendants_spare_daemons(&k->descendants, k->child);
-        k->stopped = true;
-}
-
-static void take_signals(struct lock *k) {
-        struct signalfd_siginfo s;
-
-        while (read(k->signals, &s, sizeof(s)) == (ssize_t)sizeof(s)) {
-                if (s.ssi_signo == SIGTERM)
-                        stop(k);
-                if (s.ssi_signo != SIGCHLD)
-                        (void)sigaddset(&k->received, (int)s.ssi_signo);
-                if (s.ssi_signo != SIGCHLD && !k->ended && (k->own_group || s.ssi_code <= 0)) /* what a terminal sends, it sends to both */
-                        signal_command(k, (int)s.ssi_signo);
-        }
+static void reap(struct lock *k) {
         for (int pid, status; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
                 if (pid == k->child && !k->ended) {
                         k->ended = true;
@@ -300,7 +287,38 @@ static void take_signals(struct lock *k) {
                 }
         /* A wrapper dies of a signal that its job may take as a request to reload. */
         if (k->ended && sigismember(&k->received, exit_status(k) - 128) == 1)
-                stop(k);
+                k->stopped = true;
+}
+
+/* The next one of `forwarded` that has arrived, or 0. What a terminal sends, it sends to our child too. */
+static int next_signal(const struct lock *k, bool *ret_forward) {
+        struct signalfd_siginfo s;
+
+        while (read(k->signals, &s, sizeof(s)) == (ssize_t)sizeof(s))
+                if (s.ssi_signo != SIGCHLD && s.ssi_signo != SIGCONT) {
+                        *ret_forward = k->own_group || s.ssi_code <= 0;
+                        return (int)s.ssi_signo;
+                }
+        return 0;
+}
+
+static void take_signals(struct lock *k) {
+        bool forward = false;
+
+        for (int number; (number = next_signal(k, &forward)) != 0;) {
+                reap(k); /* the previous signal may have ended the command */
+                spare_daemons(k);
+                k->stopped = k->stopped || number == SIGTERM;
+                (void)sigaddset(&k->received, number);
+                if (forward && !k->ended)
+                        signal_command(k, number);
+        }
+        reap(k);
+        if (getppid() != k->front) {
+                spare_daemons(k);
+                k->lost = true;
+                k->kill_ms = 0;
+        }
 }
 
 /* After the command's end. If it was stopped or the lease is lost, ends what it has left. True while we have to wait for that. */
@@ -350,10 +368,66 @@ static void watch_over(struct lock *k) {
         }
 }
 
+/* --- the two processes */
+
+/* Overwrites our arguments, so that pkill(1) finds only the front: it would kill both, or have a signal forwarded twice. */
+static void rename_keeper(struct lock *k) {
+        static const char title[] = "lease-keeper";
+        const char *last = k->command[g_strv_length(k->command) - 1];
+        const size_t size = (size_t)(last - program_invocation_name) + strlen(last);
+
+        k->cli->run_dir = g_strdup(k->cli->run_dir);
+        k->name = g_strdup(k->name);
+        k->command = g_strdupv(k->command);
+        memset(program_invocation_name, 0, size);
+        (void)g_strlcpy(program_invocation_name, title, size);
+        take_name(title);
+}
+
+static int run_keeper(void *lock) {
+        struct lock *k = lock;
+        char quoted[1024];
+
+        rename_keeper(k);
+        if (start(k, run_child, SIGKILL) != 0)
+                return CTL_FAILED;
+        watch_over(k);
+        if (!k->lost)
+                drop(k);
+        (void)signal(SIGTTOU, SIG_IGN); /* we may be in the background of the terminal */
+        if (k->lost && getppid() == k->front)
+                return cli_fail(k->cli, CTL_FAILED, "%s was lost: %s; the command was terminated",
+                                log_quote(k->name, strlen(k->name), quoted, sizeof(quoted)), k->why);
+        return exit_status(k);
+}
+
+static int run_front(struct lock *k) {
+        k->front = getpid();
+        k->own_group = !isatty(STDIN_FILENO); /* a terminal belongs to our group: the command may want to read from it */
+        /* This keeps the command in the caller's job (base/job.h). A session's leader has no caller there. */
+        const bool wraps = k->own_group && getsid(0) != getpid();
+        (void)sigaction(SIGTTOU, wraps ? &(struct sigaction){.sa_handler = SIG_IGN} : NULL, &k->on_ttou);
+        (void)fflush(stdout);
+        if (start(k, run_keeper, SIGCONT) != 0)
+                return CTL_FAILED;
+        for (bool forward = false; !k->ended; reap(k)) {
+                (void)poll(&(struct pollfd){.fd = k->signals, .events = POLLIN}, 1, -1);
+                for (int number; (number = next_signal(k, &forward)) != 0;)
+                        if (forward)
+                                child_signal(k->child, number);
+        }
+        if (WIFSIGNALED(k->status)) {
+                lose(k, "the keeper was killed");
+                for (; sweep(k); reap(k))
+                        (void)poll(NULL, 0, CHILD_TICK_MS);
+                (void)raise(WTERMSIG(k->status));
+        }
+        return exit_status(k);
+}
+
 static int cli_lock(struct cli *cli) {
         struct lock k = {.cli = cli, .name = cli->args.words[0], .command = cli->args.rest, .fd = -1, .signals = -1};
         const uint64_t wait_ms = arg_number(&cli->args, "--wait");
-        char quoted[1024];
 
         k.ttl_ms = arg_number(&cli->args, "--ttl");
         k.grace_ms = MIN_OF(k.ttl_ms / 4, (uint64_t)GRACE_MAX_MS);
@@ -361,15 +435,7 @@ static int cli_lock(struct cli *cli) {
         progress_ask(tell_holder, &k);
         int exit = take(&k, wait_ms == 0 && arg_given(&cli->args, "--wait") ? NEVER : wait_ms);
         progress_end();
-        if (exit != 0 || (exit = catch_signals(&k)) != 0 || (exit = start(&k)) != 0)
-                return exit;
-        watch_over(&k);
-        if (!k.lost)
-                drop(&k);
-        if (k.lost)
-                return cli_fail(cli, CTL_FAILED, "%s was lost: %s; the command was terminated",
-                                log_quote(k.name, strlen(k.name), quoted, sizeof(quoted)), k.why);
-        return exit_status(&k);
+        return exit ?: catch_signals(&k) ?: run_front(&k);
 }
 
 const struct cli_command command_lock = COMMAND(
@@ -380,8 +446,7 @@ const struct cli_command command_lock = COMMAND(
                 "COTERIE_LOCK_NAME and COTERIE_LOCK_TOKEN, a fencing token that increases with each grant, so that other systems can "
                 "reject an earlier holder. SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 are forwarded to all processes of "
                 "COMMAND, or only to COMMAND if standard input is a terminal. SIGTERM also resumes a paused COMMAND. If coterie is "
-                "killed with SIGKILL, processes of COMMAND that still have its connection open keep the lease, at most for the time to "
-                "live.\n\n"
+                "killed with SIGKILL, so are the processes of COMMAND, except for daemons.\n\n"
                 "Examples of a DURATION: 500ms, 30s, 5min, 1h.",
         .examples = "coterie lock backup -- /usr/local/sbin/backup --full\n"
                     "coterie lock deploy --ttl 1min --wait=5min -- sh -c 'echo $COTERIE_LOCK_TOKEN; make deploy'",
