@@ -379,6 +379,7 @@ static void put_findings(json_t *o, json_t *fields, const struct findings *f) {
                 if (f->counts[kind] > 0)
                         put_number(counts, difference_name(kind), f->counts[kind]);
         put_flag(counts, "unknown", f->survey == SURVEY_FAILED);
+        put_flag(counts, "withheld", f->withheld);
         put(o, "differences", counts);
         put_text(fields, "unknown", f->problem);
         put_text(fields, "names", f->names);
@@ -399,6 +400,7 @@ static void read_findings(const json_t *o, const json_t *fields, struct findings
                 return;
         }
         f->survey = flag_of(counts, "unknown") ? SURVEY_FAILED : SURVEY_COMPLETE;
+        f->withheld = flag_of(counts, "withheld");
         for (enum difference_kind kind = 0; kind < DIFFERENCE_FILE_KINDS; kind++)
                 f->counts[kind] = number_of(counts, difference_name(kind));
         REPORT_SET(f->problem, text_of(fields, "unknown"));

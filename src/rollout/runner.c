@@ -151,9 +151,10 @@ static int finish(struct runner *r, enum phase phase, int ms) {
                 r->retry.due_ms = runner_now(r); /* the cause may be gone */
                 return 0;
         }
-        if (r->asked > r->report.answered && phase == PHASE_CURRENT && !r->facts.blocked &&
+        if (r->asked > r->report.answered && r->facts.loaded && !r->facts.blocked &&
             r->host->notice_withdrawal && r->host->notice_withdrawal(r->ctx)) {
                 r->report.loaded = (struct loaded){0};
+                r->report.standing.tried = false; /* that change may be why it is unhealthy */
                 return 0;
         }
         r->report.answered = r->asked;

@@ -467,6 +467,20 @@ int64_t target_confirmed_us(const char *service) {
         return disk_ctime_us(record);
 }
 
+int64_t target_turn_ended_us(const char *service) {
+        g_autofree char *directory = target_state_directory(service);
+        g_autofree char *lock = g_build_filename(directory, TURN_LOCK, NULL);
+
+        return disk_ctime_us(lock);
+}
+
+void target_note_turn_end(const char *service) {
+        g_autofree char *directory = target_state_directory(service);
+        g_autofree char *lock = g_build_filename(directory, TURN_LOCK, NULL);
+
+        (void)utimensat(AT_FDCWD, lock, NULL, 0); /* a service without targets has none */
+}
+
 /* Without `installed`, version 1 takes `good` for it. */
 static errint_t abandon_old(const struct target_state *s) {
         TARGET_RECORD(good);

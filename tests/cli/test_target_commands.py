@@ -203,9 +203,10 @@ def wait_reloads_after_a_loaded_fix_is_taken_back_but_loads_no_later_edit(t):
     s.define('app', f'path = {s.app}\ntarget = {s.target}\n{MERGE}\nsettle = 100ms\n'
              f'reload = cat {s.target}/[ab] >{s.log}\n')
 
-    def served_after(place, files):
+    def served_after(place, files, status=0):
+        time.sleep(0.05)  # the clock of files has to move on
         write(place, files)
-        s.run('service', 'wait', 'app')
+        s.run('service', 'wait', 'app', status=status)
         return s.log.read_text()
 
     write(s.app, {'a': 'a', 'b': 'b'})
@@ -216,7 +217,7 @@ def wait_reloads_after_a_loaded_fix_is_taken_back_but_loads_no_later_edit(t):
         eq(served_after(s.target, {'a': 'a'}), 'aB')
         eq(served_after(s.target, {'a': 'A'}), 'aB')
         eq(served_after(s.app, {'other': '2'}), 'AB')
-        eq(served_after(s.target, {'a': 'a', 'b': 'unfinished'}), 'AB')
+        eq(served_after(s.target, {'a': 'a', 'b': 'unfinished'}, status=1), 'AB')
         eq(served_after(s.target, {'b': 'b'}), 'ab')
 
 
@@ -254,8 +255,38 @@ def wait_reloads_after_a_fix_that_somebody_else_has_loaded_is_taken_back(t):
         eq(loads(), ['ab'])
         write(s.target, {'of the service.jnl': 'x'})
         eq(loads(), [])
+
+        write(s.target, {'c': 'C'})
+        s.run('service', 'wait', 'app')
+        (s.target / 'c').unlink()
+        eq(loads(), ['ab'])
     (s.target / 'a').write_text('A')
     subprocess.run(['sh', '-c', load], check=True)
     (s.target / 'a').write_text('a')
     with s.runner():
         eq(loads(), ['Ab', 'ab'])
+
+
+@test
+def a_withdrawn_fix_is_not_hidden_by_a_stray_file_or_bad_health(t):
+    s = Site(t)
+    s.define('app', f'path = {s.app}\ntarget = {s.target}\n{MERGE}\nsettle = 100ms\n'
+             f'reload = cat {s.target}/a >{s.log}\nhealth = grep -qv broken {s.log}\n')
+    write(s.app, {'a': 'a'})
+    with s.runner():
+        s.run('service', 'wait', 'app')
+        time.sleep(0.05)  # the clock of files has to move on
+        subprocess.run(['sed', '-i.bak', 's/a/fix/', s.target / 'a'], check=True)
+        s.log.write_text('fix')
+        s.run('service', 'wait', 'app')
+        write(s.target, {'a': 'a'})
+        s.run('service', 'wait', 'app', status=1)
+        eq(s.log.read_text(), 'fix')
+        s.log.write_text('broken')
+        (s.target / 'a.bak').unlink()
+        s.run('service', 'wait', 'app', '--exact')
+        eq(s.log.read_text(), 'a')
+        time.sleep(0.05)
+    write(s.target, {'draft': 'x'})
+    with s.runner():  # it knows that the restored file was loaded
+        s.run('service', 'wait', 'app')

@@ -33,17 +33,11 @@ static void pulse(void *worker) {
         w->pulsed_ms = env_now_ms();
 }
 
-/* A local chown or ACL sets the ctime too, and is still there to be reported. */
 static bool notice_withdrawal(void *worker) {
         struct worker *w = worker;
 
-        w->pulsed_ms = env_now_ms();
-        target_on_progress(worker_on_reading, w);
-        const bool noticed =
-                withdrawal_notice(&w->withdrawal, w->definition, w->runner.asked,
-                                  w->runner.report.findings.counts[DIFFERENCE_ACCESS] == 0);
-        target_on_progress(NULL, NULL);
-        return noticed;
+        return w->runner.report.findings.survey == SURVEY_COMPLETE &&
+               withdrawal_notice(&w->withdrawal, w->runner.asked);
 }
 
 static bool enter_preview(void *worker) {
@@ -181,6 +175,7 @@ static void run(void *worker, enum step step, struct command_result *ret) {
         struct worker *w = worker;
 
         if (step == STEP_RELOAD) {
+                w->survey.wanted = true;
                 w->pulsed_ms = env_now_ms();
                 target_on_progress(pulse, w);
                 withdrawal_on_reload(&w->withdrawal, w->definition);
@@ -200,7 +195,7 @@ static void run(void *worker, enum step step, struct command_result *ret) {
         g_autofree char *problem = work_on_files(w, step);
         target_on_progress(NULL, NULL);
         if (step == STEP_KEEP || step == STEP_RESTORE)
-                withdrawal_on_turn_end(&w->withdrawal);
+                withdrawal_on_turn_end(&w->withdrawal, w->definition->name);
         REPORT_SET(ret->output, problem);
         if (!problem)
                 ret->end = COMMAND_SUCCEEDED;
@@ -273,8 +268,9 @@ static void survey(void *worker, struct findings *f) {
                 return;
         w->pulsed_ms = began_ms;
         target_on_progress(worker_on_reading, w);
-        g_array_unref(differences_survey(w->definition, true, f));
-        withdrawal_on_survey(&w->withdrawal, w->definition);
+        g_autoptr(GArray) differences = differences_survey(w->definition, true, f);
+        f->withheld = f->survey == SURVEY_COMPLETE &&
+                      withdrawal_on_survey(&w->withdrawal, w->definition->name, differences);
         target_on_progress(NULL, NULL);
         chore_done(&w->survey, began_ms);
 }

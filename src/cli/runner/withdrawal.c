@@ -1,32 +1,30 @@
 /* withdrawal.c: see withdrawal.h. */
 #include "withdrawal.h"
 
-#include "rollout/target.h"
+#include "rollout/differences.h"
 #include "rollout/target_disk.h"
 
-#include <inttypes.h>
+#define SEEN_MAX 16384U
 
-/* Maps the path of each local change to a text that a further edit alters. NULL if unknown. */
-static json_t *stamp_local_changes(const struct definition *d) {
-        TARGET_CHANGES(changes);
-        g_autofree char *problem = target_changes_read(d, true, &changes);
+enum sign { SIGN_NONE, SIGN_WEAK, SIGN_STRONG };
 
-        if (problem)
-                return NULL;
-        json_t *stamps = json_object();
-        FOR_CHANGES (c, &changes) {
-                if (c->excluded)
-                        continue;
-                const struct statx st = disk_stat(c->path);
-                (void)json_object_set_new_nocheck(
-                        stamps, c->path,
-                        S_ISDIR(st.stx_mode)
-                                ? json_string("directory")
-                                : json_sprintf("%o %" PRIu64 " %" PRId64 ".%u", st.stx_mode,
-                                               (uint64_t)st.stx_size, (int64_t)st.stx_mtime.tv_sec,
-                                               st.stx_mtime.tv_nsec));
-        }
-        return stamps;
+static void forget(struct withdrawal *w) {
+        json_decref(w->seen);
+        w->seen = json_object();
+        w->is_due = false;
+}
+
+/* The boot, an earlier runner and `discard` have also had the service read its files. */
+static void follow_other_turns(struct withdrawal *w, const char *service) {
+        const int64_t confirmed_us = target_confirmed_us(service);
+
+        if (w->seen && confirmed_us <= w->turn_us)
+                return;
+        /* Records of version 1 have no time. */
+        const int64_t boot_us = g_get_real_time() - (confirmed_us ? g_get_monotonic_time() : 0);
+        forget(w);
+        w->loaded_us = MAX_OF(boot_us, confirmed_us);
+        w->turn_us = MAX_OF(w->loaded_us, target_turn_ended_us(service));
 }
 
 static bool has_local_entries(GTree *installed, const char *directory) {
@@ -43,59 +41,89 @@ static bool has_local_entries(GTree *installed, const char *directory) {
 }
 
 /* A directory with local files does not count, because a service may rewrite those all day. */
-static bool any_has_later_ctime(const struct withdrawal *w, const char *service) {
+static enum sign find_sign(const struct withdrawal *w, const char *service, GHashTable *differing,
+                           bool by_ctime) {
         g_autoptr(GTree) installed = target_installed(service);
-        const int64_t since_us = MAX_OF(w->turn_us, target_confirmed_us(service));
+        enum sign sign = SIGN_NONE;
+        const char *path = NULL;
+        json_t *loaded = NULL;
 
-        FOR_FILES (f, installed) {
-                const int64_t changed_us = disk_ctime_us(f->path);
-                if (changed_us > since_us && changed_us <= g_get_real_time() &&
-                    !json_object_get(w->loaded, f->path) &&
-                    !(S_ISDIR(f->node.mode) && has_local_entries(installed, f->path)))
-                        return true;
+        json_object_foreach(w->seen, path, loaded) {
+                if (!g_tree_lookup(installed, path) && !disk_stat(path).stx_mode)
+                        sign = MAX_OF(sign, json_is_true(loaded) ? SIGN_STRONG : SIGN_WEAK);
         }
-        return false;
+        FOR_FILES (f, installed) {
+                if (g_hash_table_contains(differing, f->path))
+                        continue;
+                const int64_t changed_us = by_ctime ? disk_ctime_us(f->path) : 0;
+                const bool touched = changed_us > w->turn_us && changed_us <= g_get_real_time();
+                if (json_is_true(json_object_get(w->seen, f->path)) ||
+                    (touched && !S_ISDIR(f->node.mode)))
+                        return SIGN_STRONG;
+                if (touched && sign == SIGN_NONE && !has_local_entries(installed, f->path))
+                        sign = SIGN_WEAK;
+        }
+        return sign;
 }
 
-void withdrawal_on_survey(struct withdrawal *w, const struct definition *d) {
-        /* The service has read its files since the boot. Records of version 1 have no time. */
-        if (w->turn_us == 0)
-                w->turn_us = g_get_real_time() -
-                             (target_confirmed_us(d->name) != 0 ? g_get_monotonic_time() : 0);
-        w->loaded = w->loaded ?: stamp_local_changes(d);
+/* Whether a turn would load the change for the first time, or replace it. */
+static bool forbids_turn(const struct withdrawal *w, const struct difference *x) {
+        g_autofree char *parent = g_path_get_dirname(x->path);
+
+        if (x->source == 0)
+                return true;
+        if (x->kind != DIFFERENCE_REMOVED)
+                return disk_ctime_us(x->path) > w->loaded_us;
+        return !json_object_get(w->seen, x->path) && disk_ctime_us(parent) > w->loaded_us;
+}
+
+bool withdrawal_on_survey(struct withdrawal *w, const char *service, const GArray *differences) {
+        g_autoptr(GHashTable) differing = g_hash_table_new(g_str_hash, g_str_equal);
+        bool is_safe = true, by_ctime = true;
+
+        follow_other_turns(w, service);
+        FOR_DIFFERENCES (x, differences) {
+                /* `chown -R` also sets the ctime of the files that it leaves as they are. */
+                if (x->kind == DIFFERENCE_ACCESS && disk_ctime_us(x->path) > w->turn_us &&
+                    !S_ISDIR(disk_stat(x->path).stx_mode))
+                        by_ctime = false;
+                if (x->kind != DIFFERENCE_REPLACED)
+                        (void)g_hash_table_add(differing, x->path);
+                if (x->kind <= DIFFERENCE_NEW && forbids_turn(w, x))
+                        is_safe = false;
+                if (x->kind == DIFFERENCE_NEW && !json_object_get(w->seen, x->path) &&
+                    json_object_size(w->seen) < SEEN_MAX)
+                        (void)json_object_set_new_nocheck(w->seen, x->path, json_false());
+        }
+        const enum sign sign = find_sign(w, service, differing, by_ctime);
+        w->is_due = is_safe && sign != SIGN_NONE;
+        return !is_safe && sign == SIGN_STRONG;
 }
 
 void withdrawal_on_reload(struct withdrawal *w, const struct definition *d) {
-        json_decref(w->loaded);
-        w->loaded = stamp_local_changes(d);
-        w->has_reloaded = w->loaded != NULL;
+        TARGET_CHANGES(changes);
+
+        g_free(target_changes_read(d, true, &changes)); /* the survey reports a problem */
+        forget(w);
+        w->loaded_us = g_get_real_time();
+        FOR_CHANGES (c, &changes)
+                if (!c->excluded)
+                        (void)json_object_set_new_nocheck(w->seen, c->path, json_true());
 }
 
-void withdrawal_on_turn_end(struct withdrawal *w) {
+void withdrawal_on_turn_end(struct withdrawal *w, const char *service) {
+        target_note_turn_end(service);
         w->turn_us = g_get_real_time();
 }
 
-bool withdrawal_notice(struct withdrawal *w, const struct definition *d, uint64_t request,
-                       bool by_ctime) {
-        if (request == w->request)
+bool withdrawal_notice(struct withdrawal *w, uint64_t request) {
+        if (!w->is_due || request == w->request)
                 return false;
-        const size_t n_loaded = json_object_size(w->loaded);
-        const bool touched = by_ctime && any_has_later_ctime(w, d->name);
-        json_auto_t *now = touched || n_loaded > 0 ? stamp_local_changes(d) : NULL;
-        const char *path = NULL;
-        json_t *stamp = NULL;
-
-        if (!now || (!touched && json_object_size(now) >= n_loaded))
-                return false;
-        json_object_foreach(now, path, stamp) {
-                if (!w->has_reloaded || !json_equal(stamp, json_object_get(w->loaded, path)))
-                        return false;
-        }
-        (void)json_object_clear(w->loaded); /* on standby, no reload follows */
+        forget(w); /* on standby, no reload follows */
         w->request = request;
         return true;
 }
 
 void withdrawal_done(struct withdrawal *w) {
-        json_decref(w->loaded);
+        json_decref(w->seen);
 }

@@ -1,9 +1,13 @@
 /* withdrawal.h: notices that a local change which the service may have loaded was taken back. No
  * difference of the files shows that any more, so the service needs a reload.
  *
- * The runner knows the changes that its own reload has seen. Other reloads, as by `discard` or by a
- * package, are unknown to it, so it also counts every installed path whose ctime is later than the
- * last turn. Progress goes to target_on_progress. Main thread only. */
+ * Reloads by a package or by hand are unknown to the runner. So an installed path counts if it does
+ * not differ, but its ctime is later than the last turn. A removed file has no ctime, so the runner
+ * also remembers the changes that it has seen.
+ *
+ * A reload would also load later local changes, which may be unfinished, so it is withheld beside
+ * them. That makes `wait` fail, unless the only sign is that a file has come and gone between two
+ * turns, as editors' backups do. Progress goes to target_on_progress. Main thread only. */
 #pragma once
 
 #include "rollout/definition.h"
@@ -11,17 +15,17 @@
 #include <jansson.h>
 
 struct withdrawal {
-        json_t *loaded; /* the local changes at the last reload, or else at the first survey */
-        bool has_reloaded;
-        int64_t turn_us;  /* when the runner last changed the targets, or else the boot */
-        uint64_t request; /* the last one of `wait` that caused a reload */
+        json_t *seen;      /* path of a local change -> whether the runner has loaded it */
+        int64_t loaded_us; /* the last known reload, or the boot */
+        int64_t turn_us;   /* the end of the last known turn, or the boot */
+        bool is_due;       /* by the last survey, a reload is needed and safe */
+        uint64_t request;  /* the last one of `wait` that caused a reload */
 };
 
-void withdrawal_on_survey(struct withdrawal *w, const struct definition *d);
+/* Takes the result of differences_survey. Returns whether a needed reload is withheld. */
+bool withdrawal_on_survey(struct withdrawal *w, const char *service, const GArray *differences);
 void withdrawal_on_reload(struct withdrawal *w, const struct definition *d);
-void withdrawal_on_turn_end(struct withdrawal *w);
-/* True once for each withdrawal, and at most once for a request. False beside a later local change,
- * which may be unfinished. With `by_ctime` false, only the runner's own reloads count. */
-bool withdrawal_notice(struct withdrawal *w, const struct definition *d, uint64_t request,
-                       bool by_ctime);
+void withdrawal_on_turn_end(struct withdrawal *w, const char *service);
+/* Whether to reload now: true once for each withdrawal, and at most once for a request. */
+bool withdrawal_notice(struct withdrawal *w, uint64_t request);
 void withdrawal_done(struct withdrawal *w);

@@ -122,6 +122,7 @@ struct findings {
         struct file_count conflicts; /* changed both here and in the tree, at the last turn */
         char saved[REPORT_TEXT];     /* the directory with the local versions of those */
         struct file_count reowned;   /* by the last turn; the path is followed by the two owners */
+        bool withheld;               /* a reload after a local change was taken back */
 
         enum survey survey;        /* from here, see differences.h */
         char problem[REPORT_TEXT]; /* private: why it has failed */

@@ -72,6 +72,9 @@ char *target_confirm_discard(const char *service);
 GTree *target_installed(const char *service); /* empty if that is unknown */
 /* When the last turn that changed a file has succeeded, by the clock of files; or 0. */
 int64_t target_confirmed_us(const char *service);
+/* The same for any turn whose end was noted, also a failed one. A power cut may lose the note. */
+int64_t target_turn_ended_us(const char *service);
+void target_note_turn_end(const char *service);
 
 struct target_changes {
         GArray *list;             /* of struct target_change; it points into the listings */
