@@ -28,7 +28,9 @@ unsigned feature_level_needed(const struct op *op) {
                 return FEATURE_LEVEL_RULES;
         if (op_has_victim(op))
                 return FEATURE_LEVEL_VICTIM;
-        if (txn_sets_atime(op))
+        if (txn_sets(op, TXN_REVOKE))
+                return FEATURE_LEVEL_REVOKE;
+        if (txn_sets(op, TXN_SET_ATIME))
                 return FEATURE_LEVEL_ATIME;
         return info ? info->level : MAX_OF(op_traits(op->kind)->level, FEATURE_LEVEL_FIRST);
 }

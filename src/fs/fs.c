@@ -257,6 +257,7 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
         if (changes->n_locks > 0)
                 locks_changed(fs, changes, seq);
         reclaims_changed(fs, changes);
+        sequences_changed(fs, changes);
         incomplete_changed(fs, changes);
         mapping_changed(fs, changes);
         rule_locks_changed(fs, changes, seq);

@@ -89,6 +89,7 @@ struct node {
         bool pinned;      /* in the tree, once, while there are handles; changes under the state's write lock */
         bool tmpfile;     /* O_TMPFILE, not linked yet */
         _Atomic bool removed_here; /* if it has no name: no other node took the last one */
+        _Atomic(char *) revoked; /* the path at which TXN_REVOKE has replaced it, or NULL; freed under the state's write lock */
         _Atomic bool gone; /* its number may be another file's: written under both locks, and under the state's. -ESTALE for whoever has it */
         _Atomic bool overlay; /* written under lock: readers look without it whether they need it at all */
         _Atomic unsigned fsyncs;      /* under way; needs no lock, nor does: */

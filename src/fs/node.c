@@ -54,6 +54,7 @@ struct node *node_ref(struct node *n) {
 static void node_free(struct node *n) {
         PRE(!n->queue && !n->g.dirty && !n->overlay && n->open == 0);
         (void)pthread_mutex_destroy(&n->lock);
+        free(atomic_load(&n->revoked));
         free(n);
 }
 

@@ -2,12 +2,15 @@
 import json
 import os
 import shutil
+import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
 from cluster import NO_QUORUM, TWO_NODE, Cluster, on
+from daemon import wait_until
 from harness import at_least, at_most, eq, test
 from transactions import CONTENT_MAX, assert_equal, fill, snapshot
 from watching import Watcher
@@ -157,3 +160,35 @@ def ten_thousand_paths_and_64_mib(c: Cluster) -> None:
     c.notes.append(f'content file, log, database: {written} bytes')
     c.coterie(3, 'apply', source(c, {}), '--to', '/mnt/large', '--delete')
     eq([os.listdir(c.mnt(n) / 'large') for n in ALL], [[]] * 3)
+
+
+APPENDER = """
+import os, sys
+busy, later, idle = (os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND) for _ in range(3))
+os.write(busy, sys.argv[2].encode())
+input('open\\n')
+for call, *arguments in (os.close, busy), (os.write, later, b'x'), (os.close, idle):
+    try:
+        call(*arguments)
+        print('ok')
+    except OSError:
+        print('fails')"""
+
+
+@test(timeout=120)
+def appends_to_a_file_that_undo_has_replaced_do_not_vanish(c: Cluster) -> None:
+    c.wait_primary(ALL, 30, synced=3)
+    c.coterie(2, 'set', 'gather_time=60s')
+    for n, unsent in (1, ''), (2, 'unsent line'):
+        log = c.mnt(n) / f'log{n}'
+        log.write_text('good')
+        c.coterie(3, 'apply', source(c, {log.name: 'typo'}))
+        with subprocess.Popen([sys.executable, '-uc', APPENDER, log, unsent], text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as writer:
+            assert writer.stdout
+            writer.stdout.readline()
+            c.coterie(1, 'undo', f'/mnt/{log.name}', '--yes')
+            said = writer.communicate('\n')[0].split()
+        eq((said, log.read_text()), (['fails' if unsent else 'ok', 'fails', 'ok'], 'good'))
+    wait_until(lambda: c.status(2)['conflicts']['records'] == 1, 'the record')
+    assert '/log2' in c.coterie(2, 'conflicts').stdout

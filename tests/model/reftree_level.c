@@ -21,7 +21,9 @@ static bool needs_level_2(const struct op *op) {
 }
 
 bool reftree_level_allows(const struct reftree *r, const struct op *op) {
-        if (txn_sets_atime(op))
+        if (txn_sets(op, TXN_REVOKE))
+                return r->settings.feature_level >= 4;
+        if (txn_sets(op, TXN_SET_ATIME))
                 return r->settings.feature_level >= 3;
         if (op->kind != OP_SETTING)
                 return r->settings.feature_level >= 2 || !needs_level_2(op);

@@ -237,7 +237,7 @@ static void warn_user(const struct session *s, GHashTable *replaced, uint64_t in
         cleanup_free char *shown = session_shown(s, path);
         (void)cli_fail(s->cli, 0,
                        "%s is replaced by a new file, but process %ju %s; restart that process "
-                       "afterwards, or its writes and locks will have no effect",
+                       "afterwards, or its writes and locks will fail or have no effect",
                        shown, (uintmax_t)pid, how);
         g_hash_table_remove(replaced, &ino);
 }

@@ -21,6 +21,7 @@
 
 #include "base/scratch.h"
 #include "common/typed.h"
+#include "core/feature.h"
 #include "mounted/links.h"
 #include "mounted/mounted.h"
 #include "store/timeline.h"
@@ -48,6 +49,7 @@ struct revert {
         bool started;           /* the tree may have changed */
         bool overtaken;         /* all steps were made, but their result is not that state */
         bool undoable;
+        uint64_t level; /* of features */
         char *incomplete; /* restoration_shortfall */
 };
 
@@ -316,6 +318,7 @@ static struct plan *new_plan(struct revert *r, bool is_step) {
                         (struct plan_options){.times = true,
                                               .split = true,
                                               .is_step = is_step,
+                                              .revokes = r->level >= FEATURE_LEVEL_REVOKE,
                                               .keeps = keeps,
                                               .ctx = r});
 }
@@ -539,6 +542,10 @@ static void print_result(const struct revert *r) {
 }
 
 static int run(struct revert *r) {
+        json_auto_t *status =
+                cli_ask_quietly(r->cli, r->cli->timeout_ms, 1, (const char *const[]){"status"});
+
+        r->level = cli_number(status, "feature_level");
         r->plan = new_plan(r, false);
         plan_cover(r->plan, r->session->path, ignores);
         int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_emptying(r);

@@ -108,6 +108,8 @@ static struct item *item_new(const struct plan *p, const char *path, const struc
                                 .node = *wanted};
         if (!S_ISLNK(wanted->mode) && (same || !S_ISREG(wanted->mode)))
                 e->set &= ~(unsigned)TXN_SET_CONTENT;
+        if (p->options.revokes && S_ISREG(now->mode) && e->set & TXN_SET_CONTENT)
+                e->set |= TXN_REVOKE;
         if (same && !p->options.times)
                 e->set &= ~(unsigned)TXN_SET_MTIME;
         e->node.xattrs = g_memdup2(wanted->xattrs, wanted->xattrs_len);

@@ -29,6 +29,7 @@ struct plan_options {
         bool times;         /* a different mtime alone is a difference */
         bool split;         /* above the size limit, use several transactions instead of refusing */
         bool is_step;       /* of a larger plan, which looks for overlapping changes itself */
+        bool revokes;       /* files are replaced with TXN_REVOKE */
         const char *spared; /* entries of this name are never deleted; may be NULL */
         /* Nor are these, so deleting their directory fails with CTL_CONDITION; may be NULL. */
         path_test_fn keeps;

@@ -65,7 +65,7 @@ static bool put_is_valid(const struct txn_entry *e, uint64_t size) {
         const struct txn_node *n = &e->node;
         bool content = e->set & TXN_SET_CONTENT;
 
-        if (e->set & ~(unsigned)(TXN_SET_ALL | TXN_SET_ATIME) ||
+        if (e->set & ~(unsigned)(TXN_SET_ALL | TXN_SET_ATIME | TXN_REVOKE) ||
             n->mode & ~(uint32_t)(S_IFMT | 07777))
                 return false;
         if (e->set & TXN_SET_MTIME && n->mtime.nsec > NSEC_MAX)
@@ -296,14 +296,14 @@ bool txn_only_deletes(const struct op *op) {
         return true;
 }
 
-bool txn_sets_atime(const struct op *op) {
+bool txn_sets(const struct op *op, unsigned flag) {
         struct txn_reader r;
         struct txn_entry e;
 
         if (op->kind != OP_TXN)
                 return false;
         for (txn_reader_init(&r, op); txn_next(&r, &e);)
-                if (e.set & TXN_SET_ATIME)
+                if (e.set & flag)
                         return true;
         return false;
 }

@@ -77,6 +77,7 @@ static void create_path(struct apply *a, struct txn_path *x) {
         struct inode *dir = x->up && x->up->now ? x->up->now : x->dir;
         struct touched was = apply_touch(dir);
 
+        step.revokes = x->revokes && step.old.nlink == 1;
         x->now = make_inode(a, x);
         if (x->old) {
                 apply_change_entry(a, CHANGE_ENTRY_DEL, dir, &x->name, x->old);

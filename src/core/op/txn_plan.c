@@ -257,6 +257,7 @@ static errint_t take_entry(const struct op *op, const struct txn_entry *e, struc
         x->uid = e->node.uid;
         x->gid = e->node.gid;
         x->rdev = e->node.rdev;
+        x->revokes = e->set & TXN_REVOKE;
         x->has_atime = e->set & TXN_SET_ATIME;
         x->atime = e->node.atime;
         x->has_mtime = e->set & TXN_SET_MTIME;

@@ -18,7 +18,7 @@ struct txn_path {
 
         /* What TXN_PUT makes of the path, with everything kept or inherited filled in. */
         uint32_t mode, uid, gid, rdev;
-        bool has_atime, has_mtime;
+        bool has_atime, has_mtime, revokes;
         struct timestamp atime, mtime;
         struct xattrs *xattrs;
         struct blob *content;

@@ -131,7 +131,7 @@ static errint_t change_once(struct node *n, struct gather_args *w) {
         errint_t r = atomic_load(&n->gone) ? -ESTALE : tree_content(s->tree, n->ino, &base);
         if (r == 0) {
                 (void)pthread_mutex_lock(&n->lock);
-                r = gather_change(n, s->tree, base, w);
+                r = atomic_load(&n->revoked) ? -ESTALE : gather_change(n, s->tree, base, w);
                 if (r == 0)
                         past_overrule(n->fs, n->ino);
                 (void)pthread_mutex_unlock(&n->lock);
@@ -156,6 +156,8 @@ errint_t node_change(struct node *n, struct gather_args *w) {
                         break;
         }
         w->guard = NULL;
+        if (r == -ESTALE && atomic_load(&n->revoked))
+                sequence_fail(n, w->sequence, SEQUENCE_REVOKED);
         node_list_dirty(n, w->began); /* also after a failure: what was reserved is released when the timer finds nothing gathered */
         if (w->queued)
                 node_pump(n);

@@ -211,9 +211,12 @@ static const char *stale_path_in(const GQueue *uses, uint64_t ino) {
 
 void fs_stale_path(struct fs *fs, uint64_t ino, char **path) {
         struct path_uses *t = fs->path_uses;
+        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
 
         HOLD(&t->lock);
         const char *meant = stale_path_in(&t->waiting, ino) ?: stale_path_in(&t->stale, ino);
+        if (!meant && n)
+                meant = atomic_load(&n->revoked);
         if (!meant)
                 return;
         free(*path);

@@ -188,6 +188,7 @@ void sequences_acknowledged(const GSList *list, uint64_t number) {
 struct loss {
         uint64_t ino;
         bool fails; /* its sequence */
+        const char *path; /* NULL: the tree has it */
 };
 
 static bool can_go_on(const struct node *n, const struct write_sequence *s, bool truncation) {
@@ -207,15 +208,16 @@ static bool record_loss(struct write_sequence *s, bool fails, errint_t cause) {
 }
 
 static void log_loss(const struct tree *t, struct loss loss, const char *why) {
-        char name[FS_LOG_NAME];
+        char buffer[FS_LOG_NAME];
+        const char *name = loss.path ? log_quote(loss.path, strlen(loss.path), buffer, FS_LOG_NAME)
+                                     : fs_log_name(t, loss.ino, buffer);
 
         if (loss.fails)
                 log_warning("a write to %s was lost: %s; further writes through this open file are "
                             "refused",
-                            fs_log_name(t, loss.ino, name), why);
+                            name, why);
         else
-                log_warning("what was last appended to %s may be lost: %s",
-                            fs_log_name(t, loss.ino, name), why);
+                log_warning("what was last appended to %s may be lost: %s", name, why);
 }
 
 static void lose(struct node *n, struct write_sequence *s, bool always, bool truncation,
@@ -225,12 +227,13 @@ static void lose(struct node *n, struct write_sequence *s, bool always, bool tru
         if (!s)
                 return;
         (void)pthread_mutex_lock(&n->lock);
-        struct loss loss = {n->ino, always || !can_go_on(n, s, truncation)};
+        struct loss loss = {n->ino, always || !can_go_on(n, s, truncation), NULL};
         bool is_news = record_loss(s, loss.fails, cause);
         (void)pthread_mutex_unlock(&n->lock);
         if (!is_news || s->is_call)
                 return;
         const struct tree *t = shared_state_read(n->fs->config.state)->tree;
+        loss.path = atomic_load(&n->revoked);
         log_loss(gone ? NULL : t, loss, why);
         shared_state_done_read(n->fs->config.state);
 }
@@ -244,6 +247,35 @@ void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, er
         lose(n, s, false, truncation, cause, why);
 }
 
+static void revoke_writes(struct node *n, const char *path) {
+        bool lost = false;
+
+        (void)pthread_mutex_lock(&n->lock);
+        atomic_store(&n->revoked, xstrdup(path));
+        for (const GSList *l = n->g.sequences; l; l = l->next)
+                lost |= record_loss(l->data, true, -ESTALE);
+        for (const struct flight *f = n->queue; f; f = f->next) {
+                if (f->kind != FLIGHT_CONTENT || f->applied)
+                        continue;
+                fence_limit(f->fence, 0);
+                for (const GSList *l = f->sequences; l; l = l->next)
+                        lost |= record_loss(l->data, true, -ESTALE);
+        }
+        (void)pthread_mutex_unlock(&n->lock);
+        if (lost)
+                log_loss(NULL, (struct loss){n->ino, true, path}, SEQUENCE_REVOKED);
+}
+
+void sequences_changed(struct fs *fs, const struct change_set *changes) {
+        for (size_t i = 0; i < changes->n_steps; i++) {
+                const struct change_step *step = &changes->steps[i];
+                CLEANUP(node_unrefp)
+                struct node *n = step->revokes ? node_find(fs, step->old.ino) : NULL;
+                if (n && !atomic_load(&n->revoked))
+                        revoke_writes(n, step->path);
+        }
+}
+
 struct takeover {
         uint64_t highest; /* request of this node that the new history has */
         GArray *losses;
@@ -251,7 +283,7 @@ struct takeover {
 
 /* The node's lock is held. */
 static void judge(struct takeover *t, struct write_sequence *s, const struct node *n) {
-        struct loss loss = {n->ino, !can_go_on(n, s, true)};
+        struct loss loss = {n->ino, !can_go_on(n, s, true), NULL};
 
         if (atomic_load(&s->acknowledged) <= t->highest)
                 return;
@@ -369,9 +401,10 @@ void sequences_save(struct fs *fs, struct enc *e) {
                 if (!s)
                         continue;
                 const void *refused = s->refused ? g_bytes_get_data(s->refused, &len) : NULL;
+                bool failed = sequence_has_failed(s) || atomic_load(&h->node->revoked);
                 bool found_empty = s->entry && !s->rewrites && !(h->flags & O_CREAT);
                 enc_varint(e, handle_fh(h));
-                enc_u8(e, (uint8_t)((sequence_has_failed(s) ? SAVED_FAILED : 0) |
+                enc_u8(e, (uint8_t)((failed ? SAVED_FAILED : 0) |
                                     (s->rewrites ? SAVED_REWRITES : 0) |
                                     (atomic_load(&s->unreported) ? SAVED_UNREPORTED : 0) |
                                     (found_empty ? SAVED_FOUND_EMPTY : 0)));

@@ -62,6 +62,10 @@ void sequence_fail(struct node *n, struct write_sequence *s, const char *why);
 /* The same for lost writes, unless they are independent appends. truncation: one went with them. */
 void sequence_lose(struct node *n, struct write_sequence *s, bool truncation, errint_t cause,
                    const char *why);
+/* Marks the files that TXN_REVOKE has replaced. What is gathered or under way for them is lost. A
+ * sequence without such writes fails only at its next one, so an idle file closes normally. */
+void sequences_changed(struct fs *fs, const struct change_set *changes);
+#define SEQUENCE_REVOKED "an undo or revert has replaced the file"
 /* Before a write(2). -EIO: it would leave out one that was refused. */
 errint_t sequence_admit(struct handle *h, uint64_t offset, const void *p, size_t len);
 /* After it, with its result. */

@@ -62,6 +62,7 @@ struct change_step {
         const char *path;
         uint64_t ino;    /* at the path now; 0: none */
         uint32_t mode;   /* of that inode */
+        bool revokes;    /* see TXN_REVOKE */
         /* What the path was; all zeros for CREATE. The set owns content and xattrs. */
         struct attr old;
         struct blob *old_content;

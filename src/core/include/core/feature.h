@@ -18,6 +18,7 @@
 #define FEATURE_LEVEL_QUIET   4u /* the key `quiet` of mode rules */
 #define FEATURE_LEVEL_OWNER   4u /* op.as_owner */
 #define FEATURE_LEVEL_AUTHOR  4u /* op.caller.facts */
+#define FEATURE_LEVEL_REVOKE  4u /* TXN_REVOKE */
 #define FEATURE_LEVEL_NAME    "feature_level"
 
 struct op;

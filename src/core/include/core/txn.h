@@ -51,6 +51,9 @@ enum {
         TXN_SET_CONTENT = 32, /* of a file, or the target of a symlink */
         TXN_SET_ALL = 63,     /* of the above */
         TXN_SET_ATIME = 64,   /* needs FEATURE_LEVEL_ATIME */
+        /* If the replaced inode loses its last name, its open files take no more writes. This
+         * changes nothing in the tree. Needs FEATURE_LEVEL_REVOKE. */
+        TXN_REVOKE = 128,
 };
 
 /* The state of one path. Borrows what it points to. */
@@ -119,7 +122,7 @@ void txn_reader_init(struct txn_reader *r, const struct op *op);
 /* False at the end, or if the table is malformed. ret->path is valid until the next call. */
 bool txn_next(struct txn_reader *r, struct txn_entry *ret);
 bool txn_only_deletes(const struct op *op); /* false for other kinds */
-bool txn_sets_atime(const struct op *op);   /* likewise */
+bool txn_sets(const struct op *op, unsigned flag); /* in any entry; likewise */
 /* Lists what a transaction that was never applied wanted, path by path. `t` has what it would have
  * kept. -ENOMEM, -EINVAL. */
 struct discarded;
