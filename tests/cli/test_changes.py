@@ -160,6 +160,20 @@ def a_rename_back_exposes_nothing_either(t):
 
 
 @test
+def what_was_written_in_a_private_directory_is_not_renamed_out_of_it(t):
+    d = t.daemon()
+    job(d, 'umask 22; mkdir -m 700 p; mkdir d open; echo public | tee k >d/k')
+    before = state(d.mnt)
+    for change, renames in (('mv k p; echo secret >>p/k', False), ('mv k p', True),
+                            ('mv d p; umask 22; echo secret >p/d/new', False),
+                            ('mv k open; echo typo >>open/k', True)):
+        then = listed(d)[0]['position']
+        job(d, change)
+        done = json.loads(d.coterie('revert', d.mnt, '--to', then, '--json').stdout)
+        eq(('rename' in [x['action'] for x in done['changes']], state(d.mnt)), (renames, before))
+
+
+@test
 def a_process_that_keeps_the_replaced_file_is_named(t):
     d = t.daemon()
     job(d, 'echo 1 >f')

@@ -447,8 +447,8 @@ def says_what_it_cannot_know(t):
              'coterie history forget two/a')
     assert 'it is not undone' in d.coterie('undo', d.mnt / 'two', '--yes').stdout
     d.coterie('rule', 'add', 'private', 'mode', '/two/b', 'file=0600', '--fix')
-    done = d.coterie('undo', d.mnt / 'two/b', '--yes')
-    assert 'Nothing to revert' in done.stdout and 'a path rule' in done.stderr, done
+    done = d.coterie('undo', d.mnt / 'two/b', '--yes', check=False)
+    eq((done.returncode, 'a path rule' in done.stderr), (1, True), done)
 
 
 @test

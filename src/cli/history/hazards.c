@@ -2,6 +2,7 @@
 #include "hazards.h"
 
 #include "base/acl.h"
+#include "base/resolve.h"
 #include "mounted/mounted.h"
 
 #include <fcntl.h>
@@ -223,6 +224,32 @@ int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
         }
         *ret_found = false;
         return 0;
+}
+
+/* The directories at and below the renamed one go along, and keep protecting the file. */
+static bool leaves_private_directory(const struct restoration *r, const char *from, const char *to) {
+        g_autofree char *at = g_strdup(from);
+        bool stays = false;
+
+        for (char *slash; (slash = strrchr(at, '/')) && !resolve_below(at, to); *slash = '\0') {
+                CLEANUP(mounted_state_done) struct mounted_state dir = {0};
+                if (stays && (mounted_read(r->session->root, at, &dir) < 0 ||
+                              !(dir.node.mode & S_IXOTH) || txn_node_has_acl(&dir.node)))
+                        return true;
+                stays = stays || g_hash_table_contains(r->moves.departed, at);
+        }
+        return false;
+}
+
+bool hazards_renames_expose(const struct restoration *r) {
+        for (guint i = 0; r->moves.rest && i < r->paths->len; i++) {
+                const char *path = g_array_index(r->paths, struct restored, i).path;
+                const struct path_change *c = g_tree_lookup(r->moves.rest, path);
+                if (c && S_ISREG(c->to.state.mode) && c->to.state.mode & (S_IRGRP | S_IROTH) &&
+                    leaves_private_directory(r, c->path, path))
+                        return true;
+        }
+        return false;
 }
 
 /* --- files in use */

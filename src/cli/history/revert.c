@@ -160,6 +160,10 @@ static int restore(struct revert *r, bool cautious) {
         r->restoration.cautious = cautious;
         int exit = restoration_make(&r->restoration);
 
+        if (exit == 0 && hazards_renames_expose(&r->restoration)) {
+                r->restoration.no_renames = true;
+                exit = restoration_make(&r->restoration);
+        }
         g_free(r->incomplete);
         r->incomplete =
                 exit == 0 ? restoration_shortfall(&r->restoration, r->request->partial) : NULL;
@@ -597,6 +601,10 @@ int revert_run(struct session *s, const struct revert_request *request) {
         }
         if (exit != 0)
                 return exit;
+        if (request->only && r.restoration.forced > 0 && plan_count(r.plan) == 0)
+                return cli_fail(cli, CTL_FAILED,
+                                "a path rule keeps the old owner or mode from coming back; nothing "
+                                "was changed; see `coterie rule list`");
         print_result(&r);
         if (!request->listed || r.incomplete)
                 print_notes(&r);
