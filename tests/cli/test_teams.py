@@ -120,6 +120,8 @@ def apply_does_not_shut_out_whom_a_private_source_admits(t):
         os.chown(source, *owner)
         source.chmod(mode)
         sh(f'install -d -o 8 {n}; setfacl -dm u:5:rx {n}')
+        said = d.coterie('apply', source, '--to', d.mnt / str(n), '--dry-run').stderr
+        assert 'would be closed' in said, said
         assert 'closed to others' in d.coterie('apply', source, '--to', d.mnt / str(n)).stderr
         file = Path(f'{n}/file')
         as_user(33, lambda file=file: eq(file.read_text(), 'text\n'), groups=[33])

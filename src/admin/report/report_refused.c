@@ -18,8 +18,9 @@
 
 #define FENCED_REMEDY "restart the program, unless it closes the file or lease by itself"
 #define INCOMPLETE_REMEDY                                                                          \
-        "write the file again, or remove it. If it is whole and no program has it open, keep it "  \
-        "with `cp -p FILE COPY && mv COPY FILE`"
+        "first stop the programs that have it open; a database repairs its own files when it is "  \
+        "opened again. Write any other file again, or remove it, or if it is whole, keep it with " \
+        "`cp -p FILE COPY && mv COPY FILE`"
 
 struct list {
         struct shared_state *state;

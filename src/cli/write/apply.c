@@ -25,6 +25,7 @@ struct apply {
         const char *target; /* in the tree */
         struct plan *plan;
         struct rule_shaper *rules;
+        const char *access_note; /* on the target, for after a success; may be NULL */
 };
 
 static int fail_source(const struct apply *a, const char *path, errint_t error) {
@@ -51,15 +52,8 @@ static void change_owner(const struct apply *a, struct txn_node *node) {
 
 /* The files of a private source may have no other protection. The team keeps its ACL entries, and
  * those whom the source admits may have entered as others so far. */
-static void shut_out_others(const struct apply *a, const struct txn_node *source,
-                            struct txn_node *target) {
-        const bool may = geteuid() == 0 || (geteuid() == target->uid && geteuid() == source->uid);
-
-        (void)submit_fail_path(
-                a->cli, 0, a->target,
-                may ? "like the source, it is closed to others, until you run chmod"
-                    : "unlike the source, it stays open to others; root can close it");
-        if (!may)
+static void shut_out_others(const struct txn_node *source, struct txn_node *target) {
+        if (geteuid() != 0 && (geteuid() != target->uid || geteuid() != source->uid))
                 return;
         target->mode &= ~(uint32_t)S_IRWXO;
         target->uid = source->uid;
@@ -67,8 +61,17 @@ static void shut_out_others(const struct apply *a, const struct txn_node *source
                 target->gid = source->gid;
 }
 
+static const char *access_note(const struct apply *a, uint32_t mode) {
+        if (mode & S_IXOTH)
+                return "unlike the source, it stays open to others; root can close it, unless a "
+                       "rule sets its mode";
+        return arg_given(&a->cli->args, "--dry-run")
+                       ? "like the source, it would be closed to others"
+                       : "like the source, it is closed to others, until you run chmod";
+}
+
 /* The tree's root, and a directory that was given a default ACL, keep their own rights. */
-static int keep_target(const struct apply *a, struct default_acl *acl,
+static int keep_target(struct apply *a, struct default_acl *acl,
                        const struct txn_node *source) {
         CLEANUP(mounted_state_done) struct mounted_state item = {0};
         errint_t r = mounted_read(a->root, a->target, &item);
@@ -76,11 +79,14 @@ static int keep_target(const struct apply *a, struct default_acl *acl,
 
         node.mtime = source->mtime;
         if (r == 0 && a->to) {
-                if (node.mode & ~source->mode & S_IXOTH)
-                        shut_out_others(a, source, &node);
+                const bool is_wider = node.mode & ~source->mode & S_IXOTH;
+                if (is_wider)
+                        shut_out_others(source, &node);
                 change_owner(a, &node);
                 if (!mounted_same(&node, &item.node))
                         r = rule_shape(a->rules, a->target, &node);
+                if (is_wider)
+                        a->access_note = access_note(a, node.mode);
         }
         if (!txn_node_has_acl(source))
                 default_acl_pass_on(acl, a->target, &node);
@@ -89,7 +95,7 @@ static int keep_target(const struct apply *a, struct default_acl *acl,
 }
 
 /* `path` is relative to the source, with a leading slash. */
-static int want(const struct apply *a, struct default_acl *acl, const char *path,
+static int want(struct apply *a, struct default_acl *acl, const char *path,
                 struct mounted_walk *walk) {
         CLEANUP(mounted_state_done) struct mounted_state item = {0};
         g_autofree char *target = g_build_filename(a->target, path[1] ? path : NULL, NULL);
@@ -112,7 +118,7 @@ static int want(const struct apply *a, struct default_acl *acl, const char *path
         return r < 0 ? fail_source(a, path, r) : plan_want(a->plan, target, &node);
 }
 
-static int make_plan(const struct apply *a) {
+static int make_plan(struct apply *a) {
         CLEANUP(mounted_walk_done)
         struct mounted_walk walk = {.root = a->source_fd, .foreign = true};
         const bool exact =
@@ -204,6 +210,8 @@ static int cli_apply(struct cli *cli) {
                 exit = confirm(&a);
         if (exit == 0)
                 plan_print(a.plan);
+        if (exit == 0 && a.access_note)
+                (void)submit_fail_path(cli, 0, target, a.access_note);
         plan_free(a.plan);
         return exit;
 }
