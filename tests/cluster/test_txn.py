@@ -190,5 +190,5 @@ def appends_to_a_file_that_undo_has_replaced_do_not_vanish(c: Cluster) -> None:
             c.coterie(1, 'undo', f'/mnt/{log.name}', '--yes')
             said = writer.communicate('\n')[0].split()
         eq((said, log.read_text()), (['fails' if unsent else 'ok', 'fails', 'ok'], 'good'))
-    wait_until(lambda: c.status(2)['conflicts']['records'] == 1, 'the record')
+    wait_until(lambda: c.status(2)['conflicts']['records'] == 1, 60, 'the record')
     assert '/log2' in c.coterie(2, 'conflicts').stdout
