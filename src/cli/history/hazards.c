@@ -227,7 +227,8 @@ int hazards_warn_exposed(const struct restoration *r, bool *ret_found) {
 }
 
 /* The directories at and below the renamed one go along, and keep protecting the file. */
-static bool leaves_private_directory(const struct restoration *r, const char *from, const char *to) {
+static bool leaves_private_directory(const struct restoration *r, const char *from,
+                                     const char *to) {
         g_autofree char *at = g_strdup(from);
         bool stays = false;
 

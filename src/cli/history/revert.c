@@ -49,7 +49,7 @@ struct revert {
         bool started;           /* the tree may have changed */
         bool overtaken;         /* all steps were made, but their result is not that state */
         bool undoable;
-        uint64_t level; /* of features */
+        uint64_t level;   /* of features */
         char *incomplete; /* restoration_shortfall */
 };
 

@@ -71,8 +71,7 @@ static const char *access_note(const struct apply *a, uint32_t mode) {
 }
 
 /* The tree's root, and a directory that was given a default ACL, keep their own rights. */
-static int keep_target(struct apply *a, struct default_acl *acl,
-                       const struct txn_node *source) {
+static int keep_target(struct apply *a, struct default_acl *acl, const struct txn_node *source) {
         CLEANUP(mounted_state_done) struct mounted_state item = {0};
         errint_t r = mounted_read(a->root, a->target, &item);
         struct txn_node node = item.node;

@@ -187,7 +187,7 @@ void sequences_acknowledged(const GSList *list, uint64_t number) {
 
 struct loss {
         uint64_t ino;
-        bool fails; /* its sequence */
+        bool fails;       /* its sequence */
         const char *path; /* NULL: the tree has it */
 };
 
@@ -404,10 +404,10 @@ void sequences_save(struct fs *fs, struct enc *e) {
                 bool failed = sequence_has_failed(s) || atomic_load(&h->node->revoked);
                 bool found_empty = s->entry && !s->rewrites && !(h->flags & O_CREAT);
                 enc_varint(e, handle_fh(h));
-                enc_u8(e, (uint8_t)((failed ? SAVED_FAILED : 0) |
-                                    (s->rewrites ? SAVED_REWRITES : 0) |
-                                    (atomic_load(&s->unreported) ? SAVED_UNREPORTED : 0) |
-                                    (found_empty ? SAVED_FOUND_EMPTY : 0)));
+                enc_u8(e,
+                       (uint8_t)((failed ? SAVED_FAILED : 0) | (s->rewrites ? SAVED_REWRITES : 0) |
+                                 (atomic_load(&s->unreported) ? SAVED_UNREPORTED : 0) |
+                                 (found_empty ? SAVED_FOUND_EMPTY : 0)));
                 enc_varint(e, atomic_load(&s->acknowledged));
                 enc_varint(e, s->refused_offset);
                 enc_bytes(e, refused, len);

@@ -121,7 +121,7 @@ struct txn_reader {
 void txn_reader_init(struct txn_reader *r, const struct op *op);
 /* False at the end, or if the table is malformed. ret->path is valid until the next call. */
 bool txn_next(struct txn_reader *r, struct txn_entry *ret);
-bool txn_only_deletes(const struct op *op); /* false for other kinds */
+bool txn_only_deletes(const struct op *op);        /* false for other kinds */
 bool txn_sets(const struct op *op, unsigned flag); /* in any entry; likewise */
 /* Lists what a transaction that was never applied wanted, path by path. `t` has what it would have
  * kept. -ENOMEM, -EINVAL. */
