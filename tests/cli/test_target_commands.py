@@ -290,3 +290,5 @@ def a_withdrawn_fix_is_not_hidden_by_a_stray_file_or_bad_health(t):
     write(s.target, {'draft': 'x'})
     with s.runner():  # it knows that the restored file was loaded
         s.run('service', 'wait', 'app')
+        (s.target / 'a').touch()  # alone, that is no reason to fail a script
+        s.run('service', 'wait', 'app')

@@ -57,10 +57,11 @@ static enum sign find_sign(const struct withdrawal *w, const char *service, GHas
                         continue;
                 const int64_t changed_us = by_ctime ? disk_ctime_us(f->path) : 0;
                 const bool touched = changed_us > w->turn_us && changed_us <= g_get_real_time();
-                if (json_is_true(json_object_get(w->seen, f->path)) ||
-                    (touched && !S_ISDIR(f->node.mode)))
+                const json_t *seen = json_object_get(w->seen, f->path);
+                if (json_is_true(seen) || (seen && touched))
                         return SIGN_STRONG;
-                if (touched && sign == SIGN_NONE && !has_local_entries(installed, f->path))
+                if (touched && sign == SIGN_NONE &&
+                    !(S_ISDIR(f->node.mode) && has_local_entries(installed, f->path)))
                         sign = SIGN_WEAK;
         }
         return sign;
@@ -74,7 +75,8 @@ static bool forbids_turn(const struct withdrawal *w, const struct difference *x)
                 return true;
         if (x->kind != DIFFERENCE_REMOVED)
                 return disk_ctime_us(x->path) > w->loaded_us;
-        return !json_object_get(w->seen, x->path) && disk_ctime_us(parent) > w->loaded_us;
+        return !json_is_true(json_object_get(w->seen, x->path)) &&
+               disk_ctime_us(parent) > w->loaded_us;
 }
 
 bool withdrawal_on_survey(struct withdrawal *w, const char *service, const GArray *differences) {
@@ -91,7 +93,7 @@ bool withdrawal_on_survey(struct withdrawal *w, const char *service, const GArra
                         (void)g_hash_table_add(differing, x->path);
                 if (x->kind <= DIFFERENCE_NEW && forbids_turn(w, x))
                         is_safe = false;
-                if (x->kind == DIFFERENCE_NEW && !json_object_get(w->seen, x->path) &&
+                if (x->kind <= DIFFERENCE_NEW && !json_object_get(w->seen, x->path) &&
                     json_object_size(w->seen) < SEEN_MAX)
                         (void)json_object_set_new_nocheck(w->seen, x->path, json_false());
         }

@@ -6,8 +6,10 @@
  * also remembers the changes that it has seen.
  *
  * A reload would also load later local changes, which may be unfinished, so it is withheld beside
- * them. That makes `wait` fail, unless the only sign is that a file has come and gone between two
- * turns, as editors' backups do. Progress goes to target_on_progress. Main thread only. */
+ * them. That makes `wait` fail, unless the only sign is a ctime, which a package's upgrade may set,
+ * or a file that has come and gone between two turns, as editors' backups do.
+ *
+ * Progress goes to target_on_progress. Main thread only. */
 #pragma once
 
 #include "rollout/definition.h"
