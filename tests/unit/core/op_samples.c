@@ -267,6 +267,14 @@ static struct op sample_txn_atime(void) {
         return op;
 }
 
+static struct op sample_txn_revoke(void) {
+        static const uint8_t table[] = "\0\4/new\2\0\241\244\203\2\0\0\3\3";
+        struct op op = sample_txn();
+        op.txn.table = table;
+        op.txn.table_len = sizeof(table) - 1;
+        return op;
+}
+
 struct op_sample op_sample(size_t i) {
         switch (i) {
         case 0:
@@ -325,6 +333,8 @@ struct op_sample op_sample(size_t i) {
                 return (struct op_sample){"setattr-as-owner", as_owner(sample_setattr())};
         case 36:
                 return (struct op_sample){"setattr-with-facts", with_facts(sample_setattr())};
+        case 37:
+                return (struct op_sample){"txn-revoke", sample_txn_revoke()};
         default:
                 return sample_of_locks(i);
         }

@@ -6,5 +6,5 @@ struct op_sample {
         const char *name; /* of its golden file, without .bin */
         struct op op;
 };
-#define OP_SAMPLES 37u
+#define OP_SAMPLES 38u
 struct op_sample op_sample(size_t i);

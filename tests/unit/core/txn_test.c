@@ -174,6 +174,14 @@ START_TEST(the_golden_transaction_applies) {
 }
 END_TEST
 
+START_TEST(revoking_needs_feature_level_4) {
+        struct op_sample sample = op_sample(37);
+
+        ck_assert_str_eq(sample.name, "txn-revoke");
+        ck_assert_uint_eq(feature_level_needed(&sample.op), 4);
+}
+END_TEST
+
 START_TEST(access_times_need_feature_level_3) {
         struct op_sample sample = op_sample(34);
         struct attr a;
@@ -202,6 +210,7 @@ static Suite *suite_txn(void) {
         tcase_add_test(c, a_transaction_that_was_given_up_is_listed_by_path);
         tcase_add_test(c, a_failed_condition_makes_every_path_an_estimate);
         tcase_add_test(c, the_golden_transaction_applies);
+        tcase_add_test(c, revoking_needs_feature_level_4);
         tcase_add_test(c, access_times_need_feature_level_3);
         suite_add_tcase(s, c);
         return s;
