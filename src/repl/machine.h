@@ -441,6 +441,7 @@ bool request_is_fenced(const struct repl *r, const struct request *q); /* it mus
 void request_refuse_fenced(struct repl *r, struct request *q);
 void request_answer(struct repl *r); /* those that are stable, or early and acknowledged here */
 void request_moved(struct repl *r, enum phase to); /* decides whether requests wait in that phase */
+uint64_t request_grace_ms(const struct repl *r);
 void request_grace(struct repl *r); /* refuses what has waited long enough */
 void request_refuse_all(struct repl *r, const char *why);
 void request_stalled(struct repl *r, const char *why); /* answers all callers, in any phase */

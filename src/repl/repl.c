@@ -289,7 +289,7 @@ static uint64_t next_check(const struct repl *r) {
         uint64_t at = 0, soon = r->now + MAX_OF(repl_ack_timeout(r) / 16, (uint64_t)1);
         bool settling = p != PHASE_ACTIVE && !r->refusing && p != PHASE_LEFT;
         if (settling)
-                at = r->lost_at + r->config.read_only_grace_ms;
+                at = r->lost_at + request_grace_ms(r);
         uint64_t readmit_at = readmit_next_check(r);
         if (readmit_at && (!at || readmit_at < at))
                 at = readmit_at;

@@ -446,9 +446,14 @@ void request_moved(struct repl *r, enum phase to) {
         }
 }
 
+/* A new corosync takes several pings to bring its links up. */
+uint64_t request_grace_ms(const struct repl *r) {
+        return r->config.read_only_grace_ms * (r->config.grace_follows_ring && r->link == LINK_RESTORED ? 2 : 1);
+}
+
 void request_grace(struct repl *r) {
         enum phase p = repl_phase(r);
-        if (p == PHASE_ACTIVE || p == PHASE_LEFT || r->refusing || r->now - r->lost_at < r->config.read_only_grace_ms)
+        if (p == PHASE_ACTIVE || p == PHASE_LEFT || r->refusing || r->now - r->lost_at < request_grace_ms(r))
                 return;
         request_refuse_all(r, r->reason);
 }
