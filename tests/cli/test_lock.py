@@ -2,6 +2,7 @@
 import json
 import os
 import pty
+import select
 import signal
 import subprocess
 import time
@@ -313,6 +314,23 @@ def its_daemon_hangs(t):
         d.signal(signal.SIGCONT)
     eq('"a" was lost: the daemon did not respond' in a.err, True, a.err)
     eq(run(d, 'a', '--wait=100s', '--', 'true')[0], 0)
+
+
+@test
+def a_command_with_piped_input_can_prompt(t):
+    d = t.daemon()
+    ask = 'stty -echo </dev/tty; read a </dev/tty; echo "$a and $(cat)"'
+    script = 'echo piped | "$@"; read b; echo "then $b"'
+    pid, terminal = pty.fork()
+    if pid == 0:
+        os.execlp('sh', 'sh', '-c', script, 'sh', BIN / 'coterie', '--run-dir', d.run_dir, 'lock', 'a', '--', 'sh', '-c', ask)
+    os.write(terminal, b'typed\nmore\n')
+    out = b''
+    while b'then more' not in out:
+        assert select.select([terminal], [], [], 60)[0], out
+        out += os.read(terminal, 1000)
+    eq((b'typed and piped' in out, os.waitpid(pid, 0)[1], leases(d)), (True, 0, []))
+    os.close(terminal)
 
 
 @test

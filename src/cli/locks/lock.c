@@ -8,6 +8,7 @@
 #include "commands.h"
 #include "common/progress.h"
 #include "descendants.h"
+#include "foreground.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -40,6 +41,7 @@ struct lock {
         pid_t front;
         pid_t child; /* the front's is the keeper, the keeper's is the command */
         struct descendants descendants;
+        struct foreground foreground;
         sigset_t received;
         bool own_group, may_retry, keeping, lost, ended;
         bool stopped;      /* by SIGTERM, or by a signal that has ended the command */
@@ -280,8 +282,11 @@ static int exit_status(const struct lock *k) {
 }
 
 static void reap(struct lock *k) {
-        for (int pid, status; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
-                if (pid == k->child && !k->ended) {
+        for (int pid, status; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;)
+                if (WIFSTOPPED(status)) {
+                        if (pid == k->child && k->own_group)
+                                foreground_note_stop(&k->foreground, WSTOPSIG(status));
+                } else if (pid == k->child && !k->ended) {
                         k->ended = true;
                         k->status = status;
                 }
@@ -312,6 +317,8 @@ static void take_signals(struct lock *k) {
                 (void)sigaddset(&k->received, number);
                 if (forward && !k->ended)
                         signal_command(k, number);
+                if (k->foreground.wanted && !k->ended)
+                        signal_command(k, SIGCONT);
         }
         reap(k);
         if (getppid() != k->front) {
@@ -354,7 +361,8 @@ static void watch_over(struct lock *k) {
                         k->kill_ms = NEVER;
                 }
                 uint64_t at = k->lost ? k->kill_ms : k->keeping ? lose_ms : MIN_OF(lose_ms, k->keep_ms);
-                at = MIN_OF(at, k->ended ? now + SWEEP_MS : NEVER);
+                foreground_lend(&k->foreground, k->child);
+                at = MIN_OF(at, k->ended || k->foreground.wanted ? now + SWEEP_MS : NEVER);
                 struct pollfd fds[2] = {{.fd = k->signals, .events = POLLIN}, {.fd = connected && !k->lost ? k->fd : -1, .events = POLLIN}};
                 int timeout = at == NEVER ? -1 : at <= now ? 0 : (int)MIN_OF(at - now, (uint64_t)1000000);
                 if (poll(fds, 2, timeout) <= 0)
@@ -392,6 +400,7 @@ static int run_keeper(void *lock) {
         if (start(k, run_child, SIGKILL) != 0)
                 return CTL_FAILED;
         watch_over(k);
+        foreground_take_back(&k->foreground, k->child);
         if (!k->lost)
                 drop(k);
         (void)signal(SIGTTOU, SIG_IGN); /* we may be in the background of the terminal */
@@ -403,6 +412,7 @@ static int run_keeper(void *lock) {
 
 static int run_front(struct lock *k) {
         k->front = getpid();
+        k->foreground.owner = getpgrp();
         k->own_group = !isatty(STDIN_FILENO); /* a terminal belongs to our group: the command may want to read from it */
         /* This keeps the command in the caller's job (base/job.h). A session's leader has no caller there. */
         const bool wraps = k->own_group && getsid(0) != getpid();
