@@ -290,5 +290,7 @@ def a_withdrawn_fix_is_not_hidden_by_a_stray_file_or_bad_health(t):
     write(s.target, {'draft': 'x'})
     with s.runner():  # it knows that the restored file was loaded
         s.run('service', 'wait', 'app')
-        (s.target / 'a').touch()  # alone, that is no reason to fail a script
+        (s.target / 'a').chmod((s.target / 'a').stat().st_mode)  # as a package's script may do
         s.run('service', 'wait', 'app')
+        subprocess.run(['sed', '-i.bak', '', s.target / 'a'], check=True)  # after an unseen fix
+        s.run('service', 'wait', 'app', status=1)

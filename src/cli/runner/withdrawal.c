@@ -40,6 +40,14 @@ static bool has_local_entries(GTree *installed, const char *directory) {
         return false;
 }
 
+static bool is_rewritten(const struct withdrawal *w, const char *path) {
+        const struct statx st = disk_stat(path);
+        const int64_t written_us =
+                st.stx_mtime.tv_sec * G_USEC_PER_SEC + st.stx_mtime.tv_nsec / 1000;
+
+        return !S_ISDIR(st.stx_mode) && written_us > w->turn_us;
+}
+
 /* A directory with local files does not count, because a service may rewrite those all day. */
 static enum sign find_sign(const struct withdrawal *w, const char *service, GHashTable *differing,
                            bool by_ctime) {
@@ -58,7 +66,7 @@ static enum sign find_sign(const struct withdrawal *w, const char *service, GHas
                 const int64_t changed_us = by_ctime ? disk_ctime_us(f->path) : 0;
                 const bool touched = changed_us > w->turn_us && changed_us <= g_get_real_time();
                 const json_t *seen = json_object_get(w->seen, f->path);
-                if (json_is_true(seen) || (seen && touched))
+                if (json_is_true(seen) || (touched && (seen || is_rewritten(w, f->path))))
                         return SIGN_STRONG;
                 if (touched && sign == SIGN_NONE &&
                     !(S_ISDIR(f->node.mode) && has_local_entries(installed, f->path)))
