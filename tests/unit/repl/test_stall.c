@@ -505,6 +505,26 @@ START_TEST(the_grace_waits_for_the_ring) {
 }
 END_TEST
 
+/* The grace is 2 s. A corosync that is restarted again does not prolong it. */
+START_TEST(a_restarted_corosync_gets_twice_the_grace) {
+        struct hcluster c;
+        begin(&c, 25000);
+        c.nodes[0].r->config.grace_follows_ring = true;
+        hc_step(&c, 0, &(struct repl_event){.kind = REPL_CLOSED});
+        (void)hc_view(&c, HC_SET(1, 2));
+        uint64_t token = hc_mkdir(&c, 0, "a");
+        run_for(&c, 1500);
+        (void)hc_view(&c, HC_SET(0));
+        run_for(&c, 3500);
+        ck_assert_ptr_null(hc_reply(&c, 0, token));
+        hc_step(&c, 0, &(struct repl_event){.kind = REPL_CLOSED});
+        (void)hc_view(&c, HC_SET(0));
+        run_for(&c, 1000);
+        hc_refused(&c, 0, token, -EROFS);
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_stall(void) {
         Suite *s = suite_create("stall");
         TCase *t = tcase_create("all");
@@ -531,6 +551,7 @@ Suite *suite_stall(void) {
         tcase_add_test(t, a_node_that_keeps_dropping_out_is_named);
         tcase_add_test(t, a_member_that_never_came_back_is_not_flapping);
         tcase_add_test(t, the_grace_waits_for_the_ring);
+        tcase_add_test(t, a_restarted_corosync_gets_twice_the_grace);
         tcase_add_test(t, a_slow_disk_that_the_quorum_needs_is_taken_in);
         suite_add_tcase(s, t);
         return s;
