@@ -83,11 +83,12 @@ def calls_fail_and_may_happen_later(c):
         os.utime(top)  # the calls that follow within a moment are sent without an echo
         os.kill(corosync, signal.SIGSTOP)
         try:
-            calls = start_calls(c, pool, (os.mkdir, top / 'late'), (os.chmod, top / 'chmod', 0o600),
-                                (write_and_close, writer, 'new'))
+            # The write goes first: behind REPL_PIPELINE_SMALL messages, it would not be sent.
+            calls = start_calls(c, pool, (write_and_close, writer, 'new'), (os.mkdir, top / 'late'),
+                                (os.chmod, top / 'chmod', 0o600))
             reader = pool.submit(os.listdir, top)
             be_impatient(c)
-            made, changed, closed = results(calls)
+            closed, made, changed = results(calls)
             eq(({made, changed} - {'EIO', 'EROFS'}, closed), (set(), 'EIO'))
             eq(sorted(reader.result(60 * FACTOR)), ['chmod', 'closed', 'read'])
             eq((os.path.exists(top / 'late'), (top / 'closed').read_text()), (False, 'old'))
