@@ -3,12 +3,11 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 from harness import eq, group_options, test
-from test_fence_ends import actor, fenced
-from test_fencing import ALL
-from test_reclaim import INSERT, OPEN_WAL, count_rows, held
+from lock_actor import INSERT, OPEN_WAL, actor, count_rows, fenced, held
 
 group_options(__name__, seconds=25)
 
+ALL = (1, 2, 3)
 OPTIONS = ['--read-only-grace=300s', '--stall-timeout=300s', '--ack-timeout=60s',
            '--gather-time=60s']
 TOKEN_MS = 1500

@@ -2,12 +2,12 @@
 import fcntl
 import json
 import re
-import sys
 from contextlib import ExitStack
 from pathlib import Path
 
 from harness import eq, group_options, test
-from test_fencing import ALL, log_of, start
+from lock_actor import actor, fenced
+from test_fencing import ALL, log_of
 from upgrades import install, released, start_at_level_of
 
 OPTIONS = ['--ack-timeout=3s']
@@ -15,54 +15,6 @@ TOKEN_MS = 1500
 group_options(__name__, seconds=40)
 UNIT = Path(__file__).resolve().parents[2] / 'systemd/coterie.service'
 TAKE_LEASE = b'\x16\0\0\0\1\1\4\5lease\4turn\x0560000\x010'  # see ctl/protocol.h
-# Runs each line of its input, and prints "ok" or the error.
-ACTOR = '''
-import errno, fcntl, os, sqlite3, struct, subprocess, sys, threading
-from fcntl import LOCK_EX, LOCK_SH, flock, lockf
-def lock(name, how=fcntl.flock):
-    f = open('/mnt/' + name, 'w')
-    how(f, fcntl.LOCK_EX)
-    return f
-def write(name, text='stale'):
-    with open('/mnt/' + name, 'w') as f:
-        f.write(text)
-files = []
-def take(name, how, *args):
-    files.append(open('/mnt/' + name, 'r+'))
-    how(files[-1], *args)
-def ofd(f, start):
-    fcntl.fcntl(f, fcntl.F_OFD_SETLKW, struct.pack('hhqqi4x', fcntl.F_WRLCK, 0, start, 10, 0))
-def lock_in_thread(name):
-    f = open('/mnt/' + name)
-    thread = threading.Thread(target=fcntl.flock, args=(f, fcntl.LOCK_EX))
-    thread.start()
-    thread.join()
-    return f
-for line in sys.stdin:
-    try:
-        exec(line)
-        print('ok', flush=True)
-    except OSError as e:
-        print(errno.errorcode[e.errno], flush=True)
-    except sqlite3.Error as e:
-        print(e.sqlite_errorname, flush=True)
-'''
-
-
-def actor(c, stack, *prefix):
-    process = start(c, stack, *prefix, sys.executable, '-c', ACTOR)
-    stack.callback(process.stdin.close)  # this ends it; the signal reaches only nsenter
-
-    def do(line):
-        process.stdin.write(line + '\n')
-        process.stdin.flush()
-        return process.stdout.readline().strip()
-    return do
-
-
-def fenced(c):
-    locks = json.loads(c.coterie(3, 'locks', '--json').stdout)
-    return sorted(lock['path'] for lock in locks if lock['state'] == 'fenced')
 
 
 def findings(c):

@@ -3,13 +3,13 @@ import errno
 import fcntl
 import os
 import sqlite3
-import subprocess
 import sys
 import time
 from contextlib import ExitStack, closing
 from pathlib import Path
 
 from harness import eq, group_options, test
+from lock_actor import start
 
 group_options(__name__, tier='standard', seconds=50)
 
@@ -26,15 +26,6 @@ SCRIPTS = {
     'put': f'flock $1.lock sh -c "{WAIT} echo stale | \'$0\' put $1"',
 }
 PROGRAMS = ('flock', 'fcntl', 'ofd', 'mapped', 'claimed', 'rename', 'sqlite')
-
-
-def start(c, stack, *argv):
-    """Runs a command on node 3 until it prints "ready"."""
-    process = subprocess.Popen(
-        ['nsenter', '-t', str(c.init_pid(3)), '-m', '-n', '-u', '-p', '--', *map(str, argv)],
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-    stack.callback(process.kill)
-    return process
 
 
 def go(process):

@@ -4,7 +4,8 @@ from contextlib import ExitStack
 
 from daemon import Control
 from harness import eq, group_options, test
-from test_fencing import ALL, error_of, go, log_of, start
+from lock_actor import start
+from test_fencing import ALL, error_of, go, log_of
 
 OPTIONS = ['--ack-timeout=3s', '--gather-time=60s']
 TOKEN_MS = 1500

@@ -1,13 +1,12 @@
 """A lock that nobody else took comes back when its node does."""
 import fcntl
-import json
 import mmap
 import os
 import subprocess
 from contextlib import ExitStack, contextmanager
 
 from harness import eq, group_options, test
-from test_fence_ends import actor, fenced
+from lock_actor import INSERT, OPEN_WAL, actor, count_rows, fenced, held
 from test_fencing import ALL, log_of
 from upgrades import released, start_at_level_of
 
@@ -16,11 +15,8 @@ group_options(__name__, seconds=70)
 OPTIONS = ['--ack-timeout=2s']
 TOKEN_MS = 1500
 DISK = '/var/lib/coterie'
-OPEN_WAL = ('import sqlite3; db = sqlite3.connect("/mnt/{}", isolation_level=None); '
-            'db.execute("PRAGMA journal_mode=WAL"); db.execute("CREATE TABLE IF NOT EXISTS t(v)")')
 WRITE_BACK = ('import ctypes; whole = ctypes.c_int64(0); '
               'assert ctypes.CDLL(None).sync_file_range(g.fileno(), whole, whole, 7) == 0')
-INSERT = 'db.execute("INSERT INTO t VALUES(1)")'
 
 
 @contextmanager
@@ -42,11 +38,6 @@ def frozen(c):
         c.inside(3, 'fsfreeze', '--unfreeze', DISK)
 
 
-def held(c, node):
-    locks = json.loads(c.coterie(node, 'locks', '--json').stdout)
-    return sorted(lock['path'] for lock in locks if lock['state'] == 'held')
-
-
 def try_lock(path, how=fcntl.flock, mode=fcntl.LOCK_EX):
     with path.open('r+') as f:
         try:
@@ -54,11 +45,6 @@ def try_lock(path, how=fcntl.flock, mode=fcntl.LOCK_EX):
         except BlockingIOError:
             return False
     return True
-
-
-def count_rows(c, node, name):
-    code = f'{OPEN_WAL.format(name)}; print(*db.execute("SELECT count(*) FROM t").fetchone())'
-    return int(c.inside(node, 'python3', '-c', code).stdout)
 
 
 def holders_live_through(c, absence, directory):

@@ -4,7 +4,8 @@ import re
 from contextlib import ExitStack
 
 from harness import eq, group_options, test
-from test_fence_ends import actor, findings, stop_and_start
+from lock_actor import actor
+from test_fence_ends import findings, stop_and_start
 from test_fencing import ALL
 
 OPTIONS = ['--ack-timeout=3s']
