@@ -1,11 +1,12 @@
 cmake_minimum_required(VERSION 3.25)
-project(coterie VERSION 0.6.0 LANGUAGES C)
+project(coterie VERSION 0.7.0 LANGUAGES C)
 if(CMAKE_SIZEOF_VOID_P LESS 8)
   message(FATAL_ERROR "Coterie needs a 64-bit target, but this compiler builds for 32 bits.")
 endif()
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(CoterieCompiler)   # language level, warnings, sanitizers
+include(CoterieCache)      # objects that are shared between clones
 include(CoterieOptimize)   # coterie_optimize(): link-time optimization of the daemons
 include(CoteriePrecompile) # coterie_precompile(): precompiled system headers
 include(CoterieLayers)     # coterie_library(): one folder, one library, one public include directory

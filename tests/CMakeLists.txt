@@ -20,6 +20,11 @@ function(coterie_background)
   endforeach()
 endfunction()
 
+# Only this object contains the path of the clone, so all others can come from the cache.
+add_library(unit_data STATIC unit/data.c)
+target_compile_definitions(unit_data PRIVATE TEST_DATA_DIR="${CMAKE_CURRENT_SOURCE_DIR}/data")
+target_link_libraries(unit_data PRIVATE PkgConfig::GLIB PkgConfig::CHECK)
+
 # coterie_unit(NAME LAYER...): tests/unit/NAME/*.c become one libcheck program for the layer's folder, with unit/unit.c, and unit/main.c
 # unless the folder has a main.c of its own.
 function(coterie_unit name)
@@ -31,12 +36,11 @@ function(coterie_unit name)
   foreach(layer ${ARGN})
     target_link_libraries(unit_${name} PRIVATE coterie_${layer})
   endforeach()
-  target_link_libraries(unit_${name} PRIVATE PkgConfig::CHECK)
+  target_link_libraries(unit_${name} PRIVATE PkgConfig::CHECK unit_data)
   target_compile_options(unit_${name} PRIVATE -O0) # optimizing the assertions takes longer than running them
   target_link_options(unit_${name} PRIVATE -Wl,--wrap=_mark_point,--wrap=_tcase_add_test) # unit.c
   target_include_directories(unit_${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/unit
     ${CMAKE_SOURCE_DIR}/src/${name}) # private headers of the layer under test
-  target_compile_definitions(unit_${name} PRIVATE TEST_DATA_DIR="${CMAKE_CURRENT_SOURCE_DIR}/data")
   add_test(NAME unit.${name} COMMAND unit_${name})
   set_tests_properties(unit.${name} PROPERTIES LABELS "quick;asan" SKIP_RETURN_CODE 77)
 endfunction()

@@ -1,13 +1,16 @@
-"""The real programs of released versions, built once from the git history.
+"""The real programs of released versions, built from the git history and kept in the cache.
 
 usage: releases.py BUILD-DIR      builds them all, ahead of the tests that need them
 """
 import fcntl
+import inspect
+import os
 import shutil
 import subprocess
 import sys
 from pathlib import Path
 
+import cache
 from machine import Skip, need_program
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -17,8 +20,11 @@ COMMITS = {
     '0.3.0': 'd8b9809f',
     '0.4.0': '201e02e0',
     '0.5.0': '13c9ca07',
+    '0.6.0': '2760ebe6',
 }
 LAST = list(COMMITS)[-1]
+LIBRARIES = ('fuse3', 'glib-2.0', 'jansson', 'libarchive', 'libcpg', 'libqb', 'libsystemd',
+             'libxxhash', 'libzstd', 'mount', 'nettle', 'sqlite3', 'zlib')
 PRECOMPILE = ROOT / 'tests/lib/precompile_release.cmake'
 NO_HISTORY = 'needs the commits of earlier releases, which a tarball or shallow clone lacks'
 
@@ -47,8 +53,6 @@ def commit_of(version):
 
 
 def build(commit, directory):
-    shutil.rmtree(directory, ignore_errors=True)  # an interrupted build
-    directory.mkdir()
     subprocess.run(['tar', '-x', '-C', directory], input=git('archive', commit), check=True)
     # Later releases precompile their headers themselves.
     own = (directory / 'cmake/CoteriePrecompile.cmake').exists()
@@ -61,18 +65,43 @@ def build(commit, directory):
         done = subprocess.run(command, cwd=directory, text=True, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT)
         assert done.returncode == 0, done.stdout[-3000:]
+    return directory / 'build/bin'
+
+
+def toolchain():
+    """The versions of the compiler and of the libraries that the programs use."""
+    commands = ([*os.environ.get('CC', 'cc').split(), '--version'], ['uname', '-m'],
+                ['getconf', 'GNU_LIBC_VERSION'], ['pkg-config', '--modversion', *LIBRARIES])
+    return [subprocess.check_output(command) for command in commands]
+
+
+def make_once(directory, make):
+    """Calls make(SCRATCH) unless `directory` exists, and renames its result to `directory`."""
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    with open(f'{directory}.lock', 'w') as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run side by side share the work
+        if not directory.exists():
+            scratch = Path(f'{directory}.new')
+            shutil.rmtree(scratch, ignore_errors=True)  # of an interrupted run
+            scratch.mkdir()
+            make(scratch).rename(directory)
+            shutil.rmtree(scratch)
+    return directory
+
+
+def cached(version):
+    commit = commit_of(version)
+    key = cache.key(commit, inspect.getsource(build), toolchain())
+    return make_once(cache.directory('releases') / f'{version}-{key}',
+                     lambda scratch: build(commit, scratch))
 
 
 def programs(build_dir, version):
-    """The directory with coteried and coterie of `version`, below BUILD-DIR/releases."""
-    directory = Path(build_dir) / 'releases' / version
-    directory.parent.mkdir(parents=True, exist_ok=True)
-    with open(f'{directory}.lock', 'w') as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run side by side share the build
-        if not (directory / 'built').exists():
-            build(commit_of(version), directory)
-            (directory / 'built').touch()
-    return directory / 'build/bin'
+    """The directory with coteried and coterie of `version`, below BUILD-DIR/releases.
+
+    It is a copy, because the tests' other users and machines cannot reach the cache."""
+    return make_once(Path(build_dir, 'releases', version, 'bin'),
+                     lambda scratch: shutil.copytree(cached(version), scratch / 'bin'))
 
 
 def main():

@@ -17,6 +17,7 @@ from daemon import process_state, wait_until  # noqa: E402
 COPIED = ('.clang-format', '.clang-tidy', '.flake8', 'cmake/lint.sh', 'tests/allowed-skips.toml',
           'tests/lib/count_junit.py', 'tests/lib/failures.py', 'tools/cluster.sh', 'tools/lint.py',
           'tools/test.sh', 'tests/lib/machine.py', 'tests/lib/registry.py', 'tests/lib/releases.py',
+          'tests/lib/cache.py',
           'CMakePresets.json', 'cmake/CoterieCompiler.cmake', 'tests/lib/skips.py',
           'tests/schedule/CMakeLists.txt', 'tests/schedule/costs.cmake', 'tests/schedule/costs.txt',
           'tests/schedule/record.py', '.ci/run')

@@ -25,3 +25,6 @@ bool unit_needs(bool met, const char *what);
 Suite *suite_of(const char *name, const TTest *const *tests, size_t n);
 /* splitmix64 (Steele, Lea, Flood 2014): the same seed, the same sequence. */
 uint64_t next_random(uint64_t *seed);
+
+/* The path of a file below tests/data. The caller does not free it. */
+const char *unit_data(const char *name);

@@ -9,7 +9,7 @@ static errint_t encode(const struct op *op, struct enc *e) {
 }
 
 static void golden_path(char *out, size_t size, const char *name) {
-        (void)snprintf(out, size, "%s/op/%s.bin", TEST_DATA_DIR, name);
+        (void)snprintf(out, size, "%s/%s.bin", unit_data("op"), name);
 }
 
 static size_t golden_read(const char *name, uint8_t *buf, size_t size) {
@@ -83,7 +83,7 @@ static void corpus_write(const struct op_sample *s) {
         enc_raw(&all, head.data, head.len);
         enc_u16(&all, (uint16_t)op.payload.len);
         enc_raw(&all, op.payload.data, op.payload.len);
-        (void)snprintf(path, sizeof(path), "%s/../fuzz/corpus/op/%s", TEST_DATA_DIR, s->name);
+        (void)snprintf(path, sizeof(path), "%s/%s", unit_data("../fuzz/corpus/op"), s->name);
         FILE *f = fopen(path, "wbx");
         if (!f)
                 return;

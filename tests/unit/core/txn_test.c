@@ -158,7 +158,7 @@ START_TEST(the_golden_transaction_applies) {
         struct op op;
         struct dec d;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/op/txn-long.bin", &bytes, &n, NULL));
+        ck_assert(g_file_get_contents(unit_data("op/txn-long.bin"), &bytes, &n, NULL));
         dec_init(&d, bytes, n);
         const uint8_t *head = dec_bytes(&d, OP_HEAD_MAX, &head_len);
         ck_assert_int_eq(op_decode(head, head_len, d.p, dec_left(&d), &op, &scratch), 0);

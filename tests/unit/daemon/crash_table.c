@@ -16,7 +16,7 @@ static GByteArray *golden(void) {
         gchar *bytes = NULL;
         gsize len = 0;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/handover/crash-v1", &bytes, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("handover/crash-v1"), &bytes, &len, NULL));
         return g_byte_array_new_take((guint8 *)bytes, len);
 }
 

@@ -21,7 +21,7 @@ static GByteArray *contents(const char *path) {
 }
 
 static GByteArray *golden(void) {
-        return contents(TEST_DATA_DIR "/handover/v1");
+        return contents(unit_data("handover/v1"));
 }
 
 static errint_t error_of(const GByteArray *bytes, size_t len) {
@@ -84,7 +84,7 @@ START_TEST(what_is_loaded_is_saved_alike) {
 END_TEST
 
 START_TEST(writers_are_loaded_and_saved_alike) {
-        g_autoptr(GByteArray) bytes = contents(TEST_DATA_DIR "/handover/v1-writers");
+        g_autoptr(GByteArray) bytes = contents(unit_data("handover/v1-writers"));
         struct handover_rig *r = handover_rig_load(bytes->data, bytes->len);
         CLEANUP(enc_done) struct enc e;
 
@@ -118,7 +118,7 @@ START_TEST(a_cut_state_is_refused) {
 END_TEST
 
 START_TEST(damaged_bytes_load_or_are_refused) {
-        g_autoptr(GByteArray) bytes = contents(TEST_DATA_DIR "/handover/v1-writers");
+        g_autoptr(GByteArray) bytes = contents(unit_data("handover/v1-writers"));
         unsigned refused = 0;
         uint64_t seed = 1;
 

@@ -60,7 +60,7 @@ START_TEST(version_1_is_read_whole_or_damaged) {
         gsize len = 0;
         uint64_t seed = 1;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/lock-holders-v1", &bytes, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("lock-holders-v1"), &bytes, &len, NULL));
         le_put((uint8_t *)bytes + (size_t)2 * SLOT + 16, (uint32_t)getpid(), 4);
         for (unsigned round = 0; round < 50; round++) {
                 ck_assert(g_file_set_contents_full(s.path, bytes, (gssize)len, 0, 0600, NULL));
@@ -82,7 +82,7 @@ START_TEST(ranges_are_read_whole_or_damaged) {
         gsize len = 0;
         uint64_t seed = 1;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/lock-holders-v1-ranges", &bytes, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("lock-holders-v1-ranges"), &bytes, &len, NULL));
         for (unsigned round = 0; round < 50; round++) {
                 ck_assert(g_file_set_contents_full(s.path, bytes, (gssize)len, 0, 0600, NULL));
                 g_autoptr(GArray) alive = reopen(&s, "boot");

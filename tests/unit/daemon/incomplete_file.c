@@ -16,11 +16,11 @@ static unsigned refused(const char *boot_id, bool restart, uint64_t damage) {
         g_autofree char *bytes = NULL, *crashed = NULL;
         gsize len = 0;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/incomplete-files-v1", &bytes, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("incomplete-files-v1"), &bytes, &len, NULL));
         if (damage != 0)
                 bytes[damage % len] = (char)(damage >> 8);
         ck_assert(g_file_set_contents_full(path, bytes, (gssize)len, 0, 0600, NULL));
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/handover/crash-v1", &crashed, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("handover/crash-v1"), &crashed, &len, NULL));
         struct handover_rig *r = handover_rig_recover(crashed, len);
         struct incomplete_file *f = incomplete_file_open(dir, boot_id);
         incomplete_file_inherit(f, r->fs, restart, false);
@@ -56,9 +56,9 @@ START_TEST(unreported_losses_outlast_daemons) {
         g_autofree char *bytes = NULL, *crashed = NULL;
         gsize len = 0;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/unreported-v1", &bytes, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("unreported-v1"), &bytes, &len, NULL));
         ck_assert(g_file_set_contents_full(path, bytes, (gssize)len, 0, 0600, NULL));
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/handover/crash-v1", &crashed, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("handover/crash-v1"), &crashed, &len, NULL));
         struct handover_rig *r = handover_rig_recover(crashed, len);
         struct incomplete_file *f = incomplete_file_open(dir, "boot");
         incomplete_file_inherit(f, r->fs, false, false);

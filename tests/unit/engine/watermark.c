@@ -28,7 +28,7 @@ START_TEST(it_has_the_documented_bytes) {
         watermark_close(w);
 
         ck_assert(g_file_get_contents(path, &bytes, &n, NULL));
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/watermark-v1.hex", &golden, NULL, NULL));
+        ck_assert(g_file_get_contents(unit_data("watermark-v1.hex"), &golden, NULL, NULL));
         for (gsize i = 0; i < n; i++)
                 g_string_append_printf(hex, "%02x", (unsigned char)bytes[i]);
         ck_assert_str_eq(hex->str, g_strchomp(golden));

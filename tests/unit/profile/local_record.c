@@ -11,7 +11,7 @@ START_TEST(a_record_has_its_golden_bytes) {
         char text[LOCAL_RECORD_MAX];
         gsize len = 0;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/pmxcfs/local-1", &golden, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("pmxcfs/local-1"), &golden, &len, NULL));
         ck_assert_uint_eq(local_record_format(&record, text), len);
         ck_assert_str_eq(text, golden);
         ck_assert_int_eq(local_record_parse(golden, len, &back), 0);

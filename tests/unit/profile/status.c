@@ -159,7 +159,7 @@ START_TEST(a_bulletin_has_its_golden_bytes) {
         bulletin_put_value(&e, &(struct status_value){"rrd/pve2-storage/a/b",
                                                       (const uint8_t *)"1:2:3", 5, 300});
         bulletin_put_entry(&e, &(struct log_entry){1, 2, 3, 6, "cedar", "user", "tag", "text"});
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/pmxcfs/bulletin-1", &golden, &len, NULL));
+        ck_assert(g_file_get_contents(unit_data("pmxcfs/bulletin-1"), &golden, &len, NULL));
         ck_assert_uint_eq(e.len, len);
         ck_assert_mem_eq(e.data, golden, len);
 }

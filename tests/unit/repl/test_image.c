@@ -128,7 +128,7 @@ static void world_done(struct world *w) {
 /* A seed of the fuzz targets, written where it is missing: its bytes. */
 static size_t corpus_bytes(const char *name, const struct enc *e, uint8_t *buf, size_t size) {
         char path[300];
-        (void)snprintf(path, sizeof(path), "%s/../fuzz/corpus/%s", TEST_DATA_DIR, name);
+        (void)snprintf(path, sizeof(path), "%s/%s", unit_data("../fuzz/corpus"), name);
         FILE *f = getenv("COTERIE_WRITE_GOLDEN") ? fopen(path, "wbx") : NULL;
         if (f) {
                 ck_assert_uint_eq(fwrite(e->data, 1, e->len, f), e->len);

@@ -38,7 +38,7 @@ static void golden(unsigned version, const char *name, const struct enc *e) {
         for (size_t i = 0; i < e->len; i++)
                 snprintf(line + 2 * i, 3, "%02x", e->data[i]);
         strcpy(line + 2 * e->len, "\n");
-        snprintf(path, sizeof(path), "%s/wire/v%u/%s.hex", TEST_DATA_DIR, version, name);
+        snprintf(path, sizeof(path), "%s/v%u/%s.hex", unit_data("wire"), version, name);
         FILE *f = fopen(path, "r");
         if (!f && getenv("COTERIE_WRITE_GOLDEN")) {
                 f = fopen(path, "w");

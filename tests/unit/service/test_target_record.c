@@ -11,7 +11,7 @@ START_TEST(the_golden_target_record_is_read_and_written) {
         TARGET_RECORD(record);
         gsize n = 0;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/target-record-v2", &bytes, &n, NULL));
+        ck_assert(g_file_get_contents(unit_data("target-record-v2"), &bytes, &n, NULL));
         ck_assert_int_eq(target_record_decode(bytes, n, &record), 0);
         const struct target_file *conf = g_tree_lookup(record.files, "/nonexistent/example/conf");
         const struct target_file *was = g_tree_lookup(record.found, "/nonexistent/example/conf");

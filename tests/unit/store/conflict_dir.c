@@ -101,7 +101,7 @@ START_TEST(golden_file) {
         g_autofree char *path = only_file();
         ck_assert(g_file_get_contents(path, &got, &n, NULL));
         ck_assert_msg(
-                g_file_get_contents(TEST_DATA_DIR "/conflicts/v2.paths", &wanted, &wanted_n, NULL),
+                g_file_get_contents(unit_data("conflicts/v2.paths"), &wanted, &wanted_n, NULL),
                 "no golden file for %s", path);
         ck_assert_uint_eq(n, wanted_n);
         ck_assert_mem_eq(got, wanted, n);

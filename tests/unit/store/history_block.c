@@ -40,7 +40,7 @@ START_TEST(the_bytes_are_those_of_the_golden_file) {
         CLEANUP(enc_done) struct enc e;
 
         encode_sample(&e);
-        assert_golden(&e, TEST_DATA_DIR "/history/block-checks-1.hex");
+        assert_golden(&e, unit_data("history/block-checks-1.hex"));
 }
 END_TEST
 
@@ -72,7 +72,7 @@ START_TEST(authors_have_the_bytes_of_the_golden_file) {
         ck_assert_int_eq(clusterlog_entry_encode(&entry, &e), 0);
         ck_assert_int_eq(conflict_record_encode(&lost, &e), 0);
         ck_assert_int_eq(setting_change_encode(&change, &e), 0);
-        assert_golden(&e, TEST_DATA_DIR "/history/authors-level-4.hex");
+        assert_golden(&e, unit_data("history/authors-level-4.hex"));
 
         dec_init(&d, e.data, e.len);
         const struct author_facts f = history_version_decode(&d).caller.facts;
@@ -106,7 +106,7 @@ START_TEST(saves_have_the_bytes_of_the_golden_file) {
         history_version_encode(&v, &version);
         dec_init(&d, version.data, version.len);
         history_record_encode(d, &place, &e);
-        assert_golden(&e, TEST_DATA_DIR "/history/saves-2.hex");
+        assert_golden(&e, unit_data("history/saves-2.hex"));
 
         ck_assert_int_eq(history_entry_decode("/conf", e.data, entry_len, &decoded), 0);
         for (size_t i = 0; i < entry.n; i++)
@@ -131,7 +131,7 @@ START_TEST(a_gap_has_the_bytes_of_the_golden_file) {
         enc_init(&e, HISTORY_VALUE_MAX);
         v = gaps_placeholder(&v);
         history_version_encode(&v, &e);
-        assert_golden(&e, TEST_DATA_DIR "/history/gap-1.hex");
+        assert_golden(&e, unit_data("history/gap-1.hex"));
         dec_init(&d, e.data, e.len);
         v = history_version_decode(&d);
         ck_assert(d.err == 0 && gaps_is_placeholder(&v));

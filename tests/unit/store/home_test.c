@@ -264,7 +264,7 @@ START_TEST(golden) {
                 uint64_t epoch = 0, seq = 0;
                 struct rig r;
                 temp_dir(dir);
-                (void)snprintf(from, sizeof(from), TEST_DATA_DIR "/db/%s", all[i]);
+                (void)snprintf(from, sizeof(from), "%s/%s", unit_data("db"), all[i]);
                 copy(from, dir, "db");
                 copy(from, dir, "db-oplog");
                 copy(from, dir, "db-content");

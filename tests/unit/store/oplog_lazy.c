@@ -18,7 +18,7 @@ START_TEST(the_lazy_file_is_as_in_version_1) {
         uint64_t size = 0;
         size_t n = 0;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/oplog/lazy-v1", &golden, &n, NULL));
+        ck_assert(g_file_get_contents(unit_data("oplog/lazy-v1"), &golden, &n, NULL));
         ck_assert_int_eq(oplog_open(&config, true, &l), 0);
         oplog_start(l, 0, 1, 0, 0);
         ck_assert_int_eq(oplog_append(l, &r), 0);

@@ -235,7 +235,7 @@ START_TEST(golden_stamp) {
         oplog_stamp_encode(stamp, walk.key, bytes);
         for (size_t i = 0; i < sizeof(bytes); i++)
                 g_string_append_printf(hex, "%02x", bytes[i]);
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/oplog/stamp-v1.hex", &golden, NULL, NULL));
+        ck_assert(g_file_get_contents(unit_data("oplog/stamp-v1.hex"), &golden, NULL, NULL));
         ck_assert_str_eq(hex->str, g_strchomp(golden));
         ck_assert(oplog_stamp_decode(bytes, walk.key, &back));
         ck_assert(back.seq == stamp.seq && back.epochs == stamp.epochs);

@@ -93,7 +93,7 @@ START_TEST(golden_record) {
         uint8_t bytes[PAIRING_SIZE];
         size_t n = 0;
 
-        ck_assert(g_file_get_contents(TEST_DATA_DIR "/oplog/pairing-v1", &golden, &n, NULL));
+        ck_assert(g_file_get_contents(unit_data("oplog/pairing-v1"), &golden, &n, NULL));
         const struct pairing back = pairing_decode(golden, n);
         ck_assert(memcmp(&back, &p, sizeof(p)) == 0);
         pairing_encode(&p, bytes);

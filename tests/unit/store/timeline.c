@@ -276,8 +276,7 @@ START_TEST(the_bytes_are_those_of_the_golden_file) {
         timeline_free(n.timeline);
         for (size_t i = 0; i < e.len; i++)
                 g_string_append_printf(hex, "%02x", e.data[i]);
-        ck_assert(
-                g_file_get_contents(TEST_DATA_DIR "/history/timeline-1.hex", &golden, NULL, NULL));
+        ck_assert(g_file_get_contents(unit_data("history/timeline-1.hex"), &golden, NULL, NULL));
         ck_assert_str_eq(hex->str, g_strstrip(golden));
         for (size_t len = 0; len <= e.len; len++) {
                 dec_init(&d, e.data, len);
