@@ -36,7 +36,7 @@ def frozen(box: Sandbox) -> Iterator[None]:
 
 @contextmanager
 def slow_flushes(box: Sandbox, ms: int) -> Iterator[None]:
-    box.run('truncate', '-s', str(ms), '/run/flush-delay')  # see tests/cluster/slowflush.c
+    box.run('truncate', '-s', str(ms), '/run/flush-delay')  # see tests/cluster/membership/slowflush.c
     try:
         yield
     finally:
@@ -112,7 +112,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix='coterie-bench-') as work:
         subprocess.run(['cc', '-shared', '-fPIC', '-o', f'{work}/slowflush.so',
-                        ROOT / 'tests/cluster/slowflush.c'], check=True)
+                        ROOT / 'tests/cluster/membership/slowflush.c'], check=True)
         cluster = Cluster(Path(work, 'cluster'), options.bin.resolve())
         try:
             cluster.script('up', 3, '--no-daemon')

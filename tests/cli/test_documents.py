@@ -209,7 +209,7 @@ CLUSTER = [r'coterie cluster (?!init --db|join --db)', rf'coteried --db /var/lib
 OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.repo_pipes
             r'coterie (edit|service wait) ',  # cli.service
             r'coterie undo ',  # cli.undo
-            r'coterie service adopt ',  # it changes the machine; cluster.adopt, package.guide
+            r'coterie service adopt ',  # it changes the machine; cluster.services, package.guide
             r'coterie .* /var/lib/pve-cluster/',  # package.pmxcfs
             r'coterie top$', r'coterie watch', rf'cat {TREE}/\.coterie/events$', r'coterie trace --crash', r'coterie lock ', r'coterie conflicts (show|diff|apply|drop)( |$)', r'coterie nodes']
 

@@ -8,16 +8,16 @@ target_link_libraries(nonsense PRIVATE coterie_repl PkgConfig::COROSYNC_CPG)
 
 add_test(NAME cluster.checker COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/check_history.py)
 set_tests_properties(cluster.checker PROPERTIES LABELS quick TIMEOUT 30)
-add_test(NAME cluster.kept_checker COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/kept.py)
+add_test(NAME cluster.kept_checker COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/workloads/kept.py)
 set_tests_properties(cluster.kept_checker PROPERTIES LABELS quick TIMEOUT 30)
-add_test(NAME cluster.repeats_checker COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/check_repeats.py)
+add_test(NAME cluster.repeats_checker COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/workloads/check_repeats.py)
 set_tests_properties(cluster.repeats_checker PROPERTIES LABELS quick TIMEOUT 60)
 
 # A wall clock that jumps, for the daemons of one nemesis.
 add_library(clockjump MODULE clockjump.c)
 target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
-add_library(slowflush MODULE slowflush.c)
-add_library(heapfigures MODULE heapfigures.c)
+add_library(slowflush MODULE membership/slowflush.c)
+add_library(heapfigures MODULE workloads/heapfigures.c)
 target_link_libraries(heapfigures PRIVATE PkgConfig::ZSTD)
 set_target_properties(clockjump slowflush heapfigures PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 

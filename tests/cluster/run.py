@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs groups of tests on a real cluster on this machine: tests/cluster/run.py [--bin DIR] GROUP...
 
-A group (test_GROUP.py) shares one cluster of three nodes, whose daemons have its OPTIONS and PRELOAD and whose corosync has its TOKEN_MS; after a failed test it
+A group (test_GROUP.py, or SUBJECT/test_NAME.py for SUBJECT.NAME) shares one cluster of three nodes, whose daemons have its OPTIONS and PRELOAD and whose corosync has its TOKEN_MS; after a failed test it
 is made anew. A test chooses other nodes, votes or a quorum device with @cluster.on(LAYOUT).
 Everything is in namespaces of its own and ends with this process. Exit code: 0 all passed, 1 some failed, 77 none could run; each line says why.
 """
@@ -13,7 +13,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
-sys.path[:0] = [str(HERE), str(HERE.parent / 'lib')]
+sys.path[:0] = [str(HERE), *(str(path) for path in sorted(HERE.iterdir()) if path.is_dir()), str(HERE.parent / 'lib')]
 os.environ['PYTHONPATH'] = str(HERE.parent / 'lib')
 
 import failures  # noqa: E402

@@ -4,7 +4,7 @@ import time
 
 from cluster import NO_QUORUM
 from harness import eq, test
-from test_heal import error_of
+from test_healing import error_of
 
 ALL = (1, 2, 3)
 

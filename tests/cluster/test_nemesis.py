@@ -79,7 +79,7 @@ class Keepers:
         for name in ('%s-%s' % (kind, n) for kind in kept.LOCKS for n in kept.NODES):
             c.write(1, 'kept/' + name, '')
         self.logs = {n: c.dir / ('keeper-%d' % n) for n in ALL}
-        self.processes = [subprocess.Popen([sys.executable, Path(__file__).parent / 'keeper.py', c.mnt(n) / 'kept', str(n), str(seed), log],
+        self.processes = [subprocess.Popen([sys.executable, Path(__file__).parent / 'workloads/keeper.py', c.mnt(n) / 'kept', str(n), str(seed), log],
                                            stdin=subprocess.PIPE) for n, log in self.logs.items()]
 
     def end(self):

@@ -10,9 +10,9 @@ for suite in notify pause create_race sizes; do
 done
 tests/mount/run.py --bin "$bin" name_cache takeover || status=1
 tests/cli/run.py --bin "$bin" restart || status=1
-COTERIE_LOAD_NICE=19 tests/cluster/run.py --bin "$bin" --long takeover || status=1
-tests/cluster/run.py --bin "$bin" mounts sizes || status=1
-tests/cluster/run.py --bin "$bin" open_files --only only_the_last_close_is_told \
+COTERIE_LOAD_NICE=19 tests/cluster/run.py --bin "$bin" --long restarts.mount_takeover || status=1
+tests/cluster/run.py --bin "$bin" caching.mounts_in_the_tree caching.file_sizes || status=1
+tests/cluster/run.py --bin "$bin" writes.open_files --only only_the_last_close_is_told \
         --only one_node_maps_at_a_time --only a_dirty_page_does_not_undo_a_write \
         --only reads_and_writes_go_on_beside_a_claim --only sqlite_wal_is_refused_on_a_second_node ||
         status=1
@@ -20,6 +20,6 @@ tests/cluster/run.py --bin "$bin" open_files --only only_the_last_close_is_told 
 for kind in hardlinks symlinks regular fifos; do
         echo 1 >/proc/sys/fs/protected_$kind || status=1
 done
-tests/cluster/run.py --bin "$bin" rights --only on_another_node --only standalone_after_put \
+tests/cluster/run.py --bin "$bin" caching.changed_rights --only on_another_node --only standalone_after_put \
         --only standalone_after_apply_revert_and_rules || status=1
 exit $status

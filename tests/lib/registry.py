@@ -149,9 +149,15 @@ def argument_parser(description):
 
 
 def groups_in(folder):
-    """The name of each group's module, by group."""
-    return {path.stem.removeprefix('test_'): path.stem
-            for path in sorted(Path(folder).glob('test_*.py'))}
+    """The name of each group's module, by group. SUBJECT/test_NAME.py is the group SUBJECT.NAME,
+    and the runner must put SUBJECT on the path of modules."""
+    groups = {}
+    for path in sorted(Path(folder).rglob('test_*.py')):
+        if path.stem in groups.values():
+            sys.exit(f'{folder} has two files named {path.name}; rename one')
+        subject = path.parent.relative_to(folder).parts
+        groups['.'.join((*subject, path.stem.removeprefix('test_')))] = path.stem
+    return groups
 
 
 def select(options, groups):

@@ -10,7 +10,7 @@ from cluster import TWO_NODE, on
 from harness import eq, fails, group_options, test
 from replacing import costs, description, prepare, replace, reserve_numbers
 from syscalls import RENAME_NOREPLACE, renameat2
-from test_stall import be_impatient, error_of, recover, results
+from test_stalled_ring import be_impatient, error_of, recover, results
 from watching import Watcher
 
 group_options(__name__, seconds=70)

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from daemon import process_state
 from harness import at_least, at_most, eq, group_options, test, volume
-from service import RANDOM_NAMES
+from mount_users import RANDOM_NAMES
 from syscalls import RENAME_EXCHANGE, renameat2
 from watching import herald_of, stop_herald
 
@@ -35,7 +35,7 @@ KERNELS = {2: '--epoch=no', 3: '--expire=no'}
 # On a loaded machine that is 4 % of the renames of one directory by all nodes at once, and at most
 # 0.4 % of other calls. The slack keeps chance from failing a short run.
 STALE_RATE_RACING, STALE_RATE, STALE_SLACK = 0.12, 0.01, 5
-SERVICE = Path(__file__).resolve().parent / 'service.py'
+SERVICE = Path(__file__).resolve().parent / 'mount_users.py'
 
 
 def prepare(c, name):
@@ -50,7 +50,7 @@ def prepare(c, name):
 
 
 class Part:
-    """A role of service.py in a node."""
+    """A role of mount_users.py in a node."""
 
     def __init__(self, stack, c, node, *argv):
         self.process = subprocess.Popen(

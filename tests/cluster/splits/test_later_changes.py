@@ -6,9 +6,9 @@ import time
 from cluster import TWO_NODE, on
 from harness import eq, group_options, test
 from path_states import states
-from test_acknowledge import lose
-from test_clocks import set_clock
-from test_conflicts import BOTH, split
+from test_acknowledge_local import lose
+from test_wrong_clocks import set_clock
+from test_conflict_records import BOTH, split
 
 group_options(__name__, seconds=90)
 

@@ -5,7 +5,7 @@ import shutil
 import damage
 from damage import DB, file_of, start, start_ok, status, stop, wait_reason, wait_whole
 from harness import eq, test
-from test_heal import assert_healed, damage_key, prepare
+from test_healing import assert_healed, damage_key, prepare
 from upgrades import start_at_level_of
 
 OPTIONS = damage.OPTIONS

@@ -1,4 +1,4 @@
-"""The cases of cluster.rights: each change of rights, with each call, by each user.
+"""The cases of cluster.caching.changed_rights: each change of rights, with each call, by each user.
 
 A case has a directory of its own, the *parent*, with the *entry* `x` in it. Cases share no inode,
 because one call could refresh the kernel's attributes for the next.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A long-running program of test_week.py: week_program.py KIND PATH
+"""A long-running program of test_long_running_programs.py: long_program.py KIND PATH
 
 It prints "ok" when it has started. For each line of its input, it stores that line and prints "ok"
 or the error. It is idle in between, and never repeats a call or opens its file again.

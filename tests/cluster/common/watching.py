@@ -13,7 +13,7 @@ from daemon import process_state
 from harness import eq
 
 ALL = (1, 2, 3)
-HERE = Path(__file__).parent
+HERE = Path(__file__).parents[1]  # where watcher.py is
 # What there is to hear of others. That a file was opened or read on another node is not told.
 TOLD = {'MODIFY', 'ATTRIB', 'CLOSE_WRITE', 'MOVED_FROM', 'MOVED_TO', 'CREATE', 'DELETE',
         'DELETE_SELF', 'MOVE_SELF', 'IGNORED'}

@@ -198,7 +198,7 @@ def a_dead_nodes_lock_is_broken_and_a_newcomer_gets_the_rules(c):
 @test(timeout=300)
 def an_imported_database_founds_a_cluster(c):
     db = '/var/lib/coterie/tree.db'
-    with tarfile.open(Path(__file__).parents[1] / 'data/pmxcfs/databases.tar.xz') as archive:
+    with tarfile.open(Path(__file__).parents[2] / 'data/pmxcfs/databases.tar.xz') as archive:
         archive.extractall(c.dir / 'samples')
     for n in ALL:
         c.coterie(n, 'stop')

@@ -9,7 +9,7 @@ import sys
 import time
 
 from harness import at_most, eq, group_options, test
-from test_conflicts import wait_alarm
+from test_conflict_records import wait_alarm
 
 group_options(__name__, seconds=40)
 

@@ -10,11 +10,11 @@ from pathlib import Path
 from damage import ALL, DB, file_of, kill, start_ok, status, stop
 from harness import eq, test
 from machine import need_program
-from test_heal import error_of
+from test_healing import error_of
 from watching import Watcher, counters, enter
 
 TOKEN_MS = 1000
-GOLDEN = Path(__file__).resolve().parent.parent / 'data/node-v1.ini'
+GOLDEN = Path(__file__).resolve().parents[2] / 'data/node-v1.ini'
 
 
 def replace_node_3(c):

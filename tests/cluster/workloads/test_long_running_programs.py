@@ -25,7 +25,7 @@ ALL = (1, 2, 3)
 HERE = Path(__file__).resolve().parent
 DISK = '/var/lib/coterie'
 FREEZE_SECONDS = 10
-# By name, the kind in week_program.py and the file. A file without {} is shared by all nodes.
+# By name, the kind in long_program.py and the file. A file without {} is shared by all nodes.
 PROGRAMS = {
     'service': ('service', 'state{}'),
     'retrying': ('service', 'retried{}'),  # it also tries to save while its node is read-only
@@ -67,7 +67,7 @@ class Week:
     # --- programs
     def start_programs(self, node):
         for name, (kind, file) in PROGRAMS.items():
-            process = self.start(node, sys.executable, HERE / 'week_program.py', kind,
+            process = self.start(node, sys.executable, HERE / 'long_program.py', kind,
                                  '/mnt/' + file.format(node))
             eq(process.stdout.readline(), 'ok\n', f'{name} starts on node {node}')
             self.programs[node, name] = process
@@ -97,7 +97,7 @@ class Week:
     def start_watchers(self, node):
         since = '{epoch}.{sequence}'.format(**self.c.status(node))
         commands = {
-            'inotify': (sys.executable, HERE / 'watcher.py', '/mnt/watched'),
+            'inotify': (sys.executable, HERE.parent / 'watcher.py', '/mnt/watched'),
             'watch': (self.c.bin / 'coterie', 'watch', '/watched', '--json', '--since', since)}
         for name, argv in commands.items():
             with (self.scratch / f'{name}{node}').open('w') as out:

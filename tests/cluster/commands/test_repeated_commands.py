@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster import NO_QUORUM, SCRIPT
 from harness import eq, group_options, test
 from test_begin import anew
-from test_conf import DRAFT, installed, path, with_version
+from test_corosync_conf import DRAFT, installed, path, with_version
 from upgrades import build_release, released, restart
 
 group_options(__name__, seconds=40)

@@ -5,7 +5,7 @@ import damage
 from cluster import TWO_NODE, on
 from damage import conflicts, file_of, kill, start_ok, stop, wait_reason, wait_whole
 from harness import eq, test
-from test_conflicts import BOTH, wait_alarm
+from test_conflict_records import BOTH, wait_alarm
 
 OPTIONS = damage.OPTIONS
 TOKEN_MS = 1000

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The checker of cluster.repeats accepts what the guarantees allow, and rejects the rest.
+"""The checker of repeated values accepts what the guarantees allow, and rejects the rest.
 
 Most cases come in pairs that differ in one fact. The directory begins with `a` on and `b` off."""
 import sys

@@ -13,7 +13,7 @@ from upgrades import install, released, start_at_level_of
 OPTIONS = ['--ack-timeout=3s']
 TOKEN_MS = 1500
 group_options(__name__, seconds=40)
-UNIT = Path(__file__).resolve().parents[2] / 'systemd/coterie.service'
+UNIT = Path(__file__).resolve().parents[3] / 'systemd/coterie.service'
 TAKE_LEASE = b'\x16\0\0\0\1\1\4\5lease\4turn\x0560000\x010'  # see ctl/protocol.h
 
 

@@ -8,8 +8,8 @@ import json
 import re
 
 from harness import eq, group_options, test
-from test_acknowledge import error_of, fsync, lose
-from test_conflicts import wait_alarm
+from test_acknowledge_local import error_of, fsync, lose
+from test_conflict_records import wait_alarm
 from test_faults import Writer
 from test_nemesis import ALL, Keepers, Register, draw_seed, run_faults
 from upgrades import released, start_at_level_of

@@ -6,7 +6,7 @@ from upgrades import hand_mounts_over
 
 TOKEN_MS = 3000
 
-for version in releases.since('0.3.0'):  # test_upgrade.py has the older ones
+for version in releases.since('0.3.0'):  # test_rolling_upgrade.py has the older ones
     test_release(__name__, version, go_back, timeout=400)
     test_release(__name__, version, go_forward_back_and_forward, timeout=400)
     test_release(__name__, version, hand_mounts_over, timeout=600)
