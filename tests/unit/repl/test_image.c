@@ -4,6 +4,7 @@
 #include "image_take.h"
 #include "repl/image.h"
 #include "suites.h"
+#include "unit.h"
 
 #include <stdio.h>
 #include <string.h>

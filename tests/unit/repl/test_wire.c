@@ -3,6 +3,7 @@
 #include "core/nodestatus.h"
 #include "suites.h"
 #include "catchup/transfer.h"
+#include "unit.h"
 
 #include <stdio.h>
 
