@@ -23,11 +23,11 @@ def a_repository_and_its_stream_are_restored(t, version):
             same_contents(repo.with_suffix('.' + name), expected / name)
 
 
-def a_backup_and_a_dump_are_restored(t, version):
+def a_backup_and_a_dump_are_restored(t, version, level=3):
     expected, db = unpack(t.dir, version), t.dir / 'restored.db'
     coterie('restore', t.dir / 'tree.backup', '--db', db)
     restored, loaded = t.daemon('restored', db=db), t.daemon('loaded')
-    eq(restored.status()['feature_level'], 3)
+    eq(restored.status()['feature_level'], level)
     loaded.coterie('load', t.dir / 'tree.tar', '--numeric-owner')
     for d in restored, loaded:
         same_as_archived(d.mnt, expected / 'portable')

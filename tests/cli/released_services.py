@@ -1,4 +1,5 @@
 """Checks of the records of targets and rollouts that a release left, for test_released.py."""
+import contextlib
 import json
 import os
 import shutil
@@ -56,20 +57,30 @@ def discard_web():
     coterie('service', 'discard', 'web')
 
 
+@contextlib.contextmanager
+def running():
+    with subprocess.Popen([BIN / 'coterie', 'service', 'run']) as runner:
+        try:
+            yield
+        finally:
+            runner.terminate()
+
+
+def wait_for(d, *services):
+    for name in services:
+        wait_until(lambda: d.coterie('service', 'wait', name, '--timeout', '20s',
+                                     check=False).returncode == 0, 60, name)
+
+
 def fail_web_and_finish(d, expected, *services):
     """Runs the runner until it has reverted a bad change of web, and all services are current."""
     for name in 'web/conf', 'shared/certificate':
         (d.mnt / name).write_text('BAD\n')
-    with subprocess.Popen([BIN / 'coterie', 'service', 'run']) as runner:
-        try:
-            wait_until(lambda: 'good' in (d.mnt / 'web/conf').read_text(), 60, 'the revert of web')
-            same_contents(d.mnt / 'web', expected / 'good')
-            eq((d.mnt / 'shared/certificate').read_text(), 'good\n')
-            for name in 'web', *services:
-                wait_until(lambda: d.coterie('service', 'wait', name, '--timeout', '20s',
-                                             check=False).returncode == 0, 60, name)
-        finally:
-            runner.terminate()
+    with running():
+        wait_until(lambda: 'good' in (d.mnt / 'web/conf').read_text(), 60, 'the revert of web')
+        same_contents(d.mnt / 'web', expected / 'good')
+        eq((d.mnt / 'shared/certificate').read_text(), 'good\n')
+        wait_for(d, 'web', *services)
 
 
 def rollouts_go_on_from_their_records(t, version):
@@ -135,3 +146,31 @@ def an_encrypted_report_is_read(t, version):
     d.coterie('node', 'set', 'coterie.service.web', (FIXTURE / 'sealed/report').read_text().strip())
     said = d.coterie('service', 'status', 'web', '--json', check=False).stdout
     assert 'BAD secret' in said, said
+
+
+def a_node_remembers_exclusions_acls_and_former_targets(t, version):
+    expected = unpack_in_place(t, version)
+    run('mount', '-n', '--bind', FIXTURE / 'defs', '/etc/coterie/services.d')
+    d = t.daemon(FIXTURE, db=FIXTURE / 'db/tree.db')
+    got = json.loads(coterie('service', 'diff', 'web', '--json'))
+    wanted = json.loads((expected / 'local-changes.json').read_text())
+    for key in 'changes', 'excluded', 'replaced':
+        agree(got[key], wanted[key], 'path')
+    shutil.rmtree(LOCAL / 'web/closed')  # now only the record has its ACLs
+    coterie('service', 'discard', 'web')
+    same_contents(LOCAL / 'web', expected / 'target-web')
+
+    shutil.copy(expected / 'former.conf', FIXTURE / 'defs')
+    coterie('service', 'adopt', 'former', '--yes')
+    (d.mnt / 'web/published').write_text('third\n')
+    run('mkdir', '-m', '755', d.mnt / 'web/left')
+    with running():
+        wait_for(d, 'web', 'fresh', 'former')
+        eq(sorted(os.listdir(LOCAL / 'fresh')), ['conf', 'later'], 'adoption.2')
+        eq((LOCAL / 'former/conf').read_text(), 'tree\n', 'retired.2')
+        saved = FIXTURE.glob('lib/coterie-service/web/saved/**/published')
+        assert 'second\n' in [path.read_text() for path in saved], 'published.2'
+        eq((LOCAL / 'web/left').stat().st_mode & 0o7777, 0o755, 'left.2')
+        run('grep', '-w', 'absent', *(d.mnt / '.coterie/self').iterdir())  # of `service leave`
+    revert_to_each(d, expected, 'at')
+    stop_and_check(d)

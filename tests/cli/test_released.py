@@ -3,6 +3,7 @@ from functools import partial
 
 import released_backups as backups
 import released_databases as databases
+import released_level_4 as level_4
 import released_services as services
 from registry import group_options, test_release
 from releases import COMMITS
@@ -43,6 +44,16 @@ CHECKS = {
               services.a_record_with_a_base_shows_and_discards_local_changes,
               services.merging_rollouts_go_on_from_their_records,
               services.an_encrypted_report_is_read],
+    '0.6.0': [databases.a_database_keeps_its_history,
+              level_4.a_database_keeps_its_authors_gaps_and_quiet_rules,
+              level_4.positions_and_tokens_of_13_digits_go_on,
+              level_4.the_step_to_level_4_is_replayed,
+              level_4.lazy_changes_come_from_the_run_directory,
+              level_4.conflict_records_keep_their_login_users,
+              level_4.restored_databases_keep_login_users_and_quiet_rules,
+              partial(backups.a_backup_and_a_dump_are_restored, level=4),
+              partial(backups.repositories_and_a_stream_are_restored, in_repo=3),
+              services.a_node_remembers_exclusions_acls_and_former_targets],
 }
 
 for version in COMMITS:  # so every release needs its row
