@@ -101,7 +101,8 @@ def programs(build_dir, version):
 
     It is a copy, because the tests' other users and machines cannot reach the cache."""
     return make_once(Path(build_dir, 'releases', version, 'bin'),
-                     lambda scratch: shutil.copytree(cached(version), scratch / 'bin'))
+                     lambda scratch: shutil.copytree(cached(version), scratch / 'bin',
+                                                     symlinks=True))
 
 
 def main():
