@@ -2,6 +2,7 @@
 import json
 
 from harness import eq
+from logins import LOGIN, LOGIN_UID
 from upgrades import (ALL, DB, build_release, fall_behind, released, restart, settle,
                       start_at_level_of, writing)
 
@@ -63,6 +64,24 @@ def go_back(c, version):
         for node in ALL:
             c.coterie(node, 'stop')
             c.coterie(node, 'check', DB)
+
+
+def go_back_after_the_step_to_level_4(c, version):
+    """Today's programs raise the level of an older tree, and write what only that level has."""
+    start_at_level_of(c, '0.5.0')
+    saved = Saved(c)
+    saved.add()
+    c.coterie(1, 'cluster', 'upgrade')
+    c.coterie(1, 'rule', 'add', 'team', 'mode', '/team', 'file=0664', 'quiet=yes')
+    c.inside(1, 'sh', '-ec', f'{LOGIN}; mkdir /mnt/team; echo text >/mnt/team/file')
+    with released(c, build_release(c, version)):
+        roll(c, saved)
+        for node in ALL:
+            eq(c.status(node)['feature_level'], 4)
+            history = json.loads(c.coterie(node, 'history', '/mnt/team', '--json').stdout)
+            eq({v.get('login_uid') for v in history['versions']}, {LOGIN_UID})
+        (c.mnt(2) / 'team/file').chmod(0o600)
+        eq([(c.mnt(node) / 'team/file').stat().st_mode & 0o777 for node in ALL], [0o664] * 3)
 
 
 def go_forward_back_and_forward(c, version):
