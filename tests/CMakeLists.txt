@@ -91,7 +91,7 @@ endif()
 set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON LABELS "quick;asan-nightly")
 
 # Every other kind of test has a folder with its own CMakeLists.txt. The schedule must come last.
-foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli package posix cluster profile amplification tools schedule)
+foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli scripts package posix cluster profile amplification tools schedule)
   add_subdirectory(${kind})
 endforeach()
 

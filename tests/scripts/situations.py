@@ -1,0 +1,78 @@
+"""Finds the scripts in situations/, and runs them in the sandbox."""
+import dataclasses
+import functools
+import hashlib
+import os
+import re
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import releases
+
+HERE = Path(__file__).resolve().parent
+RELEASES = releases.since('0.5.0')
+PROGRAMS = ('jq', 'git', 'rsync', 'sudo', 'setfacl', 'getfattr', 'ps', 'start-stop-daemon', 'zstd')
+TIME_LIMIT = 240  # seconds; it only ends a script that hangs
+OPTIONS = {'sleeps', 'old-tree'}
+
+programs_of = functools.cache(releases.cached)
+
+
+@dataclasses.dataclass(frozen=True)
+class Situation:
+    script: Path
+    old_tree: bool = False  # the first of RELEASES has created the tree
+
+    @property
+    def subject(self):
+        return self.script.parent.name
+
+    @property
+    def name(self):
+        return f'{self.subject}/{self.script.stem}' + '_on_an_old_tree' * self.old_tree
+
+    @property
+    def options(self):
+        found = set(' '.join(re.findall('^# options:(.*)', self.script.read_text(), re.M)).split())
+        assert found <= OPTIONS, f'{self.script}: the options are {" and ".join(sorted(OPTIONS))}'
+        return found
+
+    @property
+    def digest(self):
+        """Of the script without its opening comment."""
+        return hashlib.sha256(re.sub(rb'\A(#.*\n)*', b'', self.script.read_bytes())).hexdigest()
+
+    def play(self, programs):
+        """Returns the finished process."""
+        creator = [programs_of(RELEASES[0])] if self.old_tree else []
+        limit = int(TIME_LIMIT * float(os.environ.get('COTERIE_TIMEOUT_FACTOR', 1)))
+        done = subprocess.run(
+            ['unshare', '--mount', '--net', '--pid', '--uts', '--fork', '--kill-child',
+             '--mount-proc', 'env', '--default-signal', 'setsid', HERE / 'sandbox/boot.sh',
+             self.script, programs, *creator],
+            env={'PATH': '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+                 'HOME': '/run/work', 'TMPDIR': '/var/tmp', 'LC_ALL': 'C.UTF-8', 'TZ': 'UTC',
+                 'TERM': 'xterm', 'TIME_LIMIT': str(limit)},
+            stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        assert done.returncode == 0 and done.stdout, \
+            f'{self.name} has no result with {programs}:\n{done.stdout}{done.stderr}'
+        return done
+
+
+def find():
+    for script in sorted(HERE.glob('situations/**/*.sh')):
+        yield Situation(script)
+        if 'old-tree' in Situation(script).options:
+            yield Situation(script, old_tree=True)
+
+
+def side_by_side(function, situations):
+    """Calls function(situation) for each, and then fails with all their failures."""
+    with ThreadPoolExecutor(8) as pool:
+        runs = [pool.submit(function, situation) for situation in situations]
+    failures = [run.exception() for run in runs if run.exception()]
+    for failure in failures:
+        if not isinstance(failure, AssertionError):
+            raise failure
+    assert runs and not failures, '\n'.join(map(str, failures))

@@ -1,0 +1,9 @@
+#!/bin/bash
+# A monitoring script asks a healthy node.
+# options: old-tree
+. /run/sandbox/common.sh || exit
+
+deploy_app
+try doctor coterie doctor
+coterie doctor --json | keys doctor
+coterie status | awk '/^[a-z]/ && !/^advice/ { print $1 }' # advice depends on the machine

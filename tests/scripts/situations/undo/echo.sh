@@ -1,0 +1,10 @@
+#!/bin/bash
+# The shell itself writes a file twice.
+# options: old-tree
+. /run/sandbox/common.sh || exit
+
+deploy_app
+echo 1 >"$APP/a"
+echo 2 >"$APP/a"
+try undo coterie undo "$APP/a" --yes
+files

@@ -1,0 +1,9 @@
+#!/bin/bash
+# A removed directory comes back.
+# options: old-tree
+. /run/sandbox/common.sh || exit
+
+deploy_app
+rm -r "$APP"
+try undo coterie undo "$APP" --yes
+files

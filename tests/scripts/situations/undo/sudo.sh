@@ -1,0 +1,10 @@
+#!/bin/bash
+# Each step runs behind sudo.
+# options: old-tree
+. /run/sandbox/common.sh || exit
+
+deploy_app
+sudo sed -i s/old/new/ "$APP/a"
+sudo sed -i s/old/new/ "$APP/b"
+try undo sudo coterie undo "$APP" --yes
+files

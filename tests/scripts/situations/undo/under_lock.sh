@@ -1,0 +1,9 @@
+#!/bin/bash
+# The edits and `undo` each run under a lock.
+# options: old-tree
+. /run/sandbox/common.sh || exit
+
+deploy_app
+coterie lock a -- sh -c 'sed -i s/old/new/ "$APP/a"; sed -i s/old/new/ "$APP/b"'
+try undo coterie lock a -- coterie undo "$APP" --yes
+files

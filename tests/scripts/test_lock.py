@@ -1,0 +1,4 @@
+"""Scripts that use `coterie lock`."""
+import comparer
+
+comparer.add_tests(__name__)

@@ -1,0 +1,91 @@
+"""The recordings are complete and genuine, and the comparer notices what breaks a script."""
+import shutil
+
+import comparer
+import recordings
+import situations
+from daemon import BIN
+from harness import eq, test
+from situations import HERE, Situation
+
+PUT = HERE / 'situations/commands/put.sh'
+
+
+def refused(message, function, *arguments):
+    try:
+        function(*arguments)
+    except AssertionError as e:
+        assert message in str(e), str(e)
+    else:
+        raise AssertionError(f'accepted, instead of: {message}')
+
+
+@test(needs_fuse=False)
+def every_script_has_a_group_and_one_result(t):
+    every, entries = list(situations.find()), comparer.differences()
+    for s in every:
+        assert (HERE / f'test_{s.subject}.py').exists(), f'no group runs {s.name}'
+        comparer.expected(s.name, recordings.read(s), entries.get(s.name))
+    eq(set(HERE.glob('recorded/*/*')) - set(map(recordings.path_of, every)), set(),
+       'recordings without a script')
+
+
+@test(needs_fuse=False)
+def a_changed_script_needs_a_new_recording(t):
+    copy = t.dir / 'commands/put.sh'
+    copy.parent.mkdir()
+    copy.write_text('# Another description.\n' + PUT.read_text())
+    assert recordings.read(Situation(copy))
+    copy.write_text(PUT.read_text() + 'true\n')
+    refused('no up-to-date recording', comparer.check, Situation(copy))
+
+
+@test(needs_fuse=False)
+def missing_and_stale_entries_fail(t):
+    same, differing = {'1': ['a', 'KEY x'], '2': ['KEY y', 'a']}, {'1': ['a'], '2': ['b']}
+    eq(comparer.expected('s', same, None), ['a', 'KEY x', 'KEY y'])
+    eq(comparer.expected('s', same, {'result': 'c\n'}), ['c', 'KEY x', 'KEY y'])
+    eq([comparer.expected('s', differing, {'holds': v}) for v in '12'], [['a'], ['b']])
+    for message, outputs, entry in (('the releases differ', differing, None),
+                                    ('the releases agree', same, {'holds': '1'}),
+                                    ('no recorded release', differing, {'holds': '3'}),
+                                    ('a release has that result', differing, {'result': 'b\n'})):
+        refused(message, comparer.expected, 's', outputs, entry)
+    entry = '[[difference]]\nscripts = ["s"]\nholds = "1"\nwhy = "reason"\n'
+    for message, text in (('does not exist', entry.replace('"s"', '"gone"')), ('twice', entry * 2),
+                          ('an entry needs', entry.replace('reason', '')),
+                          ('an entry needs', entry + 'result = "c"')):
+        refused(message, comparer.parse_differences, text, {'s'})
+
+
+@test(**comparer.TEST_OPTIONS)
+def broken_programs_are_caught(t):
+    def check_with(put):
+        (t.dir / 'coterie').write_text(f'#!/bin/bash\n[ "$1" = put ] || exec real "$@"\n'
+                                       f'set -o pipefail\n{put}\n')
+        (t.dir / 'coterie').chmod(0o755)
+        comparer.check(Situation(PUT), t.dir)
+
+    shutil.copy(BIN / 'coteried', t.dir)
+    shutil.copy(BIN / 'coterie', t.dir / 'real')
+    check_with('''real "$@" | sed '1s/^{/{"added": 1,/' ''')
+    for message, put in (('+present: exit 1', 'real "$@" || exit 1'),
+                         ('+./f f 600', 'real "$@" --mode 0600'),
+                         ('+./f:B', 'tr b B | real "$@"'),
+                         ('missing: KEY put', '''real "$@" | sed 's/":/_renamed":/' ''')):
+        refused(message, check_with, put)
+
+
+@test(**comparer.TEST_OPTIONS)
+def a_script_that_lacks_a_program_has_no_result(t):
+    script = t.dir / 'lacking.sh'
+    script.write_text('. /run/sandbox/common.sh\necho "[$(no-such-tool)]"\n')
+    refused('no-such-tool is not installed', Situation(script).play, BIN)
+
+
+@test(tier='nightly', timeout=3600, programs=situations.PROGRAMS)
+def the_releases_still_print_what_is_recorded(t):
+    def replay(s):
+        eq(recordings.take(s), recordings.read(s), s.name)
+
+    situations.side_by_side(replay, situations.find())
