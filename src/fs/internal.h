@@ -530,10 +530,6 @@ struct acl_inherited {
         uint8_t *access, *def; /* malloc'ed or NULL */
         size_t access_len, def_len;
 };
-errint_t fs_acl_check(const uint8_t *value, size_t len);
-bool fs_acl_mode(const uint8_t *value, size_t len, uint32_t *mode); /* permission bits of mode as the ACL says; true: they say all of it */
-/* For a caller who does not own the file. gid: the file's. want: R_OK, W_OK, X_OK. */
-bool fs_acl_permits(const uint8_t *value, size_t len, uint32_t gid, const struct fs_credentials *c, unsigned want);
 errint_t fs_acl_inherit(const uint8_t *def, size_t len, uint32_t mode, struct acl_inherited *ret);
 void acl_inherited_done(struct acl_inherited *a);
 

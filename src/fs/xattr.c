@@ -90,13 +90,15 @@ static errint_t acl_examine(const struct attr *a, const char *name, const void *
         bool access = strcmp(name, ACL_ACCESS) == 0;
         if (S_ISLNK(a->mode))
                 return -EOPNOTSUPP;
-        errint_t r = fs_acl_check(value, len);
+        errint_t r = acl_check(value, len);
         if (r < 0)
                 return r;
         if (!access)
                 return S_ISDIR(a->mode) ? 0 : -EACCES;
-        *ret_mode = a->mode;
-        *ret_plain = fs_acl_mode(value, len, ret_mode);
+        bool extended = false;
+        (void)acl_permissions(value, len, ret_mode, &extended); /* checked above */
+        *ret_mode |= a->mode & ~0777u;
+        *ret_plain = !extended;
         return 0;
 }
 

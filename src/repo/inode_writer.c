@@ -150,15 +150,13 @@ static errint_t set_xattrs(int fd, const struct inode_spec *s) {
 /* The mode that agrees with an access ACL; see acl(5). Its group bits are the mask if the ACL is in
  * force, and otherwise no more than the ACL grants the owning group. */
 static mode_t mode_of_acl(mode_t mode, struct dec acl, bool in_force) {
-        enum { USER_OBJ = 1, GROUP_OBJ = 4, MASK = 0x10, OTHER = 0x20 };
+        struct acl_entry e;
 
-        for ((void)dec_u32(&acl); dec_left(&acl) >= 8; (void)dec_u32(&acl)) { /* version; id */
-                unsigned tag = dec_u16(&acl);
-                mode_t bits = dec_u16(&acl) & 7U;
-                unsigned shift = tag == USER_OBJ ? 6 : tag == OTHER ? 0 : 3;
-                if (tag == USER_OBJ || tag == GROUP_OBJ || tag == MASK || tag == OTHER)
+        for (size_t i = 0; acl_get(acl.p, dec_left(&acl), i, &e); i++) {
+                unsigned shift = e.tag == ACL_OWNER ? 6 : e.tag == ACL_OTHER ? 0 : 3;
+                if (e.tag != ACL_USER && e.tag != ACL_GROUP)
                         mode = (mode & ~(7U << shift)) |
-                               ((bits << shift) & (in_force ? ~0U : mode));
+                               (((e.perm & 7) << shift) & (in_force ? ~0U : mode));
         }
         return mode;
 }

@@ -1,4 +1,5 @@
-/* fuzz_acl.c: any bytes as an ACL. Writing the entries that were read gives the same bytes. */
+/* fuzz_acl.c: any bytes as an ACL. Writing the entries that were read gives the same bytes,
+ * and a valid ACL stays valid through a chmod, and then stands for that mode. */
 #include "base/acl.h"
 
 #include <string.h>
@@ -17,5 +18,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                 POST(copy.len == 0);
         else
                 POST(size - copy.len < 8 && memcmp(copy.data, data, copy.len) == 0);
+        if (acl_check(data, size) == 0) {
+                uint32_t mode = 0;
+                (void)acl_chmod(copy.data, size, 0751); /* it may have that mode already */
+                POST(acl_check(copy.data, size) == 0 && !acl_chmod(copy.data, size, 0751));
+                POST(acl_permissions(copy.data, size, &mode, &(bool){false}) && mode == 0751);
+        }
         return 0;
 }

@@ -14,12 +14,6 @@
 
 #define GROUPS_MAX 256
 
-struct reader {
-        uint32_t uid; /* ACL_NO_ID: none that is named anywhere */
-        gid_t groups[GROUPS_MAX];
-        int n_groups;
-};
-
 /* A file that the revert restores or renames. */
 struct returning {
         const char *path;
@@ -69,27 +63,12 @@ static struct txn_node rights_of(const struct path_state *s) {
                                  .xattrs_len = s->xattrs_len};
 }
 
-/* Whether the reader has the permission, given as S_IROTH or S_IXOTH. See acl(5). */
-static bool admits(struct txn_node n, const struct reader *who, uint32_t permission) {
-        const uint32_t masked = permission & (n.mode >> 3);
-        size_t len = 0;
-        const uint8_t *acl = txn_node_access_acl(&n, &len);
-        bool by_group = false;
-        uint32_t of_groups = 0;
-        struct acl_entry e = {.tag = ACL_OWN_GROUP, .perm = S_IRWXO};
+/* The permission is S_IROTH or S_IXOTH. An owner always has it, by changing the mode. */
+static bool admits(struct txn_node n, const struct acl_user *who, uint32_t permission) {
+        struct acl_file file = {.mode = n.mode | S_IRWXU, .uid = n.uid, .gid = n.gid};
 
-        if (who->uid == n.uid)
-                return true; /* an owner can change the mode */
-        for (size_t i = 0; acl ? acl_get(acl, len, i, &e) : i == 0; i++) {
-                if (e.tag == ACL_USER && e.id == who->uid)
-                        return e.perm & masked;
-                for (int k = 0; e.tag & (ACL_OWN_GROUP | ACL_GROUP) && k < who->n_groups; k++)
-                        if (who->groups[k] == (e.tag == ACL_GROUP ? e.id : n.gid)) {
-                                by_group = true;
-                                of_groups |= e.perm;
-                        }
-        }
-        return by_group ? of_groups & masked : n.mode & permission;
+        file.acl = txn_node_access_acl(&n, &file.len);
+        return acl_permits(file, *who, permission);
 }
 
 static bool begins_with(struct blob *whole, const struct blob *start) {
@@ -101,7 +80,7 @@ static bool begins_with(struct blob *whole, const struct blob *start) {
 }
 
 /* Whether the reader can get at all those bytes without the revert. */
-static bool reads_already(const struct returning *file, const struct reader *who) {
+static bool reads_already(const struct returning *file, const struct acl_user *who) {
         CLEANUP(mounted_state_done) struct mounted_state now = {0};
         const char *path = file->present_path;
 
@@ -120,16 +99,17 @@ static bool reads_already(const struct returning *file, const struct reader *who
  * if nothing will; else NULL. */
 static const char *opened_to(const GPtrArray *ancestors, const struct returning *file, uint32_t uid,
                              uint32_t gid) {
-        struct reader who = {.uid = uid, .groups = {gid}, .n_groups = 1};
+        gid_t groups[GROUPS_MAX];
+        struct acl_user who = {.uid = uid, .gid = gid, .groups = groups};
         const char *opened = NULL;
 
         if (uid == 0 || uid == file->node.uid)
                 return NULL;
         const struct passwd *user = uid == ACL_NO_ID ? NULL : getpwuid(uid);
         if (user) {
-                who.n_groups = GROUPS_MAX;
-                if (getgrouplist(user->pw_name, user->pw_gid, who.groups, &who.n_groups) < 0)
-                        who.n_groups = GROUPS_MAX;
+                int n = GROUPS_MAX;
+                (void)getgrouplist(user->pw_name, user->pw_gid, groups, &n); /* as many as fit */
+                who.n_groups = (size_t)MIN_OF(n, GROUPS_MAX);
         }
         for (guint i = 0; i < ancestors->len; i++) {
                 const struct path_change *c = ancestors->pdata[i];

@@ -142,7 +142,7 @@ static const uint8_t *get_xattr(const struct xattrs *x, const char *name, size_t
 /* As acl(5) has it under "object creation", except that an explicit mode wins. */
 static errint_t inherit_acl(struct txn_path *x, const struct parent *parent, unsigned set) {
         size_t n = 0;
-        const uint8_t *acl = get_xattr(parent->xattrs, XATTR_ACL_DEFAULT, &n);
+        const uint8_t *acl = get_xattr(parent->xattrs, ACL_DEFAULT, &n);
         uint32_t allowed = 0;
         bool extended = false;
 
@@ -150,8 +150,8 @@ static errint_t inherit_acl(struct txn_path *x, const struct parent *parent, uns
                 return 0;
         if (!(set & TXN_SET_MODE))
                 x->mode &= allowed | ~0777U;
-        errint_t r = extended ? set_xattr(x, XATTR_ACL_ACCESS, acl, n) : 0;
-        return r == 0 && S_ISDIR(x->mode) ? set_xattr(x, XATTR_ACL_DEFAULT, acl, n) : r;
+        errint_t r = extended ? set_xattr(x, ACL_ACCESS, acl, n) : 0;
+        return r == 0 && S_ISDIR(x->mode) ? set_xattr(x, ACL_DEFAULT, acl, n) : r;
 }
 
 static errint_t inherit(struct txn_path *x, const struct parent *parent, unsigned set) {
@@ -187,7 +187,7 @@ static errint_t keep(struct txn_path *x, unsigned set) {
 
 static void acl_follows_mode(struct txn_path *x) {
         size_t n = 0;
-        const uint8_t *acl = get_xattr(x->xattrs, XATTR_ACL_ACCESS, &n);
+        const uint8_t *acl = get_xattr(x->xattrs, ACL_ACCESS, &n);
 
         if (acl)
                 (void)acl_chmod(x->xattrs->data + (acl - x->xattrs->data), n, x->mode);
@@ -209,11 +209,11 @@ static const uint8_t *node_xattr(const struct txn_node *n, const char *name, siz
 }
 
 const uint8_t *txn_node_default_acl(const struct txn_node *n, size_t *ret_len) {
-        return node_xattr(n, XATTR_ACL_DEFAULT, ret_len);
+        return node_xattr(n, ACL_DEFAULT, ret_len);
 }
 
 const uint8_t *txn_node_access_acl(const struct txn_node *n, size_t *ret_len) {
-        return node_xattr(n, XATTR_ACL_ACCESS, ret_len);
+        return node_xattr(n, ACL_ACCESS, ret_len);
 }
 
 bool txn_node_has_acl(const struct txn_node *n) {

@@ -43,7 +43,7 @@ void apply_change_entry(struct apply *a, enum change_kind kind, const struct ino
 static uint64_t acl_hash(const struct inode *in) {
         const uint8_t *acl = NULL;
         size_t len = 0;
-        return in->xattrs && xattrs_find(in->xattrs, XATTR_ACL_ACCESS, sizeof(XATTR_ACL_ACCESS) - 1, &acl, &len) ? hash128_of(acl, len).lo : 0;
+        return in->xattrs && xattrs_find(in->xattrs, ACL_ACCESS, sizeof(ACL_ACCESS) - 1, &acl, &len) ? hash128_of(acl, len).lo : 0;
 }
 
 struct touched apply_touch(struct inode *in) {
@@ -162,10 +162,10 @@ static errint_t create_xattrs(struct apply *a, struct xattrs **ret) {
         cleanup_free struct xattrs *access = NULL, *both = NULL;
         errint_t r = 0;
         if (op->create.acl_access.len > 0)
-                r = xattrs_put(NULL, XATTR_ACL_ACCESS, strlen(XATTR_ACL_ACCESS), op->create.acl_access.data, op->create.acl_access.len,
+                r = xattrs_put(NULL, ACL_ACCESS, strlen(ACL_ACCESS), op->create.acl_access.data, op->create.acl_access.len,
                                &access);
         if (r == 0 && op->create.acl_default.len > 0)
-                r = xattrs_put(access, XATTR_ACL_DEFAULT, strlen(XATTR_ACL_DEFAULT), op->create.acl_default.data,
+                r = xattrs_put(access, ACL_DEFAULT, strlen(ACL_DEFAULT), op->create.acl_default.data,
                                op->create.acl_default.len, &both);
         if (r < 0)
                 return apply_fatal(a, r);

@@ -5,6 +5,7 @@
  * count along, for inodes that belong to the state; orphans belong to this node alone and are in neither. */
 #pragma once
 
+#include "base/acl.h"
 #include "core/tree.h"
 #include "ordvec.h"
 #include "ptrtab.h"
@@ -146,14 +147,6 @@ errint_t xattrs_drop(const struct xattrs *x, const char *name, size_t len, struc
 static inline size_t xattrs_len(const struct xattrs *x) {
         return x ? x->len : 0;
 }
-
-/* tree_acl.c */
-#define XATTR_ACL_ACCESS  "system.posix_acl_access"
-#define XATTR_ACL_DEFAULT "system.posix_acl_default"
-/* What chmod(2) does to an access ACL; false: there is nothing to change (or it is not an ACL). Writes into value. */
-bool acl_chmod(uint8_t *value, size_t len, uint32_t mode);
-/* The permission bits that an ACL stands for; false: it is not an ACL. Extended: the bits do not say all of it. */
-bool acl_permissions(const uint8_t *value, size_t len, uint32_t *ret_mode, bool *ret_extended);
 
 /* --- apply --- */
 struct apply {

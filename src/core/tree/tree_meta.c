@@ -15,7 +15,7 @@ void apply_xattrs(struct apply *a, struct inode *in, struct xattrs *x) {
 static errint_t chmod_acl(struct apply *a, const struct inode *in, uint32_t mode, struct xattrs **ret) {
         const uint8_t *value = NULL;
         size_t len = 0;
-        if (!xattrs_find(in->xattrs, XATTR_ACL_ACCESS, strlen(XATTR_ACL_ACCESS), &value, &len) || len == 0)
+        if (!xattrs_find(in->xattrs, ACL_ACCESS, strlen(ACL_ACCESS), &value, &len) || len == 0)
                 return 0;
         cleanup_free uint8_t *copy = try_malloc(len);
         if (!copy)
@@ -23,7 +23,7 @@ static errint_t chmod_acl(struct apply *a, const struct inode *in, uint32_t mode
         memcpy(copy, value, len);
         if (!acl_chmod(copy, len, mode))
                 return 0;
-        errint_t r = xattrs_put(in->xattrs, XATTR_ACL_ACCESS, strlen(XATTR_ACL_ACCESS), copy, len, ret);
+        errint_t r = xattrs_put(in->xattrs, ACL_ACCESS, strlen(ACL_ACCESS), copy, len, ret);
         return r < 0 ? apply_fatal(a, r) : 0;
 }
 

@@ -137,8 +137,8 @@ uint64_t tree_room_needed(const struct tree *t, const struct op *op, uint32_t *r
                 *ret_owner = op->create.uid;
                 if (entry_find(t, op->create.parent, op->create.name.text, op->create.name.len))
                         return 0;
-                return INODE_BYTES + op->create.name.len + op->create.target.len + acl_needs(XATTR_ACL_ACCESS, op->create.acl_access.len) +
-                       acl_needs(XATTR_ACL_DEFAULT, op->create.acl_default.len);
+                return INODE_BYTES + op->create.name.len + op->create.target.len + acl_needs(ACL_ACCESS, op->create.acl_access.len) +
+                       acl_needs(ACL_DEFAULT, op->create.acl_default.len);
         case OP_LINK:
                 if ((in = inode_find(t, op->link.ino)))
                         bytes = op->link.name.len;

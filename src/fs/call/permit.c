@@ -20,20 +20,22 @@ enum need {
         NEED_EXEC = 1 << 6,
 };
 
+static struct acl_user user_of(const struct fs_credentials *c) {
+        return (struct acl_user){c->uid, c->gid, c->groups, c->n_groups};
+}
+
+bool fs_credentials_in_group(const struct fs_credentials *c, uint32_t gid) {
+        return acl_in_group(user_of(c), gid);
+}
+
 bool permit_access(struct fs *fs, const struct attr *a, const struct fs_credentials *who,
                    unsigned want) {
-        const unsigned shift = who->uid == a->uid                     ? 6
-                               : fs_credentials_in_group(who, a->gid) ? 3
-                                                                      : 0;
         const struct tree *t = shared_state_read(fs->config.state)->tree;
-        const uint8_t *acl = NULL;
-        size_t len = 0;
-        const bool has_acl =
-                who->uid != a->uid && (a->mode & S_IRWXG) != 0 &&
-                tree_xattr_get(t, a->ino, ACL_ACCESS, strlen(ACL_ACCESS), &acl, &len) == 0;
-        const bool permitted = has_acl ? fs_acl_permits(acl, len, a->gid, who, want)
-                                       : (a->mode >> shift & want) == want;
+        struct acl_file file = {.mode = a->mode, .uid = a->uid, .gid = a->gid};
 
+        if (tree_xattr_get(t, a->ino, ACL_ACCESS, strlen(ACL_ACCESS), &file.acl, &file.len) < 0)
+                file.acl = NULL;
+        const bool permitted = acl_permits(file, user_of(who), want);
         shared_state_done_read(fs->config.state);
         return permitted;
 }

@@ -40,24 +40,25 @@ START_TEST(validity) {
                 {ACL(U, 6, NONE, UN, 7, NONE, G, 4, NONE, M, 7, NONE, O, 4, NONE), -EINVAL}, /* nobody's id */
         };
         for (size_t i = 0; i < ARRAY_LEN(cases); i++)
-                ck_assert_msg(fs_acl_check(cases[i].a.v, cases[i].a.len) == cases[i].want, "case %zu", i);
+                ck_assert_msg(acl_check(cases[i].a.v, cases[i].a.len) == cases[i].want, "case %zu", i);
         struct acl a = cases[0].a;
-        ck_assert_int_eq(fs_acl_check(a.v, a.len - 1), -EINVAL);
-        ck_assert_int_eq(fs_acl_check(a.v, 4), -EINVAL);
-        ck_assert_int_eq(fs_acl_check(a.v, 0), -EINVAL);
+        ck_assert_int_eq(acl_check(a.v, a.len - 1), -EINVAL);
+        ck_assert_int_eq(acl_check(a.v, 4), -EINVAL);
+        ck_assert_int_eq(acl_check(a.v, 0), -EINVAL);
         a.v[0] = 1;
-        ck_assert_int_eq(fs_acl_check(a.v, a.len), -EOPNOTSUPP);
+        ck_assert_int_eq(acl_check(a.v, a.len), -EOPNOTSUPP);
 }
 END_TEST
 
 START_TEST(mode_of) {
-        uint32_t mode = S_IFREG | 04000;
+        uint32_t mode = 0;
+        bool extended = false;
         struct acl a = ACL(U, 6, NONE, G, 4, NONE, O, 1, NONE);
-        ck_assert(fs_acl_mode(a.v, a.len, &mode));
-        ck_assert_uint_eq(mode, S_IFREG | 04641);
+        ck_assert(acl_permissions(a.v, a.len, &mode, &extended) && !extended);
+        ck_assert_uint_eq(mode, 0641);
         a = ACL(U, 7, NONE, UN, 7, 5, G, 7, NONE, M, 2, NONE, O, 0, NONE);
-        ck_assert(!fs_acl_mode(a.v, a.len, &mode));
-        ck_assert_uint_eq(mode, S_IFREG | 04720); /* the group class is the mask */
+        ck_assert(acl_permissions(a.v, a.len, &mode, &extended) && extended);
+        ck_assert_uint_eq(mode, 0720); /* the group class is the mask */
 }
 END_TEST
 
