@@ -70,17 +70,17 @@ def model_a_position_has_its_content_or_is_refused(t):
     c = Clocked(t)
     d = c.d
     c.start()
-    d.coterie('set', 'history_versions_max=14')
+    d.coterie('set', 'history_versions_max=11')
     for seed in range(volume(6, 60)):
         r, path, missing = random.Random(seed), d.mnt / str(seed), 0
         states, stood = bursts(c, r, path, mixes[seed % 5], (400, 24 * KIB)[seed % 2],
                                (4, 25, 1000)[seed % 3])
-        at_most(len(changes(history(d, path))), 14, 'versions')
+        at_most(len(changes(history(d, path))), 2 * 11, 'versions')
         for at, content in states.items():
             done, what = show(d, path, at), (seed, at)
             eq(done.stdout == (b'' if done.returncode else content), True, what)
             if done.returncode:
-                eq(at in stood, False, what)
+                eq(at in stood + list(states)[-11:], False, what)
                 sides = re.search(r'versions are at (\S+) .* and (\S+)', done.stderr.decode())
                 assert sequence(sides[1]) < sequence(at) < sequence(sides[2]), what
                 missing += 1
@@ -92,12 +92,25 @@ def model_a_position_has_its_content_or_is_refused(t):
 
 
 @test
+def the_newest_versions_have_no_gaps(t):
+    for limit, newest in ('256M', 16), ('1M', 16), ('600K', 8):  # room for all, 22 and 13
+        c = Clocked(t, limit)
+        d, path = c.d, c.d.mnt / 'busy'
+        c.start()
+        d.coterie('set', 'history_versions_max=16', f'history_bytes_max={limit}')
+        states, stood = bursts(c, random.Random(1), path, ['rewrite'], 40 * KIB, 15)
+        wanted = stood + list(states)[-newest:]
+        eq([at for at in wanted if show(d, path, at).stdout != states[at]], [], limit)
+        d.coterie('revert', d.mnt, '--to', wanted[-newest])
+
+
+@test
 def patches_in_a_gap_do_not_pile_up(t):
     d, r = t.daemon(), random.Random(1)
     path, old = d.mnt / 'state', r.randbytes(2000)
     path.write_bytes(old)
     d.coterie('history', 'forget', path)  # which makes this content the oldest
-    d.coterie('set', 'history_versions_max=10')
+    d.coterie('set', 'history_versions_max=5')
     before = now(d)
     for i in range(600):
         change(r, 'patch', path, 2000)
@@ -131,7 +144,7 @@ def a_script_leaves_the_former_content_and_a_busy_file_is_named(t):
     calm.write_text('good')
     before = now(d)
     c.set(DAY)
-    subprocess.run(['sh', '-c', 'echo >$0; for n in $(seq 100); do echo $n >>$0; done', conf],
+    subprocess.run(['sh', '-c', 'echo >$0; for n in $(seq 200); do echo $n >>$0; done', conf],
                    check=True)
     calm.write_text('bad')
     d.sync(checkpoint=True)
@@ -169,7 +182,7 @@ def forget_reaches_backups_across_gaps(t):
     c = Clocked(t)
     d, path = c.d, c.d.mnt / 'conf'
     c.start()
-    d.coterie('set', 'history_versions_max=14')
+    d.coterie('set', 'history_versions_max=11')
     states, _ = bursts(c, random.Random(1), path, ['backup'], 200, 10)
 
     def stored():
@@ -208,7 +221,7 @@ def with_a_history_of_0_5_0(t):
         d.coterie('history', 'forget', d.mnt / name)
         eq(show(d, d.mnt / swap, typed).returncode, 1)
 
-    d.coterie('set', 'history_versions_max=14')
+    d.coterie('set', 'history_versions_max=11')
     path = d.mnt / 'mixed'
     states, stood = bursts(c, random.Random(7), path, WAYS + ('patch',) * 9, 2000, 10)
     d.stop()

@@ -22,7 +22,7 @@ static bool hides_earlier(unsigned what) {
 
 void gaps_choose_pending(struct pending *const *versions, size_t n, uint64_t versions_max) {
         cleanup_free struct thin_step *steps = xcalloc(n, sizeof(*steps));
-        bool thins = n > versions_max && versions_max >= THIN_VERSIONS_MIN;
+        bool thins = n > thin_capacity(versions_max) && versions_max >= THIN_VERSIONS_MIN;
 
         for (size_t i = 0; thins && i < n; i++) {
                 const struct history_version v = pending_version(versions[i]);

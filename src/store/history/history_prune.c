@@ -60,11 +60,12 @@ static size_t count_excess(const struct history_entry *x, uint64_t versions_max)
 }
 
 static errint_t prune_to_count(struct pruning *p, const char *path, uint64_t versions_max) {
+        const uint64_t capacity = thin_capacity(versions_max);
         errint_t r = 0;
 
-        if (versions_max >= THIN_VERSIONS_MIN && count_excess(&p->entry, versions_max) > 0)
+        if (versions_max >= THIN_VERSIONS_MIN && count_excess(&p->entry, capacity) > 0)
                 r = gaps_thin(p, (struct thin_goal){.versions = versions_max}, NULL);
-        return r ?: prune_oldest(p, path, count_excess(&p->entry, versions_max));
+        return r ?: prune_oldest(p, path, count_excess(&p->entry, capacity));
 }
 
 /* Steps that continue a save have no contents, so nothing depends on them. */
@@ -118,7 +119,7 @@ errint_t prune_restore(struct pruning *p, const char *path) {
         p->meta.count += x->n;
         for (size_t i = 0; i < x->n; i++)
                 p->meta.bytes += x->refs[i].bytes;
-        return prune_oldest(p, path, count_excess(x, HISTORY_VERSIONS_MAX));
+        return prune_oldest(p, path, count_excess(x, thin_capacity(HISTORY_VERSIONS_MAX)));
 }
 
 errint_t prune_remove(struct pruning *p, const char *path) {

@@ -288,7 +288,7 @@ static size_t thin_instead(void *survey, const char *path, const struct history_
         const uint32_t uid = uid_of(s, x);
         const uint64_t removed = p->removed;
         struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(uid));
-        struct thin_goal goal = {0};
+        struct thin_goal goal = {.versions = p->meta.versions_max};
 
         if (!user || s->error < 0 || history_path_is_held(path))
                 return 0;
@@ -301,9 +301,9 @@ static size_t thin_instead(void *survey, const char *path, const struct history_
                                        (loan && goes(user, loan->rank, lent) ? lent : 0);
                 s->bytes[i] = own + lent;
                 goal.bytes += going;
-                goal.versions += going == 0 && !x->refs[i].continues;
+                goal.fitting += going == 0 && !x->refs[i].continues;
         }
-        if (goal.bytes > 0 && goal.versions > 0)
+        if (goal.bytes > 0 && goal.fitting > 0)
                 s->error = gaps_thin(p, goal, s->bytes) ?: history_db_put_entry(p->home, path, x);
         count_lost(p->early, user, uid, p->removed - removed);
         return 0;

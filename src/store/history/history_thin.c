@@ -7,6 +7,7 @@
 #define BURST_FACTOR 4.0  /* a burst may take so many times longer than the state before it */
 #define STOOD_NS     1e9
 #define BEFORE_BURST 1e9  /* a factor that outweighs any other */
+#define RECENT       1e18 /* the worth of a state that lasted a year */
 #define CREDIT_NS    6e10 /* at most, since a gap can hide that a run was interrupted */
 
 struct credit {
@@ -22,7 +23,8 @@ struct save {
 
 struct choice {
         struct save *kept;
-        size_t n, newest;
+        size_t n;
+        size_t recent, newest;        /* how many at the end should stay, and how many must */
         const struct credit *credits; /* by step */
 };
 
@@ -46,10 +48,11 @@ static size_t gap_begin(const struct choice *c, size_t k) {
         return k > 0 ? c->kept[k - 1].end : 0;
 }
 
-static size_t count_versions(const struct choice *c) {
+/* Until all saves are in, gaps among the last ones do not count: they will merge with others. */
+static size_t count_versions(const struct choice *c, bool complete) {
         size_t count = c->n;
 
-        for (size_t k = 0; k < c->n; k++)
+        for (size_t k = 0; k + (complete ? 0 : c->newest) < c->n; k++)
                 count += c->kept[k].first > gap_begin(c, k);
         return count;
 }
@@ -61,7 +64,9 @@ static double worth(const struct choice *c, size_t k) {
         const double sum = OWN_WEIGHT * (lasted + credit.ns) + MAX(s[1].from - s[-1].to, 0);
         const bool stood = lasted >= STOOD_NS && BURST_FACTOR * lasted >= age;
 
-        return stood || credit.begins_last_run ? BEFORE_BURST * sum : sum;
+        return stood || credit.begins_last_run ? BEFORE_BURST * sum
+               : k + c->recent >= c->n         ? RECENT
+                                               : sum;
 }
 
 /* False: none should go before the oldest. */
@@ -87,11 +92,14 @@ static size_t end_of_save(const struct thin_step *steps, size_t n, size_t i) {
 
 void thin_choose(struct thin_step *steps, size_t n, struct thin_goal goal) {
         const bool by_size = goal.bytes > 0;
-        cleanup_free struct save *kept = xcalloc(by_size ? n : goal.versions + 2, sizeof(*kept));
+        const uint64_t capacity = thin_capacity(goal.versions);
+        const bool all_fit = !by_size || goal.fitting >= goal.versions;
+        cleanup_free struct save *kept = xcalloc(by_size ? n : capacity + 2, sizeof(*kept));
         cleanup_free struct credit *credits = xcalloc(n, sizeof(*credits));
         struct choice c = {.kept = kept,
                            .credits = credits,
-                           .newest = MAX_OF(goal.versions / 8, CLAMP(goal.versions / 2, 1u, 3u))};
+                           .recent = goal.versions,
+                           .newest = MAX_OF(all_fit ? goal.versions : goal.fitting / 2, 1u)};
 
         PRE(by_size || goal.versions >= THIN_VERSIONS_MIN);
         credit_runs(steps, n, false, credits);
@@ -103,7 +111,7 @@ void thin_choose(struct thin_step *steps, size_t n, struct thin_goal goal) {
                         s.bytes += steps[i].bytes;
                 if (steps[s.first].fate == THIN_KEPT)
                         kept[c.n++] = s;
-                while (!by_size && count_versions(&c) > goal.versions && drop_one(&c, &goal))
+                while (!by_size && count_versions(&c, i == n) > capacity && drop_one(&c, &goal))
                         continue;
         }
         while (goal.bytes > 0 && drop_one(&c, &goal))

@@ -24,7 +24,9 @@ static void checkpoint(void) {
                 if (steps[i].fate != THIN_GONE)
                         steps[left++] = steps[i];
         n = left;
-        ck_assert_uint_le(n, 64);
+        ck_assert_uint_le(n, 128);
+        for (size_t i = n - 64; i < n; i++)
+                ck_assert_int_eq(steps[i].fate, THIN_KEPT);
 }
 
 /* Returns the time of the last one. */
@@ -52,7 +54,7 @@ START_TEST(a_heartbeat_is_spread_over_the_month) {
         ck_assert(has_state_before(5 * SECOND) && has_state_before(rest));
         for (size_t i = 1; i < n; i++)
                 ck_assert_int_le(steps[i].ns - steps[i - 1].ns, 3 * DAY);
-        for (int64_t i = 0; i < 8; i++)
+        for (int64_t i = 0; i < 64; i++)
                 ck_assert(has_state_before(now - i * 5 * SECOND));
 }
 END_TEST
@@ -69,6 +71,20 @@ END_TEST
 START_TEST(a_burst_takes_no_long_lived_version) {
         (void)change(50, DAY / 2);
         (void)change(5000, SECOND);
+        checkpoint();
+        for (int64_t i = 1; i <= 50; i++)
+                ck_assert(has_state_before(i * DAY / 2));
+}
+END_TEST
+
+START_TEST(gaps_in_a_new_batch_take_no_long_lived_version) {
+        (void)change(50, DAY / 2);
+        (void)change(64, SECOND);
+        for (size_t i = 0; i < 32; i++) {
+                (void)change(2, SECOND);
+                steps[n - 1].fate = THIN_ENDS_GAP;
+        }
+        (void)change(64, SECOND);
         checkpoint();
         for (int64_t i = 1; i <= 50; i++)
                 ck_assert(has_state_before(i * DAY / 2));
@@ -122,6 +138,7 @@ static Suite *suite(void) {
         tcase_add_test(t, a_heartbeat_is_spread_over_the_month);
         tcase_add_test(t, the_state_before_a_burst_stays_among_longer_ones);
         tcase_add_test(t, a_burst_takes_no_long_lived_version);
+        tcase_add_test(t, gaps_in_a_new_batch_take_no_long_lived_version);
         tcase_add_loop_test(t, the_states_around_another_author_stay, 0, 4);
         tcase_add_loop_test(t, a_brief_state_before_a_slow_burst_stays, 0, 2);
         tcase_add_loop_test(t, changing_authors_take_no_long_lived_version, 0, 4);
