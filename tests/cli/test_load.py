@@ -450,3 +450,23 @@ def dump_and_backup_of_a_read_only_mount(t):
         d.stop()
         same(snapshot(d.db.parent), files)
         d.start()
+
+
+@test
+def the_target_keeps_its_mode_and_owner(t):
+    d = t.daemon()
+    for n, (root, mode, empty, wanted) in enumerate((
+            (0o755, 0o700, False, (0o700, 7)), (0o755, 0o1777, False, (0o1777, 7)),
+            (0o755, 0o700, True, (0o700, 7)), (0o750, 0o700, True, (0o700, 7)),
+            (0o700, 0o1777, False, (0o1777, 7)),
+            (0o700, 0o755, True, (0o700, 5)))):  # only the root protects the archive's files
+        (t.dir / 'in.tar').write_bytes(
+            archive(member('./', type=tarfile.DIRTYPE, mode=root, uid=5), member('f', b'new')))
+        for into in t.dir / f'into{n}', d.mnt / f'into{n}':
+            (into if empty else into / 'other').mkdir(parents=True)
+            os.chown(into, 7, 7)
+            into.chmod(mode)
+            said = d.coterie('load', t.dir / 'in.tar', '--merge', '--into', into).stderr
+            eq((stat.S_IMODE(into.stat().st_mode), into.stat().st_uid), wanted, into)
+            eq(((into / 'f').read_text(), 'stays open' in said),
+               ('new', root == 0o700 and not empty), said)

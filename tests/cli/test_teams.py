@@ -60,6 +60,20 @@ def put_and_edit_create_what_the_shell_does(t):
     eq((access('0/late'), os.listxattr('0/late')), ('0:3000 0644', []))
 
 
+@test
+def a_default_acl_admits_nobody_whom_the_umask_shuts_out(t):
+    d, _ = begin(t)
+    sh('mkdir team; setfacl -dm g:3000:rwx team')
+    coterie = f'{BIN}/coterie --run-dir {d.run_dir}'
+    for umask, mode in ('077', '0600'), ('027', '0660'), ('007', '0660'), ('022', '0664'):
+        for verb in 'put', 'edit':
+            file = Path(f'team/{verb}{umask}')
+            sh(f'umask {umask}; echo key | VISUAL="echo key >" {coterie} {verb} {file}')
+            eq(access(file), f'0:0 {mode}', file)
+    as_user(7, lambda: fails(EACCES, Path('team/put077').read_text), groups=[3000])
+    as_user(7, lambda: Path('team/put027').write_text('mine'), groups=[3000])
+
+
 def copy(source, target):
     """Unlike cp(1), it calls no chmod."""
     mode = stat.S_IMODE(source.lstat().st_mode)

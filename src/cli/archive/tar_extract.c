@@ -38,6 +38,7 @@ struct extraction {
         bool exact_acls;    /* the archive records default ACLs, so members inherit none */
         GHashTable *swept;  /* directories that were searched for temporary names */
         int target;         /* each running load holds a shared flock on it */
+        bool was_empty;     /* the target */
         char temporary[32];
 };
 
@@ -489,6 +490,23 @@ static void take_member(struct extraction *x, const struct tar_member *from, con
                 commit_members(x);
 }
 
+/* The directory after --into keeps its attributes. But the files of a private archive may have no
+ * other protection than its root, which therefore closes a target that holds nothing else. */
+static bool skip_root(struct extraction *x, struct archive_entry *root) {
+        struct stat st;
+        const bool exposes =
+                stat(".", &st) == 0 && st.st_mode & ~archive_entry_mode(root) & S_IXOTH;
+
+        if (!arg_given(&x->cli->args, "--into") || !is_directory(root) || (exposes && x->was_empty))
+                return false;
+        if (exposes)
+                (void)cli_fail(x->cli, 0,
+                               "warning: the archive's top directory is private, but the target "
+                               "stays open to other users; chmod o= closes it");
+        x->exact_acls |= archive_entry_acl_count(root, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT) > 0;
+        return true;
+}
+
 static int children_first(const void *a, const void *b, void *ctx) {
         (void)ctx;
         return strcmp(b, a);
@@ -517,6 +535,7 @@ errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn
                                .failed = failed,
                                .swept = swept,
                                .target = target,
+                               .was_empty = !inode_has_entries(target),
                                .ids = ids};
         CLEANUP(tar_batch_freep) struct tar_batch *batch = tar_batch_new(cli, open_path, &x);
         const struct tar_member *m = NULL;
@@ -531,6 +550,8 @@ errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn
 
                 if (!path)
                         report(&x, m->entry, "its path contains '..'", 0);
+                else if (!path[1] && skip_root(&x, m->entry))
+                        x.counts.directories++;
                 else if (!locks || !lock_filter_skips(locks, path + 1, is_directory(m->entry)))
                         take_member(&x, m, path);
         }

@@ -18,7 +18,7 @@
 
 /* Replaces a file's content. A new file gets the caller's ids and umask. Add path and content. */
 struct txn_entry plan_put_entry(void);
-/* Under a default ACL, the umask does not count. Call it just before the entry is used. */
+/* A default ACL may let those write whom the umask lets read. Call it just before sending. */
 int plan_put_mode(const struct cli *cli, int root, struct txn_entry *e);
 /* Like fs.protected_regular, for an entry that would keep the owner of a file that it replaces:
  * refuses a file that another user has left in a sticky, world-writable directory, and makes the

@@ -42,7 +42,7 @@ int plan_put_mode(const struct cli *cli, int root, struct txn_entry *e) {
                 return 0;
         int exit = submit_catch_up(cli);
         if (exit == 0 && mode_by_acl(root, e->path, &mode))
-                e->node.mode = mode;
+                e->node.mode |= mode & (e->node.mode & (S_IRGRP | S_IROTH)) >> 1;
         return exit;
 }
 
