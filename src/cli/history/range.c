@@ -33,22 +33,23 @@ static GHashTable *final_inodes(GTree *comparison, const struct user_change *cha
         return inodes;
 }
 
-/* What an interrupted undo leaves does not count: paths that are restored already, and files that
- * have only moved among the change's paths. A missing version is for the revert to report. */
+/* A path of the change that differs in `later`. Given the change's `range`, what an interrupted
+ * undo leaves does not count: paths that are restored already, and files that have only moved among
+ * the change's paths. A missing version is then for the revert to report. */
 static const char *find_later_change(GTree *range, GTree *later, const struct user_change *change) {
-        g_autoptr(GHashTable) then = final_inodes(range, change);
-        g_autoptr(GHashTable) now = final_inodes(later, change);
+        g_autoptr(GHashTable) then = range ? final_inodes(range, change) : NULL;
+        g_autoptr(GHashTable) now = range ? final_inodes(later, change) : NULL;
 
         for (GTreeNode *n = g_tree_node_first(later); n; n = g_tree_node_next(n)) {
                 const struct path_change *c = g_tree_node_value(n);
-                const struct path_change *goal = g_tree_lookup(range, c->path);
+                const struct path_change *goal = range ? g_tree_lookup(range, c->path) : NULL;
                 if (!change_concerns(change, c->path) || look_alike(&c->from, &c->to) ||
                     (goal && (!goal->from.known || look_alike(&goal->from, &c->to))))
                         continue;
                 const bool vacant = c->to.state.mode == 0;
                 const struct side *file = vacant ? &c->from : &c->to;
                 const struct side *moved =
-                        g_hash_table_lookup(vacant ? now : then, &file->state.ino);
+                        range ? g_hash_table_lookup(vacant ? now : then, &file->state.ino) : NULL;
                 if (!moved || !look_alike(moved, file))
                         return c->path;
         }
@@ -86,20 +87,13 @@ int range_read(struct session *s, const char *from, const char *to, GHashTable *
 int range_changed_since(struct session *s, const struct user_change *change, struct position at,
                         char **ret_path) {
         g_autoptr(GTree) later = NULL;
-        const char *path = NULL;
         char from[POSITION_TEXT];
 
         position_text(at, from);
         const int exit = session_compare(s, from, "", &later);
-        if (exit != 0)
-                return exit;
-        for (GTreeNode *n = g_tree_node_first(later); n && !path; n = g_tree_node_next(n)) {
-                const struct path_change *c = g_tree_node_value(n);
-                if (change_concerns(change, c->path) && !look_alike(&c->from, &c->to))
-                        path = c->path;
-        }
-        *ret_path = g_strdup(path);
-        return 0;
+        if (exit == 0)
+                *ret_path = g_strdup(find_later_change(NULL, later, change));
+        return exit;
 }
 
 char *range_undo_line(const struct session *s, struct position from, struct position to,
