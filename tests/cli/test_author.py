@@ -9,7 +9,7 @@ import sys
 from daemon import BIN, varint
 from harness import eq, group_options, test
 from history_queries import now
-from logins import LOGIN, LOGIN_UID, SHOWN
+from logins import LOGIN, LOGIN_UID, PIPED, SHOWN
 from path_records import item, listed, save
 from released_files import unpack
 from service_stage import Stage
@@ -76,7 +76,7 @@ def the_login_user_is_shown_and_stored(t):
     watch = 'watch', '--since', now(d), '--count', '1'
     group = logged_in(d, 'echo a >mount; echo b | coterie put "$PWD/socket"; '
                          'coterie log --append hello; coterie set locks_max=1234')
-    eq(SHOWN in d.coterie(*watch).stdout, True)
+    eq(PIPED in d.coterie(*watch).stdout, True)
     eq(d.coterie(*watch, '--exec', 'echo $COTERIE_UID $COTERIE_LOGIN_UID').stdout,
        f'0 {LOGIN_UID}\n')
     for end in d.kill, d.stop:  # from the log, then from the database
@@ -85,9 +85,9 @@ def the_login_user_is_shown_and_stored(t):
         for name in 'mount', 'socket':
             eq([rows[name][key] for key in ('uid', 'user', 'login_uid', 'login_user', 'job')],
                [0, 'root', LOGIN_UID, 'nobody', group])
-            eq(SHOWN in d.coterie('history', d.mnt / name).stdout, True)
+            eq(PIPED in d.coterie('history', d.mnt / name).stdout, True)
         eq('login_uid' in rows['service'], False)
-        eq(SHOWN in d.coterie('get', '--verbose').stdout, True)
+        eq(PIPED in d.coterie('get', '--verbose').stdout, True)
         eq(f'"login_uid": {LOGIN_UID}' in d.coterie('log', '--json').stdout, True)
 
 
@@ -108,7 +108,7 @@ def a_conflict_record_names_the_login_user(t):
     d = t.daemon()
     save(d, item('/conf', b'lost', flags=2 | 8, caller=bytes(3) + varint(LOGIN_UID)))
     eq([(r['uid'], r['login_uid']) for r in listed(d)], [(0, LOGIN_UID)])
-    eq(SHOWN in d.coterie('conflicts', 'show', '/conf').stdout, True)
+    eq(PIPED in d.coterie('conflicts', 'show', '/conf').stdout, True)
 
 
 @test

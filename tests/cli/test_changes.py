@@ -9,7 +9,7 @@ import releases
 from clocked import Clocked
 from daemon import BIN
 from harness import eq, group_options, test
-from logins import LOGIN, LOGIN_UID, SHOWN
+from logins import LOGIN, LOGIN_UID, PIPED
 from versions import refused, state
 
 group_options(__name__, labels=['asan-nightly'])
@@ -44,7 +44,7 @@ def all_commands_show_the_same_last_change(t):
     eq((last['login_uid'], last['program']), (LOGIN_UID, 'rm'))
     diff, text = d.coterie('diff', d.mnt).stdout, d.coterie('changes', '-p', '-n', 1).stdout
     eq(re.findall(r'(?m)^diff a(\S+)', diff), ['/a', '/b'])
-    assert text.startswith(last['position']) and SHOWN in text and diff in text, text
+    assert text.startswith(last['position']) and PIPED in text and diff in text, text
     offer = d.coterie('revert', d.mnt, check=False).stderr
     eq(re.search(r'(?m)^  (\d\S+) .*and 1 more path', offer)[1], last['position'])
     after, done = state(d.mnt), undo(d, '--json')
@@ -81,7 +81,7 @@ def a_colleagues_change_amid_a_job_is_not_undone(t):
     for words in (), ('--change', listed(d)[0]['position']):
         done = undo(d, *words)
         eq((done.returncode, (d.mnt / 'a').read_text()), (1, '1\ntheirs\n'))
-        assert f'also changed by {SHOWN}' in done.stderr, done
+        assert f'also changed by {PIPED}' in done.stderr, done
 
 
 @test
@@ -157,6 +157,9 @@ def a_rename_back_exposes_nothing_either(t):
         done = d.coterie('undo', d.mnt / f'{n}/{to}', '--yes', check=False)
         eq((done.returncode, 'more private' in done.stderr, (d.mnt / f'{n}/{to}').exists()),
            (status, status == 1, status == 1), done)
+        if status == 1:
+            d.coterie('undo', d.mnt / f'{n}/{to}', '--yes', '--expose')
+        eq((d.mnt / f'{n}/p/s/x').read_text(), 'secret\n')
 
 
 @test

@@ -103,19 +103,18 @@ def a_replaced_change_stays_until_it_is_back_or_deleted(t):
 
 
 @test
-def edit_asks_before_it_replaces_a_local_change(t):
+def edit_warns_before_it_replaces_a_local_change(t):
     s = site(t)
     s.env['VISUAL'] = 'echo two >'
     with s.runner():
         s.wait()
         write(s.target, {'conf': 'fix'})
-        for answer, status, text in ((b'n\n', 1, 'one\n'), (b'y\n', 0, 'two\n')):
-            master, slave = pty.openpty()
-            os.write(master, answer)
-            eq(attempt(s, 'edit', s.app / 'conf', stdin=slave)[0], status)
-            os.close(master)
-            os.close(slave)
-            eq(contents(s.app), {'conf': text})
+        master, slave = pty.openpty()
+        os.write(master, b'n\n')  # for a question, which must not come
+        status, said = attempt(s, 'edit', s.app / 'conf', stdin=slave)
+        os.close(master)
+        os.close(slave)
+        eq((status, 'has a local change' in said, contents(s.app)), (0, True, {'conf': 'two\n'}))
 
 
 @test(programs=['setfacl'])

@@ -5,6 +5,7 @@ from pathlib import Path
 LOGIN_UID = 65534
 LOGIN = f'echo {LOGIN_UID} >/proc/self/loginuid'  # for a shell; pam_loginuid does the same
 SHOWN = 'nobody (as root)'
+PIPED = 'nobody(root)'
 
 
 def leave_login():

@@ -2,10 +2,12 @@
 #include "author.h"
 
 #include "cli.h"
+#include "pager.h"
 
 #include <glib.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <unistd.h>
 
 const char *user_text(uint32_t uid, char buf[USER_TEXT]) {
         static struct known_user {
@@ -28,8 +30,8 @@ const char *author_text(uint32_t uid, struct login login, char buf[AUTHOR_TEXT])
 
         if (!login_differs(login, uid))
                 return user_text(uid, buf);
-        (void)snprintf(buf, AUTHOR_TEXT, "%s (as %s)", user_text(login.uid, person),
-                       user_text(uid, role));
+        (void)snprintf(buf, AUTHOR_TEXT, isatty(pager_destination()) ? "%s (as %s)" : "%s(%s)",
+                       user_text(login.uid, person), user_text(uid, role));
         return buf;
 }
 

@@ -10,7 +10,7 @@
 
 /* The name, or else the number. These texts still need cli_shown. */
 const char *user_text(uint32_t uid, char buf[USER_TEXT]);
-/* "alice (as root)", or only the user if nobody else has logged in. */
+/* "alice (as root)", in a pipe "alice(root)", or only the user if nobody else has logged in. */
 const char *author_text(uint32_t uid, struct login login, char buf[AUTHOR_TEXT]);
 /* Sets login_uid, login_user, process_group and job, as far as they are known. */
 void author_facts_to_json(const struct author_facts *f, json_t *o);

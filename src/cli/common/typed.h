@@ -1,5 +1,5 @@
-/* typed.h: tells a command that somebody has typed from one in a script. A question that an earlier
- * release did not ask must not stop a script that runs on a terminal, or take its input. */
+/* typed.h: tells a command that somebody has typed from one in a script. It cannot tell it
+ * from one behind `ssh -t`, so it is no license for a new question. */
 #pragma once
 
 #include "cli.h"

@@ -251,4 +251,4 @@ const struct cli_command command_set = COMMAND(
                     "coterie set file_size_max=32M\n"
                     "coterie set temp_names=common",
         .hint = {"NAME=VALUE", OFFER_ASSIGNMENTS},
-        .options = OPTIONS(OPTION_YES("do not ask before lowering a limit of the history"), OPTION_CHANGED));
+        .options = OPTIONS(OPTION_YES("lower a limit of the history without a warning or question"), OPTION_CHANGED));

@@ -268,7 +268,7 @@ static void warn_writers(const struct session *s, GHashTable *replaced) {
         globfree(&all);
 }
 
-bool hazards_warn_in_use(const struct restoration *r) {
+void hazards_warn_in_use(const struct restoration *r) {
         const struct session *s = r->session;
         g_autoptr(GHashTable) replaced = g_hash_table_new(g_int64_hash, g_int64_equal);
 
@@ -277,9 +277,8 @@ bool hazards_warn_in_use(const struct restoration *r) {
                 if (x->replaced_ino != 0)
                         g_hash_table_insert(replaced, &x->replaced_ino, x->path);
         }
-        const guint count = g_hash_table_size(replaced);
-        if (count == 0)
-                return false;
+        if (g_hash_table_size(replaced) == 0)
+                return;
         warn_writers(s, replaced);
         json_auto_t *locks =
                 cli_ask_quietly(s->cli, s->cli->timeout_ms, 1, (const char *const[]){"locks"});
@@ -288,5 +287,4 @@ bool hazards_warn_in_use(const struct restoration *r) {
                 warn_user(s, replaced, cli_number(l, "inode"), cli_number(l, "pid"),
                           "locks it (see coterie locks)");
         }
-        return g_hash_table_size(replaced) < count;
 }

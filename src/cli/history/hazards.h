@@ -10,5 +10,5 @@ int hazards_warn_exposed(const struct restoration *r, bool *ret_found);
  * deleted it, so that others could read its present bytes in between. */
 bool hazards_renames_expose(const struct restoration *r);
 /* A replaced file is a new inode. Warns of each that is locked on any node, or open for writing on
- * this one; no node knows what is open on the others. Returns whether there is any. */
-bool hazards_warn_in_use(const struct restoration *r);
+ * this one; no node knows what is open on the others. */
+void hazards_warn_in_use(const struct restoration *r);

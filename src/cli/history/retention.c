@@ -40,11 +40,13 @@ int retention_confirm(const struct cli *cli, const char *assignment) {
                 return exit;
         g_autofree char *from = value_text(info, present),
                         *to = value_text(info, settings_get(&next, info));
-        g_autofree char *question = g_strdup_printf(
-                "This changes %s from %s to %s.\nAll nodes will permanently drop %s. Go on?",
-                info->name, from, to,
-                info->max == 1 ? "all old versions" : "the versions beyond that limit");
-        return cli_confirm(question, UNATTENDED_YES)
+        (void)cli_fail(cli, 0,
+                       "warning: this changes %s from %s to %s; all nodes permanently drop %s",
+                       info->name, from, to,
+                       info->max == 1 ? "all old versions" : "the versions beyond that limit");
+        const bool lacks_unit = strcmp(info->unit, "seconds") == 0 &&
+                                g_ascii_isdigit(assignment[strlen(assignment) - 1]);
+        return !lacks_unit || cli_confirm("The age has no unit. Go on?", UNATTENDED_YES)
                        ? 0
                        : cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
 }

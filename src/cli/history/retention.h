@@ -1,4 +1,4 @@
-/* retention.h: the question that `coterie set` asks before it lowers a limit of the history. */
+/* retention.h: `coterie set` warns of a lower limit of the history; a bare age makes it ask. */
 #pragma once
 
 #include "cli.h"

@@ -286,14 +286,16 @@ static int check_whole_saves(const struct revert *r) {
         return r->request->dry_run ? 0 : confirm(r);
 }
 
-static int check_emptying(const struct revert *r) {
-        if (r->request->only || r->request->dry_run || r->request->confirmed ||
-            !cli_is_typed(r->cli) || !restoration_empties(&r->restoration))
-                return 0;
+static void warn_of_losses(const struct revert *r) {
         cleanup_free char *shown = session_shown(r->session, r->session->path);
-        (void)cli_fail(r->cli, 0, "%s had no files at that time, so this deletes all of them",
-                       shown);
-        return confirm(r);
+
+        if (!r->request->only && !r->request->confirmed && cli_is_typed(r->cli) &&
+            restoration_empties(&r->restoration))
+                (void)cli_fail(r->cli, 0,
+                               "warning: %s had no files at that time, so this deletes all of them",
+                               shown);
+        if (!r->request->listed)
+                hazards_warn_in_use(&r->restoration);
 }
 
 /* --yes is no consent to this, because every script has to give it. */
@@ -301,18 +303,11 @@ static int check_exposure(struct revert *r) {
         bool exposes = false;
         const int exit = hazards_warn_exposed(&r->restoration, &exposes);
 
-        if (exit != 0 || !exposes || r->request->dry_run ||
-            (!arg_given(&r->cli->args, "--yes") && cli_confirm("Let them read it?", UNATTENDED_NO)))
+        if (exit != 0 || !exposes || r->request->dry_run || arg_given(&r->cli->args, "--expose"))
                 return exit;
         return cli_fail(r->cli, CTL_FAILED,
                         "nothing was changed; give that directory its former permissions "
-                        "first, or confirm this on a terminal, without --yes");
-}
-
-static int check_in_use(const struct revert *r) {
-        if (r->request->listed || !hazards_warn_in_use(&r->restoration))
-                return 0;
-        return r->request->dry_run || !cli_is_typed(r->cli) ? 0 : confirm(r);
+                        "first, or add --expose to let them read it");
 }
 
 /* --- changing the tree */
@@ -432,8 +427,11 @@ static char *undo_line(const struct revert *r, struct position from, struct posi
 
 /* A time such as "10m ago" would mean another moment in the next run. */
 static char *finishing_line(const struct revert *r) {
-        return r->request->only ? undo_line(r, r->request->from, r->request->to)
-                                : session_revert_line(r->session, r->session->from.pos);
+        g_autofree char *line = r->request->only
+                                        ? undo_line(r, r->request->from, r->request->to)
+                                        : session_revert_line(r->session, r->session->from.pos);
+
+        return g_strconcat(line, arg_given(&r->cli->args, "--expose") ? " --expose" : NULL, NULL);
 }
 
 static void say_how_to_finish(const struct revert *r) {
@@ -552,8 +550,10 @@ static int run(struct revert *r) {
         r->level = cli_number(status, "feature_level");
         r->plan = new_plan(r, false);
         plan_cover(r->plan, r->session->path, ignores);
-        int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_emptying(r);
-        exit = exit ?: check_exposure(r) ?: check_in_use(r) ?: check_undoable(r);
+        int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_exposure(r);
+        if (exit == 0)
+                warn_of_losses(r);
+        exit = exit ?: check_undoable(r);
         if (exit != 0)
                 return exit;
         r->before = r->session->span.end.pos;
@@ -651,4 +651,4 @@ const struct cli_command command_revert = COMMAND(
                 OPTION("--dry-run", "only list what would change"),
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),
-                OPTION_NO_FOLLOW, OPTION_JSON));
+                OPTION_EXPOSE, OPTION_NO_FOLLOW, OPTION_JSON));

@@ -3,6 +3,9 @@
 
 #include "grouping.h"
 
+#define OPTION_EXPOSE                                                                              \
+        OPTION("--expose", "restore files even if their directory is less private now")
+
 struct revert_request {
         const char *when; /* as session_when gives it */
         bool dry_run, partial;

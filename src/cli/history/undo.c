@@ -445,4 +445,4 @@ const struct cli_command command_undo = COMMAND(
                 OPTION("--to POSITION", "with --from: the end of what is undone"),
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),
-                OPTION_NO_FOLLOW, OPTION_JSON));
+                OPTION_EXPOSE, OPTION_NO_FOLLOW, OPTION_JSON));

@@ -136,7 +136,7 @@ static int make_plan(struct apply *a) {
 static int check_plan(const struct apply *a) {
         g_autoptr(GArray) entries = plan_entries(a->plan);
 
-        (void)forewarn(a->cli, a->root, (const void *)entries->data, entries->len);
+        forewarn(a->cli, a->root, (const void *)entries->data, entries->len);
         return check_services(a->cli, (const void *)entries->data, entries->len);
 }
 

@@ -213,10 +213,8 @@ static int cli_edit(struct cli *cli) {
         exit = plan_protect(cli, root, &e.entry) ?: read_original(&e, root);
         exit = exit ?: send(&e, false, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
         exit = exit ?: send(&e, true, &e.entry);
-        if (exit == 0 &&
-            forewarn(cli, root, &(struct txn_entry){.path = path, .action = TXN_CHECK}, 1) &&
-            !cli_confirm("Edit the tree's version all the same?", UNATTENDED_YES))
-                return cli_fail(cli, CTL_FAILED, "nothing was changed");
+        if (exit == 0)
+                forewarn(cli, root, &(struct txn_entry){.path = path, .action = TXN_CHECK}, 1);
         return exit ?: make_copy(&e) ?: edit(&e, root);
 }
 

@@ -10,7 +10,6 @@ struct proposal {
         const struct txn_entry *entries;
         size_t n;
         GHashTable *changes; /* the g_str_hash of a path -> its entry; NULL until it is needed */
-        bool replaces;
 };
 
 static void add_change(struct proposal *p, const struct txn_entry *e) {
@@ -87,7 +86,6 @@ static void warn(void *proposal, const char *service, const struct node_report *
                         "warning: %s has a local change to %s, which the rollout will %s; see `coterie service diff %s`%s",
                         n->name, shown, x->kind == DIFFERENCE_REMOVED ? "undo" : "save and replace",
                         service, n->self ? "" : " there");
-                p->replaces = true;
         }
         if (!is_read && known < n->report.findings.changed.count)
                 (void)cli_fail(
@@ -96,10 +94,9 @@ static void warn(void *proposal, const char *service, const struct node_report *
                         n->name, service);
 }
 
-bool forewarn(const struct cli *cli, int root, const struct txn_entry *entries, size_t n) {
+void forewarn(const struct cli *cli, int root, const struct txn_entry *entries, size_t n) {
         struct proposal p = {.cli = cli, .root = root, .entries = entries, .n = n};
 
         view_all_reports(cli, warn, &p);
         g_clear_pointer(&p.changes, g_hash_table_unref);
-        return p.replaces;
 }

@@ -80,7 +80,7 @@ static int submit(const struct cli *cli, int root, const struct txn_entry *e,
         int exit = cli->json ? compare(cli, root, e, &same) : 0;
 
         if (exit == 0 && !same)
-                (void)forewarn(cli, root, e, 1);
+                forewarn(cli, root, e, 1);
         if (exit == 0 && same)
                 exit = submit_dry_run(cli, b); /* the condition may still fail */
         else if (exit == 0)
