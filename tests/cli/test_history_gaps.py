@@ -224,6 +224,7 @@ def with_a_history_of_0_5_0(t):
     d.coterie('set', 'history_versions_max=11')
     path = d.mnt / 'mixed'
     states, stood = bursts(c, random.Random(7), path, WAYS + ('patch',) * 9, 2000, 10)
+    d.coterie('set', 'history_versions_max=22')  # 0.5.0 reads no version beyond the limit
     d.stop()
     d.command = theirs
     c.start()
