@@ -18,7 +18,11 @@ static pid_t calling_group(const struct proc_status *leader) {
         if (leader->thread_group == leader->session) /* also if it is gone */
                 return 0;
         const struct proc_status parent = proc_peek(leader->parent);
-        if (parent.session != leader->session || controls_jobs(&parent))
+        if (parent.session != leader->session) {
+                const struct proc_status caller = proc_peek(parent.parent);
+                return caller.session == leader->session ? caller.group : 0;
+        }
+        if (controls_jobs(&parent))
                 return 0;
         if (parent.thread_group == parent.session && ignores(&parent, SIGTTOU))
                 return proc_peek(parent.parent).group;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/pidfd.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #define STATUS_MAX      (1u << 20)  /* enough for NGROUPS_MAX groups */
@@ -86,6 +87,20 @@ char *proc_arguments(pid_t pid, size_t *ret_len) {
         char *text = NULL;
 
         return fd < 0 || io_read_fd(fd, STATUS_MAX, &text, ret_len) < 0 ? NULL : text;
+}
+
+void proc_set_title(const char *name, const char *title) {
+        cleanup_fd int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+        cleanup_free char *old = NULL;
+        size_t size = 0;
+
+        (void)prctl(PR_SET_NAME, name);
+        if (fd >= 0 && io_read_fd(fd, INT32_MAX, &old, &size) == 0 && size > 0)
+                (void)strncpy(program_invocation_name, title, size - 1); /* zeroes the rest */
+}
+
+bool proc_ignores(pid_t pid, int signal_number) {
+        return (proc_peek(pid).ignored_signals >> (signal_number - 1) & 1) != 0;
 }
 
 static char *read_map(pid_t pid, const char *file) {

@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mount.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <syslog.h>
@@ -267,21 +266,6 @@ static int watch_end(struct guard *g) {
 
 /* --- becoming it */
 
-/* The command line lies in one piece, which the program may write to; ps(1) shows what is there. */
-static void set_title(const char *mountpoint) {
-        cleanup_fd int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
-        char old[4096], title[512];
-        ssize_t n = fd >= 0 ? read(fd, old, sizeof(old)) : 0;
-
-        (void)prctl(PR_SET_NAME, COMM, 0, 0, 0);
-        if (n < 2)
-                return;
-        (void)snprintf(title, sizeof(title), "coteried: guardian of %s", mountpoint);
-        size_t room = (size_t)n, len = MIN_OF(strlen(title), room - 1);
-        memset(program_invocation_name, 0, room); /* argv[0] */
-        memcpy(program_invocation_name, title, len);
-}
-
 /* All that the daemon had open is closed, so that nothing waits for the guardian. */
 static void keep_only(const struct guard *g) {
         int keep[] = {g->fd, g->life, g->config.log_fd}, null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -305,6 +289,7 @@ static void keep_only(const struct guard *g) {
 }
 
 static void become(struct guard *g) {
+        char title[512];
         sigset_t all;
 
         (void)setsid(); /* a terminal's signals go to the daemon's group */
@@ -313,7 +298,8 @@ static void become(struct guard *g) {
         (void)signal(SIGCHLD, SIG_IGN); /* nobody waits for its children */
         (void)fcntl(g->fd, F_SETFL, O_NONBLOCK);
         keep_only(g);
-        set_title(g->config.mountpoint);
+        (void)snprintf(title, sizeof(title), "coteried: guardian of %s", g->config.mountpoint);
+        proc_set_title(COMM, title);
         (void)!chdir("/"); /* else it holds a directory */
 }
 

@@ -207,6 +207,27 @@ def a_daemon_that_the_command_has_started_is_spared(t):
 
 
 @test
+def a_daemon_that_the_clean_up_starts_is_spared(t):
+    d = t.daemon()
+    for prefix in 'setsid', 'nohup', '':
+        a = Lock(d, 'a', '--', 'sh', '-c', 'trap \'$0 sleep 1000 >/dev/null 2>&1 & echo $!; exit 3\' TERM; sh -c "echo in; exec sleep 1000"', prefix)
+        eq(a.line(), 'in')
+        a.p.terminate()
+        eq((a.end(), bool(process_state(int(a.out))), leases(d)), (3, True, []), prefix)
+        os.kill(int(a.out), signal.SIGKILL)
+
+
+@test(tier='full')
+def a_slow_shutdown_keeps_the_lease(t):
+    d = t.daemon()
+    a = Lock(d, 'a', '--ttl=9s', '--', 'sh', '-c', 'sh -c "$0" "$@"; :',
+             'trap \'sleep 12 && "$0" "$@"; exit\' TERM; sh -c "echo in; exec sleep 1000"', BIN / 'coterie', '--run-dir', d.run_dir, 'locks', '--json')
+    eq(a.line(), 'in')
+    a.p.terminate()
+    eq((a.end(), [x['state'] for x in json.loads(a.out)], leases(d)), (143, ['held'], []))
+
+
+@test
 def children_of_the_caller_are_spared(t):
     d = t.daemon()
     with subprocess.Popen(['sh', '-c', 'sleep 1000 & exec "$@" "echo $!; exec sleep 1000"', 'sh', BIN / 'coterie', '--run-dir', d.run_dir,
@@ -340,7 +361,7 @@ def on_a_terminal(t):
     pid, terminal = pty.fork()
     if pid == 0:
         os.execv(str(BIN / 'coterie'), ['coterie', '--run-dir', str(d.run_dir), 'lock', 'a', '--', 'sh', '-c',
-                                        'n=0; trap "n=\\$((n + 1)); echo caught \\$n" INT; read x; echo got $x; sleep 1000; sleep 1; exit $n'])
+                                        'n=0; trap "n=\\$((n + 1)); echo caught \\$n" INT; read x; (echo got $x; exec sleep 1000); sleep 1; exit $n'])
     out = b''
 
     def seen(text):

@@ -41,10 +41,10 @@ char *cli_command_line(const struct cli *cli, ...) {
         return g_string_free(line, false);
 }
 
-static void append_completed(const struct cli *cli, GString *out, char **words, bool elsewhere) {
+static void append_completed(const struct cli *cli, GString *out, char **words) {
         g_autofree char *here = cli_command_line(cli, NULL);
 
-        g_string_append(out, elsewhere ? "coterie" : here);
+        g_string_append(out, here);
         for (size_t i = 1; words[i]; i++)
                 if (i == 3 && strcmp(words[1], "repo") == 0 && strcmp(words[i], "DIR") == 0)
                         append_word(out, cli->repository ?: "DIR");
@@ -65,9 +65,7 @@ char *cli_complete_commands(const struct cli *cli, const char *text) {
                                       g_strcmp0(words[1], "--run-dir") != 0;
                 g_string_append_len(out, rest, at + 1 - rest);
                 if (is_named)
-                        append_completed(cli, out, words,
-                                         g_str_has_prefix(end, "` there") ||
-                                                 g_str_has_prefix(end, "` on "));
+                        append_completed(cli, out, words);
                 rest = is_named ? end : at + 1;
         }
         return g_string_free(g_string_append(out, rest), false);

@@ -1,18 +1,23 @@
-/* descendants.h: finds all processes that a command has started, also those that have left its
- * session or lost their parent. For the main thread, which has to reap the orphans. */
+/* descendants.h: finds the processes that a command has started, except for daemons: orphans in
+ * another session, and their children. For the main thread, which has to reap the orphans. */
 #pragma once
 
 #include "base/proc.h"
 
+#include <glib.h>
+
 struct descendants {
-        pid_t spared[64]; /* daemons, and children from before our execve(2), such as >(logger) */
-        size_t n_spared, n_inherited;
+        pid_t session;
+        GHashTable *others; /* our other children, such as a >(logger) from before execve(2) */
+        GHashTable *noted;  /* these do not become daemons by losing their parent */
+        uint64_t new_ms;
         bool known; /* false: none is found */
 };
 
 void descendants_adopt(struct descendants *d); /* before the command starts */
-/* Spares the orphans in other sessions, and their children. Call it before a signal to the command
- * makes orphans of its jobs, too. Each call replaces the previous choice. */
-void descendants_spare_daemons(struct descendants *d, pid_t command);
-/* Signals those outside `except_group`, which may be -1. Returns whether there was any. */
-bool descendants_signal(const struct descendants *d, int number, pid_t except_group);
+/* Ends with 0; g_free it. */
+pid_t *descendants_list(const struct descendants *d, pid_t command);
+/* Notes those that run now, to tell them from what the command starts after a signal. One that has
+ * started after `new_ms` (since boot) counts only until it detaches itself, by setsid or nohup. */
+void descendants_note(struct descendants *d, pid_t command, uint64_t new_ms);
+bool descendants_is_noted(const struct descendants *d, pid_t pid);

@@ -3,12 +3,14 @@
  *
  * Two processes do this, so that one is left to end the job if the other is killed. The front, which the user has started, takes the
  * lease and passes signals on. Its child, the keeper, renews the lease and runs the command. Both adopt orphans. They and the command
- * share the connection, and the daemon gives the lease up when the last of them has closed it. */
+ * share the connection, and the daemon gives the lease up when the last of them has closed it.
+ *
+ * On a terminal, the command stays in the front's process group, so job control is left to the shell. The keeper leaves the session, so
+ * nothing that stops or kills that group reaches it. */
 #include "base/child.h"
 #include "commands.h"
 #include "common/progress.h"
 #include "descendants.h"
-#include "foreground.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -17,6 +19,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -27,6 +30,7 @@
 #define DROP_MS      5000u /* for the daemon to give it up */
 #define RETRY_MS     500u
 #define SWEEP_MS     200u /* between two looks at what the command has left */
+#define LATE_MS      500u /* how long the command may have had a signal when the keeper learns of it */
 #define NEVER        UINT64_MAX
 
 struct lock {
@@ -35,22 +39,20 @@ struct lock {
         uint64_t ttl_ms, grace_ms;
         char **command;
         char token[24], why[CTL_MESSAGE_MAX]; /* why: it was lost, or was not kept last */
-        int fd, signals, death_pipe[2];
-        sigset_t before;
-        struct sigaction on_ttou; /* as inherited */
-        pid_t front;
+        int fd, signals, death_pipe[2], to_witness[2];
+        sigset_t before, caught, received;
+        pid_t front, witness, group; /* group: the one in which the command starts */
         pid_t child; /* the front's is the keeper, the keeper's is the command */
         struct descendants descendants;
-        struct foreground foreground;
-        sigset_t received;
-        bool own_group, may_retry, keeping, lost, ended;
+        bool own_group, swept, may_retry, keeping, lost, ended;
         bool stopped;      /* by SIGTERM, or by a signal that has ended the command */
+        int group_signal;  /* SIGTERM or Ctrl-C's SIGINT, if all of `group` has got it */
         int status;        /* of the child */
         uint64_t sent_ms;  /* the keep that is under way */
         uint64_t until_ms; /* it surely is ours */
         uint64_t keep_ms;  /* when to keep it */
         uint64_t kill_ms;  /* SIGKILL */
-        uint64_t swept_ms; /* when sweep() began; 0: not yet */
+        uint64_t sweep_ms; /* when sweep() began; 0: not yet */
 };
 
 /* It goes on while the machine sleeps, as the others' clocks do. */
@@ -66,12 +68,6 @@ static void kept(struct lock *k, uint64_t sent) {
         k->until_ms = sent + k->ttl_ms;
         k->keep_ms = sent + k->ttl_ms / 3;
         k->why[0] = '\0';
-}
-
-/* The name by which others see who holds it. */
-static void take_name(const char *command) {
-        const char *slash = strrchr(command, '/');
-        (void)prctl(PR_SET_NAME, slash && slash[1] ? slash + 1 : command);
 }
 
 /* Who has it meanwhile. */
@@ -137,7 +133,7 @@ static int take(struct lock *k, uint64_t wait_ms) {
         /* Only a daemon that has answered once is waited for: the run directory or the user may be wrong. */
         const int exit = end_ms ? cli_ask(k->cli, 1, (const char *const[]){"status"}, NULL) : 0;
 
-        take_name(k->command[0]);
+        (void)prctl(PR_SET_NAME, basename(k->command[0])); /* by which others see who holds it */
         for (bool told = false; exit == 0; told = true) {
                 struct cli_problem p = try_take(k, wait_ms);
                 if (p.exit == 0 || !(k->may_retry || p.exit == CTL_NO_DAEMON) || now_ms() >= end_ms)
@@ -151,14 +147,19 @@ static int take(struct lock *k, uint64_t wait_ms) {
         return exit;
 }
 
-static void signal_command(const struct lock *k, int number) {
-        child_signal(k->own_group ? -k->child : k->child, number); /* it may have ended by itself */
-}
+/* SIGKILL goes to all its processes. A group that may hold the caller's too is signalled one by one. Returns whether any was left. */
+static bool signal_command(struct lock *k, int number) {
+        const bool to_group = !isatty(STDIN_FILENO); /* also after a hangup */
+        g_autofree pid_t *list = descendants_list(&k->descendants, k->child);
 
-/* Once the job is being ended, its own processes become orphans and would pass for daemons. */
-static void spare_daemons(struct lock *k) {
-        if (!k->stopped && !k->lost)
-                descendants_spare_daemons(&k->descendants, k->child);
+        if (!k->ended || (k->own_group && !k->descendants.known))
+                child_signal(k->own_group ? -k->child : k->child, number);
+        for (const pid_t *p = list; *p; p++)
+                if (number == SIGKILL || (to_group && !k->own_group && *p != k->child && getpgid(*p) == k->group))
+                        child_signal(*p, number);
+        if (to_group && number == SIGTERM)
+                k->group_signal = number;
+        return list[0] != 0;
 }
 
 static void lose(struct lock *k, const char *why) {
@@ -166,36 +167,30 @@ static void lose(struct lock *k, const char *why) {
 
         if (k->lost)
                 return;
-        spare_daemons(k);
+        descendants_note(&k->descendants, k->child, NEVER);
         k->lost = true;
+        k->sweep_ms = 0;
         if (!k->why[0])
                 (void)snprintf(k->why, sizeof(k->why), "%s", why);
         k->kill_ms = MAX_OF(MIN_OF(now + k->grace_ms, k->until_ms), now + 1);
         if (!k->ended)
-                signal_command(k, SIGTERM);
+                (void)signal_command(k, SIGTERM);
 }
 
-/* An answer, or the end of the connection. False: there will be none any more. */
-static bool hear(struct lock *k, bool *ret_dropped) {
+/* Reads an answer. False: there will be none any more. */
+static bool hear(struct lock *k) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
 
-        if (ctl_next(k->fd, &r) < 0) {
-                lose(k, "the daemon exited");
+        if (ctl_next(k->fd, &r) < 0 || strcmp(r.message, "dropped") == 0)
                 return false;
-        }
-        *ret_dropped = strcmp(r.message, "dropped") == 0;
-        if (*ret_dropped)
-                return true;
         k->keeping = false;
-        if (r.status == CTL_OK) {
-                kept(k, k->sent_ms);
-                return true;
-        }
         (void)snprintf(k->why, sizeof(k->why), "%s", r.message);
         k->keep_ms = now_ms() + k->ttl_ms / 10;
-        if (r.status == CTL_FAILED)
+        if (r.status == CTL_OK)
+                kept(k, k->sent_ms);
+        else if (r.status == CTL_FAILED)
                 lose(k, r.message);
-        return r.status != CTL_FAILED;
+        return !k->lost;
 }
 
 static void keep(struct lock *k) {
@@ -208,21 +203,11 @@ static void keep(struct lock *k) {
 /* The command has ended: others need not wait. That it was lost before shows here at the latest. */
 static void drop(struct lock *k) {
         uint64_t end = MIN_OF(k->until_ms, now_ms() + DROP_MS), now;
-        bool dropped = false;
+        bool open = !k->lost && ctl_send(k->fd, 1, (const char *const[]){"drop"}) >= 0;
 
-        if (ctl_send(k->fd, 1, (const char *const[]){"drop"}) < 0)
-                return;
-        while (!dropped && !k->lost && (now = now_ms()) < end) {
-                struct pollfd p = {.fd = k->fd, .events = POLLIN};
-                if (poll(&p, 1, (int)(end - now)) == 1) {
-                        CLEANUP(ctl_result_done) struct ctl_result r = {0};
-                        if (ctl_next(k->fd, &r) < 0)
-                                return; /* it was ours until the command's end */
-                        dropped = strcmp(r.message, "dropped") == 0;
-                        if (r.status == CTL_FAILED)
-                                lose(k, r.message);
-                }
-        }
+        while (open && (now = now_ms()) < end)
+                if (poll(&(struct pollfd){.fd = k->fd, .events = POLLIN}, 1, (int)(end - now)) == 1)
+                        open = hear(k);
 }
 
 /* --- the command */
@@ -230,16 +215,12 @@ static void drop(struct lock *k) {
 static const int forwarded[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 
 static int catch_signals(struct lock *k) {
-        sigset_t set;
-
-        (void)sigemptyset(&k->received);
-        (void)sigemptyset(&set);
-        (void)sigaddset(&set, SIGCHLD);
-        (void)sigaddset(&set, SIGCONT); /* tells the keeper, even a paused one, that the front has died */
+        (void)sigaddset(&k->caught, SIGCHLD);
+        (void)sigaddset(&k->caught, SIGCONT); /* tells the keeper, even a paused one, that the front has died */
         for (size_t i = 0; i < ARRAY_LEN(forwarded); i++)
-                (void)sigaddset(&set, forwarded[i]);
-        (void)sigprocmask(SIG_BLOCK, &set, &k->before);
-        k->signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+                (void)sigaddset(&k->caught, forwarded[i]);
+        (void)sigprocmask(SIG_BLOCK, &k->caught, &k->before);
+        k->signals = signalfd(-1, &k->caught, SFD_CLOEXEC | SFD_NONBLOCK);
         return k->signals >= 0 ? 0 : cli_fail(k->cli, CTL_FAILED, "signalfd: %s", strerror(errno));
 }
 
@@ -256,11 +237,12 @@ static void arm_death_pipe(const struct lock *k) {
 static int run_child(void *lock) {
         const struct lock *k = lock;
 
+        while (getsid(getppid()) == getsid(0)) /* until the keeper has left */
+                (void)poll(NULL, 0, 1);
         arm_death_pipe(k);
         (void)setenv("COTERIE_LOCK_NAME", k->name, 1);
         (void)setenv("COTERIE_LOCK_TOKEN", k->token, 1);
         (void)fcntl(k->fd, F_SETFD, 0);
-        (void)sigaction(SIGTTOU, &k->on_ttou, NULL);
         (void)sigprocmask(SIG_SETMASK, &k->before, NULL);
         (void)execvp(k->command[0], k->command);
         int error = errno;
@@ -272,7 +254,7 @@ static int run_child(void *lock) {
 
 static int start(struct lock *k, int (*run)(void *lock), int death_signal) {
         descendants_adopt(&k->descendants);
-        const struct child c = {.run = run, .ctx = k, .own_group = k->own_group, .death_signal = death_signal};
+        const struct child c = {.run = run, .ctx = k, .own_group = k->own_group && run == run_child, .death_signal = death_signal};
         errint_t r = run == run_child && pipe2(k->death_pipe, O_CLOEXEC) < 0 ? -errno : child_start(&c, &k->child);
         return r < 0 ? cli_fail(k->cli, CTL_FAILED, "the command could not be started: %s", strerror(-r)) : 0;
 }
@@ -282,11 +264,8 @@ static int exit_status(const struct lock *k) {
 }
 
 static void reap(struct lock *k) {
-        for (int pid, status; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;)
-                if (WIFSTOPPED(status)) {
-                        if (pid == k->child && k->own_group)
-                                foreground_note_stop(&k->foreground, WSTOPSIG(status));
-                } else if (pid == k->child && !k->ended) {
+        for (int pid, status; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
+                if (pid == k->child && !k->ended) {
                         k->ended = true;
                         k->status = status;
                 }
@@ -295,58 +274,82 @@ static void reap(struct lock *k) {
                 k->stopped = true;
 }
 
-/* The next one of `forwarded` that has arrived, or 0. What a terminal sends, it sends to our child too. */
-static int next_signal(const struct lock *k, bool *ret_forward) {
-        struct signalfd_siginfo s;
+/* A signal does not show whether it was sent to the whole group, as by Ctrl-C or `kill %1`. So a witness stays in a group that the front
+ * shares with the command, and tells the keeper whether it has that signal pending too. */
+static int run_witness(void *lock) {
+        const int fd = ((struct lock *)lock)->to_witness[1];
 
-        while (read(k->signals, &s, sizeof(s)) == (ssize_t)sizeof(s))
-                if (s.ssi_signo != SIGCHLD && s.ssi_signo != SIGCONT) {
-                        *ret_forward = k->own_group || s.ssi_code <= 0;
-                        return (int)s.ssi_signo;
-                }
+        for (sigset_t set; read(fd, &set, sizeof(set)) > 0;)
+                (void)!write(fd, &(bool){sigtimedwait(&set, NULL, &(struct timespec){0}) > 0}, 1);
         return 0;
 }
 
-static void take_signals(struct lock *k) {
-        bool forward = false;
+static bool witness_saw(const struct lock *k, int number) {
+        struct pollfd p = {.fd = k->to_witness[0], .events = POLLIN};
+        sigset_t set = {0};
+        bool saw = false;
 
-        for (int number; (number = next_signal(k, &forward)) != 0;) {
-                reap(k); /* the previous signal may have ended the command */
-                spare_daemons(k);
-                k->stopped = k->stopped || number == SIGTERM;
-                (void)sigaddset(&k->received, number);
-                if (forward && !k->ended)
-                        signal_command(k, number);
-                if (k->foreground.wanted && !k->ended)
-                        signal_command(k, SIGCONT);
+        (void)sigaddset(&set, number);
+        if (!k->witness || send(p.fd, &set, sizeof(set), MSG_NOSIGNAL) < 0)
+                return false;
+        while (poll(&p, 1, CHILD_TICK_MS) == 0)
+                (void)kill(k->witness, SIGCONT);
+        return read(p.fd, &saw, 1) == 1 && saw;
+}
+
+static void take_signal(struct lock *k, int number, bool group_has_it) {
+        if (!k->stopped && !k->lost)
+                descendants_note(&k->descendants, k->child, group_has_it ? now_ms() - LATE_MS : NEVER);
+        k->stopped = k->stopped || number == SIGTERM;
+        (void)sigaddset(&k->received, number);
+        if (group_has_it && (number == SIGTERM || number == SIGINT))
+                k->group_signal = number;
+        else if (k->group_signal == SIGINT && number != SIGINT) { /* Ctrl-C was not enough */
+                k->group_signal = 0;
+                k->swept = false;
         }
+        if (!k->ended && (!group_has_it || getpgid(k->child) != k->group))
+                (void)signal_command(k, number);
         reap(k);
+}
+
+static void take_signals(struct lock *k) {
+        for (struct signalfd_siginfo s; read(k->signals, &s, sizeof(s)) > 0;)
+                if (s.ssi_signo != SIGCHLD && s.ssi_signo != SIGCONT)
+                        take_signal(k, (int)s.ssi_signo, (pid_t)s.ssi_pid == k->front && witness_saw(k, (int)s.ssi_signo));
+        reap(k);
+        for (size_t i = 0; k->ended && i < ARRAY_LEN(forwarded); i++)
+                if (witness_saw(k, forwarded[i])) /* the command has ended before the front could pass it on */
+                        take_signal(k, forwarded[i], true);
         if (getppid() != k->front) {
-                spare_daemons(k);
+                descendants_note(&k->descendants, k->child, NEVER);
                 k->lost = true;
-                k->kill_ms = 0;
+                k->kill_ms = k->sweep_ms = 0;
         }
 }
 
-/* After the command's end. If it was stopped or the lease is lost, ends what it has left. True while we have to wait for that. */
+/* After the command's end. If the lease is lost, kills what it has left. If it was stopped, asks those that ran then to end, but not what
+ * its clean-up has started. True while we have to wait for them. */
 static bool sweep(struct lock *k) {
-        const uint64_t now = now_ms();
-
         if (!k->lost && !k->stopped)
                 return false;
-        if (k->lost && k->own_group && !k->swept_ms)
-                signal_command(k, SIGKILL); /* this needs no /proc */
-        else if (!k->swept_ms) /* the command's own group gets no second SIGTERM */
-                (void)descendants_signal(&k->descendants, SIGTERM, k->own_group && sigismember(&k->received, SIGTERM) ? k->child : -1);
-        k->swept_ms = k->swept_ms ?: now;
-        const uint64_t kill_ms = k->swept_ms + (k->lost ? 0 : GRACE_MAX_MS);
-        /* A process in state D outlasts SIGKILL. */
-        return descendants_signal(&k->descendants, now >= kill_ms ? SIGKILL : 0, -1) && now < kill_ms + DROP_MS;
+        k->sweep_ms = k->sweep_ms ?: now_ms();
+        if (k->lost) /* a process in state D outlasts SIGKILL */
+                return signal_command(k, SIGKILL) && now_ms() < k->sweep_ms + DROP_MS;
+        g_autofree pid_t *list = descendants_list(&k->descendants, k->child);
+        const bool ask = !k->swept && now_ms() >= k->sweep_ms + SWEEP_MS; /* a new daemon has to detach first */
+        bool any = false;
+        for (const pid_t *p = list; *p; p++)
+                if (descendants_is_noted(&k->descendants, *p)) {
+                        any = true;
+                        if (ask && (!k->group_signal || getpgid(*p) != k->group || proc_ignores(*p, k->group_signal)))
+                                child_signal(*p, SIGTERM);
+                }
+        k->swept = k->swept || ask;
+        return any;
 }
 
 static void watch_over(struct lock *k) {
-        bool connected = true, dropped;
-
         k->kill_ms = NEVER;
         while (!k->ended || sweep(k)) {
                 uint64_t now = now_ms(), lose_ms = k->until_ms - k->grace_ms;
@@ -355,20 +358,17 @@ static void watch_over(struct lock *k) {
                 if (!k->lost && !k->keeping && now >= k->keep_ms)
                         keep(k);
                 if (now >= k->kill_ms) {
-                        if (!k->ended)
-                                signal_command(k, SIGKILL);
-                        (void)descendants_signal(&k->descendants, SIGKILL, -1);
+                        (void)signal_command(k, SIGKILL);
                         k->kill_ms = NEVER;
                 }
                 uint64_t at = k->lost ? k->kill_ms : k->keeping ? lose_ms : MIN_OF(lose_ms, k->keep_ms);
-                foreground_lend(&k->foreground, k->child);
-                at = MIN_OF(at, k->ended || k->foreground.wanted ? now + SWEEP_MS : NEVER);
-                struct pollfd fds[2] = {{.fd = k->signals, .events = POLLIN}, {.fd = connected && !k->lost ? k->fd : -1, .events = POLLIN}};
+                at = MIN_OF(at, k->ended ? now + SWEEP_MS : NEVER);
+                struct pollfd fds[2] = {{.fd = k->signals, .events = POLLIN}, {.fd = k->lost ? -1 : k->fd, .events = POLLIN}};
                 int timeout = at == NEVER ? -1 : at <= now ? 0 : (int)MIN_OF(at - now, (uint64_t)1000000);
                 if (poll(fds, 2, timeout) <= 0)
                         continue;
-                if (fds[1].revents)
-                        connected = hear(k, &dropped);
+                if (fds[1].revents && !hear(k))
+                        lose(k, "the daemon exited");
                 if (fds[0].revents)
                         take_signals(k);
                 if (now_ms() >= k->until_ms)
@@ -378,32 +378,31 @@ static void watch_over(struct lock *k) {
 
 /* --- the two processes */
 
-/* Overwrites our arguments, so that pkill(1) finds only the front: it would kill both, or have a signal forwarded twice. */
-static void rename_keeper(struct lock *k) {
-        static const char title[] = "lease-keeper";
-        const char *last = k->command[g_strv_length(k->command) - 1];
-        const size_t size = (size_t)(last - program_invocation_name) + strlen(last);
-
-        k->cli->run_dir = g_strdup(k->cli->run_dir);
-        k->name = g_strdup(k->name);
-        k->command = g_strdupv(k->command);
-        memset(program_invocation_name, 0, size);
-        (void)g_strlcpy(program_invocation_name, title, size);
-        take_name(title);
-}
-
 static int run_keeper(void *lock) {
         struct lock *k = lock;
         char quoted[1024];
+        sigset_t all;
 
-        rename_keeper(k);
+        (void)sigfillset(&all);
+        (void)sigprocmask(SIG_BLOCK, &all, NULL); /* the witness inherits this */
+        /* pkill(1) must find only the front: it would kill both, or have a signal forwarded twice. */
+        k->cli->run_dir = g_strdup(k->cli->run_dir);
+        k->name = g_strdup(k->name);
+        k->command = g_strdupv(k->command);
+        proc_set_title("lease-keeper", "lease-keeper");
         if (start(k, run_child, SIGKILL) != 0)
                 return CTL_FAILED;
+        k->group = k->own_group ? k->child : getpgrp();
+        if (!k->own_group && socketpair(AF_UNIX, SOCK_SEQPACKET, 0, k->to_witness) == 0) { /* else signals may arrive twice */
+                (void)child_start(&(struct child){.run = run_witness, .ctx = k, .death_signal = SIGKILL}, &k->witness);
+                (void)close(k->to_witness[1]);
+                (void)g_hash_table_add(k->descendants.others, GINT_TO_POINTER(k->witness));
+        }
+        (void)setsid(); /* cannot fail: we lead no group */
         watch_over(k);
-        foreground_take_back(&k->foreground, k->child);
-        if (!k->lost)
-                drop(k);
-        (void)signal(SIGTTOU, SIG_IGN); /* we may be in the background of the terminal */
+        drop(k);
+        if (k->witness && !child_has_ended(k->witness, NULL) && kill(k->witness, SIGKILL) == 0)
+                (void)child_wait(k->witness);
         if (k->lost && getppid() == k->front)
                 return cli_fail(k->cli, CTL_FAILED, "%s was lost: %s; the command was terminated",
                                 log_quote(k->name, strlen(k->name), quoted, sizeof(quoted)), k->why);
@@ -411,26 +410,27 @@ static int run_keeper(void *lock) {
 }
 
 static int run_front(struct lock *k) {
+        cleanup_fd int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+
         k->front = getpid();
-        k->foreground.owner = getpgrp();
-        k->own_group = !isatty(STDIN_FILENO); /* a terminal belongs to our group: the command may want to read from it */
-        /* This keeps the command in the caller's job (base/job.h). A session's leader has no caller there. */
-        const bool wraps = k->own_group && getsid(0) != getpid();
-        (void)sigaction(SIGTTOU, wraps ? &(struct sigaction){.sa_handler = SIG_IGN} : NULL, &k->on_ttou);
+        k->own_group = terminal < 0 && !isatty(STDIN_FILENO);
         (void)fflush(stdout);
         if (start(k, run_keeper, SIGCONT) != 0)
                 return CTL_FAILED;
-        for (bool forward = false; !k->ended; reap(k)) {
-                (void)poll(&(struct pollfd){.fd = k->signals, .events = POLLIN}, 1, -1);
-                for (int number; (number = next_signal(k, &forward)) != 0;)
-                        if (forward)
-                                child_signal(k->child, number);
+        for (int number; !k->ended && sigwait(&k->caught, &number) == 0; reap(k)) {
+                (void)sigaddset(&k->received, number);
+                child_signal(k->child, number);
         }
         if (WIFSIGNALED(k->status)) {
                 lose(k, "the keeper was killed");
-                for (; sweep(k); reap(k))
-                        (void)poll(NULL, 0, CHILD_TICK_MS);
+                watch_over(k);
                 (void)raise(WTERMSIG(k->status));
+        }
+        /* After Ctrl-C, bash ends a script only if its child has died of SIGINT. */
+        if (exit_status(k) == 128 + SIGINT && !k->own_group && getsid(0) != getpid()) {
+                if (k->stopped) /* else it is still pending, or has not come */
+                        (void)raise(SIGINT);
+                (void)sigprocmask(SIG_SETMASK, &k->before, NULL);
         }
         return exit_status(k);
 }

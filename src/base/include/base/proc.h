@@ -40,6 +40,9 @@ errint_t proc_name(pid_t pid, char ret[PROC_NAME_SIZE]);
 char *proc_arguments(pid_t pid, size_t *ret_len);
 /* The path of its control group for a controller, "" in cgroup v2; malloc'ed, or NULL. */
 char *proc_cgroup(pid_t pid, const char *controller);
+/* Sets our own name, and overwrites our arguments with as much of `title` as fits. */
+void proc_set_title(const char *name, const char *title);
+bool proc_ignores(pid_t pid, int signal_number);
 bool proc_has_exited(pid_t pid); /* also true for a zombie; false if that cannot be told */
 /* The threads of `pid`, or all processes if that is 0; malloc'ed. */
 errint_t proc_list(pid_t pid, pid_t **ret, size_t *ret_n);
