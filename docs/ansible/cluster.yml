@@ -107,13 +107,45 @@
       ansible.builtin.command: coterie status --wait 2min
       changed_when: false
 
+    # The definition says which files belong to each node, so a new node needs that of the others.
+    - name: Look for nginx's definition
+      ansible.builtin.stat:
+        path: &definition /etc/coterie/services.d/nginx.conf
+      register: definition
+
+    - name: Read nginx's definition
+      ansible.builtin.slurp:
+        src: *definition
+      when: definition.stat.exists
+      register: text
+      no_log: true
+
+    - name: Create the directory for definitions
+      ansible.builtin.file:
+        path: /etc/coterie/services.d
+        state: directory
+        mode: go-w
+
+    - name: Give the definition to new nodes
+      vars:
+        sources: >-
+          {{ ansible_play_hosts
+             | zip(ansible_play_hosts | map('extract', hostvars, ['definition', 'stat', 'exists']))
+             | selectattr(1) | map('first') | list }}
+      when: not definition.stat.exists and sources | length > 0
+      ansible.builtin.copy:
+        content: "{{ hostvars[sources[0]].text.content | b64decode }}"
+        dest: *definition
+        mode: "{{ hostvars[sources[0]].definition.stat.mode }}"
+      diff: false
+
     # The first node's files go into the tree, and the others receive them. A reinstalled node must
     # come before the others, because they wait for it. --delete saves and removes the files that
     # only a new node has, such as a default site that was removed from the tree.
     - name: Adopt nginx on new nodes
       ansible.builtin.command:
         cmd: coterie service adopt nginx --yes --delete
-        creates: /etc/coterie/services.d/nginx.conf
+        creates: /var/lib/coterie-service/nginx/installed*
       throttle: 1
 
     - name: Complete or update nginx's set-up

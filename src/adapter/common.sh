@@ -37,12 +37,12 @@ may_start() { [ "$START" = yes ]; }
 main_pid() { systemctl show -P MainPID "$UNIT"; }
 is_alive() { [[ $1 =~ ^[1-9][0-9]*$ ]] && grep -qs '^State:\s[^Z]' "/proc/$1/status"; }
 
-# systemctl does not pass on the cause, which the service or its ExecReload= has logged.
+# systemctl does not pass on the cause. The journal also has notices, requests and logins.
 refused() {
-        {
-                journalctl --sync
-                journalctl -q -o cat -n 4 --since "@$BEGAN" "_SYSTEMD_UNIT=$UNIT.service"
-        } >&2 2>/dev/null
+        journalctl --sync 2>/dev/null
+        journalctl -q -o cat --since "@$BEGAN" "_SYSTEMD_UNIT=$UNIT.service" 2>/dev/null |
+                grep -E '\[emerg\]|^\[ALERT\].*(bind|config)|^rndc: |(error|fatal): [Bb]ind ' |
+                tail -n 4 >&2
         fail "$UNIT has refused the reload; see $1"
 }
 

@@ -1,6 +1,7 @@
 /* cli.h: what the commands of `coterie` share. */
 #pragma once
 
+#include "base/pattern.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "common/color.h"
@@ -67,6 +68,8 @@ const char *cli_text(const json_t *o, const char *key); /* "" if it has none */
 uint64_t cli_number(const json_t *o, const char *key);  /* 0 likewise */
 const json_t *cli_node(const json_t *list, uint64_t node); /* the entry with that "node", or NULL */
 #define cli_flag(o, key) json_is_true(json_object_get(o, key))
+/* Refuses what pattern_mistake finds, and warns of a space. Returns an exit status. */
+int cli_check_pattern(const struct cli *cli, const char *text, enum pattern_syntax syntax);
 /* Daemons up to 0.3.0 lack some flags. Only then does this match a text against a shell pattern. */
 bool cli_flag_or_text(const json_t *o, const char *key, const char *text_key, const char *pattern);
 void cli_bytes(uint64_t v, char *buf, size_t size); /* "1.5 MiB" */

@@ -2,6 +2,7 @@
 #include "wiring.h"
 
 #include "admin/holders.h"
+#include "base/pattern.h"
 #include "base/env.h"
 #include "base/log.h"
 #include "base/resolve.h"
@@ -84,6 +85,9 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                 note_read(config.note_db, config.repl.note);
         }
         d->engine = engine_new(&config);
+        const char *mistake = pattern_mistake(o->lazy_paths.text, PATTERN_LIST);
+        if (mistake)
+                log_warning("lazy_paths: %s", mistake);
         engine_set_lazy(d->engine, o->lazy_paths.text, o->mountpoint, o->lazy_interval.number);
         daemon_set_hooks(d);
 }

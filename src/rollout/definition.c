@@ -4,6 +4,7 @@
 #include "base/keyfile.h"
 #include "base/log.h"
 #include "base/nearest.h"
+#include "base/pattern.h"
 #include "base/resolve.h"
 #include "base/text.h"
 #include "base/units.h"
@@ -24,6 +25,7 @@ void definition_free(void *definition) {
                 return;
         g_free(d->name);
         g_free(d->problem);
+        g_free(d->mistake);
         g_ptr_array_unref(d->paths);
         g_strfreev(d->excluded);
         g_free(d->check);
@@ -259,6 +261,12 @@ struct definition *definition_parse(const char *name, const char *file, FILE *f)
                 if (fault && !d->problem && !k.comment)
                         d->problem = g_strdup_printf("%s:%u: %s", file, k.line, fault);
         }
+        for (char **p = d->excluded; *p && !d->mistake; p++) {
+                const char *mistake = pattern_mistake(*p, PATTERN_EXCLUDE);
+                cleanup_free char *shown = text_shown(*p);
+                if (mistake)
+                        d->mistake = g_strdup_printf("%s: exclude %s: %s", file, shown, mistake);
+        }
         for (struct definition_target *t = d->targets; t < d->targets + d->n_targets; t++) {
                 t->user = t->user ?: g_strdup(d->defaults.user);
                 t->group = t->group ?: g_strdup(d->defaults.group);
@@ -272,6 +280,15 @@ struct definition *definition_parse(const char *name, const char *file, FILE *f)
         if (!d->problem && (d->paths->len == 0 || !d->reload))
                 d->problem = g_strdup_printf("%s: add a line \"%s\"", file,
                                              d->paths->len ? "reload = COMMAND" : "path = PATH");
+        return d;
+}
+
+struct definition *definition_of_text(const char *name, const char *file, char *text) {
+        FILE *f = fmemopen(text, strlen(text), "r");
+
+        POST(f != NULL);
+        struct definition *d = definition_parse(name, file, f);
+        (void)fclose(f); /* only read */
         return d;
 }
 

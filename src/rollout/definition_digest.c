@@ -56,7 +56,9 @@ static char *path_line(const struct definition *d, const char *path) {
         return g_strconcat(plain, "\n", NULL);
 }
 
-void definition_digest(const struct definition *d, const char *mountpoint, char ret[STATE_TEXT]) {
+struct definition_id definition_id_of(const struct definition *d, const char *mountpoint) {
+        struct definition_id id = {0};
+        g_auto(GStrv) patterns = g_strdupv(d->excluded);
         g_autoptr(GPtrArray) lines = g_ptr_array_new_with_free_func(g_free);
         g_autoptr(GString) text = g_string_new(NULL);
         g_autofree char *mount = g_strconcat(mountpoint, "/", NULL);
@@ -70,5 +72,14 @@ void definition_digest(const struct definition *d, const char *mountpoint, char 
                                d->standby ?: "", d->reload ?: "", d->health ?: "", d->settle_ms,
                                d->timeout_ms, d->reverts);
         (void)g_string_replace(text, mount, USUAL_MOUNT "/", 0);
-        digest_of(text->str, ret);
+        digest_of(text->str, id.keys);
+        qsort((void *)patterns, g_strv_length(patterns), sizeof(*patterns), by_text);
+        g_autofree char *list = g_strjoinv(" ", patterns);
+        digest_of(list[0] ? list : " ", id.exclusions);
+        return id;
+}
+
+bool definition_ids_differ(struct definition_id a, struct definition_id b) {
+        return strcmp(a.keys, b.keys) != 0 ||
+               (a.exclusions[0] && b.exclusions[0] && strcmp(a.exclusions, b.exclusions) != 0);
 }

@@ -203,10 +203,10 @@ def wait_reloads_after_a_loaded_fix_is_taken_back_but_loads_no_later_edit(t):
     s.define('app', f'path = {s.app}\ntarget = {s.target}\n{MERGE}\nsettle = 100ms\n'
              f'reload = cat {s.target}/[ab] >{s.log}\n')
 
-    def served_after(place, files, status=0):
+    def served_after(place, files):
         time.sleep(0.05)  # the clock of files has to move on
         write(place, files)
-        s.run('service', 'wait', 'app', status=status)
+        s.run('service', 'wait', 'app')
         return s.log.read_text()
 
     write(s.app, {'a': 'a', 'b': 'b'})
@@ -217,7 +217,7 @@ def wait_reloads_after_a_loaded_fix_is_taken_back_but_loads_no_later_edit(t):
         eq(served_after(s.target, {'a': 'a'}), 'aB')
         eq(served_after(s.target, {'a': 'A'}), 'aB')
         eq(served_after(s.app, {'other': '2'}), 'AB')
-        eq(served_after(s.target, {'a': 'a', 'b': 'unfinished'}, status=1), 'AB')
+        eq(served_after(s.target, {'a': 'a', 'b': 'unfinished'}), 'AB')
         eq(served_after(s.target, {'b': 'b'}), 'ab')
 
 
@@ -248,7 +248,9 @@ def wait_reloads_after_a_fix_that_somebody_else_has_loaded_is_taken_back(t):
         write(s.target, {'c': 'C'})
         subprocess.run(['sh', '-c', load], check=True)
         (s.target / 'c').unlink()
-        eq(loads(), ['abC', 'ab'])
+        eq(loads(), ['abC'])  # only the directory's time tells of it, as of an editor's swap file
+        (s.target / 'a').chmod(0o644)
+        eq(loads(), [])
 
         write(s.target, {'a': 'A'})
         s.run('service', 'discard', 'app')
@@ -259,7 +261,7 @@ def wait_reloads_after_a_fix_that_somebody_else_has_loaded_is_taken_back(t):
         write(s.target, {'c': 'C'})
         s.run('service', 'wait', 'app')
         (s.target / 'c').unlink()
-        eq(loads(), ['ab'])
+        eq(loads(), [])
     (s.target / 'a').write_text('A')
     subprocess.run(['sh', '-c', load], check=True)
     (s.target / 'a').write_text('a')
@@ -280,7 +282,8 @@ def a_withdrawn_fix_is_not_hidden_by_a_stray_file_or_bad_health(t):
         s.log.write_text('fix')
         s.run('service', 'wait', 'app')
         write(s.target, {'a': 'a'})
-        s.run('service', 'wait', 'app', status=1)
+        assert 'there is no reload' in s.run('service', 'wait', 'app')
+        s.run('service', 'wait', 'app', '--exact', status=1)
         eq(s.log.read_text(), 'fix')
         s.log.write_text('broken')
         (s.target / 'a.bak').unlink()
@@ -291,6 +294,7 @@ def a_withdrawn_fix_is_not_hidden_by_a_stray_file_or_bad_health(t):
     with s.runner():  # it knows that the restored file was loaded
         s.run('service', 'wait', 'app')
         (s.target / 'a').chmod((s.target / 'a').stat().st_mode)  # as a package's script may do
-        s.run('service', 'wait', 'app')
+        assert 'there is no reload' not in s.run('service', 'wait', 'app')
         subprocess.run(['sed', '-i.bak', '', s.target / 'a'], check=True)  # after an unseen fix
-        s.run('service', 'wait', 'app', status=1)
+        assert 'there is no reload' in s.run('service', 'wait', 'app')
+        s.run('service', 'wait', 'app', '--exact', status=1)

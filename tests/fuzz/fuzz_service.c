@@ -1,7 +1,8 @@
 /* fuzz_service.c: a service's definition. It is either complete, or has one line that says why.
- * The same bytes serve as the names in a report. */
+ * The same bytes serve as the names in a report, and as patterns. */
 #include "rollout/definition.h"
 
+#include "base/pattern.h"
 #include "base/text.h"
 #include "rollout/differences.h"
 
@@ -29,6 +30,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         FOR_LINES (line, string)
                 len += line.len;
         POST(len == strlen(string));
+
+        for (enum pattern_syntax syntax = 0; syntax <= PATTERN_RULE; syntax++)
+                POST(!pattern_mistake(string, syntax) || strpbrk(string, " \t\n,;|{\"'*\\"));
 
         struct findings findings = {0};
         REPORT_SET(findings.names, string);

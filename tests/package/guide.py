@@ -10,6 +10,7 @@ from units import wait
 CERTIFICATE = ('cd /root; openssl req -x509 -newkey ed25519 -nodes -subj /CN=site -keyout key.pem '
                '-out fullchain.pem')
 GET = r'printf "GET / HTTP/1.0\r\n\r\n" | openssl s_client -quiet -connect 127.0.0.1:443 || true'
+CURL = 'curl -fsS --noproxy "*" http://127.0.0.1'
 SITE = 'frontend site\n mode http\n bind :8080\n timeout client 5s\n http-request return status 200'
 
 
@@ -54,6 +55,24 @@ def a_bad_change_of_a_direct_reader_is_reverted(m):
     m.sh(f'echo "{SITE}" | coterie put {path}; coterie service wait haproxy')
     said = m.sh(f'echo nonsense >>{path}; ! coterie service wait haproxy 2>&1')
     assert 'reverted to' in said and m.sh('cat ' + path) == SITE + '\n', said
+    m.sh(CURL + ':8080/')
+
+
+@test(programs=('curl', 'haproxy', 'nginx'))
+def the_guides_own_definitions_survive_a_bad_change(host):
+    guide = Guide()
+    with host.booted() as m:
+        wait_writable(m)
+        m.sh('systemctl enable --now nginx haproxy')
+        guide.follow(m, 'Other services and unit files')
+        page = m.sh(CURL)
+        m.sh(f'echo User=www-data >>{TREE}/nginx-unit/limits.conf\n'
+             '! coterie service wait nginx-unit')
+        assert (m.sh(CURL), m.show('nginx', 'LimitNOFILE')) == (page, '4000')
+        m.sh(f'systemctl stop nginx; sed -i "/User/d; s/4000/5000/" {TREE}/nginx-unit/limits.conf')
+        assert '1 on standby' in m.sh('coterie service wait nginx-unit')
+        guide.follow(m, 'Read the tree directly')
+        a_bad_change_of_a_direct_reader_is_reverted(m)
 
 
 def survive_crashes(m):

@@ -118,10 +118,13 @@ def the_second_run_changes_nothing(site: Site) -> None:
 def the_third_run_brings_back_a_reinstalled_node(site: Site) -> None:
     tree, two = site.check(), site.net.nodes['two']
     two.run('coterie cluster conf apply ' + two.edit(CONF, 'token: 3000', 'token: 4000'))
+    for node in site.nodes:
+        node.run('coterie service adopt nginx --yes --exclude access.conf')
     site.install('one')
+    site.net.nodes['one'].write('etc/nginx/conf.d/access.conf', 'deny 192.0.2.9;\n')
     site.net.nodes['one'].write('etc/nginx/conf.d/removed.conf', '# not in the tree\n')
     changes = site.play()
-    site.net.nodes['one'].run('test ! -e /etc/nginx/conf.d/removed.conf')
+    site.net.nodes['one'].run('cd /etc/nginx/conf.d; test ! -e removed.conf; test -e access.conf')
     assert changes.pop('one') > 0 and changes == {'two': 0, 'three': 0}, changes
     assert site.check() == tree
 

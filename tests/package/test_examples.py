@@ -48,7 +48,7 @@ def fails(net: Network, example: Example, path: str, lines: str, cause: str) -> 
     put = f"coterie put {TREE}/{path} <<'END'\n{before}"
     node.run(f'{put}{lines}\nEND')
     said = example.wait(node, 1)
-    assert re.search(cause, said), said
+    assert re.search(cause, said) and '[notice]' not in said.lower(), said
     assert lines in node.run(f'cat {TREE}/{path}'), 'the change was not held'
     for name in example.runs_on:  # a service that has exited is started with its last good files
         eventually(net.nodes[name], example.question, 'release3')

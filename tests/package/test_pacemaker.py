@@ -95,6 +95,7 @@ def only_the_active_node_reloads(net: Network, one: Node, *_: Node) -> None:
             assert cause in said, said
             for node in net.nodes.values():
                 eventually(node, f'cat /etc/{RELEASE}', 'X-Release 2')
+            check_serves(net, 2)
         active(net).run('coterie restart; systemctl restart coterie coterie-service')
         one.wait_writable(3)
         release(net, 3)

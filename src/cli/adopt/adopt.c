@@ -125,8 +125,19 @@ static int begin(struct adoption *a) {
                 if (!path_is_below(pattern, top))
                         return cli_bad_value(a->cli, "--exclude", given,
                                              "a pattern of paths below the service's directory");
-                g_string_append_printf(excluded, "%s\n", pattern + strlen(top) + 1);
+                const char *relative = pattern + strlen(top) + 1;
+                g_autofree char *first =
+                        g_strndup(pattern, strlen(top) + 1 + strcspn(relative, " "));
+                if (access(first, F_OK) == 0 && access(pattern, F_OK) < 0)
+                        return cli_bad_value(a->cli, "--exclude", given,
+                                             "one pattern, with ? for a space");
+                if ((exit = cli_check_pattern(a->cli, relative, PATTERN_EXCLUDE)) != 0)
+                        return exit;
+                g_string_append_printf(excluded, "%s\n", relative);
         }
+        (void)g_string_replace(excluded, "\\ ", "?", 0);
+        if (a->here.draft.definition->mistake)
+                (void)cli_fail(a->cli, 0, "warning: %s", a->here.draft.definition->mistake);
         if (excluded->len > 0 && a->here.is_shared)
                 (void)cli_fail(a->cli, 0, "the tree has its files already; --exclude removes none");
         for (char **pattern = a->here.draft.definition->excluded; *pattern; pattern++)
@@ -308,7 +319,7 @@ static void offer_definition(struct adoption *a) {
         const char *here = a->members[0].name;
 
         FOR_MEMBERS (m, a) {
-                if (!cli_flag(m->comparison, "differs") || !d->own)
+                if (!cli_flag(m->comparison, "differs"))
                         continue;
                 (void)cli_done(a->cli, "%s: its definition differs from that of %s", m->name, here);
                 if (json_object_get(m->comparison, "own") && !d->is_private)
@@ -316,28 +327,29 @@ static void offer_definition(struct adoption *a) {
                                   blob_of(d->text));
                 g_autofree char *question =
                         g_strdup_printf("Give %s the definition of %s?", m->name, here);
-                m->replaces = is_accepted(a->cli, "--replace-definitions", question);
-                if (!m->replaces)
+                m->replaces = d->own && is_accepted(a->cli, "--replace-definitions", question);
+                if (!m->replaces && d->own)
                         (void)cli_done(a->cli,
                                        "%s: it keeps its own; --replace-definitions changes that",
                                        m->name);
         }
 }
 
-/* A node without a definition gets the example, which may not be what the others have. */
-static void question_example(struct adoption *a) {
-        g_autofree char *other = adopt_peers_other_definition(a->cli, &a->here);
+static char *refuse_other_definition(struct adoption *a) {
+        CLEANUP(adopt_node_done) struct adopt_node n = {0}; /* unlike `here`, it has the options */
+        char *problem = adopt_node_open(a->cli, a->request, &n);
+        g_autofree char *other = problem ? NULL : adopt_peers_other_definition(a->cli, &n);
 
         FOR_MEMBERS (m, a)
-                if (!other && cli_flag(m->comparison, "differs"))
+                if (!other && !n.draft.own && n.is_shared && cli_flag(m->comparison, "differs"))
                         other = g_strdup(m->name);
-        if (a->here.draft.own || !other)
-                return;
-        a->asks = true;
-        (void)cli_done(a->cli,
-                       "%s: the example differs from the definition of %s; to copy that instead, "
-                       "run `coterie service adopt %s --all` on %s",
-                       a->members[0].name, other, a->here.draft.definition->name, other);
+        if (problem || !other)
+                return problem;
+        return g_strdup_printf("%s from the definition of %s, so nothing was changed; copy %s from "
+                               "there, or run `coterie service adopt %s --all` on %s",
+                               n.draft.own ? "the exclusions for --delete differ"
+                                           : "the example differs",
+                               other, n.draft.file, n.draft.definition->name, other);
 }
 
 static void offer_merge(struct adoption *a, bool dry_run) {
@@ -372,7 +384,6 @@ static void offer_merge(struct adoption *a, bool dry_run) {
 static int propose(struct adoption *a, bool dry_run) {
         const char *verb = dry_run ? "would" : "will";
 
-        question_example(a);
         FOR_MEMBERS (m, a)
                 if (show_changes(a, m) != 0)
                         return CTL_FAILED;
@@ -430,6 +441,8 @@ int service_adopt(struct cli *cli) {
         for (size_t i = 0; all && i < json_array_size(offline); i++)
                 (void)cli_fail(cli, 0, "%s is left out; run this again when coteried runs there",
                                cli_text(json_array_get(offline, i), "name"));
+        if ((exit = report(&a, refuse_other_definition(&a))) != 0)
+                return exit;
         offer_definition(&a);
         offer_merge(&a, dry_run);
         exit = survey_members(&a) ?: propose(&a, dry_run);

@@ -75,7 +75,7 @@ char *adopt_node_open(const struct cli *cli, const json_t *request, struct adopt
         ret->is_new = !target || target_is_retired(name);
         ret->deletes = cli_flag(request, "delete");
         ret->is_shared = has_files(ret->root, ret->path);
-        return NULL;
+        return ret->deletes || !ret->is_shared ? g_strdup(ret->draft.definition->mistake) : NULL;
 }
 
 static void list_file(json_t *list, const char *local, const struct txn_node *node) {
@@ -178,17 +178,14 @@ static bool own_differs(const struct adopt_node *n, const json_t *request, bool 
         CLEANUP(draft_done) struct draft own = {0};
         CLEANUP(draft_done) struct draft offered = {0};
         struct draft_request wanted = wanted_by(n, request);
-        char a[STATE_TEXT], b[STATE_TEXT];
 
         wanted.merges = merges;
         g_autofree char *problem = draft_make(&wanted, n->mountpoint, &offered);
         wanted.replaces = false;
         problem = problem ?: draft_make(&wanted, n->mountpoint, &own);
-        if (problem)
-                return true;
-        definition_digest(own.definition, n->mountpoint, a);
-        definition_digest(offered.definition, n->mountpoint, b);
-        return strcmp(a, b) != 0;
+        return problem ||
+               definition_ids_differ(definition_id_of(own.definition, n->mountpoint),
+                                     definition_id_of(offered.definition, n->mountpoint));
 }
 
 /* The request has "replace", so that a definition with another target is no error. */

@@ -1,7 +1,8 @@
 /* adopt_peers.c: see adopt_peers.h. */
 #include "adopt_peers.h"
 
-#include "rollout/definition_digest.h"
+#include "base/resolve.h"
+#include "rollout/differences.h"
 #include "service/view.h"
 
 #include <string.h>
@@ -46,30 +47,47 @@ static struct definition_digests digests_of_0_4(const struct adopt_node *n) {
         g_autofree char *mount = g_strconcat(n->mountpoint, "/", NULL);
 
         (void)g_string_replace(text, USUAL_MOUNT "/", mount, 0);
-        FILE *f = fmemopen(text->str, text->len, "r");
-        POST(f != NULL);
-        struct definition *old = definition_parse(n->draft.definition->name, n->draft.file, f);
+        struct definition *old = definition_of_text(n->draft.definition->name, "", text->str);
         const struct definition_digests digests = definition_digests_of(old);
-        (void)fclose(f); /* only read */
         definition_free(old);
         return digests;
 }
 
+/* Runners of 0.6.0 do not report their patterns, but name the files that these exclude. */
+static bool excludes_otherwise(const struct adopt_node *n, const struct report *r,
+                               const char *own) {
+        g_autoptr(GArray) named = differences_named(&r->findings);
+
+        if (r->definition.exclusions[0])
+                return strcmp(r->definition.exclusions, own) != 0;
+        FOR_DIFFERENCES (x, named) {
+                const char *below = resolve_below(n->draft.local, x->path);
+                if (x->kind == DIFFERENCE_EXCLUDED && below &&
+                    !definition_excludes(n->draft.definition->excluded, below + 1))
+                        return true;
+        }
+        return false;
+}
+
 char *adopt_peers_other_definition(const struct cli *cli, const struct adopt_node *n) {
         const struct definition_digests old = digests_of_0_4(n);
-        char digest[STATE_TEXT];
+        const struct definition_id id = definition_id_of(n->draft.definition, n->mountpoint);
+        const char *other = NULL;
 
         VIEW(v, cli, n);
-        definition_digest(n->draft.definition, n->mountpoint, digest);
         FOR_NODES (peer, &v) {
                 const struct report *r = &peer->report;
                 const bool differs =
-                        r->definition[0] ? strcmp(r->definition, digest) != 0
-                                         : r->targets[0] && strcmp(r->commands, old.commands) != 0;
-                if (differs && !peer->self)
-                        return g_strdup(peer->name);
+                        r->definition.keys[0]
+                                ? definition_ids_differ(r->definition, id)
+                                : r->targets[0] && strcmp(r->commands, old.commands) != 0;
+                if (n->draft.own && (!n->deletes || (peer->self && !n->is_new)))
+                        return NULL;
+                if (!peer->self &&
+                    ((differs && !n->draft.own) || excludes_otherwise(n, r, id.exclusions)))
+                        other = other ?: peer->name;
         }
-        return NULL;
+        return g_strdup(other);
 }
 
 bool adopt_peers_is_at_rest(const struct cli *cli, const struct adopt_node *n) {
@@ -84,12 +102,11 @@ bool adopt_peers_is_at_rest(const struct cli *cli, const struct adopt_node *n) {
 }
 
 bool adopt_peers_runs_draft(const struct cli *cli, const struct adopt_node *n) {
-        char digest[STATE_TEXT];
-
         VIEW(v, cli, n);
-        definition_digest(n->draft.definition, n->mountpoint, digest);
         FOR_NODES (peer, &v)
                 if (peer->self)
-                        return strcmp(peer->report.definition, digest) == 0;
+                        return !definition_ids_differ(
+                                peer->report.definition,
+                                definition_id_of(n->draft.definition, n->mountpoint));
         return false;
 }

@@ -6,7 +6,8 @@
 
 /* Returns a problem to g_free if nothing confirms the target that the draft has assumed. */
 char *adopt_peers_refuse_guess(const struct cli *cli, const struct adopt_node *n);
-/* The name of a node that runs another definition than the draft, to g_free; else NULL. */
+/* The name of a node that runs another definition than the draft, to g_free; else NULL. One that
+ * the user has written may differ, except in its exclusions if a further node is to delete. */
 char *adopt_peers_other_definition(const struct cli *cli, const struct adopt_node *n);
 /* Whether this node is done with what the tree holds, so that a restart installs nothing. */
 bool adopt_peers_is_at_rest(const struct cli *cli, const struct adopt_node *n);

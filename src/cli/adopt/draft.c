@@ -85,12 +85,8 @@ static char *rewrite(const char *old, const char *key, const char *after) {
 }
 
 static char *parse(struct draft *d, const char *name) {
-        FILE *f = fmemopen(d->text, strlen(d->text), "r");
-
-        POST(f != NULL);
         definition_free(d->definition);
-        d->definition = definition_parse(name, d->file, f);
-        (void)fclose(f); /* only read */
+        d->definition = definition_of_text(name, d->file, d->text);
         return g_strdup(d->definition->problem);
 }
 
@@ -112,17 +108,12 @@ static char *read_own(struct draft *d, const char *name) {
 
         if (!all)
                 return g_strdup_printf("%s: %s", definitions_directory(), strerror(errno));
-        for (guint i = 0; i < all->len; i++) {
-                const struct definition *own = all->pdata[i];
-                if (strcmp(own->name, name) != 0)
-                        continue;
-                if (own->problem) /* rewriting it would turn an untrusted file into a trusted one */
-                        return g_strdup(own->problem);
-                if (resolve_read(d->file, (size_t)KEYFILE_LINE * KEYFILE_LINES, &d->own, NULL,
-                                 why) < 0)
-                        return g_strdup_printf("%s: %s", d->file, why);
-                d->is_private = !everybody_reads(d->file);
-        }
+        const struct definition *own = definitions_find(all, name);
+        if (!own || own->problem) /* rewriting it would turn an untrusted file into a trusted one */
+                return own ? g_strdup(own->problem) : NULL;
+        if (resolve_read(d->file, (size_t)KEYFILE_LINE * KEYFILE_LINES, &d->own, NULL, why) < 0)
+                return g_strdup_printf("%s: %s", d->file, why);
+        d->is_private = !everybody_reads(d->file);
         return NULL;
 }
 

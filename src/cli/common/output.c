@@ -98,3 +98,13 @@ void scratch_leave(struct scratch *s) {
         cleanup_fdp_(&s->previous);
         free(steal_pointer(&s->name));
 }
+
+int cli_check_pattern(const struct cli *cli, const char *text, enum pattern_syntax syntax) {
+        const char *mistake = pattern_mistake(text, syntax);
+        cleanup_free char *shown = cli_shown(text);
+
+        if (!mistake && matches(syntax == PATTERN_RULE ? "^[^{\\\\]*[ ,]" : "[^\\\\] ", text))
+                (void)cli_fail(cli, 0, "warning: %s: a space%s counts as part of the name", shown,
+                               syntax == PATTERN_RULE ? " or comma" : "");
+        return mistake ? cli_fail(cli, CTL_USAGE, "%s: %s", shown, mistake) : 0;
+}

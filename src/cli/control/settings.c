@@ -198,10 +198,13 @@ static int set_and_compare(const struct cli *cli, char **assignments) {
         return exit ?: read_values(cli, after) ?: cli_changed(cli, !json_equal(before, after));
 }
 
-static int root_exclusions(const struct cli *cli, char **assignment) {
+static int take_patterns(const struct cli *cli, char **assignment) {
         static const char name[] = "history_exclude=";
         json_auto_t *status = NULL;
 
+        if (g_regex_match_simple("^(history_exclude|temp_names|lazy[-_]paths)=", *assignment, G_REGEX_RAW, 0) &&
+            cli_check_pattern(cli, strchr(*assignment, '=') + 1, PATTERN_LIST) != 0)
+                return CTL_USAGE;
         if (!g_str_has_prefix(*assignment, name))
                 return 0;
         int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
@@ -221,7 +224,7 @@ static int cli_set(struct cli *cli) {
                         return cli_usage(cli, argv[i][0] == '=' ? "NAME before \"=\" is missing" : "\"=VALUE\" after the name is missing");
         int exit = 0;
         for (int i = 0; i < argc && exit == 0; i++)
-                exit = root_exclusions(cli, &argv[i]);
+                exit = take_patterns(cli, &argv[i]);
         const bool asks = !arg_given(&cli->args, "--yes") && cli_is_typed(cli);
         for (int i = 0; i < argc && exit == 0 && (argc > 1 || cli->json || asks); i++) /* a wrong one changes nothing */
                 exit = set_one(cli, argv[i], true);

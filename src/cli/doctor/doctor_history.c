@@ -13,6 +13,9 @@ void check_exclusions(struct doctor *d) {
                 found(d, LEVEL_FAULT, "history", remedy, "%s", fault);
                 return;
         }
+        const char *mistake = pattern_mistake(value, PATTERN_LIST);
+        if (mistake)
+                found(d, LEVEL_ADVICE, "history", mistake, "history_exclude is %s", value);
         g_auto(GStrv) patterns = g_strsplit(value, ",", -1);
         for (char **p = patterns; *p; p++) {
                 g_autofree char *doubt = tree_path_doubt(d->status, *p);

@@ -59,16 +59,15 @@ static void advise(struct doctor *d, const char *text) {
 static void check_definitions(struct doctor *d, const struct view *v, const struct definition *x) {
         g_autoptr(GString) others = g_string_new(NULL);
         const struct node_report *first = NULL;
-        char written[STATE_TEXT];
 
         FOR_NODES (n, v)
-                if (n->report.definition[0] && (!first || n->self))
+                if (n->report.definition.keys[0] && (!first || n->self))
                         first = n;
         if (!first)
                 return;
         FOR_NODES (n, v)
-                if (n->report.definition[0] &&
-                    strcmp(n->report.definition, first->report.definition) != 0)
+                if (n->report.definition.keys[0] &&
+                    definition_ids_differ(n->report.definition, first->report.definition))
                         g_string_append_printf(others, "%s%s", others->len ? ", " : "", n->name);
         g_autofree char *remedy = g_strdup_printf(
                 "unless that is intended, run `coterie service adopt %s --all` on the node with "
@@ -81,10 +80,8 @@ static void check_definitions(struct doctor *d, const struct view *v, const stru
                               : "unless that is intended, copy the right one, then " RESTART,
                       "%s: the definition on %s differs from that on %s", v->service, others->str,
                       first->name);
-        if (!x || !first->self || first->report.stopped)
-                return;
-        definition_digest(x, v->mountpoint, written);
-        if (strcmp(written, first->report.definition) != 0)
+        if (x && first->self && !first->report.stopped &&
+            definition_ids_differ(definition_id_of(x, v->mountpoint), first->report.definition))
                 found(d, LEVEL_ADVICE, "service", RESTART,
                       "%s: the definition has changed since the runner started", v->service);
 }
@@ -222,6 +219,8 @@ void check_services_state(struct doctor *d) {
                 guint at = 0;
                 if (g_ptr_array_find_with_equal_func(names, x->name, g_str_equal, &at))
                         g_ptr_array_remove_index(names, at);
+                if (x->mistake)
+                        advise(d, x->mistake);
                 if (x->problem)
                         found(d, LEVEL_FAULT, "service", "correct it, then " RESTART, "%s",
                               x->problem);

@@ -85,9 +85,10 @@ void check_wear(struct doctor *d) {
         g_autofree char *value = g_strconcat(lazy, busy->str + !lazy[0], NULL);
         g_autofree char *setting = g_strconcat("lazy_paths=", value, NULL);
         g_autofree char *command = cli_command_line(d->cli, "set", setting, NULL);
-        g_autofree char *step = history_exclude_fault(value, strlen(value))
-                                        ? g_strdup("add patterns for them to lazy_paths")
-                                        : g_strdup_printf("run `%s`", command);
+        g_autofree char *step =
+                history_exclude_fault(value, strlen(value)) || pattern_mistake(value, PATTERN_LIST)
+                        ? g_strdup("add patterns for them to lazy_paths")
+                        : g_strdup_printf("run `%s`", command);
         g_autofree char *remedy = g_strdup_printf(
                 "if a power cut may lose their last minute of changes, %s, and put the setting into each node's configuration file",
                 step);

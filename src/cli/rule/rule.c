@@ -83,6 +83,8 @@ static int append_word(const struct cli *cli, GString *text, const char *word) {
                 return cli_bad_value(cli, "owner", user, "a user of this machine, or a number");
         if (is_name(group) && !gr)
                 return cli_bad_value(cli, "group", group, "a group of this machine, or a number");
+        if ((word[0] == '/' || !strchr(word, '=')) && cli_check_pattern(cli, word, PATTERN_RULE))
+                return CTL_USAGE;
         if (text->len > 0 && text->str[text->len - 1] != '\n')
                 g_string_append_c(text, ' ');
         if (after)

@@ -66,6 +66,8 @@ static void report_problems(const struct run *r) {
                                definitions_directory());
         for (guint i = 0; i < r->definitions->len; i++) {
                 const struct definition *d = r->definitions->pdata[i];
+                if (d->mistake)
+                        (void)cli_fail(r->cli, 0, "warning: %s", d->mistake);
                 if (d->problem)
                         (void)cli_fail(r->cli, 0, "%s", d->problem);
                 else if (d->reverts && off)

@@ -73,10 +73,9 @@ static int begin(struct worker *w) {
         if (target_awaits_turn(w->definition->name)) /* as with another definition */
                 w->runner.report.targets[0] = w->runner.report.commands[0] = '\0';
         runner_begin(&w->runner);
-        if (w->definition->problem)
-                w->runner.report.definition[0] = '\0';
-        else
-                definition_digest(w->definition, w->view.mountpoint, w->runner.report.definition);
+        w->runner.report.definition = w->definition->problem
+                                              ? (struct definition_id){0}
+                                              : definition_id_of(w->definition, w->view.mountpoint);
         w->has_begun = true;
         return 0;
 }

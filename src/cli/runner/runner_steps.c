@@ -270,7 +270,8 @@ static void survey(void *worker, struct findings *f) {
         target_on_progress(worker_on_reading, w);
         g_autoptr(GArray) differences = differences_survey(w->definition, true, f);
         f->withheld = f->survey == SURVEY_COMPLETE &&
-                      withdrawal_on_survey(&w->withdrawal, w->definition->name, differences);
+                      withdrawal_on_survey(&w->withdrawal, w->definition->name, differences) &&
+                      !w->runner.report.standby;
         target_on_progress(NULL, NULL);
         chore_done(&w->survey, began_ms);
 }

@@ -6,8 +6,6 @@
 
 #define SEEN_MAX 16384U
 
-enum sign { SIGN_NONE, SIGN_WEAK, SIGN_STRONG };
-
 static void forget(struct withdrawal *w) {
         json_decref(w->seen);
         w->seen = json_object();
@@ -27,76 +25,46 @@ static void follow_other_turns(struct withdrawal *w, const char *service) {
         w->turn_us = MAX_OF(w->loaded_us, target_turn_ended_us(service));
 }
 
-static bool has_local_entries(GTree *installed, const char *directory) {
-        g_autoptr(GPtrArray) names = NULL;
-
-        if (disk_list(directory, &names) < 0)
-                return true;
-        for (guint i = 0; i < names->len; i++) {
-                g_autofree char *path = g_build_filename(directory, names->pdata[i], NULL);
-                if (!g_tree_lookup(installed, path))
-                        return true;
-        }
-        return false;
-}
-
-static bool is_rewritten(const struct withdrawal *w, const char *path) {
+/* For an installed path that does not differ now. */
+static bool was_put_back(const struct withdrawal *w, const char *path) {
+        const json_t *seen = json_object_get(w->seen, path);
         const struct statx st = disk_stat(path);
-        const int64_t written_us =
-                st.stx_mtime.tv_sec * G_USEC_PER_SEC + st.stx_mtime.tv_nsec / 1000;
+        const struct statx_timestamp t = seen ? st.stx_ctime : st.stx_mtime;
+        const int64_t us = t.tv_sec * G_USEC_PER_SEC + t.tv_nsec / 1000;
 
-        return !S_ISDIR(st.stx_mode) && written_us > w->turn_us;
+        return json_is_true(seen) ||
+               ((seen || !S_ISDIR(st.stx_mode)) && us > w->turn_us && us <= g_get_real_time());
 }
 
-/* A directory with local files does not count, because a service may rewrite those all day. */
-static enum sign find_sign(const struct withdrawal *w, const char *service, GHashTable *differing,
-                           bool by_ctime) {
+static bool needs_reload(const struct withdrawal *w, const char *service, GHashTable *differing) {
         g_autoptr(GTree) installed = target_installed(service);
-        enum sign sign = SIGN_NONE;
         const char *path = NULL;
         json_t *loaded = NULL;
 
         json_object_foreach(w->seen, path, loaded) {
-                if (!g_tree_lookup(installed, path) && !disk_stat(path).stx_mode)
-                        sign = MAX_OF(sign, json_is_true(loaded) ? SIGN_STRONG : SIGN_WEAK);
+                if (json_is_true(loaded) && !g_tree_lookup(installed, path) &&
+                    !disk_stat(path).stx_mode)
+                        return true;
         }
-        FOR_FILES (f, installed) {
-                if (g_hash_table_contains(differing, f->path))
-                        continue;
-                const int64_t changed_us = by_ctime ? disk_ctime_us(f->path) : 0;
-                const bool touched = changed_us > w->turn_us && changed_us <= g_get_real_time();
-                const json_t *seen = json_object_get(w->seen, f->path);
-                if (json_is_true(seen) || (touched && (seen || is_rewritten(w, f->path))))
-                        return SIGN_STRONG;
-                if (touched && sign == SIGN_NONE &&
-                    !(S_ISDIR(f->node.mode) && has_local_entries(installed, f->path)))
-                        sign = SIGN_WEAK;
-        }
-        return sign;
+        FOR_FILES (f, installed)
+                if (!g_hash_table_contains(differing, f->path) && was_put_back(w, f->path))
+                        return true;
+        return false;
 }
 
 /* Whether a turn would load the change for the first time, or replace it. */
 static bool forbids_turn(const struct withdrawal *w, const struct difference *x) {
-        g_autofree char *parent = g_path_get_dirname(x->path);
-
-        if (x->source == 0)
-                return true;
-        if (x->kind != DIFFERENCE_REMOVED)
-                return disk_ctime_us(x->path) > w->loaded_us;
-        return !json_is_true(json_object_get(w->seen, x->path)) &&
-               disk_ctime_us(parent) > w->loaded_us;
+        return x->source == 0 ||
+               (x->kind == DIFFERENCE_REMOVED ? !json_is_true(json_object_get(w->seen, x->path))
+                                              : disk_ctime_us(x->path) > w->loaded_us);
 }
 
 bool withdrawal_on_survey(struct withdrawal *w, const char *service, const GArray *differences) {
         g_autoptr(GHashTable) differing = g_hash_table_new(g_str_hash, g_str_equal);
-        bool is_safe = true, by_ctime = true;
+        bool is_safe = true;
 
         follow_other_turns(w, service);
         FOR_DIFFERENCES (x, differences) {
-                /* `chown -R` also sets the ctime of the files that it leaves as they are. */
-                if (x->kind == DIFFERENCE_ACCESS && disk_ctime_us(x->path) > w->turn_us &&
-                    !S_ISDIR(disk_stat(x->path).stx_mode))
-                        by_ctime = false;
                 if (x->kind != DIFFERENCE_REPLACED)
                         (void)g_hash_table_add(differing, x->path);
                 if (x->kind <= DIFFERENCE_NEW && forbids_turn(w, x))
@@ -105,9 +73,9 @@ bool withdrawal_on_survey(struct withdrawal *w, const char *service, const GArra
                     json_object_size(w->seen) < SEEN_MAX)
                         (void)json_object_set_new_nocheck(w->seen, x->path, json_false());
         }
-        const enum sign sign = find_sign(w, service, differing, by_ctime);
-        w->is_due = is_safe && sign != SIGN_NONE;
-        return !is_safe && sign == SIGN_STRONG;
+        const bool needed = needs_reload(w, service, differing);
+        w->is_due = needed && is_safe;
+        return needed && !is_safe;
 }
 
 void withdrawal_on_reload(struct withdrawal *w, const struct definition *d) {

@@ -1,13 +1,9 @@
 /* withdrawal.h: notices that a local change which the service may have loaded was taken back. No
  * difference of the files shows that any more, so the service needs a reload.
  *
- * Reloads by a package or by hand are unknown to the runner. So an installed path counts if it does
- * not differ, but its ctime is later than the last turn. A removed file has no ctime, so the runner
- * also remembers the changes that it has seen.
- *
- * A reload would also load later local changes, which may be unfinished, so it is withheld beside
- * them. That makes `wait` fail, unless the only sign is a ctime, which a package's upgrade may set,
- * or a file that has come and gone between two turns, as editors' backups do.
+ * The runner does not know what others have loaded. It counts an installed file that was rewritten
+ * or seen to differ since the last turn, and a local change that it has loaded itself. The reload
+ * is withheld beside later local changes, which may be unfinished.
  *
  * Progress goes to target_on_progress. Main thread only. */
 #pragma once

@@ -121,7 +121,8 @@ json_t *findings_list(const struct view *v) {
         FOR_NODES (n, v) {
                 g_autofree char *complaint = roster_complaint(v, n);
                 json_auto_t *files = findings_of_files(v->service, n);
-                if (complaint || n->behind || n->report.phase != PHASE_CURRENT)
+                if (complaint || n->behind || n->report.findings.withheld ||
+                    n->report.phase != PHASE_CURRENT)
                         (void)add(list, n->id, n->name, DIFFERENCE_NOT_LOADED,
                                   "the service is not known to run what the tree holds",
                                   "see `coterie service status`");
@@ -176,5 +177,10 @@ GPtrArray *findings_of_last_turn(const struct findings *f) {
                 g_ptr_array_add(lines,
                                 g_strconcat("the last rollout changed the owner or group of ",
                                             reowned, NULL));
+        if (f->withheld)
+                g_ptr_array_add(
+                        lines,
+                        g_strdup(
+                                "a local change may have been taken back, but there is no reload while other local changes may be unfinished"));
         return lines;
 }

@@ -210,13 +210,6 @@ char *roster_complaint(const struct view *v, const struct node_report *n) {
                 return g_strdup_printf(
                         "the runner of %s on %s is stopped; restart coterie-service.service there",
                         v->service, n->name);
-        if (n->report.findings.withheld && n->report.phase == PHASE_CURRENT && !n->report.standby &&
-            !n->behind)
-                return g_strdup_printf(
-                        "%s on %s may still run a local change that was taken back, and is not "
-                        "reloaded because other local changes may be unfinished; remove, exclude, "
-                        "discard or publish those, then run `coterie service wait %s`",
-                        v->service, n->name, v->service);
         return NULL;
 }
 

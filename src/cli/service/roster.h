@@ -14,8 +14,8 @@ int roster_publish(const struct cli *cli, const GPtrArray *definitions);
 void roster_update(const struct view *v, struct report *report);
 /* Adds the present nodes that owe a report to the view; they are behind. */
 void roster_add_unreported(struct view *v);
-/* A sentence with a remedy if the node lacks the service, or its runner is stopped or withholds a
- * reload; else NULL. g_free it. */
+/* A sentence with a remedy if the node lacks the service, or its runner is stopped; else NULL.
+ * g_free it. */
 char *roster_complaint(const struct view *v, const struct node_report *n);
 /* Whether the node is not in the view, and has not given the service up. */
 bool roster_misses(const struct view *v, uint64_t id);

@@ -58,12 +58,11 @@ static void choose(struct selection *s, enum selection_new with_new) {
 static char *find_definition(struct selection *s, const char *name) {
         if (!(s->definitions = definitions_load()))
                 return disk_problem(definitions_directory(), -errno);
-        for (guint i = 0; i < s->definitions->len; i++) {
-                const struct definition *d = s->definitions->pdata[i];
-                s->definition = d;
-                if (strcmp(d->name, name) == 0 && (d->problem || d->n_targets > 0))
-                        return g_strdup(d->problem);
-        }
+        const struct definition *d = s->definition = definitions_find(s->definitions, name);
+        if (d && d->mistake)
+                (void)cli_fail(s->cli, 0, "warning: %s", d->mistake);
+        if (d && (d->problem || d->n_targets > 0))
+                return g_strdup(d->problem);
         return disk_refusal(name, "this node has no such service with a target; see `coterie "
                                   "service status`");
 }
@@ -102,6 +101,14 @@ static char *read_selection(struct selection *s, enum selection_new with_new) {
         if (!s->problem && s->ahead && g_tree_nnodes(s->ahead) > 0)
                 s->problem = target_changes_rebase(s->definition, s->ahead, &s->all);
         choose(s, with_new);
+        bool needs_exclusions = with_new == SELECT_SHARED_NEW;
+        FOR_CHOSEN (c, s) /* in a new directory that is named */
+                needs_exclusions |=
+                        with_new == SELECT_NAMED_NEW && c->kind == TARGET_NEW &&
+                        S_ISREG(c->local->node.mode) &&
+                        !g_ptr_array_find_with_equal_func(s->named, c->path, g_str_equal, NULL);
+        if (needs_exclusions && s->definition->mistake)
+                return g_strdup("nothing was published; correct `exclude`, or name each new file");
         for (guint i = 0; !s->problem && i < s->named->len; i++)
                 if (!is_known(s, s->named->pdata[i]))
                         return disk_refusal(

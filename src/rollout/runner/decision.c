@@ -115,13 +115,8 @@ bool decision_condemns(struct runner_standing s, const struct facts *f, enum hea
 }
 
 /* A change can end a service so that no reload brings it back. It must not do so on every node. */
-bool decision_acquits(const struct facts *f, bool survives, bool is_ended) {
-        if (survives || runs_elsewhere(f))
-                return true;
-        FOR_PEERS (p, f)
-                if (p->failed && p->health != HEALTH_FAILS_CHECK)
-                        return false;
-        return !is_ended;
+bool decision_acquits(const struct facts *f, bool survives) {
+        return survives || f->fallback || runs_elsewhere(f);
 }
 
 struct runner_standing decision_after_own_fault(struct runner_standing s, enum health symptom) {

@@ -427,8 +427,9 @@ static json_t *report_to(const struct report *r, const struct report_codec *c) {
         put_change(o, "change", r->change, &r->paths, c);
         put_text(o, "commands", r->commands);
         put_text(o, "targets", r->targets);
-        if (r->definition[0])
-                put(o, "definition", json_pack("{ss}", r->commands, r->definition));
+        if (r->definition.keys[0])
+                put(o, "definition", json_pack("{ss}", r->commands, r->definition.keys));
+        put_text(o, "exclusions", r->definition.exclusions);
         put_loaded(o, &r->loaded);
         put_loaded(json_object_get(o, "trial"), &r->trial.former);
         put(o, "failure", r->failure.present ? failure_to(&r->failure, c) : NULL);
@@ -485,9 +486,9 @@ static void drop_stale_keys(json_t *o) {
         static const char *const since_0_4[] = {
                 "filtered_change", "answered", "stopped", "health",  "standby", "good_state",
                 "revert",          "missing",  "local",   "targets", "defers"};
-        static const char *const since_0_5[] = {"direct_change", "direct",  "tree",
-                                                "private",       "new",     "conflicts",
-                                                "saved",         "reowned", "differences"};
+        static const char *const since_0_5[] = {"direct_change", "direct",    "tree",  "private",
+                                                "new",           "conflicts", "saved", "reowned",
+                                                "differences",   "exclusions"};
 
         if (number_of(o, "echo") != number_of(o, "beat"))
                 for (size_t i = 0; i < ARRAY_LEN(since_0_4); i++)
@@ -525,7 +526,8 @@ bool report_decode(const char *text, const struct report_codec *codec, struct re
         REPORT_SET(r.commands, text_of(o, "commands"));
         REPORT_SET(r.targets, text_of(o, "targets"));
         /* A runner of 0.4.0 repeats the key, but with other commands it no longer applies. */
-        REPORT_SET(r.definition, text_of(json_object_get(o, "definition"), r.commands));
+        REPORT_SET(r.definition.keys, text_of(json_object_get(o, "definition"), r.commands));
+        REPORT_SET(r.definition.exclusions, text_of(o, "exclusions"));
         r.loaded = loaded_of(o);
         r.trial.former = loaded_of(json_object_get(o, "trial"));
         r.failure = failure_of(json_object_get(o, "failure"), codec);

@@ -159,7 +159,6 @@ unsigned runner_peers(const struct runner *r, struct peer *ret) {
                                       .running = p->phase == PHASE_RUNNING,
                                       .current = !n->behind && p->phase == PHASE_CURRENT,
                                       .held = !n->behind && p->phase == PHASE_HELD,
-                                      .failed = !n->behind && p->phase == PHASE_FAILED,
                                       .informed = failure_stands(&p->failure, runner_tree(r))};
         }
         return count;

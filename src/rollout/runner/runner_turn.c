@@ -32,6 +32,7 @@ struct steps {
         bool overdue;       /* the paths may go on changing */
         bool is_past;       /* the staged files are from the history */
         bool fails_without; /* the service has also failed after going back */
+        bool was_healthy;   /* just before the installation */
         bool reloaded;      /* `reload` was started */
 };
 
@@ -128,12 +129,12 @@ static bool test_before_reload(struct steps *s) {
         }
         if (!r->definition->health || r->report.standing.first || !runner_latest_good(r, false))
                 return true;
-        const bool healthy = is_healthy(s, PROBE_MS);
+        s->was_healthy = is_healthy(s, PROBE_MS);
         if (s->result.end == COMMAND_CANCELED)
                 return false;
-        runner_learn(r, healthy ? EVENT_HEALTHY_BEFORE : EVENT_UNHEALTHY_BEFORE);
+        runner_learn(r, s->was_healthy ? EVENT_HEALTHY_BEFORE : EVENT_UNHEALTHY_BEFORE);
         return go_on_if(s, !decision_yields(r->report.standing, &r->facts)) &&
-               (healthy || ask_standby(s)); /* it may just have been stopped */
+               (s->was_healthy || ask_standby(s)); /* it may just have been stopped */
 }
 
 /* Tries at least once. It needs no lease, which a restart of the daemon may have ended. */
@@ -401,11 +402,8 @@ static bool is_acquitted(const struct steps *failed) {
         struct runner *r = failed->runner;
         struct steps s = {.runner = r};
 
-        if (!failed->fails_without)
-                return false;
-        const bool passes = run(&s, STEP_HEALTH, r->definition->health);
-        g_autofree char *local = local_changes(r);
-        return decision_acquits(&r->facts, passes && r->definition->health, !passes && !local);
+        return decision_acquits(&r->facts, failed->step == STEP_RELOAD && r->definition->health &&
+                                                   run(&s, STEP_HEALTH, r->definition->health));
 }
 
 /* Going back shows whose fault it is, if the former files have ever worked. Those of a node that
@@ -422,7 +420,9 @@ static bool blame(struct steps *s) {
         if (!counts || can_compare) {
                 s->fails_without |= go_back(r, true) && can_compare &&
                                     !(r->host->is_publisher && r->host->is_publisher(r->ctx));
-                counts = counts ? !is_acquitted(s) : counts_against_change(s);
+                counts = s->fails_without && can_compare && (counts || s->was_healthy)
+                                 ? !is_acquitted(s)
+                                 : counts || counts_against_change(s);
         }
         if (counts)
                 condemn(s, &failure);

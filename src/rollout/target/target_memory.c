@@ -64,10 +64,7 @@ void target_retire_undefined(const GPtrArray *definitions) {
         (void)disk_list(directory, &names); /* a turn reports what is wrong with the directory */
         for (guint i = 0; i < names->len; i++) {
                 const char *name = names->pdata[i];
-                bool retired = name[0] != '.';
-                for (guint k = 0; k < definitions->len; k++)
-                        retired &= strcmp(((struct definition *)definitions->pdata[k])->name,
-                                          name) != 0;
+                const bool retired = name[0] != '.' && !definitions_find(definitions, name);
                 if (retired != target_is_retired(name))
                         g_free(store(name, RETIRED, retired ? empty : NULL));
         }

@@ -319,3 +319,32 @@ def an_example_is_no_other_definition_than_that_of_0_4_0(c):
         c.wait(lambda: 'node2' in m.on(3, 'coterie service status'), 30, 'its report')
         said = m.on(3, f'coterie service adopt nginx {LOCAL} --dry-run')
         eq('differs' in said, False, said)
+
+
+@test(timeout=400)
+def a_further_node_needs_the_exclusions_of_its_peers(c):
+    with Machines(c) as m:
+        adopt = f'coterie service adopt nginx {LOCAL} --yes'
+        (m.dir / 'coterie-adapter').symlink_to('/bin/true')
+        (m.dir / '1/app.conf').unlink()
+        for n in ALL:
+            m.on(n, f'rm -rf /mnt/nginx; echo {n} >{LOCAL}/own')
+        m.on(1, adopt + ' --exclude own')
+        for options in ('', ' --delete', ' --all', ' --exclude other'):
+            says(m.on(2, adopt + options, 1), 'the example differs', 'nginx.conf from there')
+        text, = m.definitions()
+        m.define(2, 'nginx', text.replace('exclude = own', ''))
+        says(m.on(2, adopt + ' --delete', 1), 'the exclusions for --delete differ')
+
+        (m.dir / 'bin1').mkdir()
+        (m.dir / 'bin1/coterie').symlink_to(releases.programs(c.bin.parent, '0.6.0') / 'coterie')
+        m.on(1, 'systemctl restart; coterie service wait nginx')
+        says(m.on(3, adopt + ' --delete', 1), 'the example differs')
+
+        m.define(2, 'nginx', text)  # as the playbook does
+        for n, options in ((2, ''), (3, ' --exclude own')):
+            m.on(n, f'touch {LOCAL}/stock; {adopt} --delete{options}')
+            eq(m.on(n, f'cd {LOCAL}; ls; cat own').split(), ['conf', 'own', str(n)])
+        m.on(2, 'coterie service wait nginx --exact')
+        m.on(3, adopt + ' --exclude more')
+        says(m.advice(2), 'the definition on node3 differs')

@@ -5,7 +5,8 @@
 3. A failure names its real cause.
 
 Each content is used once. The service refuses one with SICK at its reload, and otherwise copies
-what it has loaded to LOADED. A broken variant is a line of shell before that.
+what it has loaded to LOADED. A broken variant is a line of shell before that. FATAL ends the
+service, and no reload revives it. The seed decides whether it has `check` and `health`.
 """
 import json
 import os
@@ -17,15 +18,17 @@ from adopting import LOCAL, Machines
 from harness import eq, group_options, test, volume
 from rollout import ALL
 
-group_options(__name__, seconds=100, labels=['asan-nightly'], long=['the_rules_hold_in_any_order'])
+group_options(__name__, seconds=100, labels=['asan-nightly'],
+              long=['the_rules_hold_in_any_order', 'the_blame_is_right_with_any_commands'])
 
-LOADED, KEY = '/run/loaded', 'node.key'
+LOADED, ENDED, KEY = '/run/loaded', '/run/ended', 'node.key'
 NAMES = ('conf', 'a', 'sites/b')
 DEFINITION = (f'path = /mnt/app\nexclude = {KEY}\nsettle = 50ms\nreload = %s; '
+              f'! grep -rh FATAL {LOCAL} || touch {ENDED}; test ! -e {ENDED} && '
               f'! grep -rh SICK {LOCAL} && rm -rf {LOADED} && cp -a {LOCAL} {LOADED}\n')
 ACTIONS = ('change', 'change', 'break_tree', 'overwrite', 'edit', 'publish', 'publish',
            'publish_and_correct', 'discard', 'undo', 'undo', 'adopt', 'purge', 'reinstall',
-           'leave_or_return', 'leave_or_return', 'break_node')
+           'leave_or_return', 'leave_or_return', 'break_node', 'end_service')
 
 
 class Violation(AssertionError):
@@ -52,6 +55,8 @@ def sick(files):
 class Sequence:
     def __init__(self, m, seed, variant):
         self.m, self.c, self.rng, self.variant = m, m.c, random.Random(seed), variant
+        self.health = f'health = test ! -e {ENDED}\n' if seed & 2 else ''
+        self.check_line = f'check = test -d {LOCAL}\n' if seed & 1 else ''
         self.count, self.absent, self.can_undo, self.good = 0, None, False, {}
         self.by_hand = {n: {} for n in ALL}  # name -> what was last put there, or None
         self.work = {n: set() for n in ALL}  # the contents that must stay in place or be saved
@@ -100,7 +105,7 @@ class Sequence:
             self.write(n, name, text)
         self.work[n] = set()
         self.write(n, KEY, f'key {n}')
-        self.m.define(n, 'app', DEFINITION % self.variant)
+        self.m.define(n, 'app', DEFINITION % self.variant + self.health + self.check_line)
 
     def put(self, n, name, text):
         self.coterie(n, f'put /mnt/app/{name}', answer=text)
@@ -213,12 +218,27 @@ class Sequence:
         self.change(1, name)
         status, said = self.wait()
         require(3, status == 1 and text in said and f'{LOCAL}/fixed' in said, said)
-        require(3, 'the rollout failed' not in said, said)
+        held = 'the rollout failed' in said  # without `health`, the service may have ended
+        require(3, not (held and self.health), said)
         for other in set(self.present()) - {n}:
-            require(3, files_in(self.path(other, LOADED)).get(name) == self.tree()[name], said)
+            has_it = files_in(self.path(other, LOADED)).get(name) == self.tree()[name]
+            require(3, has_it != held, said)
         self.c.wait(lambda: 'in progress' not in self.coterie(n, 'service discard app', None), 120,
                     'a pause between the retries')
+        if held:
+            self.change(1, name)
         self.c.wait(lambda: self.wait()[0] == 0, 120, 'the repaired node')
+
+    def end_service(self, n, name):
+        self.repair()
+        for each in self.present():
+            self.write(each, 'conf.dpkg-dist', self.text('local'))
+        self.put(n, name, self.text('FATAL'))
+        status, said = self.wait()
+        ended = [each for each in ALL if self.path(each, ENDED).exists()]
+        require(3, status == 1 and 'FATAL' in said and len(ended) == 1, ended, said)
+        self.path(ended[0], ENDED).unlink()
+        self.change(n, name)
 
     # --- The rules
 
@@ -284,6 +304,12 @@ def the_rules_hold_in_any_order(c):
     first = int(os.environ.get('COTERIE_SEED', 1))
     for seed in range(first, first + volume(1, 8)):
         play(c, seed, ACTIONS)
+
+
+@test(timeout=600)
+def the_blame_is_right_with_any_commands(c):
+    for seed in (2, 3, 4)[:volume(1, 3)]:
+        play(c, seed, ['end_service', 'break_node'])
 
 
 @test(timeout=600)

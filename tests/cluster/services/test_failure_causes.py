@@ -66,6 +66,8 @@ def a_local_edit_holds_no_change_and_a_fatal_change_ends_one_service(c):
         (app.etc[3] / 'conf').write_text('start')
         app.coterie(3, 'service', 'wait', 'app', check=False)  # makes it look at its files
         app.wait_good('renewed', *ALL)
+        for etc in app.etc.values():
+            (etc / 'conf.dpkg-dist').touch()
         app.put('conf', 'fatal')
         app.wait('app', 1)
         c.wait(lambda: [app.report(n)['phase'] for n in ALL].count('held') == 2, 60, 'it is held')

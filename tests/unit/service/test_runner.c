@@ -39,7 +39,8 @@ static int new_content(struct world *w, unsigned flaws) {
 
 static void change_tree(struct world *w) {
         struct files files = w->tree[w->position];
-        const unsigned possible = w->definition.health ? ~0U : ~(unsigned)FAILS_HEALTH;
+        const unsigned possible = ~((w->definition.health ? 0U : FAILS_HEALTH) |
+                                    (w->definition.check ? 0U : FAILS_CHECK));
         const unsigned flaws = world_pick(w, 3) ? 0 : possible & 1U << world_pick(w, 4);
 
         for (int i = 0; i < FILES; i++) /* mostly, a change also corrects the last one */
@@ -136,7 +137,7 @@ static void define(struct world *w, GPtrArray *paths) {
 
         g_ptr_array_add(paths, path);
         w->definition = (struct definition){.paths = paths,
-                                            .check = command,
+                                            .check = world_pick(w, 4) ? command : NULL,
                                             .reload = command,
                                             .standby = command,
                                             .health = world_pick(w, 4) ? command : NULL,
@@ -155,6 +156,29 @@ static void change_all(struct world *w) {
         for (int i = 0; i < FILES; i++)
                 files.content[i] = new_content(w, 0);
         world_commit(w, files);
+}
+
+/* Neither local files nor reloads that have failed before may let it reach a second node. */
+static void end_a_service(struct schedule *s) {
+        struct world *w = &s->world;
+        const bool refuse = w->definition.health && world_pick(w, 4) == 0;
+        bool is_ended = false;
+
+        FOR_MACHINES (m, w) {
+                m->has_stray_file = world_pick(w, 2);
+                m->refuses_reloads = refuse;
+        }
+        if (refuse) {
+                change_all(w);
+                pass_time(s, 25000);
+        }
+        struct files files = w->tree[w->position];
+        files.content[0] = new_content(w, ENDS_SERVICE);
+        world_commit(w, files);
+        pass_time(s, 40000);
+        FOR_MACHINES (m, w)
+                is_ended |= m->is_ended;
+        world_require(w, is_ended, "no node has tried the change");
 }
 
 static const char *play(uint64_t seed, enum variant variant, bool is_traced) {
@@ -179,6 +203,7 @@ static const char *play(uint64_t seed, enum variant variant, bool is_traced) {
         check_rest(s, true);
         change_all(w);
         check_rest(s, false);
+        end_a_service(s);
         world_done(w);
         return w->violation;
 }
@@ -209,6 +234,7 @@ START_TEST(each_missing_safeguard_is_noticed) {
                 [FORGETS_GOOD_STATE] = "the last good state was lost",
                 [NEVER_RETRIES] = "a sound change is stranded",
                 [SETTLES_BY_WRITES] = "the reloads go on",
+                [HIDES_ENDED_SERVICE] = "a change ended two services",
         };
 
         for (enum variant v = RIGHT + 1; v < VARIANTS; v++) {

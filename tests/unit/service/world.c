@@ -203,7 +203,13 @@ static bool reload(struct machine *m) {
 
         w->reloads++;
         world_require(w, !m->standby || !m->runner.report.standby, "a node on standby reloaded");
-        if (m->refuses_reloads || world_flaws(w, &m->disk.now) & FAILS_RELOAD)
+        if (!m->is_ended && world_flaws(w, &m->disk.now) & ENDS_SERVICE) {
+                FOR_MACHINES (other, w)
+                        world_require(w, !other->is_ended, "a change ended two services");
+                m->is_ended = true;
+                return w->definition.health && world_pick(w, 2); /* one of the two must notice */
+        }
+        if (m->is_ended || m->refuses_reloads || world_flaws(w, &m->disk.now) & FAILS_RELOAD)
                 return false;
         m->runs = m->disk.now;
         FOR_MACHINES (other, w) {
@@ -240,7 +246,8 @@ static bool succeeds(struct machine *m, enum step step) {
         case STEP_STANDBY:
                 return m->standby;
         case STEP_HEALTH:
-                return !(world_flaws(m->world, &m->runs) & FAILS_HEALTH);
+                return (!m->is_ended || m->world->variant == HIDES_ENDED_SERVICE) &&
+                       !(world_flaws(m->world, &m->runs) & FAILS_HEALTH);
         case STEP_INSTALL:
                 return disk_install(m);
         case STEP_RELOAD:
@@ -302,8 +309,7 @@ static void describe(void *machine, struct failure *f) {
 }
 
 static void survey(void *machine, struct findings *f) {
-        (void)machine;
-        (void)f;
+        f->added.count = ((struct machine *)machine)->has_stray_file;
 }
 
 static const struct runner_host host = {.now_ms = now_ms,

@@ -26,11 +26,12 @@ enum variant {
         FORGETS_GOOD_STATE,
         NEVER_RETRIES,
         SETTLES_BY_WRITES,
+        HIDES_ENDED_SERVICE,
         VARIANTS
 };
 
 /* What a content does, as bits. */
-enum flaw { FAILS_CHECK = 1, FAILS_RELOAD = 2, FAILS_HEALTH = 4, CUTS_OFF = 8 };
+enum flaw { FAILS_CHECK = 1, FAILS_RELOAD = 2, FAILS_HEALTH = 4, CUTS_OFF = 8, ENDS_SERVICE = 16 };
 
 struct files {
         int content[FILES];
@@ -47,6 +48,8 @@ struct machine {
         struct disk disk;
         struct files runs, staged;
         bool standby, dns_down, disk_full, refuses_reloads, unplugged;
+        bool is_ended; /* no reload revives the service */
+        bool has_stray_file;
         int position; /* of its copy of the tree */
         uint64_t writes;
 

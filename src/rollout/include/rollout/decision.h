@@ -27,9 +27,9 @@ struct runner_standing {
 struct peer {
         enum health health;
         bool first, defers, standby;
-        bool awaited; /* it has yet to finish with the change, and is alive */
-        bool running, current, held, failed; /* the last three only if it has finished */
-        bool informed;                       /* its report has the failure that blocks the change */
+        bool awaited;                /* it has yet to finish with the change, and is alive */
+        bool running, current, held; /* the last two only if it has finished */
+        bool informed;               /* its report has the failure that blocks the change */
 };
 
 struct facts {
@@ -81,8 +81,8 @@ struct runner_standing decision_after(struct runner_standing s, const struct fac
 /* Whether a failed step counts against the change. `symptom` is what it says of the node if not. */
 bool decision_condemns(struct runner_standing s, const struct facts *f, enum health symptom);
 /* For a service that has also failed after going back: whether that clears the change. `survives`:
- * it passes its health test. `is_ended`: it fails that test, and has no local changes. */
-bool decision_acquits(const struct facts *f, bool survives, bool is_ended);
+ * it passes its health test. */
+bool decision_acquits(const struct facts *f, bool survives);
 struct runner_standing decision_after_own_fault(struct runner_standing s, enum health symptom);
 bool decision_yields(struct runner_standing s, const struct facts *f); /* another node goes first */
 /* For a node that is current: whether its state becomes the last good one. */

@@ -26,6 +26,7 @@ struct definition_target {
 struct definition {
         char *name;
         char *problem;                 /* one line: why it cannot be used; else NULL */
+        char *mistake;                 /* likewise: an exclusion that is not understood */
         GPtrArray *paths;              /* as written; with a problem, those that could be read */
         char *check, *reload, *health; /* only `reload` is required */
         char *standby;                 /* succeeds if the service is stopped on purpose */
@@ -45,6 +46,7 @@ const struct definition *definitions_find(const GPtrArray *all, const char *name
 
 /* `file` is the name for messages. */
 struct definition *definition_parse(const char *name, const char *file, FILE *f);
+struct definition *definition_of_text(const char *name, const char *file, char *text);
 void definition_free(void *definition);
 bool definition_name_is_valid(const char *name);
 /* Whether a pattern matches a path relative to the target, its name, or a directory above it. */

@@ -9,7 +9,7 @@
 #include "core/state.h"
 #include "rollout/command.h"
 #include "rollout/decision.h"
-#include "rollout/paths.h"
+#include "rollout/definition_digest.h"
 
 #define REPORT_EARLIER_MAX 4U
 #define REPORT_NODES_MAX   128U
@@ -141,7 +141,7 @@ struct report {
         struct path_set paths;
         char change[STATE_TEXT];
         char commands[STATE_TEXT], targets[STATE_TEXT]; /* digests of the definition */
-        char definition[STATE_TEXT];                    /* of all of it; "" up to version 0.4.0 */
+        struct definition_id definition;
         struct loaded loaded;
         struct trial trial;
         struct good good;

@@ -1,4 +1,4 @@
-/* report_json.h: a report as JSON. docs/reference/rollouts.md lists the keys, which runners of all
+/* report_json.h: a report as JSON. docs/internals/format.md lists the keys, which runners of all
  * versions exchange. Anything that cannot be understood reads as absent. Pure, any thread. */
 #pragma once
 

@@ -1,0 +1,40 @@
+/* pattern.c: see pattern.h. */
+#include "base/pattern.h"
+
+#include <glib.h>
+#include <string.h>
+
+#define OR_PLAIN ", or write ? for that character of a name"
+
+/* Names may have spaces and the like: "my file.txt" is one, but "a.key b.key" are two. */
+static gboolean joins_patterns(const char *name, const char *at) {
+        const char *next = at + 1 + strspn(at + 1, " ");
+
+        return at == name || *next == '/' || (*next == '*' && (*name == '*' || next[1] == '.')) ||
+               (memchr(name, '.', (size_t)(at - name)) &&
+                (*name == '*' || memchr(next, '.', strcspn(next, ","))));
+}
+
+const char *pattern_mistake(const char *text, enum pattern_syntax syntax) {
+        for (const char *p = text, *name = text; *p; p++) {
+                const size_t inside = *p == '{' ? strcspn(p, "}") : 0;
+                if (*p == '\\' && !p[1])
+                        return "a pattern ends with a backslash; write ? for a space";
+                if (*p == '\\' || (inside && syntax == PATTERN_RULE && !strstr(p, ", ")))
+                        p += inside ? inside - 1 : 1;
+                else if (*p == '/' || (*p == ',' && syntax == PATTERN_LIST))
+                        name = p + 1;
+                else if (memchr(p, ',', inside) || g_strstr_len(p, (gssize)inside, ".."))
+                        return "these braces are not understood; write each pattern out";
+                else if (strchr("\"'", *p) && (p == name || strchr(" [", p[-1])))
+                        return "a quote would be part of the name; remove it" OR_PLAIN;
+                else if (p == name && g_str_has_prefix(p, "**/"))
+                        return "**/ is not supported; a name without a slash matches at any depth";
+                else if ((strchr(" \t\n,;|", *p) && joins_patterns(name, p)) ||
+                         (*p == ',' && syntax == PATTERN_EXCLUDE && strcmp(p, ",v") != 0)) /* RCS */
+                        return syntax == PATTERN_LIST
+                                       ? "separate patterns with a comma and no space" OR_PLAIN
+                                       : "this would be one pattern; give each by itself" OR_PLAIN;
+        }
+        return NULL;
+}

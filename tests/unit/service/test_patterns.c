@@ -1,0 +1,34 @@
+/* test_patterns.c: base/pattern.h on seeded lists of patterns. */
+#include "unit.h"
+
+#include "base/base.h"
+#include "base/pattern.h"
+
+#include <glib.h>
+
+START_TEST(only_a_foreign_separator_is_a_mistake) {
+        static const char *const patterns[] = {"*.key",        "/a/b.pem", "id.[0-9]", "/it's.up",
+                                               "/my dir/*.db", "**.tmp",   "/a\\ b.c", "/{id}.x"};
+        static const char *const separators[] = {",", " ", ", ", ";", "|", "\n"};
+        uint64_t random = 1;
+
+        for (int i = 0; i < 2000; i++) {
+                const enum pattern_syntax syntax = (enum pattern_syntax)(next_random(&random) % 3);
+                const size_t separator = next_random(&random) % ARRAY_LEN(separators);
+                const char *a = patterns[next_random(&random) % ARRAY_LEN(patterns)];
+                const char *b = patterns[next_random(&random) % ARRAY_LEN(patterns)];
+                g_autofree char *list = g_strconcat(a, separators[separator], b, NULL);
+                ck_assert_pstr_eq(pattern_mistake(a, syntax), NULL);
+                ck_assert_msg(!pattern_mistake(list, syntax) ==
+                                      (syntax == PATTERN_LIST && separator == 0),
+                              "%s", list);
+        }
+}
+END_TEST
+
+static Suite *patterns_suite(void) {
+        const TTest *const tests[] = {only_a_foreign_separator_is_a_mistake};
+
+        return suite_of("patterns", tests, ARRAY_LEN(tests));
+}
+UNIT_SUITE(patterns_suite)
