@@ -22,6 +22,7 @@
 #   boot NODE...                       start those that are not running, without waiting for a quorum
 #   powercut NODE...                   all at once: what was not flushed to the disk is lost, and the next start is another boot
 # DIR is /run/coterie-cluster by default. Node N's daemon logs to DIR/nodeN/run/coterie/coteried.log.
+# Daemons and heralds have the capabilities of their systemd units; COTERIE_CAPS=+all gives the daemons all of root's.
 # COTERIE_PRELOAD: a library that the daemons load first (LD_PRELOAD); COTERIE_CLOCK_FILE is then a file of the node's.
 set -euo pipefail
 unset COTERIE_RUN_DIR # each node has its own
@@ -187,7 +188,8 @@ start_daemon() {
         mapfile -t options <"$dir/daemon.options"
         [ -e "$dir/node$n/clock" ] || head -c 8 /dev/zero >"$dir/node$n/clock"
         inside "$n" mkdir -p /run/coterie
-        inside "$n" env "${search[@]}" LD_PRELOAD="$library" COTERIE_CLOCK_FILE="$dir/node$n/clock" "$bin/coteried" --db /var/lib/coterie/tree.db --run-dir /run/coterie "${options[@]}" /mnt </dev/null >>"$dir/node$n/daemon.log" 2>&1
+        inside "$n" "$root/tools/confined.sh" daemon env "${search[@]}" LD_PRELOAD="$library" COTERIE_CLOCK_FILE="$dir/node$n/clock" "$bin/coteried" --db /var/lib/coterie/tree.db --run-dir /run/coterie "${options[@]}" /mnt </dev/null >>"$dir/node$n/daemon.log" 2>&1
+        inside "$n" "$root/tools/confined.sh" herald "$bin/coteried" /run/coterie
 }
 
 process_of() { # NODE daemon|corosync|qdevice -> pid outside

@@ -29,7 +29,7 @@ class Installed:
         self.config.write_text('')
         self.path.symlink_to(self.real)
         self.d = d = t.daemon(start=False, options=['--config', self.config.name, *options])
-        argv = [self.path, *d.command()[1:]]
+        argv = daemon.confined([self.path, *d.command()[1:]])
         if foreground:
             self.process = subprocess.Popen([*argv, '-f'], cwd=t.dir)
             wait_until(lambda: os.path.ismount(d.mnt), 100, 'the mount')

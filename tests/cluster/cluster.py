@@ -7,7 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from daemon import Control, pause
+from daemon import CONFINED, Control, confined, pause
 from machine import need_program
 
 ROOT = Path(__file__).resolve().parent.parent.parent
@@ -118,6 +118,15 @@ class Cluster:
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout * FACTOR)
         if check and done.returncode != 0:
             raise AssertionError('node %d: %s: exit %d: %s' % (node, ' '.join(map(str, argv)), done.returncode, done.stdout + done.stderr))
+        return done
+
+    def start_daemon(self, node, *argv, caps='', herald=True, binaries=None, env=(), **kw):
+        """Starts the node's daemon as its units do, with these arguments in place of the cluster's options."""
+        program = (binaries or self.bin) / 'coteried'
+        command = ['env', *env, program, '--db', '/var/lib/coterie/tree.db', '--run-dir', '/run/coterie', *argv, '/mnt']
+        done = self.inside(node, *confined(command, caps), **kw)
+        if herald and done.returncode == 0:
+            self.inside(node, CONFINED, 'herald', program, '/run/coterie')
         return done
 
     def coterie(self, node, *argv, **kw):

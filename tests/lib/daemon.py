@@ -12,6 +12,12 @@ from pathlib import Path
 from signal import SIGKILL
 
 BIN = Path(os.environ.get('COTERIE_BIN', Path(__file__).resolve().parents[2] / 'build' / 'bin'))
+CONFINED = str(Path(__file__).resolve().parents[2] / 'tools/confined.sh')
+
+
+def confined(command, caps=''):
+    """The command, run with the capabilities of the daemon's unit. `caps` changes them, as COTERIE_CAPS does."""
+    return [*(['env', 'COTERIE_CAPS=' + caps] if caps else []), CONFINED, 'daemon', *command]
 
 
 def preloading(library):
@@ -131,13 +137,13 @@ class Control:
 class Daemon(Control):
     """Database, run directory and mount point are made below `base`, unless told otherwise."""
 
-    def __init__(self, base, db=None, mnt=None, level=None, options=()):
+    def __init__(self, base, db=None, mnt=None, level=None, options=(), caps=''):
         self.base = Path(base)
         self.mnt = Path(mnt) if mnt else self.base / 'mnt'
         self.db = Path(db) if db else self.base / 'db' / 'tree.db'
         super().__init__(self.base / 'run')
         self.log = self.base / 'coteried.log'
-        self.level, self.options = level, list(options)
+        self.level, self.options, self.caps = level, list(options), caps
         self.expect_alive = False
         self.pid = None
         for directory in (self.base, self.mnt, self.db.parent):
@@ -149,9 +155,10 @@ class Daemon(Control):
             argv += ['--sync-level', self.level]
         return argv + self.options + [str(a) for a in extra] + [str(self.mnt)]
 
-    def try_start(self, *extra, timeout=100, **kw):
+    def try_start(self, *extra, timeout=100, executable=None, **kw):
         """Starts without expecting success; returns the finished process of the starter."""
-        done = subprocess.run(self.command(*extra), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, **kw)
+        program, *words = self.command(*extra)
+        done = subprocess.run(confined([executable or program, *words], self.caps), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, **kw)
         if done.returncode == 0:
             self.pid = self.read_pid()
             self.expect_alive = True

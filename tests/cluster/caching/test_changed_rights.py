@@ -7,7 +7,6 @@ The sysctls fs.protected_* stay as the machine has them. tests/kernels/guest.sh 
 """
 import collections
 import contextlib
-import ctypes
 import functools
 import os
 import random
@@ -18,11 +17,13 @@ from pathlib import Path
 
 import daemon
 import rights
+from cluster import ROOT
 from harness import at_least, eq, group_options, test, volume
 from machine import Image
 from rights_cases import CALLS, CHANGES, CONTENT, FD, FILE, MAGIC, NEW, USERS, WRITES, all_cases
 from syscalls import as_user
 from versions import position
+from watching import herald_of
 
 group_options(__name__, long=True, seconds=45)
 
@@ -44,7 +45,7 @@ def member(c, n):
 @contextlib.contextmanager
 def standalone(c, **how):
     daemon.BIN = c.bin
-    d = daemon.Daemon(tempfile.mkdtemp(dir=c.dir.parent)).start(**how)
+    d = daemon.Daemon(tempfile.mkdtemp(dir=c.dir.parent), **how).start()
     try:
         yield Node(d.mnt, d.mnt, d.coterie, d.status, d.pid), d
     finally:
@@ -255,23 +256,27 @@ def of_an_open_file_that_then_loses_its_name(c):
         trial.compare(call(trial.cases), with_state=False)
 
 
-@test(timeout=TIMEOUT)
-def of_the_root_directory(c):
-    """It has no name that the kernel could look up again."""
+def owner_is_known_at_once(c, path):
     def may_chmod():
         with contextlib.suppress(PermissionError):
             os.fchmod(fd, 0o755)
             return True
         return False
 
-    fd = os.open(c.mnt(2), os.O_RDONLY)
+    fd = os.open(c.mnt(2) / path, os.O_RDONLY)
     try:
         for owner in (NEW, 0):
             os.fstat(fd)
-            os.chown(c.mnt(1), owner, -1)
+            os.chown(c.mnt(1) / path, owner, -1)
             eq(as_user(NEW, may_chmod), owner == NEW, f'fchmod after a chown to {owner}')
     finally:
         os.close(fd)
+
+
+@test(timeout=TIMEOUT)
+def of_the_root_directory(c):
+    """It has no name that the kernel could look up again."""
+    owner_is_known_at_once(c, '.')
 
 
 @test(timeout=TIMEOUT)
@@ -313,16 +318,35 @@ def standalone_after_apply_revert_and_rules(c):
 
 
 @test(timeout=TIMEOUT)
-def standalone_without_file_handles(c):
-    """As under the unit, where the daemon cannot override permissions."""
-    def drop_capability():
-        pr_capbset_drop, cap_dac_override, cap_dac_read_search = 24, 1, 2
-        for cap in (cap_dac_override, cap_dac_read_search):
-            eq(ctypes.CDLL(None).prctl(pr_capbset_drop, ctypes.c_ulong(cap)), 0)
+def daemons_have_the_capabilities_of_the_units(c):
+    def capabilities(pid):
+        return int(Path(f'/proc/{pid}/status').read_text().split('CapEff:')[1].split()[0], 16)
 
-    with standalone(c, preexec_fn=drop_capability) as (node, _):
-        with Trial(c, node, node, few(c)).changing() as trial:
-            trial.apply_change()
+    dac_override, sys_ptrace, sys_admin = 1 << 1, 1 << 19, 1 << 21
+    private = any(p.stat().st_uid and not p.stat().st_mode & 1 for p in (ROOT, *ROOT.parents))
+    with standalone(c) as (node, _):
+        for pid in node.pid, int(c.script('pid', 1, 'daemon').stdout):
+            eq(capabilities(pid), sys_admin | sys_ptrace | (dac_override if private else 0))
+    c.wait(lambda: c.status(1)['notify']['service'], 20, 'the herald runs apart')
+    eq(capabilities(herald_of(c, 1)[1]), sys_admin | sys_ptrace | dac_override)
+
+
+@test(timeout=TIMEOUT)
+def with_file_handles(c):
+    """With the capability that docs/reference/limits.md offers, private directories are no gap."""
+    c.coterie(2, 'stop')
+    c.start_daemon(2, caps='+dac_read_search')
+    c.wait_primary(ALL, 60, synced=3)
+    with remote(c, few(c)).changing() as trial:
+        trial.change()
+    private = c.mnt(1) / 'private'
+    private.mkdir(0o700)
+    os.chown(private, NEW, NEW)
+    (private / 'file').touch()
+    owner_is_known_at_once(c, 'private/file')
+    c.coterie(2, 'stop')
+    c.start_daemon(2)
+    c.wait_primary(ALL, 60, synced=3)
 
 
 @test(timeout=TIMEOUT)

@@ -40,9 +40,8 @@ def status(c, node):
 
 def start(c, node, *options, failpoints='', binaries=None):
     """Returns the exit code and the message."""
-    done = c.inside(node, 'env', 'COTERIE_FAILPOINTS=' + failpoints,
-                    (binaries or c.bin) / 'coteried', '--db', DB, '--run-dir', '/run/coterie',
-                    *c.options, *options, '/mnt', check=False)
+    done = c.start_daemon(node, *c.options, *options, env=['COTERIE_FAILPOINTS=' + failpoints],
+                          binaries=binaries, check=False)
     return done.returncode, done.stderr
 
 

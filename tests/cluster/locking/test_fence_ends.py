@@ -3,7 +3,6 @@ import fcntl
 import json
 import re
 from contextlib import ExitStack
-from pathlib import Path
 
 from harness import eq, group_options, test
 from lock_actor import actor, fenced
@@ -13,7 +12,6 @@ from upgrades import install, released, start_at_level_of
 OPTIONS = ['--ack-timeout=3s']
 TOKEN_MS = 1500
 group_options(__name__, seconds=40)
-UNIT = Path(__file__).resolve().parents[3] / 'systemd/coterie.service'
 TAKE_LEASE = b'\x16\0\0\0\1\1\4\5lease\4turn\x0560000\x010'  # see ctl/protocol.h
 
 
@@ -22,13 +20,8 @@ def findings(c):
     return [f['level'] + ': ' + f['finding'] for f in found if f['check'] == 'fencing']
 
 
-def start_confined(c, without=None):
-    """Starts node 3's daemon with the capabilities of the unit."""
-    names = re.search(r'^CapabilityBoundingSet=(.*)', UNIT.read_text(), re.M)[1].split()
-    caps = ''.join(',+' + name[4:].lower() for name in names if name != without)
-    c.inside(3, 'setpriv', '--bounding-set', '-all' + caps, '--inh-caps', '-all',
-             c.bin / 'coteried', '--db', '/var/lib/coterie/tree.db', '--run-dir', '/run/coterie',
-             *OPTIONS, '/mnt')
+def start_confined(c, caps=''):
+    c.start_daemon(3, *OPTIONS, caps=caps)
     c.wait_primary(ALL, 60, synced=3)
 
 
@@ -37,9 +30,9 @@ def crash(c):
     start_confined(c)
 
 
-def stop_and_start(c, without=None):
+def stop_and_start(c, caps=''):
     c.coterie(3, 'stop')
-    start_confined(c, without)
+    start_confined(c, caps)
 
 
 def restart_corosync(c):
@@ -197,7 +190,7 @@ def a_lease_fences_until_its_connection_is_closed(c):
 @test(timeout=120)
 def children_are_fenced_under_hidepid(c):
     c.inside(3, 'mount', '-o', 'remount,hidepid=2,gid=4242', '/proc')
-    stop_and_start(c, without='CAP_SYS_PTRACE')
+    stop_and_start(c, caps='-sys_ptrace')
     assert re.match('fault: .*hidepid', findings(c)[0]), findings(c)
     assert '/proc hides other processes (hidepid)' in log_of(c, 3)
     stop_and_start(c)

@@ -75,7 +75,7 @@ def has_expired_caches(c, node):
 
 def start(c, node):
     before = logged(c, node, TOOK_OVER)
-    c.inside(node, c.bin / 'coteried', '--db', '/var/lib/coterie/tree.db', *OPTIONS, '/mnt')
+    c.start_daemon(node, *OPTIONS)
     eq((logged(c, node, TOOK_OVER) - before, logged(c, node, 'another coteried')), (1, 0))
 
 
