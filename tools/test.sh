@@ -3,6 +3,10 @@
 # them the tests that need them are skipped, with the reason, and counted. The last line counts tests, not programs.
 # Every test gets one try. With --strict, a skip that tests/allowed-skips.toml does not list is a failure, and so is a warning.
 # usage: tools/test.sh [--strict] [quick|standard|full|nightly]       standard is the default; .ci/run runs --strict full
+#        tools/test.sh [--strict] changed COMMIT                      static checks, then the tests of what differs from COMMIT
+#        tools/test.sh [--strict] nightly --minutes N                 the nightly entries that passed longest ago
+#        tools/test.sh [--strict] release                             what a release needs besides the full tier; can be continued
+# Objects, old releases, lint results and the dates of passes are kept in COTERIE_CACHE, by default ~/.cache/coterie.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
@@ -12,23 +16,45 @@ if [ "${1:-}" = --strict ]; then
         werror=(-DCOTERIE_WERROR=ON) skips=(--allowed-skips tests/allowed-skips.toml)
         shift
 fi
-tier=${*:-standard}
-sanitizers=no elsewhere='none'
-case $tier in
-quick) labels='quick' ;;
-standard) labels='quick|standard' ;;
-full) labels='quick|standard|full' sanitizers=yes elsewhere='asan' asan='^asan$' tsan='^tsan$' ;;
-nightly) labels='quick|standard|full|nightly' sanitizers=yes asan='^(quick|asan)' tsan='^tsan' ;;
-*)
-        echo "usage: tools/test.sh [--strict] [quick|standard|full|nightly]" >&2
+usage() {
+        echo "usage: tools/test.sh [--strict] [quick|standard|full|nightly [--minutes N]|release|changed COMMIT]" >&2
         exit 2
+}
+tier=${1:-standard} packages=${1:-standard} labels='' sanitizers=no elsewhere='none' minutes=''
+case $tier,$# in
+quick,1) labels='quick' ;;
+standard,[01]) labels='quick|standard' ;;
+full,1) labels='quick|standard|full' sanitizers=yes elsewhere='asan' ;;
+nightly,1) labels='quick|standard|full' sanitizers=yes ;;
+nightly,3)
+        [[ $2 = --minutes && $3 =~ ^[0-9]+$ ]] || usage
+        minutes=$((10#$3))
         ;;
+release,1) packages=nightly skips=(--allowed-skips tests/allowed-skips.toml) ;;
+changed,2)
+        packages=full
+        if ! since=$(git -c "safe.directory=$PWD" rev-parse --quiet --verify "$2^{commit}"); then
+                echo "tools/test.sh: $2 is not a commit of this repository" >&2
+                exit 2
+        fi
+        ;;
+*) usage ;;
 esac
+
+COTERIE_CACHE=$(realpath -m "${COTERIE_CACHE:-${XDG_CACHE_HOME:-${HOME:-/var}/.cache}/coterie}")
+export COTERIE_CACHE
+if ! mkdir -p "$COTERIE_CACHE" || [ ! -w "$COTERIE_CACHE" ]; then
+        echo "tools/test.sh: cannot write to $COTERIE_CACHE; name another directory in COTERIE_CACHE" >&2
+        exit 2
+fi
 
 # Most entries wait more than they compute. The limit bounds the memory of their disk images.
 jobs=$((3 * $(nproc) + 1))
 [ $jobs -le 8 ] || jobs=8
 ctest=(ctest)
+# Time limits only end what hangs: they are far above what a test takes, on a slow machine too that others use as well.
+ctest_options=(--timeout 900 --no-tests=error --no-label-summary --output-on-failure
+        --test-output-size-passed 200000 --test-output-size-failed 200000 --test-output-truncation head)
 results=build/results # files, because phases run side by side
 rm -rf $results && mkdir -p $results && touch $results/failures || exit 1
 
@@ -70,48 +96,82 @@ build() {
         echo "built    $dir"
 }
 
-# run NAME DIR CTEST_OPTION...: runs the entries that the options choose, and leaves their report. Time limits only end what hangs: they
-# are far above what a test takes, on a slow machine too that others use as well.
+# run NAME DIR CTEST_OPTION...: runs the entries that the options choose, and leaves their report.
 run() {
         local name=$1 dir=$2 report=$results/$1.xml status=0
         shift 2
-        phase "tests: $name" "${ctest[@]}" --test-dir "$dir" -j "$jobs" --timeout 900 --no-tests=error --no-label-summary --output-on-failure \
-                --output-junit "$PWD/$report" --test-output-size-passed 200000 --test-output-size-failed 200000 \
-                --test-output-truncation head "$@" </dev/null || status=$?
+        phase "tests: $name" "${ctest[@]}" --test-dir "$dir" -j "$jobs" "${ctest_options[@]}" \
+                --output-junit "$PWD/$report" "$@" </dev/null || status=$?
         [ $status -eq 0 ] || grep -qs '<failure' "$report" || fail "$name: CTest exited with status $status"
+        return $status
+}
+
+build_sanitized() {
+        phase "build: asan" build test-asan build/test-asan all "-DCOTERIE_TIER=$tier"
+        phase "build: tsan" build test-tsan build/test-tsan "coteried coterie coteried-pmxcfs mount.coterie coterie-generator"
 }
 
 # What only computes gets the processor time that the other tests leave. Descriptor 4 is locked until the builds have ended.
 background() {
         renice -n 19 -p $BASHPID >/dev/null
-        if [ $sanitizers = yes ]; then
-                phase "build: asan" build test-asan build/test-asan all "-DCOTERIE_TIER=$tier"
-                phase "build: tsan" build test-tsan build/test-tsan "coteried coterie coteried-pmxcfs mount.coterie coterie-generator"
-        fi
+        [ $sanitizers = no ] || build_sanitized
         flock --unlock 4
         # Two runs of CTest cannot share the directory of their logs.
         mkdir -p build/background
         echo 'subdirs(..)' >build/background/CTestTestfile.cmake
-        jobs=$(nproc) run background build/background -L "^($labels)$" -L '^background$' -LE "^$elsewhere$"
+        jobs=$(nproc) run background build/background -L "^($labels)$" -L '^background$' -LE "^$elsewhere$" || true # its report counts
 }
 
-run_tier() {
-        local unlabelled
-        phase packages tools/install-packages.sh --tests "$tier" || fail "packages could not be installed; what needs them follows"
-        phase "build: release" build default build all "${werror[@]}" || return
-        unlabelled=$(ctest --test-dir build -N -LE '^(quick|standard|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
-        [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, standard, full or nightly: $unlabelled"
+run_labels() {
         {
                 flock 4
                 (trap - INT; background) & # or it would ignore Ctrl-C
         } 4>$results/building
         COTERIE_TIMEOUT_FACTOR=3 CK_TIMEOUT_MULTIPLIER=3 run release build -L "^($labels)$" -LE "^(background|$elsewhere)$"
         flock $results/building true
-        [ ! -e $results/test-asan.built ] || COTERIE_TIMEOUT_FACTOR=8 run asan build/test-asan -L "$asan"
+        [ ! -e $results/test-asan.built ] || COTERIE_TIMEOUT_FACTOR=8 run asan build/test-asan -L '^asan$'
         # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.
         ctest=(setarch --addr-no-randomize ctest)
-        [ ! -e $results/test-tsan.built ] || COTERIE_TIMEOUT_FACTOR=8 run tsan build/test-tsan -L "$tsan"
+        [ ! -e $results/test-tsan.built ] || COTERIE_TIMEOUT_FACTOR=8 run tsan build/test-tsan -L '^tsan$'
         wait $! || fail "the background work ended with status $?"
+}
+
+run_changed() {
+        local load=()
+        run static build -L '^(quick|standard|full)$' -R '^(layers|lint)\.' || return
+        python3 -B tests/schedule/changed.py build "$since" || { fail "cannot choose the tests of the changes"; return; }
+        export COTERIE_TIMEOUT_FACTOR=3 CK_TIMEOUT_MULTIPLIER=3
+        run changed build/changed || return
+        [ -s build/repeated/CTestTestfile.cmake ] || return
+        for _ in $(seq "$(nproc)"); do
+                setpriv --pdeathsig KILL sh -c 'while :; do :; done' &
+                load+=($!)
+        done
+        run repeated build/repeated --repeat until-fail:5
+        kill "${load[@]}"
+}
+
+run_rotation() {
+        local limit=()
+        if [ -n "$minutes" ]; then
+                build_sanitized
+                limit=("--seconds=$((60 * minutes - SECONDS))")
+        fi
+        phase "tests: oldest first" python3 -B tests/schedule/rotation.py "${limit[@]}" "$tier" "${ctest_options[@]}" ||
+                fail "the $tier entries did not run to the end"
+}
+
+run_tier() {
+        local unlabelled
+        phase packages tools/install-packages.sh --tests "$packages" || fail "packages could not be installed; what needs them follows"
+        phase "build: release" build default build all "${werror[@]}" || return
+        unlabelled=$(ctest --test-dir build -N -LE '^(quick|standard|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
+        [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, standard, full or nightly: $unlabelled"
+        [ -z "$labels" ] || run_labels
+        case $tier in
+        changed) run_changed ;;
+        nightly | release) run_rotation ;;
+        esac
 }
 
 # What tests would leave behind if they cleaned up badly: mounts, loop devices and files below the directories of this run.

@@ -36,7 +36,7 @@ def frozen(box: Sandbox) -> Iterator[None]:
 
 @contextmanager
 def slow_flushes(box: Sandbox, ms: int) -> Iterator[None]:
-    box.run('truncate', '-s', str(ms), '/run/flush-delay')  # see tests/cluster/membership/slowflush.c
+    box.run('truncate', '-s', str(ms), '/run/flush-delay')  # see slowflush.c
     try:
         yield
     finally:

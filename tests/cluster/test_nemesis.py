@@ -14,7 +14,7 @@ import kept
 from harness import at_least, eq, group_options, test, volume
 from test_faults import Writer
 
-group_options(__name__, tier='standard', seconds=50, long=True, serial_if_long=True)
+group_options(__name__, tier='standard', seconds=50, long=True, serial_if_long=True, release=True)
 
 ALL = (1, 2, 3)
 TOKEN_MS = 1000  # a cut is noticed soon

@@ -16,10 +16,4 @@ tests/cluster/run.py --bin "$bin" writes.open_files --only only_the_last_close_i
         --only one_node_maps_at_a_time --only a_dirty_page_does_not_undo_a_write \
         --only reads_and_writes_go_on_beside_a_claim --only sqlite_wal_is_refused_on_a_second_node ||
         status=1
-# Only a machine of our own may have these changed.
-for kind in hardlinks symlinks regular fifos; do
-        echo 1 >/proc/sys/fs/protected_$kind || status=1
-done
-tests/cluster/run.py --bin "$bin" caching.changed_rights --only on_another_node --only standalone_after_put \
-        --only standalone_after_apply_revert_and_rules || status=1
 exit $status

@@ -1,10 +1,15 @@
 """The directory outside the clone in which test runs keep what they need not make again.
 
-Anything in it may be deleted while no test runs. As a program, this prints the directory.
+Anything in it may be deleted while no test runs.
 """
+import functools
 import hashlib
 import os
+import subprocess
 from pathlib import Path
+
+LIBRARIES = ('fuse3', 'glib-2.0', 'jansson', 'libarchive', 'libcpg', 'libqb', 'libsystemd',
+             'libxxhash', 'libzstd', 'mount', 'nettle', 'sqlite3', 'zlib')
 
 
 def directory(name=''):
@@ -19,5 +24,13 @@ def key(*parts):
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:32]
 
 
-if __name__ == '__main__':
-    print(directory())
+@functools.cache
+def digest(path):
+    return hashlib.sha256(Path(path).read_bytes()).hexdigest()
+
+
+def toolchain():
+    """The versions of the compiler and of the libraries that the programs use."""
+    commands = ([*os.environ.get('CC', 'cc').split(), '--version'], ['uname', '-m'],
+                ['getconf', 'GNU_LIBC_VERSION'], ['pkg-config', '--modversion', *LIBRARIES])
+    return [subprocess.check_output(command) for command in commands]

@@ -41,6 +41,7 @@ class Group:
     long: bool | Sequence[str] = False  # all tests, or the named ones, also run at large volume
     serial: bool = False  # it affects the whole machine, so nothing runs beside it
     serial_if_long: bool = False
+    release: bool = False  # `tools/test.sh release` runs its long entry
     seconds: int = 0  # about how long it takes, until tests/schedule/costs.txt has a measurement
     steps: bool = False  # each test needs those before it
     includes: Sequence = ()  # modules whose tests follow its own
@@ -95,7 +96,7 @@ def tests_of(module):
     return found
 
 
-def entries_of(module):
+def entries_of(module, common_labels):
     """Yields the suffix of each entry's name, its arguments and its CTest properties."""
     group = _groups[module.__name__]
     schedule = {'COST': group.seconds or SECONDS_PER_TEST * len(tests_of(module))}
@@ -103,7 +104,8 @@ def entries_of(module):
         schedule['DEPENDS'] = 'lib.releases'
 
     def properties(tier, labels, serial):
-        return {'LABELS': ';'.join((tier, *labels)), 'TIMEOUT': ENTRY_SECONDS[tier],
+        return {'LABELS': ';'.join((tier, *labels, *common_labels)), 'TIMEOUT': ENTRY_SECONDS[tier],
+                'REQUIRED_FILES': module.__file__,  # for tests/schedule/changed.py
                 'SKIP_RETURN_CODE': 77, 'RUN_SERIAL': serial, **schedule, **group.properties}
 
     first, *further = sorted({t.tier for t in tests_of(module)}, key=TIERS.index)
@@ -114,16 +116,17 @@ def entries_of(module):
     if group.long:
         only = [] if group.long is True else ['--only=' + name for name in group.long]
         serial = group.serial or group.serial_if_long
-        yield '_long', ['--long', *only], properties('nightly', (), serial)
+        labels = ['release'] if group.release else []
+        yield '_long', ['--long', *only], properties('nightly', labels, serial)
 
 
-def print_entries(modules, binaries):
+def print_entries(modules, binaries, labels):
     def call(command, *words):
         print('%s(%s)' % (command, ' '.join(f'[==[{word}]==]' for word in words)))
 
     runner = Path(sys.argv[0]).resolve()
     for group, module in modules.items():
-        for suffix, arguments, properties in entries_of(module):
+        for suffix, arguments, properties in entries_of(module, labels):
             name = f'{runner.parent.name}.{group}{suffix}'
             call('add_test', name, sys.executable, runner, '--bin', binaries, group, *arguments)
             call('set_tests_properties', name, 'PROPERTIES',
@@ -160,8 +163,9 @@ def groups_in(folder):
     return groups
 
 
-def select(options, groups):
-    """Returns (group, module, tests) for what the options choose. Exits after --list."""
+def select(options, groups, labels=()):
+    """Returns (group, module, tests) for what the options choose. Exits after --list.
+    All CTest entries get `labels`."""
     global _long
     _long = options.long  # before the imports: modules call volume() as they load
     for name in options.groups:
@@ -171,7 +175,7 @@ def select(options, groups):
         sys.exit(f'name a group: {" ".join(groups)}')
     modules = {name: importlib.import_module(groups[name]) for name in options.groups or groups}
     if options.ctest:
-        print_entries(modules, options.bin)
+        print_entries(modules, options.bin, labels)
         sys.exit(0)
 
     known = {t.name for module in modules.values() for t in tests_of(module)}

@@ -4,7 +4,6 @@ usage: releases.py BUILD-DIR      builds them all, ahead of the tests that need 
 """
 import fcntl
 import inspect
-import os
 import shutil
 import subprocess
 import sys
@@ -23,8 +22,6 @@ COMMITS = {
     '0.6.0': '2760ebe6',
 }
 LAST = list(COMMITS)[-1]
-LIBRARIES = ('fuse3', 'glib-2.0', 'jansson', 'libarchive', 'libcpg', 'libqb', 'libsystemd',
-             'libxxhash', 'libzstd', 'mount', 'nettle', 'sqlite3', 'zlib')
 PRECOMPILE = ROOT / 'tests/lib/precompile_release.cmake'
 NO_HISTORY = 'needs the commits of earlier releases, which a tarball or shallow clone lacks'
 
@@ -68,13 +65,6 @@ def build(commit, directory):
     return directory / 'build/bin'
 
 
-def toolchain():
-    """The versions of the compiler and of the libraries that the programs use."""
-    commands = ([*os.environ.get('CC', 'cc').split(), '--version'], ['uname', '-m'],
-                ['getconf', 'GNU_LIBC_VERSION'], ['pkg-config', '--modversion', *LIBRARIES])
-    return [subprocess.check_output(command) for command in commands]
-
-
 def make_once(directory, make):
     """Calls make(SCRATCH) unless `directory` exists, and renames its result to `directory`."""
     directory.parent.mkdir(parents=True, exist_ok=True)
@@ -91,7 +81,7 @@ def make_once(directory, make):
 
 def cached(version):
     commit = commit_of(version)
-    key = cache.key(commit, inspect.getsource(build), toolchain())
+    key = cache.key(commit, inspect.getsource(build), cache.toolchain())
     return make_once(cache.directory('releases') / f'{version}-{key}',
                      lambda scratch: build(commit, scratch))
 

@@ -2,4 +2,4 @@
 coterie_python_tests()
 
 add_test(NAME package.exposure COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/exposure.sh ${CMAKE_BINARY_DIR}/systemd)
-set_tests_properties(package.exposure PROPERTIES LABELS full SKIP_RETURN_CODE 77)
+set_tests_properties(package.exposure PROPERTIES LABELS "full;release" SKIP_RETURN_CODE 77)

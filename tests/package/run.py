@@ -23,7 +23,7 @@ GROUPS = {'boots': 'boots', 'build': 'build', 'guide': 'guide', 'install': 'pack
 
 def main():
     options = registry.argument_parser(__doc__).parse_args()
-    chosen = registry.select(options, GROUPS)
+    chosen = registry.select(options, GROUPS, labels=['release'])
     if any(name != 'offline' for name, _, _ in chosen):
         roots.need_root()
         roots.enter_namespaces()

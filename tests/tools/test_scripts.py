@@ -9,18 +9,22 @@ import sys
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'tests/lib'))
+import cache  # noqa: E402
 from daemon import process_state, wait_until  # noqa: E402
 
 COPIED = ('.clang-format', '.clang-tidy', '.flake8', 'cmake/lint.sh', 'tests/allowed-skips.toml',
           'tests/lib/count_junit.py', 'tests/lib/failures.py', 'tools/cluster.sh', 'tools/lint.py',
           'tools/test.sh', 'tests/lib/machine.py', 'tests/lib/registry.py', 'tests/lib/releases.py',
-          'tests/lib/cache.py',
+          'tests/lib/cache.py', 'tests/schedule/entries.py', 'tests/schedule/changed.py',
+          'tests/schedule/rotation.py', 'cmake/CoterieCache.cmake', 'tests/lib/entries.cmake.in',
           'CMakePresets.json', 'cmake/CoterieCompiler.cmake', 'tests/lib/skips.py',
           'tests/schedule/CMakeLists.txt', 'tests/schedule/costs.cmake', 'tests/schedule/costs.txt',
           'tests/schedule/record.py', '.ci/run')
+PROGRAMS = ('bash', 'cc', 'ccache', 'clang-tidy-19', 'cmake', 'git', 'python3', 'shellcheck')
 NULL_DEREFERENCE = 'int f(void) {\n        int *p = 0;\n        return *p;\n}\n'
 UNTYPED = 'def f(x):\n    return x\n'
 FAULTS = (('clang-format', 'tests/a.c', 'int  x;\n'),
@@ -35,6 +39,8 @@ FAULTS = (('clang-format', 'tests/a.c', 'int  x;\n'),
 class Project(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cache = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch.dict(os.environ, COTERIE_CACHE=str(self.cache / 'new')))
         for name in COPIED:
             self.write(name, (ROOT / name).read_text())
 
@@ -96,6 +102,26 @@ class Lint(Project):
             self.exempt('tests/a.h')
             self.expect(0, '(1 files)', 'tools/lint.py', '--only', 'clang-tidy')
 
+    def test_a_pass_is_kept_until_an_input_changes(self):
+        def runs(status):
+            log.write_text('')
+            self.expect(status, '', 'tools/lint.py', '--only', 'clang-tidy',
+                        PATH=f'{self.root}/bin:{os.environ["PATH"]}')
+            return log.read_text().count('tests/a.c')
+
+        log, tidy = self.root / 'log', shutil.which('clang-tidy-19')
+        self.write('bin/clang-tidy-19', f'#!/bin/sh\necho "$@" >>{log}; exec {tidy} "$@"\n')
+        self.write('tests/a.c', '#include "b.h"\nnumber x;\n')
+        self.write('tests/b.h', '#include "c.h"\n')
+        self.write('tests/c.h', 'typedef int number;\n')
+        self.assertEqual([runs(0), runs(0)], [1, 0])
+        for name, old, new in (('.clang-tidy', '\n', '\n\n'),
+                               ('build/compile_commands.json', 'cc', 'cc -DX')):
+            self.write(name, (self.root / name).read_text().replace(old, new, 1))
+            self.assertEqual(runs(0), 1)
+        self.write('tests/c.h', '')
+        self.assertEqual([runs(1), runs(1)], [1, 1])
+
     def test_new_directories_are_checked(self):
         self.expect(0, '', 'git', 'init')
         self.write('contrib/a.py', 'import os\n')
@@ -116,7 +142,7 @@ class Lint(Project):
             self.expect(1, 'is not installed', 'cmake/lint.sh', what, '.', 'build', PATH=path)
 
 
-class Tier(Project):
+class SmallSuite(Project):
     def prepare(self, script, label='quick'):
         """Ten entries that pass, and one that runs the script."""
         self.write('tools/install-packages.sh', '#!/bin/sh\n')
@@ -132,6 +158,124 @@ class Tier(Project):
             add_subdirectory(tests/schedule)
             add_test(NAME entry COMMAND {entry})
             set_tests_properties(entry PROPERTIES LABELS "{label}" SKIP_RETURN_CODE 77)\n''')
+
+    def add_program(self, source):
+        self.write('a.c', source)
+        with open(self.root / 'CMakeLists.txt', 'a') as f:
+            f.write('enable_language(C)\ninclude(cmake/CoterieCompiler.cmake)\n')
+            for name in 'coteried coterie coteried-pmxcfs mount.coterie coterie-generator'.split():
+                f.write(f'add_executable({name} a.c)\n')
+
+    def add_entry(self, name, labels, script='true', properties=''):
+        """Each of its runs adds a line to the file that ran() reads."""
+        path = self.write(f'tests/{name}', f'#!/bin/sh\necho {name} >>{self.cache}/ran\n{script}\n')
+        with open(self.root / 'CMakeLists.txt', 'a') as f:
+            f.write(f'add_test(NAME {name} COMMAND {path})\nset_tests_properties({name} PROPERTIES '
+                    f'LABELS "{labels}" SKIP_RETURN_CODE 77 {properties})\n')
+
+    def ran(self, status, text, *words):
+        (self.cache / 'ran').write_text('')
+        self.expect(status, text, 'env', '--default-signal', 'tools/test.sh', *words)
+        return (self.cache / 'ran').read_text().split()
+
+
+class Changed(SmallSuite):
+    def setUp(self):
+        super().setUp()
+        self.prepare('true')
+        self.add_entry('layers.a', 'quick', f'test ! -e {self.root}/src/a/bad')
+        for name, label in ('a.one', 'full'), ('a.long', 'nightly'), ('b.one', 'standard'):
+            self.add_entry(name, label)
+        self.write('tests/schedule/changed.toml', 'row = [{paths=["src/a/*"], entries=["a.*"]}]')
+        self.write('tests/lib/run.py', 'from registry import *\n'
+                   'options = argument_parser("").parse_args()\n'
+                   'for _, _, tests in select(options, groups_in(Path(__file__).parent)):\n'
+                   f'    print(*(t.function() for t in tests), file=open("{self.cache}/ran", "a"))')
+        self.write('tests/lib/CMakeLists.txt', f'set(Python3_EXECUTABLE {sys.executable})\n'
+                   'configure_file(entries.cmake.in e.cmake @ONLY)\n'
+                   'set_property(DIRECTORY PROPERTY TEST_INCLUDE_FILES e.cmake)\n')
+        with open(self.root / 'CMakeLists.txt', 'a') as f:
+            f.write('add_subdirectory(tests/lib)\n')
+        self.write('tests/lib/helper.py', '')
+        self.write_group(same='"same"', edited='"old"')
+        self.write('.gitignore', '/build*\n__pycache__\n')
+        self.expect(0, '', 'sh', '-ec', 'git init; git add .; '
+                    'git -c user.name=a -c user.email=a@example.org commit -m first')
+
+    def write_group(self, **results):
+        self.write('tests/lib/test_g.py', 'from registry import *\nimport helper\n' + ''.join(
+            f'@test\ndef {name}(): return {result}\n' for name, result in results.items()))
+
+    def test_paths_choose_the_entries(self):
+        for path, more in (('src/a/x', ['a.one']),
+                           ('tests/lib/helper.py', ['a.one', 'same', 'old']),
+                           ('unknown', ['a.one', 'same', 'old', 'b.one'])):
+            self.write(path, '\n')
+            first, *rest = self.ran(0, 'nightly tier: a.long', 'changed', 'HEAD')
+            self.assertEqual((first, sorted(rest)), ('layers.a', sorted(more)))
+
+    def test_a_static_failure_ends_the_run(self):
+        self.write('src/a/bad', '')
+        self.assertEqual(self.ran(1, '0 passed, 1 failed', 'changed', 'HEAD'), ['layers.a'])
+        self.ran(2, 'HAED is not a commit', 'changed', 'HAED')
+
+    def test_new_and_edited_tests_are_repeated(self):
+        self.write_group(same='"same"', edited='"edited"', new='"new"')
+        self.assertEqual(self.ran(0, '', 'changed', 'HEAD'),
+                         ['layers.a', 'same'] + 6 * ['edited', 'new'])
+        self.write_group(unsteady=f'1 / (len(open("{self.cache}/ran").readlines()) - 4)')
+        self.ran(1, 'ZeroDivisionError', 'changed', 'HEAD')
+
+
+class Rotation(SmallSuite):
+    def test_nightly_begins_with_the_oldest_and_draws_seeds(self):
+        self.prepare('true')
+        self.add_program('int main(void) { return 0; }\n')
+        self.write('CMakeLists.txt', (self.root / 'CMakeLists.txt').read_text().replace(
+            'quick', 'full'))
+        self.add_entry('one', 'nightly', f'echo $COTERIE_SIM_FIRST >>{self.cache}/seeds')
+        self.add_entry('two', 'full;asan-nightly', f'echo $COTERIE_SIM_FIRST >>{self.cache}/seeds')
+        runs = [self.ran(0, '1 entries are left', 'nightly', '--minutes', '0') for _ in range(3)]
+        self.assertEqual((sorted(runs[:2]), runs[2]), ([['one'], ['two']], runs[0]))
+        self.assertEqual(len(set((self.cache / 'seeds').read_text().split())), 3)
+        self.assertEqual(sorted(self.ran(0, '2 passed', 'nightly', '--minutes', '600')),
+                         ['one', 'two'])
+        self.assertNotIn('never', self.expect(0, 'two-asan', 'tests/schedule/rotation.py',
+                                              '--list', 'nightly'))
+        self.ran(2, 'usage', 'nightly', '--minutes', '2h')
+
+    def test_release_goes_on_after_an_interruption(self):
+        self.prepare('true')
+        step = self.cache / 'step'
+        self.add_entry('setup', 'nightly;release', properties='FIXTURES_SETUP p')
+        self.add_entry('user', 'nightly;release', f'. {step}', 'FIXTURES_REQUIRED p')
+        self.add_entry('other', 'nightly')
+        step.write_text(f'touch {step}.began; exec sleep 600')
+        with subprocess.Popen(['env', '--default-signal', 'tools/test.sh', 'release'],
+                              cwd=self.root, stdout=subprocess.DEVNULL, process_group=0) as script:
+            wait_until(step.with_suffix('.began').exists, 900, 'the second entry')
+            os.killpg(script.pid, signal.SIGINT)
+        for status in 1, 77:
+            step.write_text(f'exit {status}')
+            self.assertEqual(self.ran(1, '\n1 passed, 1 failed', 'release'), ['user'])
+        step.write_text('')
+        for wanted in ['user'], []:
+            self.assertEqual(self.ran(0, '\n2 passed, 0 failed', 'release'), wanted)
+        self.write('src/changed.c', '')
+        self.assertEqual(self.ran(0, '', 'release'), ['setup', 'user'])
+
+
+class Tier(SmallSuite):
+    def test_another_clone_compiles_nothing(self):
+        self.prepare('true')
+        with open(self.root / 'CMakeLists.txt', 'a') as f:
+            f.write('include(cmake/CoterieCache.cmake)\n')
+        self.add_program('int main(void) { return 0; }\n')
+        other = shutil.copytree(self.root, self.cache / 'clone')
+        for n, clone in enumerate((self.root, other)):
+            log = self.cache / f'log{n}'
+            self.expect(0, '', clone / 'tools/test.sh', 'quick', CCACHE_STATSLOG=str(log))
+        self.assertEqual(log.read_text().count('direct_cache_hit'), 5)
 
     def test_no_second_try(self):
         self.prepare('test -e tried || { touch tried; exit 1; }')
@@ -181,13 +325,6 @@ class Tier(Project):
             self.expect(0, f'\n{passed} passed, 0 failed\n', 'tools/test.sh')
             self.expect(0, '\n10 passed, 0 failed\n', 'tools/test.sh', 'quick')
         self.assertEqual(list(self.root.glob('build/*san')), [])
-
-    def add_program(self, source):
-        self.write('a.c', source)
-        with open(self.root / 'CMakeLists.txt', 'a') as f:
-            f.write('enable_language(C)\ninclude(cmake/CoterieCompiler.cmake)\n')
-            for name in 'coteried coterie coteried-pmxcfs mount.coterie coterie-generator'.split():
-                f.write(f'add_executable({name} a.c)\n')
 
     def test_full_runs_every_lower_tier_in_folders_of_its_own(self):
         self.prepare('true', 'standard')
@@ -301,10 +438,25 @@ class Cluster(Project):
                           for stat in Path(f'/proc/{pid}/task').glob('*/stat')], ['T', 'T'])
 
 
+def run_all_unless_passed():
+    own = (*Path(__file__).parent.glob('*.py'), ROOT / 'tests/lib/daemon.py')
+    versions = [subprocess.check_output([name, '--version']) for name in PROGRAMS]
+    mark = cache.directory('tools') / cache.key(
+        sorted(cache.digest(ROOT / name) for name in (*COPIED, *own)), versions)
+    if mark.exists():
+        print('these scripts and tests have passed before, with the same programs')
+    elif unittest.main(exit=False).result.wasSuccessful():
+        mark.touch()
+    else:
+        sys.exit(1)
+
+
 if __name__ == '__main__':
     if sys.argv[1:] == ['--list']:  # each name is an argument that runs only this test
         for suite in unittest.defaultTestLoader.loadTestsFromModule(sys.modules[__name__]):
             for case in suite:
                 print(case.id().removeprefix('__main__.'))
-    else:
+    elif sys.argv[1:]:
         unittest.main()
+    else:
+        run_all_unless_passed()

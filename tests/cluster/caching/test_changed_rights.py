@@ -3,7 +3,7 @@
 All cases of rights_cases.py first run on ext4. That also shows in which of them the change decides
 what the call does. The tests play a selection that favors those, and the nightly run many more.
 
-The sysctls fs.protected_* stay as the machine has them. tests/kernels/guest.sh turns them all on.
+The sysctls fs.protected_* stay as the machine has them. tests/kernels/permissions.sh turns them on.
 """
 import collections
 import contextlib

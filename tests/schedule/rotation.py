@@ -1,0 +1,181 @@
+#!/usr/bin/env python3
+"""Runs the entries of `tools/test.sh nightly` or `release`, those that passed longest ago first.
+
+Each pass is recorded in the cache at once, so an interruption loses only the running entries.
+`release` leaves out what has passed on the same source, and counts its earlier report.
+"""
+import argparse
+import dataclasses
+import json
+import math
+import os
+import random
+import shutil
+import subprocess
+import sys
+import time
+from datetime import datetime, timezone
+
+import entries
+from entries import ROOT
+
+sys.path.append(str(ROOT / 'tests/lib'))
+import cache  # noqa: E402
+import count_junit  # noqa: E402
+
+BUILD = ROOT / 'build'
+RESULTS = BUILD / 'results'
+SOURCE = ('CMakeLists.txt', 'cmake', 'docs', 'src', 'systemd', 'tests', 'tools')
+SLOTS = min(len(os.sched_getaffinity(0)) + 1, 8)  # most of these entries keep a processor busy
+# The labels with which an entry runs under a sanitizer at night.
+SANITIZED = {'asan': {'quick', 'asan-nightly'}, 'tsan': {'tsan-nightly'}}
+
+
+@dataclasses.dataclass
+class Job:
+    name: str  # the entry's, with its sanitizer
+    entry: entries.Entry
+
+    @property
+    def slots(self):
+        wanted = SLOTS if self.entry.get('RUN_SERIAL') else self.entry.get('PROCESSORS') or 1
+        return min(wanted, SLOTS)
+
+    @property
+    def report(self):
+        return RESULTS / f'{self.name}.xml'
+
+    @property
+    def record(self):
+        return cache.directory('passed') / f'{self.name}.json'
+
+    def last_pass(self):
+        try:
+            return json.loads(self.record.read_text())
+        except (FileNotFoundError, ValueError):
+            return {'date': '', 'commit': '', 'source': ''}
+
+
+def jobs_of(label):
+    jobs = [Job(e.name, e.with_environment(COTERIE_TIMEOUT_FACTOR=3, CK_TIMEOUT_MULTIPLIER=3))
+            for e in entries.read(BUILD) if label in e.labels]
+    for kind, labels in SANITIZED.items() if label == 'nightly' else ():
+        build = BUILD / f'test-{kind}'
+        for e in entries.read(build) if build.exists() else ():
+            if e.labels & labels and kind not in e.labels:
+                if kind == 'tsan':  # see tools/test.sh
+                    e.command = [shutil.which('setarch'), '--addr-no-randomize', *e.command]
+                jobs.append(Job(f'{e.name}-{kind}', e.with_environment(COTERIE_TIMEOUT_FACTOR=8)))
+    # Those that never passed are mixed, so that a short run sees many subjects.
+    return sorted(jobs, key=lambda job: (job.last_pass()['date'], job.slots == SLOTS,
+                                         cache.key(job.name)))
+
+
+def identify_source():
+    paths = sorted(path for name in SOURCE for path in (ROOT / name, *(ROOT / name).rglob('*')))
+    source = cache.key([(str(path.relative_to(ROOT)), cache.digest(path)) for path in paths
+                        if path.is_file() and path.suffix != '.pyc'])
+    in_git = (ROOT / '.git').exists()
+    commit = entries.git('describe', '--always', '--dirty', '--exclude=*') if in_git else b'unknown'
+    return {'source': source, 'commit': commit.decode().strip()}
+
+
+class Rotation:
+    def __init__(self, jobs, ctest):
+        self.jobs, self.ctest = jobs, ctest
+        self.identity = identify_source()
+        self.running = {}  # (process, job) by pid
+        self.started = set()
+
+    def stamp(self, job):
+        """Exists while the build directory has what this job made from the present source."""
+        return BUILD / 'rotation' / job.name / self.identity['source']
+
+    def start(self, job):
+        directory = self.stamp(job).parent
+        shutil.rmtree(directory, ignore_errors=True)
+        entries.write(directory, [job.entry])
+        seed = {'COTERIE_SIM_FIRST': str(random.getrandbits(40))}
+        with open(directory / 'output', 'w') as output:
+            process = subprocess.Popen([*self.ctest, '--output-junit', job.report], cwd=directory,
+                                       stdin=subprocess.DEVNULL, stdout=output, stderr=output,
+                                       env={**seed, **os.environ})
+        self.running[process.pid] = process, job
+        self.started.add(job.name)
+        print(f'started  {job.name}', flush=True)
+
+    def finish_one(self):
+        process, job = self.running.pop(os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT).si_pid)
+        if process.wait() != 0:
+            print(self.stamp(job).with_name('output').read_text(errors='replace'))
+        case, = count_junit.entries(job.report)
+        allowed = count_junit.allowed_by(ROOT / 'tests/allowed-skips.toml')
+        passed, failed, *_ = count_junit.count(case, allowed)
+        if passed and not failed:
+            outcome = 'passed'
+            job.record.write_text(json.dumps({'date': datetime.now(timezone.utc).isoformat(),
+                                              'report': job.report.read_text(), **self.identity}))
+            self.stamp(job).touch()
+        else:
+            outcome = 'failed' if process.returncode else 'skipped'
+            if process.returncode and self.has_passed(job):
+                job.record.unlink()
+        print(f'{outcome:8} {job.name} ({float(case.get("time")):.0f} s)', flush=True)
+
+    def has_passed(self, job):
+        return job.last_pass()['source'] == self.identity['source']
+
+    def make_room(self, slots):
+        while slots + sum(job.slots for _, job in self.running.values()) > SLOTS:
+            self.finish_one()
+
+    def start_with_fixtures(self, job):
+        for setup in self.jobs:
+            if set(setup.entry.get('FIXTURES_SETUP')) & set(job.entry.get('FIXTURES_REQUIRED')):
+                if setup.name not in self.started and not self.stamp(setup).exists():
+                    self.start(setup)
+                self.started.add(setup.name)  # a later run would take its files from under `job`
+                while any(other is setup for _, other in self.running.values()):
+                    self.finish_one()
+        self.start(job)
+
+    def run(self, jobs, until):
+        for job in jobs:
+            if job.name not in self.started:
+                self.make_room(job.slots)
+                if self.started and time.monotonic() >= until:
+                    break
+                self.start_with_fixtures(job)
+        self.make_room(SLOTS)
+        if left := sum(job.name not in self.started for job in jobs):
+            print(f'the time is up; {left} entries are left for the next run')
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('--seconds', type=float, default=math.inf,
+                        help='start no further entry after this time')
+    parser.add_argument('--list', action='store_true', help='print when each entry last passed')
+    parser.add_argument('label', choices=('nightly', 'release'))
+    parser.add_argument('options', nargs=argparse.REMAINDER, help='for CTest')
+    options = parser.parse_args()
+    until = time.monotonic() + options.seconds
+    jobs = jobs_of(options.label)
+    if options.list:
+        for job in jobs:
+            last = job.last_pass()
+            print(f'{last["date"][:16] or "never":17}{last["commit"]:15}{job.name}')
+        return
+    rotation = Rotation(jobs, ['ctest', *options.options])
+    done = list(filter(rotation.has_passed, jobs)) if options.label == 'release' else []
+    for job in done:
+        job.report.write_text(job.last_pass()['report'])
+        print(f'passed   {job.name} (earlier, on the same source)')
+    rotation.run([job for job in jobs if job not in done], until)
+
+
+if __name__ == '__main__':
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit('interrupted; the same command goes on with the entries that are left')
