@@ -1,8 +1,10 @@
-#!/bin/sh
+#!/usr/bin/env -S -u PWD sh
+# shellcheck shell=sh
 # Runs the programs of a test with the capabilities that their systemd units grant.
 # usage: tools/confined.sh daemon COMMAND...          becomes the command
 #        tools/confined.sh herald COTERIED RUN-DIR    runs the herald's service in the background
 # COTERIE_CAPS changes the daemon's set, in the words of setpriv(1): +dac_read_search, or +all.
+# With PWD, the shell would stat its directory, which may be in a mount that waits for the daemon.
 set -eu
 root=${0%/*}/..
 

@@ -250,6 +250,7 @@ def the_control_group_may_appear_later(t):
         control = d.run_dir / 'control.sock'
         eq((control.stat().st_mode & 0o777, logged(d, 'is not known yet')), (0o600, 2))
         groups.write_text('root:x:0:\nlatecomers:x:4242:\n')
-        wait_until(lambda: control.stat().st_gid == 4242, 30, 'access for the group')
+        wait_until(lambda: 'group:4242:rw-\n' in run('getfacl', '-n', control).stdout, 30,
+                   'access for the group')
     finally:
         run('umount', '--lazy', '/etc/group')
