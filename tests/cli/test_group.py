@@ -95,7 +95,7 @@ def members_learn_no_private_name_of_an_incomplete_file(t):
 
 @test
 def members_look(t):
-    d = daemon(t)
+    d = daemon(t, caps='+chown')
     st = socket_of(d)
     eq((oct(stat.S_IMODE(st.st_mode)), st.st_uid, st.st_gid), ('0o660', 0, GROUP))
     eq(d.status()['control_group'], str(GROUP))
@@ -295,7 +295,7 @@ def reload_lets_others_in(t):
     open_way(t)
     path = t.dir / 'c.conf'
     path.write_text('control_group = %d\n' % GROUP)
-    d = t.daemon(options=['--config', str(path)])
+    d = t.daemon(options=['--config', str(path)], caps='+chown')
     begin, go = os.pipe()
 
     def stays():
