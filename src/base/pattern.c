@@ -10,7 +10,7 @@
 static gboolean joins_patterns(const char *name, const char *at) {
         const char *next = at + 1 + strspn(at + 1, " ");
 
-        return at == name || *next == '/' || (*next == '*' && (*name == '*' || next[1] == '.')) ||
+        return at == name || *next == '/' || (*next == '*' && (*name == '*' || *at != ' ')) ||
                (memchr(name, '.', (size_t)(at - name)) &&
                 (*name == '*' || memchr(next, '.', strcspn(next, ","))));
 }

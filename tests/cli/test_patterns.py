@@ -10,7 +10,8 @@ NOWHERE = ('*.key, *.pem', '*.key;*.pem', '["*.key"]', "a.b '*.pem'", '**/*.key'
 def settings_and_rules_refuse_what_would_match_nothing(t):
     d = t.daemon()
     for name in ('history_exclude', 'temp_names', 'lazy_paths'):
-        for value in ('my file.txt', "it's", '**.key', '{id}', r'a.b\ c.d', COMMAS):
+        for value in ('my file.txt', 'Copy of *.txt', "it's", '**.key', '{id}', r'a.b\ c.d',
+                      COMMAS):
             d.coterie('set', f'{name}={value}')
         for value in (*NOWHERE, SPACES, BRACES, '"*.key"', '/a /b', '/a/**/b'):
             eq(d.coterie('set', f'{name}={value}', check=False).returncode, 2, value)
