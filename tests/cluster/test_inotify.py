@@ -297,10 +297,19 @@ def found_before_it_was_told(c):
 
 # --- the process
 
+def restart_without_service(c, caps):
+    """Node 2's daemon then starts its herald itself."""
+    (c.mnt(2).parent / 'run/coterie/mount-herald').unlink(missing_ok=True)  # see tools/confined.sh
+    c.coterie(2, 'stop')
+    c.start_daemon(2, caps=caps, herald=False)
+    c.wait_primary(ALL, 30, synced=3)
+
+
 @test(timeout=60)
 def stopped_and_killed(c):
     """Nobody waits for it: with the process stopped changes are acknowledged; it is noticed, replaced, and who watches is told to look."""
     directory, d = fresh(c, 'stopped')
+    restart_without_service(c, '+all')
     with Watcher(c, 2, directory) as w:
         (d / 'a').write_text('x')
         w.wait_for('CLOSE_WRITE', 'a')
@@ -354,9 +363,7 @@ def in_service_of_its_own(c):
     (d / 'theirs').mkdir()
     os.chown(d / 'theirs', 1000, 1000)
     (d / 'theirs').chmod(0o555)
-    c.coterie(2, 'stop')
-    c.inside(2, 'setpriv', '--bounding-set', '-all,+sys_admin', c.bin / 'coteried', '--db', '/var/lib/coterie/tree.db', '--run-dir', '/run/coterie', '/mnt')
-    c.wait_primary(ALL, 30, synced=3)
+    restart_without_service(c, '-sys_ptrace')
     visit = [*enter(c, 2), 'setpriv', '--bounding-set', '-all,+sys_admin,+sys_ptrace,+dac_override', str(c.bin / 'coteried'), '--herald-of', '/run/coterie']
     guest = subprocess.Popen(visit, stdin=subprocess.DEVNULL)
     try:
