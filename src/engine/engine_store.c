@@ -625,6 +625,19 @@ void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error)
         engine_post_queued_call(e, checkpoint_call, waiter_new(done, ctx));
 }
 
+static void ignore_result(void *ctx, errint_t error) {
+        (void)ctx, (void)error; /* the store has logged it */
+}
+
+static void forced_checkpoint_call(struct engine *e, void *ctx) {
+        e->checkpoint_seq = UINT64_MAX;
+        checkpoint_call(e, ctx);
+}
+
+void engine_force_checkpoint(struct engine *e) {
+        engine_post_queued_call(e, forced_checkpoint_call, waiter_new(ignore_result, NULL));
+}
+
 /* --- the end: this thread is the only one left */
 
 errint_t engine_bring_home(struct engine *e) {

@@ -1,5 +1,5 @@
 # The pmxcfs profile: coteried-pmxcfs. Only this folder links librrd.
-coterie_library(profile USES base core store net fs config engine admin daemon pmxcfs_rules
+coterie_library(profile USES base core repl store net fs config engine admin daemon pmxcfs_rules
   LIBS PkgConfig::QB PkgConfig::RRD PkgConfig::NETTLE)
 
 add_executable(coteried-pmxcfs bin/main.c)

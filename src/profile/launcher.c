@@ -5,8 +5,10 @@
 #include "first_start.h"
 #include "join_backup.h"
 #include "local_mode.h"
+#include "placed.h"
 #include "profile.h"
 #include "site.h"
+#include "store/whole.h"
 #include "stored.h"
 
 #include <getopt.h>
@@ -101,11 +103,8 @@ static int choose_mode(bool *local) {
                 store->ops->close(store);
         free(loaded.damaged);
         if (r < 0) {
-                (void)fprintf(stderr, PROGRAM ": database %s%s\n",
-                              loaded.reason[0] ? loaded.reason : strerror(-r),
-                              r == -EBADMSG
-                                      ? "; if it is pmxcfs's, convert it with coterie import pmxcfs"
-                                      : "");
+                (void)fprintf(stderr, PROGRAM ": database %s\n",
+                              loaded.reason[0] ? loaded.reason : strerror(-r));
                 return 1;
         }
         if (!absent && state.pos.seq == 1) /* as an import leaves it */
@@ -143,6 +142,7 @@ int launcher_main(int argc, char **argv) {
         struct flags flags = {0};
         int status = 0;
 
+        disk_admit_readers();
         if (daemon_program_begin(argc, argv, &pmxcfs_profile, &status))
                 return status;
         status = parse_flags(argc, argv, &flags);
@@ -154,6 +154,6 @@ int launcher_main(int argc, char **argv) {
         }
         (void)mkdir(SITE_STATE_DIR, 0700); /* the daemon reports it if one of them is missing */
         (void)mkdir(SITE_MOUNT, 0755);
-        status = choose_mode(&flags.local);
+        status = placed_accept(flags.local) ? choose_mode(&flags.local) : 1;
         return status >= 0 ? status : run(&flags, argv);
 }

@@ -1,6 +1,7 @@
 /* profile.c: see profile.h. */
 #include "profile.h"
 
+#include "base/failpoint.h"
 #include "base/waker.h"
 #include "first_start.h"
 #include "host_config.h"
@@ -8,9 +9,11 @@
 #include "join_backup.h"
 #include "json.h"
 #include "net/group_watch.h"
+#include "placed.h"
 #include "rrd_writer.h"
 #include "runtime.h"
 #include "setup.h"
+#include "store/whole.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -19,7 +22,8 @@
 #include <unistd.h>
 
 #define SETUP_POLL_MS 100
-#define PMXCFS_GROUP  "pve_dcdb_v1" /* the NUL is part of the name */
+#define REFRESH_MS    (14 * 60 * 1000) /* a copy of config.db may lack 15 minutes */
+#define PMXCFS_GROUP  "pve_dcdb_v1"    /* the NUL is part of the name */
 
 struct profile {
         struct extension_host host;
@@ -31,6 +35,7 @@ struct profile {
         enum log_level quiet_level;      /* while .debug is 0 */
         struct group_watch *pmxcfs;      /* NULL if standalone */
         _Atomic int64_t pmxcfs_node;     /* as group_watch_node; 0 if standalone */
+        uint64_t refresh_at_ms;
         bool serving;
         _Atomic bool has_quorum, debug;
 };
@@ -274,6 +279,24 @@ static void notice_pmxcfs(struct profile *p) {
                 log_notice("pmxcfs has left the cluster");
 }
 
+/* Keeps config.db fit to be copied. Returns the milliseconds until the next call is due. */
+static int refresh_database(struct profile *p) {
+        struct engine *engine = p->host.cluster->engine;
+        const bool behind = whole_maintain(engine_store(engine)); /* healing brings a new store */
+        const uint64_t now_ms = env_now_ms();
+
+        if (now_ms >= p->refresh_at_ms) {
+                p->refresh_at_ms = now_ms + (failpoint("profile.hurry") < 0 ? 100 : REFRESH_MS);
+                if (behind)
+                        engine_force_checkpoint(engine);
+        }
+        return (int)(p->refresh_at_ms - now_ms);
+}
+
+static int sooner(int a_ms, int b_ms) {
+        return a_ms < 0 || b_ms < 0 ? MAX_OF(a_ms, b_ms) : MIN_OF(a_ms, b_ms);
+}
+
 static int tick(void *profile) {
         struct profile *p = profile;
         int setup_ms = setup_advance(p->setup);
@@ -282,8 +305,7 @@ static int tick(void *profile) {
                 notice_pmxcfs(p);
         publish_quorum(p);
         int config_ms = p->host_config ? host_config_tick(p->host_config) : -1;
-        return setup_ms < 0 || config_ms < 0 ? MAX_OF(setup_ms, config_ms)
-                                             : MIN_OF(setup_ms, config_ms);
+        return sooner(sooner(setup_ms, config_ms), refresh_database(p));
 }
 
 static void introduce(struct profile *p) {
@@ -338,6 +360,7 @@ static errint_t start(void *profile, char reason[EXTENSION_REASON]) {
 
         join_backup_prepare();
         first_start_done();
+        placed_report();
         introduce(p);
         if (p->host.cluster->standalone)
                 finish_setup(p);

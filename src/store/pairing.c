@@ -75,20 +75,32 @@ const char *pairing_load(struct sqlite_store *s) {
         return m->clean || reaches(log.generation, db.demands) ? NULL : s->log_path;
 }
 
+static errint_t write_header(struct sqlite_store *s, const struct home_meta *meta,
+                             uint64_t demands) {
+        struct pairing log = {meta->pairing.generation, demands, meta->pos.seq, {0}};
+
+        for (unsigned h = 0; h < 2; h++) /* s->salt changes only under home_lock */
+                log.salt[h] = meta->salt[h] == s->salt[h] ? 0 : meta->salt[h];
+        (void)pthread_rwlock_rdlock(&s->log_use);
+        errint_t r = oplog_write_pairing(s->log, &log);
+        (void)pthread_rwlock_unlock(&s->log_use);
+        return r;
+}
+
 void pairing_announce(struct sqlite_store *s, struct home_meta *meta) {
         struct pairing_state *p = &s->pairing;
 
         p->newest = (count_of(p->newest) + 1) << RANDOM_BITS | store_random() >> (64 - RANDOM_BITS);
         meta->pairing = (struct pairing){
                 p->newest, p->log_durable, meta->pos.seq, {meta->salt[0], meta->salt[1]}};
-        struct pairing log = {p->newest, p->database_durable, meta->pos.seq, {0}};
-        for (unsigned h = 0; h < 2; h++) /* s->salt changes only under home_lock */
-                log.salt[h] = meta->salt[h] == s->salt[h] ? 0 : meta->salt[h];
-        (void)pthread_rwlock_rdlock(&s->log_use);
-        p->log_written = oplog_write_pairing(s->log, &log) == 0 ? p->newest : p->log_durable;
-        (void)pthread_rwlock_unlock(&s->log_use);
+        const bool written = write_header(s, meta, p->database_durable) == 0;
+        p->log_written = written ? p->newest : p->log_durable;
 }
 
 void pairing_log_flushed(struct sqlite_store *s, struct home_meta *meta) {
         meta->pairing.demands = s->pairing.log_durable = s->pairing.log_written;
+}
+
+void pairing_confirm(struct sqlite_store *s, const struct home_meta *meta) {
+        (void)write_header(s, meta, meta->pairing.generation); /* the announcement is valid too */
 }

@@ -42,3 +42,5 @@ const char *pairing_load(struct sqlite_store *s);
 /* Gives `meta` the next generation, and announces it. After the commit, set database_durable. */
 void pairing_announce(struct sqlite_store *s, struct home_meta *meta);
 void pairing_log_flushed(struct sqlite_store *s, struct home_meta *meta); /* optional, in between */
+/* Optional, after the commit: a copy of the generation before no longer passes for a crash. */
+void pairing_confirm(struct sqlite_store *s, const struct home_meta *meta);

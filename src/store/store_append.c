@@ -154,6 +154,8 @@ errint_t store_append_record(struct store *base, const struct store_record *r) {
                 s->trouble = error;
         }
         track_record(s, r, &rec); /* in trouble too: the rescue brings it home */
+        if (!r->lazy)
+                s->whole.changed = s->tick;
         (void)pthread_mutex_unlock(&s->lock);
         return error;
 }

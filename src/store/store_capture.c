@@ -275,6 +275,7 @@ errint_t store_prepare_locked(struct sqlite_store *s, const struct state *state,
         content_seal(s->content, CONTENT_STREAM_LOG); /* replay writes its contents again: not in a unit that the home names */
         s->diverted = 0;
         c->later = s->later;
+        c->whole = s->whole.wanted;
         c->compacts = s->compaction.reserved > 0 && !c->everything;
         s->compaction.marked = false;
         c->dirty = s->dirty;

@@ -1,5 +1,6 @@
 /* store_checkpoint.c: brings home what was captured: contents that are written anew, the flushes, the SQLite transaction, and what
  * becomes free with it. Runs beside appends, without the caller's lock. */
+#include "home/home_spare.h"
 #include "store_private.h"
 
 #include "base/failpoint.h"
@@ -343,6 +344,8 @@ static errint_t commit_once(struct sqlite_store *s, struct capture *c) {
                 r = history_prepare(s->history);
         if (r == 0)
                 r = put_all(s, c);
+        if (r == 0 && c->whole)
+                r = home_put_spares(s->home, c->no_spares ? NULL : s->content, c->meta.clean || s->whole.covered == 0);
         if (r == 0)
                 r = history_put(s->history);
         if (r == 0)
@@ -389,6 +392,9 @@ static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
                 r = commit_once(s, c); /* after an I/O error, that is left to the rescue */
         if (disk_is_full(r) && store_make_room(s))
                 r = commit_once(s, c);
+        c->no_spares = disk_is_full(r) && c->whole;
+        if (c->no_spares)
+                r = commit_once(s, c);
         while (disk_is_full(r) && store_shed_history_locked(s)) {
                 (void)content_shrink(s->content); /* there may be nothing to return */
                 r = commit_once(s, c);
@@ -397,6 +403,10 @@ static errint_t bring_home(struct sqlite_store *s, struct capture *c) {
                 r = commit_once(s, c);
         if (disk_is_full(r) && c->maybe_committed && store_fresh_home(s) == 0) /* other salts prove that it was rolled back */
                 c->maybe_committed = memcmp(s->meta.salt, c->meta.salt, sizeof(s->meta.salt)) == 0;
+        if (r == 0 && c->no_spares)
+                log_warning("store: %s: the disk is too full to keep large files in it, so a copy of it alone is no backup; free space", s->path);
+        if (r == 0 && c->whole)
+                pairing_confirm(s, &c->meta);
         return r;
 }
 
@@ -469,6 +479,8 @@ static void after_success(struct sqlite_store *s, struct capture *c) {
         s->salt[1] = c->meta.salt[1];
         s->no_space = s->want_dead_freed = s->waits_for_room = s->deferred = false;
         s->rescue_bytes = 0;
+        if (c->whole && !c->no_spares)
+                s->whole.covered = c->tick;
         if (c->kind == CHECKPOINT_NORMAL) {
                 s->other_free |= c->free_half >= 0;
                 return;

@@ -123,6 +123,7 @@ struct capture {
         bool maybe_committed;   /* the home may name the extents that this checkpoint wrote, even if it failed */
         uint64_t content_bytes; /* that it has tried to write to the content file, and that can go nowhere else */
         uint64_t later;         /* how much of the store's `later` is for this checkpoint */
+        bool whole, no_spares;  /* it keeps the file whole; the disk has no room for that */
         bool compacts;          /* it moves packed contents, which would take more room in rows */
         bool bulk;              /* it writes so much anew that packing small contents pays */
         errint_t error; /* capturing failed */
@@ -164,6 +165,12 @@ struct compaction {
         bool marked;        /* its files wait for the next capture */
         bool wanted;        /* space was short, and no round has begun since */
         bool futile;        /* the search found too few files to move */
+};
+
+/* See store/whole.h. */
+struct whole_state {
+        bool wanted;
+        uint64_t changed, covered; /* ticks of the last record that is not lazy, and of the last whole checkpoint */
 };
 
 struct sqlite_store {
@@ -214,6 +221,7 @@ struct sqlite_store {
         uint64_t promised, adopted;
         unsigned feature_level;
         struct burst burst;
+        struct whole_state whole;
         uint64_t diverted; /* bytes since the last capture that went to the content file and could have gone to the log */
         uint64_t later;    /* bytes reserved in the content file for contents that are only in the log: PLACE_LATER */
         enum sync_level level;

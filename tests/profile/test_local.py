@@ -476,17 +476,6 @@ def transactions_refuse_virtual_names(t):
 
 
 @test
-def a_database_of_pmxcfs_is_refused_untouched(t):
-    host = Host(t.dir)
-    host.run('cp', host.sample(), DATABASE)
-    before = host.path(DATABASE).read_bytes()
-    done = host.start(check=False)
-    eq((done.returncode, 'coterie import pmxcfs' in done.stderr), (1, True), done.stderr)
-    eq(host.path(DATABASE).read_bytes() == before, True)
-    eq(os.listdir(host.path(DATABASE).parent), ['config.db'])
-
-
-@test
 def the_plain_daemon_has_none_of_it(t):
     eq(os.listdir(t.daemon().mnt), [])
     for program, wanted in (('coteried', False), ('coterie', False), ('coteried-pmxcfs', True)):

@@ -5,13 +5,19 @@
 #include "election_info.h"
 #include "variant.h"
 
+/* Version 0.2.0 does not name the cluster. */
+bool vouch_note_is_foreign(const uint8_t data[REPL_NOTE_SIZE], const uint8_t *cluster_id) {
+        struct epoch_note note;
+
+        return epoch_note_decode(data, &note) == 0 && !cluster_id_is_none(note.cluster_id) &&
+               memcmp(note.cluster_id, cluster_id, sizeof(note.cluster_id)) != 0;
+}
+
 static const char *note_doubt(const struct vouch_evidence *e) {
         struct epoch_note note;
-        bool valid = epoch_note_decode(e->note, &note) == 0;
+        const bool valid = epoch_note_decode(e->note, &note) == 0 &&
+                           !vouch_note_is_foreign(e->note, e->cluster_id);
 
-        /* Version 0.2.0 does not name the cluster. */
-        if (valid && !cluster_id_is_none(note.cluster_id))
-                valid = memcmp(note.cluster_id, e->cluster_id, sizeof(note.cluster_id)) == 0;
         if (!valid) /* the first note is written with the first promise */
                 return e->promised > 0 ? "its note is missing or damaged" : NULL;
         if (note.promised > e->promised || note.acked.seq > e->state->pos.seq ||

@@ -1,6 +1,7 @@
 /* disk.c: disk_system(): the kernel's files behind disk.h. Every call completes short transfers and hides EINTR and EAGAIN; nothing
  * else is retried, a failed flush least of all. Thread-safe as the kernel's calls are. */
 #include "disk_private.h"
+#include "store/whole.h"
 
 #include "base/disk_wait.h"
 #include "base/env.h"
@@ -259,12 +260,26 @@ static errint_t system_allocated(struct disk_file *f, uint64_t *ret) {
 
 /* An open file description lock: it survives the closing of other descriptors of the file, conflicts within one process too, and keeps
  * a plain sqlite3 (POSIX locks on the same file) out. A read-only opener shares with others of its kind. */
-static errint_t system_lock(struct disk_file *f) {
-        const struct system_file *sf = CONTAINER_OF(f, struct system_file, base);
-        struct flock fl = {.l_type = sf->read_only ? F_RDLCK : F_WRLCK, .l_whence = SEEK_SET};
-        if (fcntl(sf->fd, F_OFD_SETLK, &fl) == 0)
+/* The bytes that SQLite locks to announce a write, and to read. */
+enum { RESERVED_BYTE = 0x40000001, SHARED_FIRST, SHARED_SIZE = 510 };
+static bool admits_readers;
+
+void disk_admit_readers(void) {
+        admits_readers = true;
+}
+
+static errint_t lock_range(int fd, short type, off_t start, off_t len) {
+        struct flock fl = {.l_type = type, .l_whence = SEEK_SET, .l_start = start, .l_len = len};
+        if (fcntl(fd, F_OFD_SETLK, &fl) == 0)
                 return 0;
         return errno == EAGAIN || errno == EACCES ? -EBUSY : -errno;
+}
+
+static errint_t system_lock(struct disk_file *f) {
+        const struct system_file *sf = CONTAINER_OF(f, struct system_file, base);
+        if (sf->read_only || !admits_readers)
+                return lock_range(sf->fd, sf->read_only ? F_RDLCK : F_WRLCK, 0, 0);
+        return lock_range(sf->fd, F_WRLCK, RESERVED_BYTE, 1) ?: lock_range(sf->fd, F_RDLCK, SHARED_FIRST, SHARED_SIZE);
 }
 
 static const struct disk_ops system_ops;

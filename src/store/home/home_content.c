@@ -1,6 +1,7 @@
 /* home_content.c: contents put together from pieces. Three statements run beside each other in the order of inodes, so that a whole tree
  * is loaded in one pass over each table. */
 #include "home_private.h"
+#include "home_spare.h"
 #include "base/array.h"
 
 #include <string.h>
@@ -96,13 +97,13 @@ static errint_t stored_form(struct content_reader *r, const struct piece *p, con
                 return 0;
         }
         *ret_why = "the content file is missing";
-        if (!r->content)
-                return -EBADMSG;
         void *buffer = try_malloc(p->stored_len);
         if (!buffer)
                 return -ENOMEM;
-        errint_t e = content_read(r->content, p->extents, p->n_extents, buffer, p->stored_len, p->crc);
         *ret = *ret_buffer = buffer;
+        if (!r->content)
+                return home_read_spare(r->h, r->last, p, buffer);
+        errint_t e = content_read(r->content, p->extents, p->n_extents, buffer, p->stored_len, p->crc);
         *ret_why = e == -EBADMSG ? "its checksum in the content file differs" : "it cannot be read from the content file";
         return e < 0 && e != -ENOMEM ? -EBADMSG : e;
 }

@@ -141,6 +141,7 @@ errint_t engine_writable(const struct engine *e);
 
 /* Brings everything home now; done(error) from any thread. */
 void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx);
+void engine_force_checkpoint(struct engine *e); /* also if no operation came since the last one */
 /* Another sync level or method, while mounted. */
 struct engine_level {
         enum sync_level level;

@@ -1,0 +1,13 @@
+/* placed.h: starts from a config.db that somebody has put in place, in either format.
+ *
+ * A new database is made from that file alone. The old files get second names in
+ * replaced-TIME-RANDOM, and are then exchanged as in a repair (store/exchange.h). So after an
+ * interruption, the next start either begins again or completes the exchange. */
+#pragma once
+
+#include <stdbool.h>
+
+/* Call it before anything else opens the database. `local` is the flag -l. False: the daemon must
+ * not start, and stderr says why. */
+bool placed_accept(bool local);
+void placed_report(void); /* logs where the replaced files are, once the daemon has a log */

@@ -1,0 +1,27 @@
+/* whole.h: a database file that holds the whole tree without its log and content file
+ * (docs/internals/decisions/0040-config-db-alone.md). */
+#pragma once
+
+#include "store/store.h"
+
+/* From the first call on, checkpoints keep the file whole. Returns whether it needs one, because it
+ * lacks more than lazy changes. Any thread; no I/O. */
+bool whole_maintain(struct store *store);
+/* Lets sqlite3(1) read the databases that this process has open. Checkpoints do not wait for it, so
+ * what it reads may be torn, like a copy. Call it before there are threads. */
+void disk_admit_readers(void);
+
+/* --- For a file that somebody may have put in place. */
+
+enum whole_origin {
+        WHOLE_OWN,   /* nothing proves otherwise: the ordinary opening judges it */
+        WHOLE_COPY,  /* the files beside it are missing, or of another database or moment */
+        WHOLE_SQLITE /* no program has marked it as its own; a loaded dump is like that */
+};
+/* `fd` has `path` open. Writes nothing. */
+enum whole_origin whole_origin(const char *path, int fd);
+/* Loads the file alone, and replaces `state`. -ENOMSG: it does not have Coterie's tables.
+ * -EBADMSG comes with ret->reason. */
+errint_t whole_load(int fd, struct state *state, struct store_loaded *ret);
+/* Takes a Coterie database out of WAL mode, unless a write-ahead log holds changes. */
+errint_t whole_leave_wal_mode(const char *path, int fd);

@@ -1,0 +1,143 @@
+/* whole.c: see store/whole.h. */
+#include "store/whole.h"
+
+#include "base/hold.h"
+#include "home/vfs.h"
+#include "store/files.h"
+#include "store_private.h"
+
+#include <endian.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/sendfile.h>
+#include <unistd.h>
+
+/* Offsets in SQLite's header. */
+enum { AT_JOURNAL_MODE = 18, AT_USER_VERSION = 60, AT_APPLICATION_ID = 68 };
+#define MODE_ROLLBACK "\1\1"
+#define MODE_WAL      "\2\2"
+
+bool whole_maintain(struct store *store) {
+        struct sqlite_store *s = STORE_OF(store);
+
+        HOLD(&s->lock);
+        s->whole.wanted = true;
+        const bool behind = !s->read_only && s->whole.changed >= s->whole.covered;
+        s->dirty.other |= behind;
+        return behind;
+}
+
+static bool has_bytes(int fd, uint64_t offset, const void *p, size_t n) {
+        uint8_t found[sizeof(VFS_MAGIC)];
+
+        PRE(n <= sizeof(found));
+        return io_pread_all(fd, found, n, offset, NULL) == 0 && memcmp(found, p, n) == 0;
+}
+
+static bool is_unmarked(int fd) {
+        static const uint8_t zeros[AT_APPLICATION_ID + 4 - AT_USER_VERSION];
+
+        return has_bytes(fd, 0, VFS_MAGIC, sizeof(VFS_MAGIC)) &&
+               has_bytes(fd, AT_USER_VERSION, zeros, sizeof(zeros));
+}
+
+/* Under this name SQLite finds no journal. The one beside the file may be its predecessor's. */
+static errint_t open_alone(struct sqlite_store *s, int fd) {
+        g_autofree char *path = g_strdup_printf("/proc/self/fd/%d", fd);
+        const struct store_config config = {
+                .path = path, .read_only = true, .disk = s->disk, .metrics = s->metrics};
+        char reason[256];
+        errint_t r = home_open(&config, &s->home, &s->meta, &(bool){false}, reason, sizeof(reason));
+
+        return r == 0 && s->meta.log_size == 0 ? -EBADMSG : r; /* the meta row is lost */
+}
+
+/* A crash leaves a valid pair, whichever meta row of an unfinished commit is in the file. */
+enum whole_origin whole_origin(const char *path, int fd) {
+        CLEANUP(sqlite_store_freep)
+        struct sqlite_store *s = sqlite_store_new(&(struct store_config){.path = path});
+        g_autofree char *journal = g_strconcat(path, JOURNAL_SUFFIX, NULL);
+
+        if (is_unmarked(fd))
+                return WHOLE_SQLITE;
+        errint_t r = open_alone(s, fd);
+        if (access(s->log_path, F_OK) < 0 && access(s->content_path, F_OK) < 0) {
+                const bool unfinished = s->meta.pos.seq == 0 && access(journal, F_OK) == 0;
+                return (r == 0 || r == -EBADMSG) && !unfinished ? WHOLE_COPY : WHOLE_OWN;
+        }
+        struct oplog_config log = {.path = s->log_path,
+                                   .size = s->meta.log_size,
+                                   .any_size = true,
+                                   .read_only = true,
+                                   .disk = s->disk,
+                                   .metrics = s->metrics};
+        memcpy(log.id, s->meta.database_id, sizeof(log.id));
+        if (r == 0)
+                r = oplog_open(&log, false, &s->log);
+        return r == -EXDEV || (r == 0 && pairing_load(s)) ? WHOLE_COPY : WHOLE_OWN;
+}
+
+/* A dump keeps the tables, but not the header's numbers. The table of settings has the level. */
+static errint_t copy_and_mark(int from, int to) {
+        const uint32_t marks[] = {htobe32(HOME_SCHEMA), 0, htobe32(HOME_APPLICATION_ID)};
+        off_t offset = 0;
+
+        for (ssize_t n = 1; n > 0;)
+                if ((n = sendfile(to, from, &offset, MIB)) < 0)
+                        return -errno;
+        errint_t r = io_pwrite_all(to, marks, sizeof(marks), AT_USER_VERSION);
+        return r < 0 ? r : io_pwrite_all(to, MODE_ROLLBACK, 2, AT_JOURNAL_MODE);
+}
+
+static void note_fault(void *ctx, const char *line) {
+        struct store_loaded *out = ctx;
+
+        if (!out->reason[0])
+                (void)snprintf(out->reason, sizeof(out->reason), "it is torn or incomplete: %s",
+                               line);
+}
+
+errint_t whole_load(int fd, struct state *state, struct store_loaded *ret) {
+        CLEANUP(sqlite_store_freep)
+        struct sqlite_store *s = sqlite_store_new(&(struct store_config){.path = ""});
+        const bool unmarked = is_unmarked(fd);
+        cleanup_fd int marked = unmarked ? memfd_create("database", MFD_CLOEXEC) : -1;
+        struct home_loaded loaded = {0};
+        struct state found;
+        errint_t r = unmarked ? copy_and_mark(fd, marked) : 0;
+
+        if (r == 0)
+                r = open_alone(s, unmarked ? marked : fd);
+        if (r < 0 && unmarked)
+                return -ENOMSG;
+        if (r == -EBADMSG || (r == 0 && home_damage(s->home))) {
+                note_fault(ret, "its header or structure is invalid");
+                return -EBADMSG;
+        }
+        if (r == 0)
+                r = home_load(s->home, &s->meta, NULL,
+                              &(struct home_load_ops){.fault = note_fault, .ctx = ret},
+                              tree_hash_seed_of(state->tree), &found, &loaded);
+        if (r < 0)
+                return r;
+        free(loaded.bad);
+        state_done(state);
+        *state = found;
+        ret->promised = s->meta.promised;
+        ret->adopted = s->meta.adopted;
+        memcpy(ret->cluster_id, s->meta.cluster_id, CLUSTER_ID_SIZE);
+        return loaded.faults > 0 ? -EBADMSG : 0;
+}
+
+/* SQLite would need room for a journal to change these two bytes. */
+errint_t whole_leave_wal_mode(const char *path, int fd) {
+        g_autofree char *wal = g_strconcat(path, "-wal", NULL);
+        struct stat st;
+
+        if (!has_bytes(fd, AT_APPLICATION_ID, &(uint32_t){htobe32(HOME_APPLICATION_ID)}, 4) ||
+            !has_bytes(fd, AT_JOURNAL_MODE, MODE_WAL, 2) || (stat(wal, &st) == 0 && st.st_size > 0))
+                return 0;
+        (void)unlink(wal); /* if there is one */
+        cleanup_fd int writer = open(path, O_WRONLY | O_DSYNC | O_CLOEXEC);
+        return writer < 0 ? -errno : io_pwrite_all(writer, MODE_ROLLBACK, 2, AT_JOURNAL_MODE);
+}

@@ -1,0 +1,308 @@
+"""config.db alone is a backup, and one that is put in place is what the host starts from."""
+import contextlib
+import lzma
+import os
+import random
+import signal
+import sqlite3
+import subprocess
+
+import daemon
+import releases
+from harness import at_least, eq, test
+from hosts import DATA, DATABASE, PATIENCE, Host, Network, wait_until
+from machine import need_program
+
+STATE = '/var/lib/pve-cluster'
+PLACED = 'was put in place'
+
+
+def text(seed, size=9000):
+    return random.Random(seed).randbytes(size).hex()
+
+
+def files(host):
+    return {str(p.relative_to(host.tree)): (p.read_bytes(), p.stat().st_mode, p.stat().st_mtime)
+            for p in host.tree.rglob('[!.]*') if p.is_file()}
+
+
+def fill(host, seed=0):
+    """Contents in a row and in the content file, and an edit there."""
+    for size in 10, 9000, 200000:
+        host.write(f'priv/{size}', text(seed, size))
+    with open(host.tree / 'priv/200000', 'a') as file:
+        file.write(text(seed + 1, 210000))
+    return files(host)
+
+
+def copy(host):
+    return host.path(DATABASE).read_bytes()
+
+
+def put(host, data, wipe=False):
+    if wipe:
+        host.run('sh', '-c', f'rm -rf {STATE}/*')
+    host.path(DATABASE).write_bytes(data)
+
+
+def start_with(host, failpoints, **kw):
+    return host.run('env', 'COTERIE_FAILPOINTS=' + failpoints, daemon.BIN / 'coteried-pmxcfs',
+                    '-l', **kw)
+
+
+def serves(host, wanted, placed=True):
+    eq(PLACED in host.start('-l').stderr, placed)
+    eq(files(host) == wanted, True, sorted(files(host)))
+    host.write('later', 'writable')
+    host.stop()
+
+
+def checkpoints(host):
+    lines = host.coterie('metrics').stdout.splitlines()
+    return next(int(line.split()[-1]) for line in lines if line.startswith('coterie_checkpoints'))
+
+
+def stopped_host(t):
+    host = Host(t.dir)
+    host.start()
+    wanted = fill(host)
+    host.stop()
+    return host, wanted, copy(host)
+
+
+@test(tier='standard')
+def a_cold_copy_restores_everywhere(t):
+    host, wanted, saved = stopped_host(t)
+    host.start()
+    newer = fill(host, 5)
+    host.stop()
+    host.path(DATABASE).unlink()
+    put(host, saved)
+    serves(host, wanted)
+    aside, = host.path(STATE).glob('replaced-*')
+    eq((aside.name in host.log(), (aside / 'placed.db').read_bytes() == saved), (True, True))
+    put(host, (aside / 'config.db').read_bytes())  # over another database
+    serves(host, newer)
+    put(host, saved, wipe=True)
+    serves(host, wanted)
+    host.coterie('check', DATABASE)
+
+
+@test
+def the_golden_copy_restores(t):
+    host, golden = Host(t.dir), DATA / 'whole-1.db.xz'
+    put(host, lzma.decompress(golden.read_bytes()))
+    host.start()
+    eq((host.tree / 'large').read_text(), text(0, 5000))
+    host.stop()
+
+
+@test
+def a_live_copy_follows_all_but_lazy_changes(t):
+    host, other = Host(t.dir), Host(t.dir, 2)
+    start_with(host, 'profile.hurry=EIO@1+')
+    host.write('ha/manager_status', 'idle')
+    fill(host)
+    host.write('last', 'the last change')
+    wanted = files(host)
+    wait_until(lambda: b'the last change' in copy(host), PATIENCE, 'the timer')
+    host.coterie('sync', '--checkpoint')  # waits for its end
+    saved, before = copy(host), checkpoints(host)
+    for n in range(20):
+        host.write('ha/manager_status', str(n))
+        eq(checkpoints(host) <= before + 1, True)  # one may have been asked for already
+    put(other, saved)
+    serves(other, wanted)
+    host.stop()
+
+
+@test
+def a_crash_is_told_from_a_restore(t):
+    host = Host(t.dir)
+    host.start()
+    wanted = fill(host)
+    host.coterie('sync', '--checkpoint')
+    saved = copy(host)
+    (host.tree / 'priv/9000').unlink()
+    host.stop()
+    put(host, saved)  # the log still has the removal
+    serves(host, wanted)
+    host.start()
+    wanted = fill(host, 5)
+    host.stop(signal.SIGKILL)
+    serves(host, wanted, placed=False)
+
+
+@test
+def a_torn_copy_is_refused(t):
+    host, _, old = stopped_host(t)
+    host.start()
+    fill(host, 5)
+    host.stop()
+    new, sample = copy(host), host.path(host.sample()).read_bytes()
+    put(host, old[:4096])  # nothing tells this from damage to the host's own file
+    host.start()
+    eq((host.is_quorate(), 'damaged' in host.status()['reason']), (False, True))
+    host.stop()
+    for wipe in False, True:
+        for torn in old[:4096] + new[4096:], old[:65536] + new[65536:], old[:-9000], sample[:9000]:
+            put(host, torn, wipe)
+            done = host.start(check=False)
+            eq((done.returncode, 'put another copy' in done.stderr), (1, True), done.stderr)
+            eq(copy(host) == torn, True)
+    eq(os.listdir(host.path(STATE)), ['config.db'])
+
+
+@test
+def a_kill_or_a_full_disk_only_delays_it(t):
+    host, wanted, saved = stopped_host(t)
+    for step in range(1, 5):
+        put(host, saved, wipe=step == 1)
+        eq(start_with(host, f'placed.kill=EIO@{step}', check=False).returncode, -signal.SIGKILL)
+        serves(host, wanted, placed=step < 3)
+    host.run('mount', '-t', 'tmpfs', '-o', 'size=4m', 'tmpfs', STATE)
+    put(host, saved)
+    done = host.start(check=False)
+    eq((done.returncode, 'No space left' in done.stderr), (1, True), done.stderr)
+    eq(os.listdir(host.path(STATE)), ['config.db'])
+    host.run('mount', '-o', 'remount,size=64m', STATE)
+    serves(host, wanted)
+
+
+@test
+def a_disk_without_room_for_the_copies_still_takes_checkpoints(t):
+    host = Host(t.dir)
+    host.run('mount', '-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', STATE)
+    host.start()
+    host.coterie('sync', '--checkpoint')
+    for n in range(22):
+        (host.tree / str(n)).write_bytes(random.Random(n).randbytes(1 << 20))
+    wanted = files(host)
+    host.run('cp', '/dev/zero', STATE + '/filler', check=False)
+    host.coterie('sync', '--checkpoint')
+    eq('a copy of it alone is no backup' in host.log(), True, host.log())
+    host.run('mount', '-o', 'remount,size=200m', STATE)
+    host.stop()
+    put(host, copy(host), wipe=True)
+    serves(host, wanted)
+
+
+@test
+def a_database_of_pmxcfs_is_converted_with_its_log(t):
+    host, _, _ = stopped_host(t)
+    source = t.dir / 'source.db'
+    source.write_bytes(host.path(host.sample()).read_bytes())
+    with contextlib.closing(sqlite3.connect(source, isolation_level=None)) as db:
+        db.execute('PRAGMA journal_mode=wal')
+        db.execute("UPDATE tree SET data = x'6e6577' WHERE name = 'storage.cfg'")
+        host.run('mount', '--bind', source, DATABASE)
+        eq('is in use' in host.start(check=False).stderr, True)
+        host.run('umount', DATABASE)
+        saved, wal = source.read_bytes(), (t.dir / 'source.db-wal').read_bytes()
+    for step in range(1, 5):
+        put(host, saved, wipe=step % 2 == 0)
+        host.path(DATABASE + '-wal').write_bytes(wal)
+        eq(start_with(host, f'placed.kill=EIO@{step}', check=False).returncode, -signal.SIGKILL)
+        host.start('-l')
+        eq((host.tree / 'storage.cfg').read_text(), 'new')
+        host.write('storage.cfg', 'writable')
+        host.stop()
+        eq({p.read_bytes() for p in host.path(STATE).glob('replaced-*/placed.db-wal')}, {wal})
+
+
+@test
+def sqlite3_copies_a_stopped_and_a_running_host(t):
+    def save(name):
+        host.run('sqlite3', DATABASE, f'.backup /run/{name}-backup')
+        host.run('sh', '-c', f'sqlite3 {DATABASE} .dump | sqlite3 /run/{name}-dump')
+
+    need_program('sqlite3')
+    host, wanted, _ = stopped_host(t)
+    save('cold')
+    host.run('sqlite3', DATABASE, 'pragma journal_mode=wal')  # as pmxcfs leaves it
+    eq(PLACED in host.start().stderr, False)
+    wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+    save('live')
+    for command in 'pragma journal_mode=wal', 'delete from inodes':
+        eq('locked' in host.run('sqlite3', DATABASE, command, check=False).stderr, True)
+    eq('in use' in host.start(check=False).stderr, True)
+    eq('in use' in host.coterie('check', DATABASE, check=False).stderr, True)
+    with subprocess.Popen([*host.prefix, 'sqlite3', DATABASE, '.dump'],
+                          stdout=subprocess.PIPE) as stuck:  # it holds up nothing
+        stuck.stdout.read(10000)
+        host.write('later', 'written')
+        host.coterie('restart')
+        host.stop()
+        host.start()
+    host.stop()
+    eq('repair' in host.log(), False, host.log())
+    for name in 'cold-backup', 'cold-dump', 'live-backup', 'live-dump':
+        host.run('cp', '/run/' + name, DATABASE)
+        serves(host, wanted)
+
+
+@test(timeout=900)
+def the_last_release_can_use_the_files_in_between(t):
+    old = releases.programs(daemon.BIN.parent, '0.6.0')
+    host, wanted, _ = stopped_host(t)
+    other = Host(t.dir, 2)
+    host.run(old / 'coterie', 'check', DATABASE)
+    host.run(old / 'coteried', '--standalone', '--db', DATABASE, '/etc/pve')
+    eq(files(host) == wanted, True)
+    wanted = fill(host, 5)
+    host.stop(pid=host.status()['pid'])
+    put(other, copy(host))
+    eq('incomplete' in other.start(check=False).stderr, True)
+    eq(PLACED in host.start().stderr, False)
+    wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+    put(other, copy(host))
+    serves(other, wanted)
+    host.stop()
+
+
+@test(timeout=600)
+def members_get_the_tree_of_their_cluster(t):
+    network = Network(t.dir)
+    hosts = alder, birch, cedar = network.start_from_sample()
+    sample = alder.path(alder.sample()).read_bytes()
+
+    def restore(copies, wipe=False):
+        for host in copies:
+            host.stop()
+        for host, data in copies.items():
+            put(host, data, wipe)
+            eq(PLACED in host.start().stderr, True)
+
+    def all_have(wanted):
+        network.wait_complete()
+        eq([files(host) == wanted for host in hosts], [True] * 3)
+
+    def live_copy(host):
+        host.coterie('sync', '--checkpoint')
+        return copy(host)
+
+    imported, oldest = files(alder), live_copy(alder)
+    at_least(len(imported), 5, 'files of the sample')
+    earlier = fill(alder)
+    own, others = live_copy(cedar), live_copy(birch)
+    wanted = fill(alder, 5)
+    for data, wipe in (own, False), (others, False), (others, True), (sample, True):
+        restore({cedar: data}, wipe)
+        all_have(wanted)
+    restore({birch: others, cedar: own})
+    all_have(wanted)
+    restore({alder: oldest, birch: others, cedar: own})  # the newest copy wins
+    all_have(earlier)
+
+    differing = t.dir / 'differing.db'
+    differing.write_bytes(sample)
+    with contextlib.closing(sqlite3.connect(differing, isolation_level=None)) as db:
+        db.execute("DELETE FROM tree WHERE name = 'storage.cfg'")
+    restore({alder: differing.read_bytes(), birch: sample, cedar: sample})
+    wait_until(lambda: len(birch.status()['members']) == 3, PATIENCE, 'all are there')
+    birch.coterie('cluster', 'init')
+    all_have(imported)
+    restore({cedar: own})  # of the cluster before
+    all_have(imported)
+    for host in hosts:
+        host.stop()
