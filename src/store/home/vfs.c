@@ -361,7 +361,7 @@ static errint_t open_disk(struct vfs_file *f, int flags) {
         struct layer *l = v->frozen ? layer_find(v, f->path) : NULL;
         if (l && l->deleted)
                 exists = false;
-        if (!exists && !(flags & SQLITE_OPEN_CREATE))
+        if (!exists && (!l || l->deleted) && !(flags & SQLITE_OPEN_CREATE)) /* a journal may be only in memory */
                 return -ENOENT;
         if (exists || !v->frozen) {
                 unsigned how = v->read_only ? DISK_READ_ONLY : exists ? 0 : DISK_CREATE;
