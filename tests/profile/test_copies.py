@@ -41,7 +41,7 @@ def copy(host):
 
 def put(host, data, wipe=False):
     if wipe:
-        host.run('sh', '-c', f'rm -rf {STATE}/*')
+        host.run('find', STATE, '-mindepth', '1', '-delete')
     host.path(DATABASE).write_bytes(data)
 
 
