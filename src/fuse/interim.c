@@ -116,8 +116,8 @@ static bool has_caller(const struct fuse_in_header *in) {
 /* The next daemon would wait for these, or they for it. One that asks the mount is not taking it
  * over: it has another run directory, or is older. */
 static bool must_not_wait(const struct fuse_interim *i, pid_t thread) {
-        static const char *const programs[] = {"coteried*", "mount", "mount.*", "umount",
-                                               "fusermount*"};
+        static const char *const programs[] = {"coteried*", "pmxcfs", "mount",
+                                               "mount.*",   "umount", "fusermount*"};
         char name[PROC_NAME_SIZE] = "";
         bool found = thread != 0 && thread == i->manager;
 

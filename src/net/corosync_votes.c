@@ -4,6 +4,8 @@
 #include "base/log.h"
 #include <string.h>
 
+static const char overridden[] = "forced quorum: the votes needed are not a majority of all votes";
+
 /* The configured votes of the nodes outside the ring. */
 static uint64_t absent_votes(const struct votes *v) {
         uint64_t votes = 0;
@@ -35,7 +37,7 @@ static const char *weak_reason_of(const struct votes *v, const struct votequorum
         if (flags & VOTEQUORUM_INFO_ALLOW_DOWNSCALE)
                 return "allow_downscale: expected votes shrink when nodes leave";
         if (lowered)
-                return "forced quorum: the votes needed are not a majority of all votes";
+                return overridden;
         if (v->device_configured || has_device)
                 return "quorum device: one node and the device form a quorum";
         if (flags & VOTEQUORUM_INFO_AUTO_TIE_BREAKER)
@@ -56,12 +58,14 @@ static errint_t read_info(const struct votes *v, uint32_t node, struct votequoru
 static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_settled) {
         struct net_quorum q = v->verdict;
         struct votequorum_info info = {0};
-        uint32_t present = 0;
+        uint32_t present = 0, witnessed = 0;
         errint_t error = 0;
 
         for (size_t i = 0; i < q.n_nodes && error == 0; i++) {
                 error = read_info(v, q.nodes[i], &info);
                 present += info.node_votes;
+                if (q.nodes[i] != v->self && net_ids_has(&v->witnesses, q.nodes[i]))
+                        witnessed += info.node_votes;
         }
         if (error == 0)
                 error = read_info(v, v->self, &info);
@@ -72,11 +76,14 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         q.quorum_votes = info.quorum;
         q.device_votes = info.flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE ? info.qdevice_votes : 0;
         q.total_votes = present + q.device_votes;
+        q.device_votes += witnessed;
 
         uint64_t all = absent_votes(v) + present + info.qdevice_votes;
         q.two_node = info.flags & VOTEQUORUM_INFO_TWONODE;
         q.lowered = !q.two_node && 2 * (uint64_t)info.quorum <= all;
         q.weak_reason = weak_reason_of(v, &info, q.lowered);
+        if (witnessed > 0 && !q.weak_reason[0])
+                q.weak_reason = "new node: it votes, but does not have the tree";
         q.weak = q.weak_reason[0] != '\0';
 
         /* An outdated flag must not make too few votes look sufficient. */
@@ -136,6 +143,10 @@ int votes_recount(struct votes *v) {
 
 bool votes_are_steady(const struct votes *v) {
         return v->settled && v->verdict.quorate && !v->verdict.weak;
+}
+
+bool votes_are_overridden(const struct votes *v) {
+        return v->verdict.weak_reason == overridden;
 }
 
 bool votes_have_changed(const struct votes *v) {

@@ -16,6 +16,7 @@ struct votes {
         uint32_t self;
         const struct net_nodelist *nodelist;
         bool device_configured;
+        struct net_ids witnesses;
 
         struct net_quorum verdict; /* read-only for the owner */
 
@@ -38,5 +39,7 @@ bool votes_are_steady(const struct votes *v);
 bool votes_have_changed(const struct votes *v);
 /* Updates the node's lacks_device_vote, and returns whether that has changed. */
 bool votes_check_device(const struct votes *v, struct net_node *node);
+/* Whether an administrator has lowered the votes needed, rather than an option of corosync. */
+bool votes_are_overridden(const struct votes *v);
 /* Makes the present votes a quorum. Logs the outcome. */
 void votes_force(struct votes *v);

@@ -1,13 +1,13 @@
 /* group_watch.c: see net/group_watch.h. */
 #include "net/group_watch.h"
 
+#include "base/hold.h"
 #include "base/io.h"
 #include "base/thread.h"
 #include "base/waker.h"
 #include "corosync_link.h"
 
 #include <fcntl.h>
-#include <stdatomic.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -18,7 +18,9 @@ struct group_watch {
         struct cpg_name group;
         int wake, stop, tried, ended; /* wakers */
         pthread_t thread;
-        _Atomic int64_t node;
+        pthread_mutex_t lock; /* guards the next two */
+        struct net_ids nodes;
+        bool known;
         /* The thread's own: */
         cpg_handle_t cpg;
         bool connected;
@@ -37,7 +39,7 @@ static void set_connected(struct group_watch *w, bool wanted) {
 static void ask(struct group_watch *w) {
         struct cpg_address members[CPG_MEMBERS_MAX];
         int n = CPG_MEMBERS_MAX;
-        int64_t lowest = 0;
+        struct net_ids nodes = {0};
         cs_error_t code = cpg_membership_get(w->cpg, &w->group, members, &n);
 
         if (code != CS_OK) {
@@ -45,10 +47,12 @@ static void ask(struct group_watch *w) {
                 return;
         }
         for (int i = 0; i < n; i++)
-                if (lowest == 0 || members[i].nodeid < lowest)
-                        lowest = members[i].nodeid;
-        if (atomic_exchange(&w->node, lowest) != lowest)
+                nodes.id[nodes.n++] = members[i].nodeid;
+        HOLD(&w->lock);
+        if (!w->known || memcmp(&w->nodes, &nodes, sizeof(nodes)) != 0)
                 waker_wake(w->wake);
+        w->nodes = nodes;
+        w->known = true;
 }
 
 static void *watch(void *arg) {
@@ -71,6 +75,7 @@ static void release(struct group_watch *w) {
         for (size_t i = 0; i < ARRAY_LEN(wakers); i++)
                 if (wakers[i] >= 0)
                         (void)close(wakers[i]);
+        (void)pthread_mutex_destroy(&w->lock);
         free(w);
 }
 
@@ -80,7 +85,7 @@ errint_t group_watch_start(const char *name, size_t len, int wake, struct group_
         PRE(len <= sizeof(w->group.value));
         memcpy(w->group.value, name, len);
         w->group.length = (uint32_t)len;
-        w->node = GROUP_WATCH_UNKNOWN;
+        (void)pthread_mutex_init(&w->lock, NULL);
         w->stop = w->tried = w->ended = -1;
         w->wake = fcntl(wake, F_DUPFD_CLOEXEC, 0); /* the thread may outlive the caller's */
         errint_t r = w->wake < 0 ? -errno : waker_open(&w->stop);
@@ -99,8 +104,10 @@ errint_t group_watch_start(const char *name, size_t len, int wake, struct group_
         return 0;
 }
 
-int64_t group_watch_node(const struct group_watch *w) {
-        return atomic_load(&w->node);
+bool group_watch_nodes(struct group_watch *w, struct net_ids *ret) {
+        HOLD(&w->lock);
+        *ret = w->nodes;
+        return w->known;
 }
 
 void group_watch_stop(struct group_watch *w) {

@@ -47,7 +47,7 @@ struct net_corosync {
         pthread_t thread;
         bool started, abandoned; /* abandoned: the thread did not end, and keeps this struct */
         int wake_fd, network;
-        _Atomic bool force_quorum;
+        _Atomic bool force_quorum, witnesses_changed;
         struct corosync_link link; /* the thread's own, but for link_send while `connected` */
         pthread_mutex_t link_lock; /* makes it so: held by the thread unless it allows a stand-in; taken before send_lock */
         pthread_mutex_t send_lock; /* serializes link_send, and keeps the link open for it; taken before `lock` */
@@ -62,6 +62,7 @@ struct net_corosync {
         uint32_t node;
         struct net_cluster_info info;
         struct net_nodelist nodelist;
+        struct net_ids witnesses;
         void (*nodes_changed)(void *ctx);
         void *nodes_ctx;
 };
@@ -98,6 +99,7 @@ static void refresh_info(struct net_corosync *c) {
                                         .quorum_votes = q->quorum_votes,
                                         .expected_votes = q->expected_votes,
                                         .weak = q->weak,
+                                        .overridden = votes_are_overridden(&c->link.votes),
                                         .lowered = q->lowered,
                                         .two_node = q->two_node,
                                         .weak_reason = q->weak_reason};
@@ -317,6 +319,13 @@ static int recount_if_due(struct corosync_link *l, struct recounts *r) {
         return steady && !l->info_new ? 2 * STEADY_MS : RECOUNT_MS;
 }
 
+static void follow_witnesses(struct net_corosync *c) {
+        lock(c);
+        c->link.votes.witnesses = c->witnesses;
+        unlock(c);
+        c->link.votes.settled = false; /* so they are counted again */
+}
+
 /* One connected life: until the connection is gone or stop is asked for. */
 static errint_t serve(struct net_corosync *c) {
         cleanup_fd int epoll = open_epoll(c);
@@ -327,6 +336,7 @@ static errint_t serve(struct net_corosync *c) {
         if (epoll < 0)
                 return epoll;
         atomic_store(&c->force_quorum, false); /* meant for an earlier connection */
+        follow_witnesses(c);
         for (;;) {
                 int parts = await_parts(c, epoll, blocked ? RETRY_MS : has_queued(c) ? 0 : sleep_ms);
                 errint_t e;
@@ -342,6 +352,8 @@ static errint_t serve(struct net_corosync *c) {
                         return e;
                 if (atomic_exchange(&c->force_quorum, false))
                         votes_force(&c->link.votes);
+                if (atomic_exchange(&c->witnesses_changed, false))
+                        follow_witnesses(c);
                 sleep_ms = recount_if_due(&c->link, &recounts);
                 if (sleep_ms < 0)
                         return sleep_ms;
@@ -590,6 +602,8 @@ static errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
         bool connected = c->connected;
         if (connected)
                 *ret = c->nodelist;
+        for (size_t i = 0; connected && i < ret->n; i++)
+                ret->node[i].witness = net_ids_has(&c->witnesses, ret->node[i].id);
         unlock(c);
         return connected ? 0 : -ENOTCONN;
 }
@@ -632,6 +646,18 @@ void net_corosync_force_quorum(struct net *n) {
 
         atomic_store(&c->force_quorum, true);
         waker_wake(c->wake_fd);
+}
+
+void net_corosync_set_witnesses(struct net *n, const struct net_ids *nodes) {
+        struct net_corosync *c = corosync_of(n);
+
+        lock(c);
+        if (memcmp(&c->witnesses, nodes, sizeof(*nodes)) != 0) {
+                c->witnesses = *nodes;
+                atomic_store(&c->witnesses_changed, true);
+                waker_wake(c->wake_fd);
+        }
+        unlock(c);
 }
 
 void net_corosync_info(struct net *n, struct net_cluster_info *ret) {

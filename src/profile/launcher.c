@@ -7,6 +7,7 @@
 #include "local_mode.h"
 #include "placed.h"
 #include "profile.h"
+#include "runtime.h"
 #include "site.h"
 #include "store/whole.h"
 #include "stored.h"
@@ -152,6 +153,7 @@ int launcher_main(int argc, char **argv) {
                 (void)fputs(PROGRAM ": permission denied; run as root\n", stderr);
                 return 1;
         }
+        runtime_await_predecessor();
         (void)mkdir(SITE_STATE_DIR, 0700); /* the daemon reports it if one of them is missing */
         (void)mkdir(SITE_MOUNT, 0755);
         status = placed_accept(flags.local) ? choose_mode(&flags.local) : 1;

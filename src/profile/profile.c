@@ -8,22 +8,20 @@
 #include "ipc.h"
 #include "join_backup.h"
 #include "json.h"
-#include "net/group_watch.h"
 #include "placed.h"
+#include "pmxcfs_nodes.h"
 #include "rrd_writer.h"
 #include "runtime.h"
 #include "setup.h"
 #include "store/whole.h"
 
 #include <glib.h>
-#include <inttypes.h>
 #include <poll.h>
 #include <syslog.h>
 #include <unistd.h>
 
 #define SETUP_POLL_MS 100
 #define REFRESH_MS    (14 * 60 * 1000) /* a copy of config.db may lack 15 minutes */
-#define PMXCFS_GROUP  "pve_dcdb_v1"    /* the NUL is part of the name */
 
 struct profile {
         struct extension_host host;
@@ -33,9 +31,8 @@ struct profile {
         struct setup *setup;
         struct host_config *host_config; /* NULL if standalone */
         enum log_level quiet_level;      /* while .debug is 0 */
-        struct group_watch *pmxcfs;      /* NULL if standalone */
-        _Atomic int64_t pmxcfs_node;     /* as group_watch_node; 0 if standalone */
         uint64_t refresh_at_ms;
+        struct pmxcfs_nodes *pmxcfs;
         bool serving;
         _Atomic bool has_quorum, debug;
 };
@@ -152,6 +149,8 @@ static void on_applied(void *profile, const struct engine_operation *o) {
                 return;
         counters_update(p->service.counters, o->tree);
         guests_update(p->service.guests, o->tree, o->changes);
+        pmxcfs_nodes_tree_changed(p->pmxcfs, o->tree,
+                                  engine_primary_epoch(p->host.cluster->engine) != 0);
         if (p->host_config)
                 host_config_applied(p->host_config, o);
 }
@@ -162,12 +161,13 @@ static void on_replaced(void *profile, const struct tree *tree) {
         setup_tree_changed(p->setup, tree);
         counters_replaced(p->service.counters, tree);
         guests_replaced(p->service.guests, tree);
+        pmxcfs_nodes_tree_changed(p->pmxcfs, tree, false);
         if (p->host_config)
                 host_config_replaced(p->host_config);
 }
 
 static bool is_ready(const struct profile *p) {
-        return setup_is_done(p->setup) && atomic_load(&p->pmxcfs_node) == 0;
+        return setup_is_done(p->setup) && pmxcfs_nodes_obstacle(p->pmxcfs) == 0;
 }
 
 /* The conditions change on different threads; the loop makes the last change win. */
@@ -203,7 +203,7 @@ static errint_t check_writable(void *profile, errint_t verdict) {
 /* pmxcfs is named even if the daemon refuses too: a node that runs it is also a missing member. */
 static bool explain_restriction(void *profile, errint_t verdict, char *buf, size_t size) {
         const struct profile *p = profile;
-        const int64_t node = atomic_load(&p->pmxcfs_node);
+        const int64_t node = pmxcfs_nodes_obstacle(p->pmxcfs);
         struct net_cluster_info info;
         char label[CLUSTER_LABEL_SIZE];
         const bool foreign = node > 0 && cluster_info(p->host.cluster, &info) && info.connected;
@@ -239,7 +239,7 @@ static void *create(const struct extension_host *host) {
         enum log_level level = (enum log_level)(LOG_LEVEL_ERROR + host->options->log_level.number);
 
         p->host = *host;
-        p->pmxcfs_node = host->cluster->standalone ? 0 : GROUP_WATCH_UNKNOWN;
+        p->pmxcfs = pmxcfs_nodes_new(&p->host);
         p->debug = level == LOG_LEVEL_DEBUG;
         p->quiet_level = MIN_OF(level, LOG_LEVEL_INFO);
         runtime_node_name(p->name);
@@ -252,6 +252,7 @@ static void *create(const struct extension_host *host) {
         const struct tree *tree = shared_state_read(host->state)->tree;
         s->counters = counters_new(tree);
         s->guests = guests_new(tree);
+        pmxcfs_nodes_tree_changed(p->pmxcfs, tree, false);
         shared_state_done_read(host->state);
         s->status = status_new(&(struct status_config){
                 .self = p->name, .env = env_system(), .metric = rrd_writer_add, .ctx = p->rrd});
@@ -265,18 +266,16 @@ static void load(void *profile, struct dec *d) {
         peers_load(((struct profile *)profile)->service.peers, d);
 }
 
-/* pmxcfs shares the quorum but not the tree: each side's HA manager would take the other's guests.
- */
-static void notice_pmxcfs(struct profile *p) {
-        int64_t node = group_watch_node(p->pmxcfs);
-        int64_t before = atomic_exchange(&p->pmxcfs_node, node);
+/* Whoever runs `pvecm expected 1` has decided not to wait for the absent nodes. */
+static void obey_expected_votes(const struct cluster *cluster) {
+        struct net_cluster_info info;
+        struct engine_status s;
 
-        if (node > 0 && node != before)
-                log_error("pmxcfs runs on node %" PRId64 ": this node reports no quorum and "
-                          "refuses writes; stop pve-cluster there and switch it to Coterie",
-                          node);
-        else if (node == 0 && before > 0)
-                log_notice("pmxcfs has left the cluster");
+        if (!cluster_info(cluster, &info) || !info.quorate || !info.overridden)
+                return;
+        engine_status(cluster->engine, &s);
+        if (s.repl.holding)
+                engine_force(cluster->engine);
 }
 
 /* Keeps config.db fit to be copied. Returns the milliseconds until the next call is due. */
@@ -301,8 +300,8 @@ static int tick(void *profile) {
         struct profile *p = profile;
         int setup_ms = setup_advance(p->setup);
 
-        if (p->pmxcfs)
-                notice_pmxcfs(p);
+        pmxcfs_nodes_tick(p->pmxcfs);
+        obey_expected_votes(p->host.cluster);
         publish_quorum(p);
         int config_ms = p->host_config ? host_config_tick(p->host_config) : -1;
         return sooner(sooner(setup_ms, config_ms), refresh_database(p));
@@ -365,7 +364,7 @@ static errint_t start(void *profile, char reason[EXTENSION_REASON]) {
         if (p->host.cluster->standalone)
                 finish_setup(p);
         else
-                r = group_watch_start(PMXCFS_GROUP, sizeof(PMXCFS_GROUP), p->host.wake, &p->pmxcfs);
+                r = pmxcfs_nodes_start(p->pmxcfs);
         (void)tick(p); /* installs corosync.conf before corosync starts; the main loop goes on */
         if (r == 0)
                 r = start_parts(p);
@@ -386,7 +385,7 @@ static void stop(void *profile, bool restarting) {
                 runtime_announce_stop(restarting);
                 join_backup_prepare();
         }
-        group_watch_stop(steal_pointer(&p->pmxcfs));
+        pmxcfs_nodes_stop(p->pmxcfs);
         ipc_stop();
         peers_stop(p->service.peers);
         rrd_writer_stop(p->rrd);
@@ -409,6 +408,7 @@ static void destroy(void *profile) {
         guests_free(p->service.guests);
         counters_free(p->service.counters);
         host_config_free(p->host_config);
+        pmxcfs_nodes_free(p->pmxcfs);
         setup_free(p->setup);
         rrd_writer_free(p->rrd);
         free(p);

@@ -2,14 +2,20 @@
 #include "runtime.h"
 
 #include "base/io.h"
+#include "base/user_dirs.h"
 
 #include <glib.h>
 #include <inttypes.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #define START_TIME_FILE SITE_RUN_DIR "/starttime"
+#define PROCESS_NAME    "pmxcfs"
+#define PATIENCE_MS     10000u
+#define POLL_MS         20u
 
 void runtime_node_name(char ret[NAME_SIZE]) {
         if (gethostname(ret, NAME_SIZE) < 0)
@@ -60,7 +66,18 @@ errint_t runtime_prepare(uint64_t *ret_start_time) {
         return write_number(START_TIME_FILE, now);
 }
 
+void runtime_await_predecessor(void) {
+        cleanup_fd int fd = open(RUN_DIR_SYSTEM "/coteried.pid", O_RDONLY | O_CLOEXEC);
+
+        for (unsigned ms = 0; fd >= 0 && ms < PATIENCE_MS && flock(fd, LOCK_SH | LOCK_NB) < 0;
+             ms += POLL_MS)
+                (void)usleep(POLL_MS * 1000); /* an early end only shortens the wait */
+}
+
 errint_t runtime_announce_start(void) {
+        /* killall goes by the first name, and pidof by the second. */
+        (void)prctl(PR_SET_NAME, PROCESS_NAME);
+        (void)stpncpy(program_invocation_name, PROCESS_NAME, strlen(program_invocation_name));
         if (unlink(SITE_RESTART_FLAG) < 0 && errno != ENOENT)
                 return -errno;
         return write_number(SITE_PID_FILE, (uint64_t)getpid());

@@ -12,5 +12,7 @@ bool runtime_node_address(const char *node, char ret[NAME_SIZE]);
 /* Makes the directory, and returns a start time that no earlier daemon has had: clients drop their
  * caches only if it differs, and a restart takes less than a second. */
 errint_t runtime_prepare(uint64_t *ret_start_time);
-errint_t runtime_announce_start(void);
+/* Gives a running daemon ten seconds to end: recipes start the next right after `killall`. */
+void runtime_await_predecessor(void);
+errint_t runtime_announce_start(void); /* also names the process "pmxcfs" */
 void runtime_announce_stop(bool restarting); /* clients then retry connecting for a while */

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import sys
 from pathlib import Path
 
 import daemon
@@ -32,6 +33,17 @@ echo 'multi on' >/etc/host.conf
 ip link set lo up
 echo ready
 exec sleep infinity
+'''
+
+PMXCFS_MEMBER = '''
+import ctypes, struct, time
+cpg = ctypes.CDLL('libcpg.so.4')
+handle, callbacks, name = ctypes.c_uint64(), (ctypes.c_void_p * 2)(), b'pve_dcdb_v1\\0'
+while cpg.cpg_initialize(ctypes.byref(handle), callbacks) != 1:
+    time.sleep(0.1)
+while cpg.cpg_join(handle, struct.pack('I128s', len(name), name)) != 1:
+    time.sleep(0.1)
+time.sleep(3600)
 '''
 
 
@@ -104,6 +116,14 @@ class Host:
     def start_corosync(self):
         need_program('corosync')
         self.corosync = self.spawn('corosync', '-f')
+
+    def stop_corosync(self):
+        self.corosync.terminate()
+        self.corosync.wait()
+
+    def imitate_pmxcfs(self):
+        """Starts a process that only joins pmxcfs's group."""
+        return self.spawn(sys.executable, '-c', PMXCFS_MEMBER)
 
     def log(self):
         return self.path('/run/coterie/coteried.log').read_text()

@@ -16,16 +16,6 @@ from hosts import DATA, DATABASE, PATIENCE, WWW_DATA, Host, Network, corosync_co
 
 HOST_CONF = '/etc/corosync/corosync.conf'
 
-MEMBER = '''
-import ctypes, struct, time
-cpg = ctypes.CDLL('libcpg.so.4')
-handle, callbacks, name = ctypes.c_uint64(), (ctypes.c_void_p * 2)(), b'pve_dcdb_v1\\0'
-assert cpg.cpg_initialize(ctypes.byref(handle), callbacks) == 1
-while cpg.cpg_join(handle, struct.pack('I128s', len(name), name)) != 1:
-    time.sleep(0.1)
-time.sleep(3600)
-'''
-
 SILENT = '''
 import os, socket, sys
 name = next(l.split()[-1] for l in open('/proc/net/unix') if '@pve2' in l).replace('@', '\\0')
@@ -51,7 +41,7 @@ def pmxcfs_in_the_cluster_ends_the_quorum(t):
     network = Network(t.dir)
     alder, birch, cedar = network.start_from_sample()
     cedar.stop()
-    member = cedar.spawn(sys.executable, '-c', MEMBER)
+    member = cedar.imitate_pmxcfs()
     for host in alder, birch:
         wait_until(lambda: 'pmxcfs runs on node 3' in host.log(), PATIENCE, 'the message')
         host.wait_quorate(False)

@@ -71,9 +71,10 @@ static json_t *offline(const struct report_sources *src, const struct repl_statu
                 for (size_t j = 0; j < r->n_members; j++)
                         present = present || r->members[j].node == nodes->node[i].id;
                 if (!present)
-                        (void)json_array_append_new(list, json_pack("{sososo*so*}", "node", number(nodes->node[i].id), "name", report_text(nodes->node[i].name),
+                        (void)json_array_append_new(list, json_pack("{sososo*so*so*}", "node", number(nodes->node[i].id), "name", report_text(nodes->node[i].name),
                                                                     "in_ring", nodes->node[i].in_ring ? json_true() : NULL, "stepped_out",
-                                                                    has_stepped_out(r, nodes->node[i].id) ? json_true() : NULL));
+                                                                    has_stepped_out(r, nodes->node[i].id) ? json_true() : NULL,
+                                                                    "new_pmxcfs", nodes->node[i].witness ? json_true() : NULL));
         }
         return list;
 }

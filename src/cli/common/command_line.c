@@ -1,6 +1,8 @@
 /* command_line.c: see command_line.h. */
 #include "command_line.h"
 
+#include "profile_host.h"
+
 #include <glib.h>
 #include <stdarg.h>
 
@@ -52,7 +54,8 @@ static void append_completed(const struct cli *cli, GString *out, char **words) 
                         g_string_append_printf(out, " %s", words[i]);
 }
 
-char *cli_complete_commands(const struct cli *cli, const char *text) {
+char *cli_complete_commands(const struct cli *cli, const char *message) {
+        g_autofree char *text = profile_host_reword(cli, message);
         GString *out = g_string_new(NULL);
         const char *rest = text;
 

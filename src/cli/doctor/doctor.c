@@ -7,6 +7,7 @@
 #include "base/keyfile.h"
 #include "base/resolve.h"
 #include "common/command_line.h"
+#include "common/profile_host.h"
 #include "config/corosync_check.h"
 #include "config/options.h"
 #include <glib.h>
@@ -124,6 +125,12 @@ static void read_corosync(struct doctor *d) {
 }
 
 static void learn(struct doctor *d) {
+        if (!d->config && !cli_text(d->status, "config_file")[0] && profile_host_is_addressed(d->cli)) {
+                d->config = PROFILE_CONFIG;
+                take(d->db, PROFILE_DATABASE);
+                take(d->mountpoint, PROFILE_MOUNT);
+                d->standalone = access(d->corosync, F_OK) < 0;
+        }
         if (!d->config)
                 d->config = cli_text(d->status, "config_file")[0] ? cli_text(d->status, "config_file") : config_installed();
         check_config(d);

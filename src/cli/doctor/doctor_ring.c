@@ -1,5 +1,6 @@
 /* doctor_ring.c: does corosync's ring make progress, and if not, which link is to blame? */
 #include "doctor.h"
+#include "observe/overview.h"
 #include "ring_suspect.h"
 
 #include <inttypes.h>
@@ -67,6 +68,10 @@ static void report_offline(struct doctor *d, const struct ring_stats *stats) {
                         }
                         cause = ": its corosync cannot be reached";
                         remedy = "start the machine or its corosync, or check the network";
+                }
+                if (cli_flag(node, "new_pmxcfs")) {
+                        cause = ": it is " NEW_NODE_FINDING;
+                        remedy = NEW_NODE_REMEDY;
                 }
                 found(d, LEVEL_ADVICE, "members", remedy, "node %" PRIu64 " (%s) is offline%s", id,
                       cli_text(node, "name"), cause);

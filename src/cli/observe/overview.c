@@ -167,6 +167,7 @@ static size_t missing_rows(const struct cli *cli, struct table *t, const json_t 
                 g_autofree char *label = node_label(node);
                 add(&rows, "%s is %s", label,
                     cli_flag(node, "stepped_out") ? "out of the cluster until its disk keeps up"
+                    : cli_flag(node, "new_pmxcfs") ? NEW_NODE_FINDING
                     : cli_flag(node, "in_ring")   ? "in the ring without a daemon"
                                                   : "offline");
         }
@@ -210,6 +211,20 @@ static bool lacks_only_disks(const json_t *s) {
         return json_array_size(offline) > 0 && !cli_flag(s, "stalled");
 }
 
+/* Returns whether that covers all missing nodes. */
+static bool advise_on_new_nodes(struct rows *advice, const json_t *offline) {
+        size_t n = 0;
+
+        for (size_t i = 0; i < json_array_size(offline); i++) {
+                g_autofree char *label = node_label(json_array_get(offline, i));
+                if (cli_flag(json_array_get(offline, i), "new_pmxcfs")) {
+                        add(advice, "switch %s: " NEW_NODE_REMEDY, label);
+                        n++;
+                }
+        }
+        return n > 0 && n == json_array_size(offline);
+}
+
 static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging) {
         const json_t *cluster = json_object_get(s, "cluster");
         bool offline = json_array_size(json_object_get(s, "offline")) > 0;
@@ -217,6 +232,8 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
         g_autofree char *other_trees = overview_other_trees_remedy(s);
         g_autofree char *without_device = overview_without_device(s);
 
+        if (advise_on_new_nodes(advice, json_object_get(s, "offline")) && writable)
+                return;
         if (lacks_only_disks(s) || (cli_flag(cluster, "stepped_out") && overview_disk_hangs(s)))
                 return;
         if (cli_flag(cluster, "stepped_out"))

@@ -4,15 +4,14 @@
 #pragma once
 
 #include "base/io.h"
-
-#define GROUP_WATCH_UNKNOWN (-1) /* corosync has not answered yet */
+#include "net/net.h"
 
 struct group_watch;
 
 /* name has len bytes, at most 128. The waker `wake` is woken when the answer changes. Waits up to a
  * second for the first attempt. */
 errint_t group_watch_start(const char *name, size_t len, int wake, struct group_watch **ret);
-/* The lowest node id with a member, 0 for none, or GROUP_WATCH_UNKNOWN. Never waits. */
-int64_t group_watch_node(const struct group_watch *w);
+/* The nodes with a member. Returns false until corosync has answered. Never waits. */
+bool group_watch_nodes(struct group_watch *w, struct net_ids *ret);
 /* Ends the thread and frees w, which may be NULL. Does not wait for a corosync that hangs. */
 void group_watch_stop(struct group_watch *w);

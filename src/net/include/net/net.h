@@ -34,12 +34,22 @@ struct net_quorum {
         bool two_node;
 };
 #define NET_NODES_MAX 384u /* corosync's limit */
+struct net_ids {
+        size_t n;
+        uint32_t id[NET_NODES_MAX];
+};
+static inline bool net_ids_has(const struct net_ids *ids, uint32_t node) {
+        for (size_t i = 0; i < ids->n; i++)
+                if (ids->id[i] == node)
+                        return true;
+        return false;
+}
 /* The configured nodes, running or not. About 100 KB: allocate it on the heap. */
 struct net_nodelist {
         size_t n;
         struct net_node {
                 uint32_t id, votes;
-                bool in_ring;
+                bool in_ring, witness;
                 bool lacks_device_vote; /* it is in the ring, and a configured quorum device does not vote for it */
                 char name[256]; /* "" if it has none */
         } node[NET_NODES_MAX];
@@ -108,10 +118,13 @@ struct net_cluster_info {
         uint32_t links_down; /* redundant links to nodes of the ring */
         bool quorate; /* what votequorum said last, of whatever ring */
         uint32_t node_votes, total_votes, quorum_votes, expected_votes;
+        bool overridden; /* an administrator has lowered it */
         const char *weak_reason; /* static; "" or NULL: quorums intersect */
         bool weak, lowered, two_node; /* as in struct net_quorum */
 };
 struct net *net_corosync_new(const struct net_corosync_config *config, const struct net_handler *handler);
 /* Asks corosync to call the present nodes quorate. Any thread; returns at once, and a failure is logged. */
 void net_corosync_force_quorum(struct net *n);
+/* Witnesses are other nodes that run no daemon. While they are in the ring, their votes count like a quorum device's. Any thread. */
+void net_corosync_set_witnesses(struct net *n, const struct net_ids *nodes);
 void net_corosync_info(struct net *n, struct net_cluster_info *ret);

@@ -1,0 +1,214 @@
+/* pmxcfs_nodes.c: see pmxcfs_nodes.h. */
+#include "pmxcfs_nodes.h"
+
+#include "base/waker.h"
+#include "config/corosync_conf.h"
+#include "net/group_watch.h"
+#include "site.h"
+#include "stored.h"
+
+#include <glib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PMXCFS_GROUP "pve_dcdb_v1" /* the NUL is part of the name */
+#define MARK         ".coterie-new"
+
+struct pmxcfs_nodes {
+        const struct extension_host *host;
+        struct group_watch *watch;
+        struct net_ids new_nodes; /* of those that run pmxcfs */
+        _Atomic int64_t obstacle;
+        _Atomic bool submitted;
+        /* Protected by the state's lock; the main thread may change them under the read lock: */
+        struct attr conf_attr;
+        char *conf_text;
+        struct conf conf; /* the last corosync.conf that had nodes */
+        GHashTable *news; /* name → whether the node is new, until the tree says the same */
+};
+
+void pmxcfs_nodes_tree_changed(struct pmxcfs_nodes *p, const struct tree *t, bool live) {
+        CLEANUP(enc_done) struct enc text = {0};
+        char reason[256];
+        struct attr a;
+
+        if (!stored_find(t, TREE_COROSYNC, &a) ||
+            (live && a.ino == p->conf_attr.ino && a.change_seq == p->conf_attr.change_seq))
+                return;
+        p->conf_attr = a;
+        enc_init(&text, CONF_TEXT_MAX);
+        if (stored_read(t, TREE_COROSYNC, &text) < 0 || text.len == 0)
+                return;
+        cleanup_free struct conf *now = NEW(struct conf);
+        g_autofree char *copy = g_strndup((const char *)text.data, text.len);
+        if (conf_parse(copy, text.len, now, reason, sizeof(reason)) < 0 || now->n == 0)
+                return;
+        for (size_t i = 0; live && p->conf.n > 0 && i < now->n; i++) {
+                cleanup_free char *name = conf_span_text(now, now->nodes[i].name);
+                g_autofree char *id = g_strdup_printf("%u", now->nodes[i].id);
+                /* A node that only has another name or id has kept its database. */
+                if (!conf_node_by(&p->conf, name) && !conf_node_by(&p->conf, id))
+                        (void)g_hash_table_insert(p->news, g_strdup(name), GINT_TO_POINTER(true));
+        }
+        g_free(p->conf_text);
+        p->conf_text = steal_pointer(&copy);
+        p->conf = *now;
+        if (live)
+                waker_wake(p->host->wake);
+}
+
+/* 0 if there is none. */
+static uint64_t child(const struct tree *t, uint64_t parent, const char *name) {
+        uint64_t ino = 0;
+
+        if (parent != 0 && op_name_valid(name, strlen(name)))
+                (void)tree_lookup(t, parent, name, strlen(name), &ino); /* else it stays 0 */
+        return ino;
+}
+
+static uint64_t directory_of(const struct tree *t, const char *name) {
+        return child(t, child(t, INO_ROOT, "nodes"), name);
+}
+
+static bool is_new(const struct pmxcfs_nodes *p, const struct tree *t, const char *name) {
+        const uint64_t directory = directory_of(t, name);
+        void *news = NULL;
+        struct attr mark;
+
+        if (g_hash_table_lookup_extended(p->news, name, NULL, &news))
+                return news != NULL;
+        if (directory == 0)
+                return child(t, INO_ROOT, "nodes") != 0;
+        /* pmxcfs keeps whole seconds. If the mark has been through it, every node got the tree. */
+        return tree_getattr(t, child(t, directory, MARK), &mark) == 0 && mark.mtime.nsec != 0;
+}
+
+/* A node that is being removed has no name any more, and keeps its verdict. */
+static bool is_new_id(const struct pmxcfs_nodes *p, const struct tree *t, uint32_t node,
+                      char name[NAME_SIZE]) {
+        struct net *net = p->host->cluster->net;
+
+        name[0] = '\0';
+        return net->ops->node_name(net, node, name, NAME_SIZE) == 0
+                       ? is_new(p, t, name)
+                       : net_ids_has(&p->new_nodes, node);
+}
+
+static void note_old(struct pmxcfs_nodes *p, const struct tree *t, uint32_t node) {
+        char name[NAME_SIZE];
+
+        if (is_new_id(p, t, node, name) || child(t, directory_of(t, name), MARK) != 0)
+                (void)g_hash_table_insert(p->news, g_strdup(name), NULL);
+}
+
+/* Forgets the news that the tree has, and returns whether an operation can record more. */
+static bool plan_record(struct pmxcfs_nodes *p, const struct tree *t, struct op *op) {
+        const struct op_name mark = {MARK, strlen(MARK)};
+        void *name = NULL, *wanted = NULL;
+        GHashTableIter i;
+
+        for (g_hash_table_iter_init(&i, p->news); g_hash_table_iter_next(&i, &name, &wanted);) {
+                const uint64_t directory = directory_of(t, name);
+                if (directory == 0)
+                        continue;
+                if ((child(t, directory, MARK) != 0) == (wanted != NULL)) {
+                        g_hash_table_iter_remove(&i);
+                        continue;
+                }
+                *op = (struct op){.kind = OP_UNLINK, .unlink = {.parent = directory, .name = mark}};
+                if (wanted)
+                        *op = (struct op){.kind = OP_CREATE,
+                                          .create = {.parent = directory,
+                                                     .name = mark,
+                                                     .mode = S_IFREG | 0640,
+                                                     .gid = SITE_GROUP}};
+                return true;
+        }
+        return false;
+}
+
+/* Another member may have been first. After any other failure, a later tick tries again. */
+static void on_recorded(void *ctx, const struct op_result *result) {
+        struct pmxcfs_nodes *p = ctx;
+
+        atomic_store(&p->submitted, false);
+        if (result->error == 0 || result->error == -EEXIST || result->error == -ENOENT)
+                waker_wake(p->host->wake);
+}
+
+static void publish(struct pmxcfs_nodes *p, uint32_t obstacle, const struct net_ids *new_nodes) {
+        const int64_t before = atomic_exchange(&p->obstacle, obstacle);
+
+        if (obstacle > 0 && obstacle != before)
+                log_error("pmxcfs runs on node %u: this node reports no quorum and refuses "
+                          "writes; stop pve-cluster there and switch it to Coterie",
+                          obstacle);
+        else if (obstacle == 0 && before > 0 && new_nodes->n == 0)
+                log_notice("pmxcfs has left the cluster");
+        for (size_t i = 0; i < new_nodes->n; i++)
+                if (!net_ids_has(&p->new_nodes, new_nodes->id[i]))
+                        log_warning("node %u is new and still runs pmxcfs; switch it to Coterie",
+                                    new_nodes->id[i]);
+        p->new_nodes = *new_nodes;
+        net_corosync_set_witnesses(p->host->cluster->net, new_nodes);
+}
+
+void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
+        struct net_ids running, new_nodes = {0};
+        struct net_cluster_info info;
+        struct engine_status s;
+        char name[NAME_SIZE];
+        uint32_t obstacle = 0;
+        struct op op;
+
+        if (!p->watch || !group_watch_nodes(p->watch, &running) ||
+            !cluster_info(p->host->cluster, &info) || !info.connected)
+                return;
+        engine_status(p->host->cluster->engine, &s);
+        const struct tree *t = shared_state_read(p->host->state)->tree;
+        for (size_t i = 0; i < s.repl.n_members; i++)
+                note_old(p, t, s.repl.members[i].node);
+        for (size_t i = 0; i < running.n; i++)
+                if (is_new_id(p, t, running.id[i], name))
+                        new_nodes.id[new_nodes.n++] = running.id[i];
+                else if (obstacle == 0)
+                        obstacle = running.id[i];
+        while (obstacle != 0 && s.repl.primary && new_nodes.n > 0)
+                note_old(p, t, new_nodes.id[--new_nodes.n]);
+        const bool due = s.repl.primary && !atomic_load(&p->submitted) && plan_record(p, t, &op);
+        shared_state_done_read(p->host->state);
+        publish(p, obstacle, &new_nodes);
+        if (!due)
+                return;
+        op.caller = (struct op_caller){.pid = (int32_t)getpid(), .program = "coteried-pmxcfs"};
+        env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
+        atomic_store(&p->submitted, true);
+        engine_submit(p->host->cluster->engine, &op, on_recorded, p, NULL);
+}
+
+int64_t pmxcfs_nodes_obstacle(const struct pmxcfs_nodes *p) {
+        return atomic_load(&p->obstacle);
+}
+
+struct pmxcfs_nodes *pmxcfs_nodes_new(const struct extension_host *host) {
+        struct pmxcfs_nodes *p = NEW(struct pmxcfs_nodes);
+
+        p->host = host;
+        p->obstacle = host->cluster->standalone ? 0 : PMXCFS_NODES_UNKNOWN;
+        p->news = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        return p;
+}
+
+errint_t pmxcfs_nodes_start(struct pmxcfs_nodes *p) {
+        return group_watch_start(PMXCFS_GROUP, sizeof(PMXCFS_GROUP), p->host->wake, &p->watch);
+}
+
+void pmxcfs_nodes_stop(struct pmxcfs_nodes *p) {
+        group_watch_stop(steal_pointer(&p->watch));
+}
+
+void pmxcfs_nodes_free(struct pmxcfs_nodes *p) {
+        g_hash_table_unref(p->news);
+        g_free(p->conf_text);
+        free(p);
+}
