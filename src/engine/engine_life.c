@@ -166,7 +166,7 @@ void engine_meet_node(struct engine *e) {
         if (node == e->told_node || node == 0)
                 return;
         if (e->told_node != 0) { /* requests and sessions bear the old one */
-                log_error("the node id in corosync.conf was changed from %u to %u: start coteried again", e->told_node, node);
+                log_error("the node id in corosync.conf was changed from %u to %u: start the daemon again", e->told_node, node);
                 if (e->hooks.fatal)
                         e->hooks.fatal(e->hooks.ctx, "the node id was changed");
                 return;

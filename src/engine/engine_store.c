@@ -115,7 +115,7 @@ void engine_failed(struct engine *e, errint_t error) {
         e->full = false;
         engine_update_stall(e);
         engine_trace(e, "store failed: %s", e->store_reason);
-        log_error("store failed, the mount is read-only now: %s; free space or repair the disk, then restart coteried", e->store_reason);
+        log_error("store failed, the mount is read-only now: %s; free space or repair the disk, then restart the daemon", e->store_reason);
         while (e->retry) {
                 struct store_job *job = e->retry;
                 e->retry = job->next;

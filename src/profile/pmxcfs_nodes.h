@@ -1,4 +1,5 @@
-/* pmxcfs_nodes.h: the nodes of the ring that run pmxcfs, and whether this one may write beside them.
+/* pmxcfs_nodes.h: the nodes of the ring that run pmxcfs, and whether this one may write beside
+ * them.
  *
  * pmxcfs shares the quorum but not the tree. If it holds an old copy, each side's HA manager would
  * take the other's guests. A *new* node holds none, because joining has emptied its database. It

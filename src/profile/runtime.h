@@ -14,5 +14,5 @@ bool runtime_node_address(const char *node, char ret[NAME_SIZE]);
 errint_t runtime_prepare(uint64_t *ret_start_time);
 /* Gives a running daemon ten seconds to end: recipes start the next right after `killall`. */
 void runtime_await_predecessor(void);
-errint_t runtime_announce_start(void); /* also names the process "pmxcfs" */
+errint_t runtime_announce_start(void);       /* also names the process "pmxcfs" */
 void runtime_announce_stop(bool restarting); /* clients then retry connecting for a while */

@@ -166,10 +166,10 @@ static size_t missing_rows(const struct cli *cli, struct table *t, const json_t 
         json_array_foreach(json_object_get(s, "offline"), i, node) {
                 g_autofree char *label = node_label(node);
                 add(&rows, "%s is %s", label,
-                    cli_flag(node, "stepped_out") ? "out of the cluster until its disk keeps up"
+                    cli_flag(node, "stepped_out")  ? "out of the cluster until its disk keeps up"
                     : cli_flag(node, "new_pmxcfs") ? NEW_NODE_FINDING
-                    : cli_flag(node, "in_ring")   ? "in the ring without a daemon"
-                                                  : "offline");
+                    : cli_flag(node, "in_ring")    ? "in the ring without a daemon"
+                                                   : "offline");
         }
         json_array_foreach(json_object_get(s, "members"), i, node) {
                 const char *state = overview_member_state(node, cli_flag(cluster, "quorate"));

@@ -12,7 +12,8 @@ const char *overview_member_state(const json_t *member, bool quorate);
 bool overview_disk_hangs(const json_t *status);
 
 #define LOCAL_MODE_FINDING "local mode: what is written here may become conflict records"
-#define LOCAL_MODE_REMEDY  "run `killall pmxcfs` and `systemctl start coterie-pmxcfs` to return to the cluster"
+#define LOCAL_MODE_REMEDY                                                                          \
+        "run `killall pmxcfs` and `systemctl start coterie-pmxcfs` to return to the cluster"
 /* Whether a member runs the pmxcfs profile with -l. Only root can tell. */
 bool overview_is_local_mode(const json_t *status);
 /* Whether a write would go through now, and if not, why. */
@@ -22,7 +23,8 @@ const char *overview_obstacle(const json_t *status);
 char *overview_other_trees_remedy(const json_t *status);
 
 #define NEW_NODE_FINDING "new and still runs pmxcfs"
-#define NEW_NODE_REMEDY "install coterie-pmxcfs there, then run `systemctl disable --now pve-cluster` and `systemctl enable --now coterie-pmxcfs`; see \"Add a node\" in guide/pmxcfs.md"
+#define NEW_NODE_REMEDY                                                                            \
+        "install coterie-pmxcfs there, then run `systemctl disable --now pve-cluster` and `systemctl enable --now coterie-pmxcfs`; see \"Add a node\" in guide/pmxcfs.md"
 
 #define DEVICE_FINDING "the quorum device does not vote for %s"
 #define DEVICE_REMEDY  "check corosync-qdevice on %s, and corosync-qnetd and the network to it"
