@@ -259,6 +259,11 @@ static bool backend_restriction(void *ctx, char *buf, size_t size) {
         return !d->options->read_only.number && extension_restriction(&d->extension, engine_writable(ctx), buf, size);
 }
 
+static void backend_before_rmdir(void *ctx, const char *name) {
+        const struct daemon *d = engine_hooks_ctx(ctx);
+        extension_before_rmdir(&d->extension, name);
+}
+
 static bool backend_has_tree(void *ctx) {
         return engine_has_tree(ctx);
 }
@@ -283,6 +288,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.node_set = backend_node_set;
         b.writable = backend_writable_mount;
         b.restriction = backend_restriction;
+        b.before_rmdir = backend_before_rmdir;
         b.has_tree = backend_has_tree;
         if (d->options->standalone.number)
                 b.standing = NULL;

@@ -69,6 +69,11 @@ errint_t extension_writable(const struct extension_slot *x, errint_t verdict) {
         return x->self ? x->ops->writable(x->self, verdict) : verdict;
 }
 
+void extension_before_rmdir(const struct extension_slot *x, const char *name) {
+        if (x->self)
+                x->ops->before_rmdir(x->self, name);
+}
+
 bool extension_restriction(const struct extension_slot *x, errint_t verdict, char *buf,
                            size_t size) {
         return x->self && x->ops->restriction(x->self, verdict, buf, size);

@@ -514,6 +514,8 @@ void fs_unlink(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
 }
 
 void fs_rmdir(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name, struct fs_reply *r) {
+        if (backend_of(fs)->before_rmdir)
+                backend_of(fs)->before_rmdir(backend_of(fs)->ctx, name);
         go_away(fs, c, OP_RMDIR, parent, name, r);
 }
 

@@ -32,6 +32,7 @@ struct host_config {
         uint64_t handled; /* a revision's number */
         uint64_t retry_at_ms, reload_at_ms;
         pid_t reloader;
+        _Atomic uint64_t finished; /* like handled, but after the reload; any thread reads it */
 };
 
 struct host_config *host_config_new(const struct extension_host *host) {
@@ -183,7 +184,20 @@ int host_config_tick(struct host_config *h) {
         reap_reloader(h);
         if (h->reload_at_ms != 0 && now_ms >= h->reload_at_ms && h->reloader == 0)
                 start_reload(h);
-        return current && h->reload_at_ms == 0 && h->reloader == 0 ? -1 : POLL_MS;
+        if (!current || h->reload_at_ms != 0 || h->reloader != 0)
+                return POLL_MS;
+        h->finished = h->handled;
+        return -1;
+}
+
+void host_config_await(const struct host_config *h) {
+        const uint64_t until_ms = env_now_ms() + h->host->options->ack_timeout.number * 3 / 4;
+
+        (void)shared_state_read(h->host->state);
+        const uint64_t wanted = h->latest.number;
+        shared_state_done_read(h->host->state);
+        while (h->finished < wanted && env_now_ms() < until_ms)
+                (void)usleep(POLL_MS * 1000); /* an early end only shortens the wait */
 }
 
 void host_config_stop(struct host_config *h) {

@@ -11,5 +11,7 @@ void host_config_free(struct host_config *h);
 void host_config_applied(struct host_config *h, const struct engine_operation *o);
 void host_config_replaced(struct host_config *h);
 int host_config_tick(struct host_config *h); /* as extension.tick */
+/* On another thread: waits a few seconds at most for the installation and the reload. */
+void host_config_await(const struct host_config *h);
 /* Carries out a reload that is still due. */
 void host_config_stop(struct host_config *h);

@@ -231,6 +231,14 @@ static bool explain_restriction(void *profile, errint_t verdict, char *buf, size
         return foreign;
 }
 
+/* Once pvecm has released this lock, it counts on corosync to have the new configuration. */
+static void before_rmdir(void *profile, const char *name) {
+        const struct profile *p = profile;
+
+        if (p->host_config && strcmp(name, "file-corosync_conf") == 0)
+                host_config_await(p->host_config);
+}
+
 /* --- life cycle */
 
 static void *create(const struct extension_host *host) {
@@ -427,4 +435,5 @@ const struct extension pmxcfs_profile = {.files = files,
                                          .replaced = on_replaced,
                                          .role = on_role,
                                          .writable = check_writable,
+                                         .before_rmdir = before_rmdir,
                                          .restriction = explain_restriction};

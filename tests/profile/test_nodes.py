@@ -176,6 +176,20 @@ def a_node_is_separated_and_the_other_expects_one_vote(t):
 
 
 @test
+def corosync_has_reloaded_when_pvecm_releases_its_lock(t):
+    """`pvecm qdevice setup` then starts corosync-qdevice, which fails without its section."""
+    host, = Network(t.dir, 1).hosts
+    host.path('/etc/coterie/pmxcfs.conf').write_text('ack_timeout = 100s\n')  # bounds the wait
+    create(host)
+    lock = host.tree / 'priv/lock/file-corosync_conf'
+    lock.mkdir(parents=True)
+    host.write('corosync.conf', corosync_conf(2, 1))
+    lock.rmdir()
+    eq(host.run('corosync-cmapctl', '-g', 'totem.config_version').stdout.split()[-1], '2')
+    host.stop()
+
+
+@test
 def remedies_name_the_unit_and_paths_of_the_profile(t):
     host = Host(t.dir)
     eq('(systemctl start coterie)' in printed(host, 'doctor'), True)

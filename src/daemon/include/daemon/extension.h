@@ -53,6 +53,8 @@ struct extension {
 
         /* --- On any thread, with no lock held. */
 
+        /* May keep the caller of rmdir(2) waiting, for less than ack_timeout. */
+        void (*before_rmdir)(void *self, const char *name);
         /* For `coterie status`: why writable refuses, and the remedy. buf starts as "".
          * Returns whether the cause is a node that runs another program in place of Coterie. */
         bool (*restriction)(void *self, errint_t verdict, char *buf, size_t size);
