@@ -194,7 +194,8 @@ def remedies_name_the_unit_and_paths_of_the_profile(t):
     host = Host(t.dir)
     eq('(systemctl start coterie)' in printed(host, 'doctor'), True)
     host.start()
-    eq('`pvecm create NAME`' in printed(host, 'cluster', 'status'), True, printed(host, 'cluster', 'status'))
+    text = printed(host, 'cluster', 'status')
+    eq('`pvecm create NAME`' in text, True, text)
     host.stop()
     for command in 'status', 'doctor':
         text = printed(host, command)
