@@ -164,6 +164,9 @@ run_rotation() {
 run_tier() {
         local unlabelled
         phase packages tools/install-packages.sh --tests "$packages" || fail "packages could not be installed; what needs them follows"
+        if [ -x /usr/bin/python3 ]; then # for the reason given in build()
+                mkdir -p build/python && ln -sf /usr/bin/python3 build/python && PATH=$PWD/build/python:$PATH
+        fi
         phase "build: release" build default build all "${werror[@]}" || return
         unlabelled=$(ctest --test-dir build -N -LE '^(quick|standard|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
         [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, standard, full or nightly: $unlabelled"
