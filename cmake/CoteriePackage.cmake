@@ -46,6 +46,8 @@ set(CPACK_DEBIAN_PMXCFS_DESCRIPTION "${common}This is the daemon with the interf
 set(CPACK_DEBIAN_PMXCFS_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/postinst
   ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/prerm ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/postrm)
 install(PROGRAMS ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/choose-pmxcfs DESTINATION lib/coterie-pmxcfs COMPONENT pmxcfs)
+install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/lintian-overrides DESTINATION share/lintian/overrides
+  RENAME coterie-pmxcfs COMPONENT pmxcfs)
 set(CPACK_DEBIAN_DOC_PACKAGE_NAME coterie-doc)
 set(CPACK_DEBIAN_DOC_PACKAGE_ARCHITECTURE all)
 set(CPACK_DEBIAN_DOC_PACKAGE_SECTION doc)
