@@ -34,12 +34,18 @@ pid_t *descendants_list(const struct descendants *d, pid_t command) {
         return list;
 }
 
+void descendants_done(struct descendants *d) {
+        g_clear_pointer(&d->others, g_hash_table_unref);
+        g_clear_pointer(&d->noted, g_hash_table_unref);
+}
+
 void descendants_adopt(struct descendants *d) {
         g_autofree char *self = g_file_read_link("/proc/self", NULL);
 
         /* In the /proc of another pid namespace, the numbers would mean other processes. */
         d->known =
                 self && strtol(self, NULL, 10) == getpid() && prctl(PR_SET_CHILD_SUBREAPER, 1) == 0;
+        descendants_done(d); /* those of the parent */
         d->session = getsid(0);
         d->others = g_hash_table_new(NULL, NULL);
         d->noted = g_hash_table_new(NULL, NULL);

@@ -15,6 +15,7 @@ struct descendants {
 };
 
 void descendants_adopt(struct descendants *d); /* before the command starts */
+void descendants_done(struct descendants *d);
 /* Ends with 0; g_free it. */
 pid_t *descendants_list(const struct descendants *d, pid_t command);
 /* Notes those that run now, to tell them from what the command starts after a signal. One that has

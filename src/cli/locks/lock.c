@@ -445,7 +445,9 @@ static int cli_lock(struct cli *cli) {
         progress_ask(tell_holder, &k);
         int exit = take(&k, wait_ms == 0 && arg_given(&cli->args, "--wait") ? NEVER : wait_ms);
         progress_end();
-        return exit ?: catch_signals(&k) ?: run_front(&k);
+        exit = exit ?: catch_signals(&k) ?: run_front(&k);
+        descendants_done(&k.descendants);
+        return exit;
 }
 
 const struct cli_command command_lock = COMMAND(
