@@ -22,7 +22,8 @@ static bool hides_earlier(unsigned what) {
 
 void gaps_choose_pending(struct pending *const *versions, size_t n, uint64_t versions_max) {
         cleanup_free struct thin_step *steps = xcalloc(n, sizeof(*steps));
-        bool thins = n > thin_capacity(versions_max) && versions_max >= THIN_VERSIONS_MIN;
+        const struct thin_goal goal = {versions_max, .capacity = thin_intake(versions_max)};
+        bool thins = n > goal.capacity && versions_max >= THIN_VERSIONS_MIN;
 
         for (size_t i = 0; thins && i < n; i++) {
                 const struct history_version v = pending_version(versions[i]);
@@ -32,7 +33,7 @@ void gaps_choose_pending(struct pending *const *versions, size_t n, uint64_t ver
                 thins = versions[i]->path_len > 0 && !hides_earlier(versions[i]->what);
         }
         if (thins)
-                thin_choose(steps, n, (struct thin_goal){.versions = versions_max});
+                thin_choose(steps, n, goal);
         for (size_t i = 0; i < n; i++) {
                 struct pending *v = versions[i];
                 v->fate = (uint8_t)steps[i].fate;

@@ -92,7 +92,7 @@ static size_t end_of_save(const struct thin_step *steps, size_t n, size_t i) {
 
 void thin_choose(struct thin_step *steps, size_t n, struct thin_goal goal) {
         const bool by_size = goal.bytes > 0;
-        const uint64_t capacity = thin_capacity(goal.versions);
+        const uint64_t capacity = goal.capacity ?: thin_capacity(goal.versions);
         const bool all_fit = !by_size || goal.fitting >= goal.versions;
         cleanup_free struct save *kept = xcalloc(by_size ? n : capacity + 2, sizeof(*kept));
         cleanup_free struct credit *credits = xcalloc(n, sizeof(*credits));

@@ -26,6 +26,11 @@ static inline uint64_t thin_capacity(uint64_t versions_max) {
         return versions_max < THIN_VERSIONS_MIN ? versions_max : 2 * versions_max;
 }
 
+/* How many of them one checkpoint adds. A busy path pays for these at every checkpoint. */
+static inline uint64_t thin_intake(uint64_t versions_max) {
+        return versions_max + MIN_OF(versions_max, (uint64_t)16);
+}
+
 enum thin_fate { THIN_KEPT, THIN_ENDS_GAP, THIN_GONE };
 
 struct thin_author {
@@ -42,6 +47,7 @@ struct thin_step {
 
 struct thin_goal {
         uint64_t versions; /* history_versions_max */
+        uint64_t capacity; /* 0: thin_capacity */
         uint64_t bytes;    /* to free */
         uint64_t fitting;  /* with `bytes`: how many of the newest saves have room */
         int64_t oldest_ns; /* how long the oldest content lasted; 0: unknown */
