@@ -37,8 +37,13 @@ def write(path, data):
     try:
         os.write(fd, data)
         os.fsync(fd)
-    finally:
-        os.close(fd)
+    except OSError:
+        try:
+            os.close(fd)
+        except OSError as later:  # only the first call after a lost write returns the cause
+            eq(later.errno in (errno.EIO, errno.ENOSPC), True, later)
+        raise
+    os.close(fd)
 
 
 def goes_on(mnt):
