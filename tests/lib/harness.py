@@ -5,6 +5,7 @@ daemons) ends with it. Each test runs in a process of its own, with a temporary 
 passes, the stacks of all processes are printed before they are ended. Exit status: 0 all passed, 1 some failed, 77 none ran.
 """
 import ctypes
+import contextlib
 import json
 import os
 import shutil
@@ -77,6 +78,9 @@ class Context:
 
     def close(self):
         for d in self.daemons:
+            if not d.expect_alive:  # a sanitizer may be looking for leaks, and reports a kill
+                with contextlib.suppress(AssertionError):
+                    d.wait_gone(10)
             if d.pid and d.alive():
                 try:
                     d.signal(signal.SIGKILL)
@@ -133,7 +137,7 @@ def run_one(entry, directory, target, report):
     reports = sanitizer_reports(directory)
     if reports:
         outcome.update(result='failed', why=outcome['why'] + '\n--- sanitizer\n' + reports,
-                       short=[*(outcome['short'] or ['the sanitizer says:']), *reports.splitlines()[:12]])
+                       short=[*(outcome['short'] or ['the sanitizer says: ' + reports.lstrip('=\n').partition('\n')[0]]), *reports.splitlines()[:12]])
     outcome['notes'] = context.notes
     with open(report, 'w') as f:
         json.dump(outcome, f)
