@@ -166,9 +166,9 @@ def records_go_from_0_4_0_and_back(t):
         s.wait()
     eq((contents(s.target), s.saved()), ({'conf': '2', 'cert': 'renewed', 'b': '1'}, []))
     s.configure()
+    tree = {'conf': '3', 'cert': 'renewed', 'b': '1', 'c': '1'}
+    s.change(tree)  # before the runner starts, which could otherwise install the old tree first
     with released_runner(s):
-        tree = {'conf': '3', 'cert': 'renewed', 'b': '1', 'c': '1'}
-        s.change(tree)
         s.wait()
         s.change({**tree, 'conf': 'SICK'})
         s.wait(1)
