@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 from cluster import FACTOR
-from harness import at_least, eq, group_options, test, volume
+from harness import eq, group_options, test, volume
 from nemesis import ALL, NEMESES, Behind, BehindDaemon, Lagging
 from repeats_client import SOURCES, Client, final_step, make_directory, make_sources
 from repeats_model import CHANGES, DONE, REFUSED, UNKNOWN, PowerCut, apply_promises
@@ -27,6 +27,7 @@ group_options(__name__, long=True, serial_if_long=True, seconds=80)
 
 TOKEN_MS = 1000
 SECONDS = volume(25, 900)
+ROUNDS_MAX = 12  # to which a short run is extended until each kind of call has succeeded
 # How the clients of a directory work. `pause`: the mean seconds between their actions.
 Pace = collections.namedtuple('Pace', 'pause actions name_weights on_cue',
                               defaults=((6, 2, 1), False))
@@ -210,6 +211,13 @@ class Run:
     def count(self, outcome):
         return sum(n for (_, o), n in self.outcomes.items() if o == outcome)
 
+    def untried(self):
+        """What chance has left out so far."""
+        kinds = CHANGES.keys() - {'early truncation'}
+        return [*(f'a successful {what}' for what in kinds if not self.outcomes[what, DONE]),
+                *(f'a chmod by the user with {granted=}' for granted in (True, False)
+                  if not self.checks['chmod', granted])]
+
     def run(self):
         self.c.notes.append(f'seed {self.seed}')
         print(f'acknowledge = {self.acknowledge}: seed {self.seed}', flush=True)
@@ -217,7 +225,8 @@ class Run:
         make_sources(self.sources)
         began = time.monotonic()
         for kind in schedule(self.random):
-            if len(self.faults) >= 3 and time.monotonic() - began > SECONDS:
+            rounds = ROUNDS_MAX if self.untried() else 3
+            if len(self.faults) >= rounds and time.monotonic() - began > SECONDS:
                 break
             self.round(kind)
         self.c.notes.append(
@@ -225,10 +234,7 @@ class Run:
             + ', '.join(f'{self.count(o)} {o}' for o in (DONE, REFUSED, UNKNOWN))
             + f'; {self.checks.total()} checks of permissions'
             + f'; the longest search had {self.states} states')
-        for what in CHANGES.keys() - {'early truncation'}:
-            at_least(self.outcomes[what, DONE], 1, f'successful calls of the kind {what}')
-        for granted in (True, False):
-            at_least(self.checks['chmod', granted], 1, f'chmods by the user with {granted=}')
+        eq(self.untried(), [], 'what never happened')
 
 
 @test(timeout=volume(300, 1500))
