@@ -205,8 +205,15 @@ def add_rule(trial, name):
     trial.changer.coterie('rule', 'add', 'forced', '--file', file, '--fix')
 
 
-def by_rules(c, changer, caller):
-    """The rule is removed before the calls, since it would refuse some of them."""
+def is_refreshing():
+    return 'refresh' in subprocess.check_output(['ps', '-eLo', 'comm='], text=True).split()
+
+
+def by_rules(c, changer, caller, file_handles=False):
+    """The rule is removed before the calls, since it would refuse some of them.
+
+    A rename keeps its directories locked. Without file handles, the daemon of that node can reach
+    the files only after the call has returned (docs/reference/limits.md, Permissions)."""
     cases = few(c, where=can_be_forced)
     with Trial(c, changer, caller, cases).changing() as trial:
         add_rule(trial, trial.name)
@@ -216,6 +223,8 @@ def by_rules(c, changer, caller):
         add_rule(trial, trial.name)
         os.rename(changer.mnt / old, changer.mnt / trial.name)
         changer.coterie('rule', 'remove', 'forced')
+        if caller.mnt == changer.mnt and not file_handles:
+            c.wait(lambda: not is_refreshing(), 30, 'the daemon reaches the renamed files')
 
 
 @test(timeout=TIMEOUT)
@@ -344,6 +353,7 @@ def with_file_handles(c):
     os.chown(private, NEW, NEW)
     (private / 'file').touch()
     owner_is_known_at_once(c, 'private/file')
+    by_rules(c, member(c, 2), member(c, 2), file_handles=True)
     c.coterie(2, 'stop')
     c.start_daemon(2)
     c.wait_primary(ALL, 60, synced=3)
