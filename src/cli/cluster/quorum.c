@@ -36,12 +36,16 @@ uint64_t quorum_node_votes(const struct conf *c) {
         return votes;
 }
 
-uint64_t quorum_device_votes(const struct conf *c) {
-        g_autofree char *model = conf_value(c, "quorum.device", "model", NULL);
-        g_autofree char *algorithm = conf_value(c, "quorum.device.net", "algorithm", "");
-        const uint64_t by_default = strcmp(algorithm, "ffsplit") == 0 ? 1 : c->n - 1;
+static bool device_has(const struct conf *c, const char *key) {
+        g_autofree char *value = conf_value(c, "quorum.device", key, "");
 
-        return model ? number_of(c, "quorum.device", "votes") ?: by_default : 0;
+        return value[0] != '\0';
+}
+
+uint64_t quorum_device_votes(const struct conf *c) {
+        if (!device_has(c, "model"))
+                return 0;
+        return device_has(c, "votes") ? number_of(c, "quorum.device", "votes") : c->n - 1;
 }
 
 uint32_t quorum_member_without_device(const struct where *w, const struct conf *c) {
@@ -75,14 +79,17 @@ static bool wins_tie(const struct where *w, const struct conf *c) {
 struct quorum_outlook quorum_under(const struct where *w, const struct conf *was,
                                    const struct conf *c) {
         const uint64_t now = (uint64_t)json_integer_value(where_cluster(w, "votes"));
-        const bool device_is_up = was && quorum_device_votes(was) > 0 &&
+        const bool disabled = /* by corosync, which then has no default for the device's votes */
+                !device_has(c, "votes") &&
+                (number_of(c, "quorum", "expected_votes") || quorum_node_votes(c) != c->n);
+        const bool device_is_up = was && !disabled && quorum_device_votes(was) > 0 &&
                                   now > votes_present(w, was) &&
                                   quorum_member_without_device(w, c) == 0;
         const uint64_t present = votes_present(w, c) + (device_is_up ? quorum_device_votes(c) : 0);
         const uint64_t expected = MAX_OF(quorum_node_votes(c) + quorum_device_votes(c),
                                          number_of(c, "quorum", "expected_votes"));
         const bool half_suffices =
-                (number_of(c, "quorum", "two_node") && c->n <= 2 && quorum_device_votes(c) == 0) ||
+                (number_of(c, "quorum", "two_node") && c->n <= 2 && !device_has(c, "model")) ||
                 wins_tie(w, c);
         return (struct quorum_outlook){.holds = 2 * present + half_suffices > expected,
                                        .present = present,

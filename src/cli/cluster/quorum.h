@@ -30,6 +30,6 @@ char *quorum_absent_nodes(const struct where *w, const struct conf *c);
         "COPY`, and run `systemctl disable --now corosync-qdevice` on every node (see " QUORUM_DEVICE_GUIDE \
         ")"
 uint64_t quorum_node_votes(const struct conf *c);
-uint64_t quorum_device_votes(const struct conf *c); /* 0: there is no device */
+uint64_t quorum_device_votes(const struct conf *c); /* 0 if none; for any algorithm */
 /* A member that `c` lists and the present device does not vote for, or 0. */
 uint32_t quorum_member_without_device(const struct where *w, const struct conf *c);
