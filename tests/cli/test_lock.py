@@ -142,6 +142,27 @@ def tokens_grow_across_restores(t):
 
 
 @test
+def each_restore_names_the_step_for_tokens(t):
+    d = t.daemon()
+    token = 'lock', 'a', '--', 'printenv', 'COTERIE_LOCK_TOKEN'
+    (d.mnt / 'file').write_text('saved')
+    d.coterie('backup', t.dir / 'backup')
+    d.coterie('repo', 'init', t.dir / 'repo')
+    d.coterie('repo', 'backup', t.dir / 'repo')
+    for words in ('restore', t.dir / 'backup'), ('repo', 'restore', t.dir / 'repo', 'latest'):
+        before = int(d.coterie(*token).stdout)
+        d.stop()
+        d.db = t.dir / f"{words[0]}'s new.db"
+        done = d.coterie(*words, '--db', d.db, '--json')
+        eq((json.loads(done.stdout)['database'], 'lease tokens' in done.stderr), (str(d.db), True))
+        subprocess.run(done.stderr.split('`')[1], shell=True, check=True, capture_output=True,
+                       env={**os.environ, 'PATH': str(BIN)})
+        d.start()
+        eq(int(d.coterie(*token).stdout) > before, True)
+        eq('lease tokens' in d.coterie(*words, '--db', d.db, check=False).stderr, False)
+
+
+@test
 def the_cron_recipe_flushes_its_record(t):
     d = t.daemon(options=['--commit-interval=1h'])
     page = (Path(__file__).parents[2] / 'docs/guide/recipes.md').read_text()

@@ -1,6 +1,7 @@
 /* backup.c: `coterie backup` and `coterie restore`: the whole state in one file, and a database from it. */
 #include "commands.h"
 #include "image.h"
+#include "common/command_line.h"
 #include "common/output.h"
 #include "common/progress.h"
 
@@ -200,6 +201,13 @@ int restore_database(struct cli *cli, const char *db, struct state *state, uint6
         return exit;
 }
 
+int restore_tell_of_tokens(const struct cli *cli, const char *db) {
+        g_autofree char *word = shell_word(db);
+
+        return cli_fail(cli, 0, "to keep lease tokens from repeating, run `coterie cluster init --db %s` before you start the daemon, "
+                                "unless this node will join a cluster or you run `coterie cluster create`", word);
+}
+
 static int cli_restore(struct cli *cli) {
         const char *file = cli->args.words[0], *db = arg_text(&cli->args, "--db");
         struct image_told told;
@@ -215,7 +223,7 @@ static int cli_restore(struct cli *cli) {
         state_done(&state);
         if (exit == 0)
                 print_result(cli, "database", db, &told, size_of(db));
-        return exit;
+        return exit ?: restore_tell_of_tokens(cli, db);
 }
 
 const struct cli_command command_backup = COMMAND(
@@ -229,9 +237,9 @@ const struct cli_command command_backup = COMMAND(
 
 const struct cli_command command_restore = COMMAND(
         "restore", "FILE", cli_restore, "create a database from a backup",
-        .help = "The database and its companion files must not exist. The new database belongs to no cluster. Use it with coteried "
-                "--standalone, or start a new cluster from it with `coterie cluster init --db`. If it joins an existing cluster, it "
-                "receives that cluster's tree.",
+        .help = "The database and its companion files must not exist. The new database belongs to no cluster. Before you use it "
+                "standalone or for a new cluster, run `coterie cluster init --db`, which keeps lease tokens from repeating. Without that, it "
+                "can join an existing cluster, and receives that cluster's tree.",
         .examples = "coterie restore /var/backups/coterie.backup --db /var/lib/coterie/tree.db",
         .options = OPTIONS(OPTION("--db DATABASE", "the database to create", .required = true),
                            OPTION_JSON));

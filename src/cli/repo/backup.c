@@ -182,7 +182,7 @@ static int restore_state(struct repo_session *s, const struct backup *b,
         (void)json_object_set_new(result, "database", json_escaped(database));
         session_print(s, stdout, result, "restored backup %.8s to the database %s: %s", b->name,
                       shown, counted(b->info.inodes, "inode", "inodes").text);
-        return 0;
+        return restore_tell_of_tokens(s->cli, database);
 }
 
 int repo_command_restore(struct repo_session *s) {
