@@ -230,6 +230,7 @@ OTHERS = (
     (r'systemctl (st\w+|restart) (coterie|corosync)( |$)|systemctl daemon-reload$|(mkdir|mv) .*(/srv/coterie$|/old\.X)|sed -i .* /etc/coterie/',
      'package.operations runs it'),
     (r'(systemctl \w+ --now corosync-|rm -rf /etc/corosync/)qdevice', 'package.device runs it'),
+    (r'cp FILE /etc/corosync/', 'cluster.commands.new_addresses runs it'),
     (r'usermod -a -G coterie monitor$', 'it changes the users of a machine; package.units has one in that group'),
     (r'tests/amplification/amplify\.py ', 'the tests of amplification.* run it'),
     (r'bench/', 'a benchmark takes minutes of a quiet machine'),

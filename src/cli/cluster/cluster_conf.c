@@ -65,8 +65,20 @@ int cluster_conf_apply(struct cli *cli) {
         return cli_changed(cli, false);
 }
 
-static int install(const struct cli *cli, const struct where *w, const struct conf_file *file) {
-        char mark[64], id[16], reason[RESOLVE_WHY];
+/* Returns NULL, or why not. The write can wait until a node that was cut off is back, and then reach a newer file. */
+static const char *record_installed(const struct where *w, struct conf_file *file) {
+        g_autofree char *mark = g_strdup_printf(CONF_MARK "%u", w->node);
+
+        if (lsetxattr(w->tree, mark, "1", 1, 0) < 0)
+                return strerror(errno);
+        if (conf_copies_are_current(w, &(struct conf_copies){.shared = file}))
+                return NULL;
+        (void)lremovexattr(w->tree, mark); /* it may have gone with the old file */
+        return "the copy in the tree has changed";
+}
+
+static int install(const struct cli *cli, const struct where *w, struct conf_file *file) {
+        char id[16], reason[RESOLVE_WHY];
 
         (void)snprintf(id, sizeof(id), "%u", w->node);
         if (!conf_node_by(&file->conf, id))
@@ -87,9 +99,11 @@ static int install(const struct cli *cli, const struct where *w, const struct co
                                 COROSYNC_CONF, w->tree);
         if ((problem = replace_keeping_old(COROSYNC_CONF, file->text, strlen(file->text), 0644)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
-        (void)snprintf(mark, sizeof(mark), CONF_MARK "%u", w->node);
-        if (lsetxattr(w->tree, mark, "1", 1, 0) < 0)
-                return cli_fail(cli, CTL_FAILED, "%s is in place, but that cannot be recorded in the tree: %s", COROSYNC_CONF, strerror(errno));
+        const char *doubt = record_installed(w, file);
+        if (doubt)
+                return cli_fail(cli, CTL_FAILED, "%s may be outdated: the cluster has not confirmed its version %" PRIu64 " (%s); "
+                                "try again when this node is writable, or see \"If addresses have already changed\" in guide/cluster.md",
+                                COROSYNC_CONF, file->conf.version, doubt);
         g_autofree char *mix_up = rollout_mix_up(&file->conf, NULL, w->node);
         if (mix_up) /* it may be meant: this is also the way to renumber nodes */
                 (void)cli_fail(cli, 0, "warning: %s", mix_up);

@@ -8,7 +8,7 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import SCRIPT, Layout, on
+from cluster import SCRIPT, TWO_AND_DEVICE, Layout, on
 from harness import eq, group_options, test
 from upgrades import build_release, released, restart
 
@@ -326,6 +326,19 @@ def a_new_node_gets_no_users_copy(c):
 
 
 @test(timeout=120)
+def install_does_not_claim_a_file_that_came_meanwhile(c):
+    """A stand-in for `corosync -t` puts the next file between the reading and the recording."""
+    eq(run(c, path(c, 1).read_text(), 'put', DRAFT).returncode, 0)
+    path(c, 1, 'corosync').write_text('#!/bin/sh\nPATH=/usr/sbin:/usr/bin %s cluster conf put %s\n'
+                                      % (c.bin / 'coterie', DRAFT))
+    path(c, 1, 'corosync').chmod(0o755)
+    refused(c.inside(1, 'env', 'PATH=/etc/corosync', c.bin / 'coterie', 'cluster', 'conf',
+                     'install', check=False), 'may be outdated', 'has changed')
+    refused(run(c, '', 'reload'), 'not installed on node 1, 2, 3')
+    eq(run(c, '', 'apply').returncode, 0)
+
+
+@test(timeout=120)
 def absent_nodes_are_named(c):
     c.shutdown(3)
     c.wait_primary((1, 2), 30, synced=2)
@@ -336,6 +349,37 @@ def absent_nodes_are_named(c):
     said = findings(c, 1, 'corosync')
     eq(('node 3 (node3) has missed config_version' in said, 'ssh 10.77.0.3' in said), (True, True),
        said)
+
+
+@test(timeout=120)
+@on(Layout(3, votes=(1, 1, 1)))
+def a_device_has_the_votes_that_corosync_gives_it(c):
+    def device(votes, algorithm):
+        return with_quorum(text, 'device {\nmodel: net\n%s\nnet {\nhost: 10.77.0.254\n%s\n}\n}'
+                           % (votes, algorithm))
+
+    def expected():
+        return int(re.search(r'Expected votes: +(\d+)',
+                             c.inside(1, 'corosync-quorumtool', '-s', check=False).stdout)[1])
+
+    text = path(c, 1).read_text()
+    c.shutdown(3)
+    c.wait_primary((1, 2), 30, synced=2)
+    for algorithm in '', 'algorithm: ffsplit', 'algorithm: lms':
+        refused(run(c, device('', algorithm), 'apply', DRAFT), '2 of 5 votes')
+    done = run(c, device('votes: 0', ''), 'apply', DRAFT)
+    eq((done.returncode, expected()), (0, 3), done.stderr)
+    c.reconfigure((1, 2), lambda _: device('', 'algorithm: ffsplit'))
+    c.wait(lambda: expected() == 5, 30, 'corosync counts two votes for the device')
+
+
+@test(timeout=120)
+@on(TWO_AND_DEVICE)
+def a_device_that_corosync_would_disable_does_not_count(c):
+    c.wait(lambda: c.status(1)['cluster']['votes'] == 3, 60, 'the device votes')
+    text = path(c, 1).read_text()
+    draft = with_quorum(text.replace('\nvotes: 1', ''), 'expected_votes: 4')
+    refused(run(c, draft, 'apply', DRAFT), '2 of 4 votes')
 
 
 @test(timeout=120)
