@@ -1,4 +1,5 @@
 """Transactions on three nodes."""
+import fcntl
 import json
 import os
 import shutil
@@ -64,6 +65,44 @@ def every_node_sees_each_path_at_once(c: Cluster) -> None:
        [('delete', '/a/type/f'), ('delete', '/a/type'), ('delete', '/a/gone'),
         ('create', '/a/new'), ('write', '/a/text'), ('create', '/a/type')])
     eq(len({e['position'] for e in events}), 1)
+
+
+@test(timeout=120)
+def what_readers_see_during_transactions(c: Cluster) -> None:
+    """No error, nothing older than what has returned, no path goes back; under a lock, one set."""
+    names, returned, ended = [str(n) for n in range(10, 30)], 0, False
+
+    def publish(version: int) -> None:
+        c.inside(1, 'flock', '/mnt/set.lock', c.bin / 'coterie', 'apply',
+                 source(c, dict.fromkeys(names, str(version))), '--to', '/mnt/set')
+
+    def read(node: int, locked: bool) -> None:
+        seen, last = dict.fromkeys((names[0], names[-1]), 0), False
+        while not last:
+            last = ended
+            with open(c.mnt(node) / 'set.lock', 'rb') as lock:
+                if locked:
+                    fcntl.flock(lock, fcntl.LOCK_SH)
+                for name, before in seen.items():
+                    floor = max(before, returned)
+                    seen[name] = int(c.read(node, 'set/' + name))
+                    at_least(seen[name], floor, f'{name} on node {node}')
+                fcntl.flock(lock, fcntl.LOCK_UN)
+            if locked:
+                eq(len(set(seen.values())), 1, seen)
+
+    c.wait_primary(ALL, 30, synced=3)
+    publish(0)
+    with ThreadPoolExecutor(3) as pool:
+        readers = [pool.submit(read, n, n == 3) for n in ALL]
+        try:
+            while returned < 30:
+                publish(returned + 1)
+                returned += 1
+        finally:
+            ended = True
+    for reader in readers:
+        reader.result()
 
 
 @test(timeout=120)
