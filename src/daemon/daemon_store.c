@@ -145,7 +145,7 @@ errint_t daemon_load_store(struct daemon *d, struct fault *f) {
         else if (d->looks)
                 (void)snprintf(d->loaded.reason, sizeof(d->loaded.reason),
                                "%s: is on a read-only filesystem; check the disk, make it "
-                               "writable, then restart coteried",
+                               "writable, then restart the daemon",
                                config.path);
         if (d->loaded.read_only && !(d->looks && config.read_only))
                 log_error("mounted read-only for rescue: database %s", d->loaded.reason);
@@ -194,7 +194,7 @@ errint_t daemon_found_cluster(struct daemon *d, struct fault *f) {
         if (has_one && disk_is_full(error)) { /* a full disk is no reason not to start */
                 log_warning(
                         "database %s: no space to record a new cluster id; if it comes from a cluster member, do not write to it and "
-                        "then return it to that cluster; free space and restart coteried",
+                        "then return it to that cluster; free space and restart the daemon",
                         d->options->db.text);
                 return 0;
         }

@@ -54,19 +54,14 @@ static const char *const paths[] = {
 struct counters {
         struct counter {
                 uint64_t version;
-                uint64_t ino, change_seq; /* of the file as last seen; 0: it is absent */
+                struct attr file; /* as last seen */
         } of[ARRAY_LEN(paths)];
 };
 
 static void update(struct counters *c, const struct tree *t, bool all) {
-        for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
-                struct counter *x = &c->of[i];
-                struct attr a;
-                if (!stored_find(t, paths[i], &a))
-                        a = (struct attr){0};
-                if (all || a.ino != x->ino || a.change_seq != x->change_seq)
-                        *x = (struct counter){x->version + 1, a.ino, a.change_seq};
-        }
+        for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+                if (stored_changed(t, paths[i], &c->of[i].file) || all)
+                        c->of[i].version++;
 }
 
 struct counters *counters_new(const struct tree *t) {
@@ -91,8 +86,7 @@ void counters_replaced(struct counters *c, const struct tree *t) {
 void counters_json(const struct counters *c, struct enc *out) {
         for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
                 json_text(out, paths[i]);
-                json_raw(out, ": ");
-                enc_decimal(out, c->of[i].version);
+                json_number(out, ": ", c->of[i].version);
                 json_raw(out, ",\n");
         }
 }

@@ -28,11 +28,15 @@ static errint_t append_setting(const char *old) {
                                                       : (struct io_options){.mode = 0644});
 }
 
+bool first_start_is_over(void) {
+        return access(MARK, F_OK) == 0 || access(SITE_LINK, F_OK) == 0; /* 0.5.0 left only this */
+}
+
 void first_start_configure(void) {
         cleanup_free char *old = NULL;
         size_t len = 0;
 
-        if (access(MARK, F_OK) == 0 || access(SITE_LINK, F_OK) == 0) /* 0.5.0 left only the link */
+        if (first_start_is_over())
                 return;
         errint_t r = io_read_file(AT_FDCWD, SITE_CONFIG, MIB, &old, &len);
         if (r == 0 &&
@@ -41,14 +45,10 @@ void first_start_configure(void) {
         if (r == 0 || r == -ENOENT)
                 r = append_setting(old ?: "");
         if (r < 0)
-                (void)fprintf(stderr,
-                              "coteried-pmxcfs: cannot update " SITE_CONFIG
-                              ": %s; to reduce disk writes, add `" SETTING "`\n",
-                              strerror(-r));
+                SAY("cannot update %s: %s; to reduce disk writes, add `" SETTING "`\n", SITE_CONFIG,
+                    strerror(-r));
         else
-                (void)fputs("coteried-pmxcfs: added `" SETTING "` to " SITE_CONFIG
-                            " to reduce disk writes. " EFFECT "\n",
-                            stderr);
+                SAY("added `" SETTING "` to " SITE_CONFIG " to reduce disk writes. " EFFECT "\n");
 }
 
 void first_start_done(void) {

@@ -3,6 +3,9 @@
  * removed or restored. Main thread only. */
 #pragma once
 
+#include <stdbool.h>
+
+bool first_start_is_over(void);
 /* For a start with no database or a newly imported one, before join_backup_collect. Adds the
  * option to the profile's configuration file unless that mentions it, and says so on stderr. */
 void first_start_configure(void);

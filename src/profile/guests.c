@@ -209,14 +209,12 @@ uint64_t guests_version(const struct guests *g) {
 }
 
 static void guest_json(const struct guest *x, struct enc *out) {
-        json_raw(out, "\"");
-        enc_decimal(out, x->place.id);
+        json_number(out, "\"", x->place.id);
         json_raw(out, "\": { \"node\": \"");
         enc_raw(out, x->path + sizeof(NODES), x->place.node_len);
         json_raw(out, "\", \"type\": \"");
         json_raw(out, x->place.type);
-        json_raw(out, "\", \"version\": ");
-        enc_decimal(out, x->version);
+        json_number(out, "\", \"version\": ", x->version);
         json_raw(out, " }");
 }
 
@@ -225,8 +223,7 @@ void guests_json(const struct guests *g, struct enc *out) {
         GHashTableIter it;
         void *x;
 
-        json_raw(out, "{\n\"version\": ");
-        enc_decimal(out, g->version);
+        json_number(out, "{\n\"version\": ", g->version);
         g_hash_table_iter_init(&it, g->by_id);
         for (; g_hash_table_iter_next(&it, NULL, &x); before = ",\n") {
                 json_raw(out, before);

@@ -27,7 +27,7 @@ struct host_config {
         const struct extension_host *host;
         /* Protected by the state's lock: */
         struct revision latest;
-        uint64_t ino, change_seq;
+        struct attr file;
         /* The main thread's: */
         uint64_t handled; /* a revision's number */
         uint64_t retry_at_ms, reload_at_ms;
@@ -37,13 +37,9 @@ struct host_config {
 
 struct host_config *host_config_new(const struct extension_host *host) {
         struct host_config *h = NEW(struct host_config);
-        struct attr a;
 
         *h = (struct host_config){.host = host, .latest.number = 1};
-        if (stored_find(shared_state_read(host->state)->tree, TREE_COROSYNC, &a)) {
-                h->ino = a.ino;
-                h->change_seq = a.change_seq;
-        }
+        (void)stored_changed(shared_state_read(host->state)->tree, TREE_COROSYNC, &h->file);
         shared_state_done_read(host->state);
         return h;
 }
@@ -53,14 +49,8 @@ void host_config_free(struct host_config *h) {
 }
 
 void host_config_applied(struct host_config *h, const struct engine_operation *o) {
-        struct attr a;
-
-        if (!stored_find(o->tree, TREE_COROSYNC, &a))
-                a = (struct attr){0};
-        if (a.ino == h->ino && a.change_seq == h->change_seq)
+        if (!stored_changed(o->tree, TREE_COROSYNC, &h->file))
                 return;
-        h->ino = a.ino;
-        h->change_seq = a.change_seq;
         h->latest = (struct revision){h->latest.number + 1, o->pos.seq, o->changes->origin};
         waker_wake(h->host->wake);
 }

@@ -7,6 +7,10 @@
 static inline void json_raw(struct enc *e, const char *text) {
         enc_raw(e, text, strlen(text));
 }
+static inline void json_number(struct enc *e, const char *prefix, uint64_t n) {
+        json_raw(e, prefix);
+        enc_decimal(e, n);
+}
 /* In quotes. A byte that is not part of valid UTF-8 is taken as Latin-1. */
 void json_bytes(struct enc *e, const char *p, size_t n);
 void json_text(struct enc *e, const char *text);

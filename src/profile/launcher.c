@@ -1,6 +1,7 @@
 /* launcher.c: see profile/launcher.h. */
 #include "profile/launcher.h"
 
+#include "config/corosync_conf.h"
 #include "daemon/daemon.h"
 #include "first_start.h"
 #include "join_backup.h"
@@ -14,6 +15,7 @@
 
 #include <getopt.h>
 #include <glib.h>
+#include <sys/auxv.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -58,41 +60,41 @@ static int parse_flags(int argc, char **argv, struct flags *flags) {
         return 2;
 }
 
-/* Returns the exit code, or -1 to go on. */
-static int track_local_mode(const struct store_loaded *loaded, bool member, bool local) {
+static bool track_local_mode(const struct store_loaded *loaded, bool member, bool local) {
         errint_t r = 0;
 
         if (member)
                 r = local ? local_mode_enter(loaded) : local_mode_return(loaded);
         else if (!local)
                 r = local_mode_forget();
-        if (r == 0)
-                return -1;
-        if (r == LOCAL_MODE_DAMAGED) {
-                (void)fputs(PROGRAM
-                            ": cannot leave local mode: " SITE_DATABASE "-local is damaged "
-                            "or from a newer version; start with -l and run coterie backup, "
-                            "then stop and remove config.db to join the cluster anew\n",
-                            stderr);
-                return 1;
-        }
-        (void)fprintf(stderr,
-                      PROGRAM ": cannot %s local mode: %s; check the disk and " SITE_DATABASE
-                              "-local\n",
-                      local ? "enter" : "leave", strerror(-r));
-        return 1;
+        if (r == LOCAL_MODE_DAMAGED)
+                SAY("cannot leave local mode: " SITE_DATABASE "-local is damaged or from a newer "
+                    "version; start with -l and run coterie backup, then stop and remove config.db "
+                    "to join the cluster anew\n");
+        else if (r < 0)
+                SAY("cannot %s local mode: %s; check the disk and " SITE_DATABASE "-local\n",
+                    local ? "enter" : "leave", strerror(-r));
+        return r == 0;
 }
 
-/* As pmxcfs decides: by the tree's corosync.conf, or for a new database by the host's. Returns the
- * exit code, or -1 to go on. */
-static int choose_mode(bool *local) {
+static bool host_has_peers(void) {
+        cleanup_free struct conf *conf = NEW(struct conf);
+        g_autofree char *text = NULL;
+        char reason[256];
+
+        return g_file_get_contents(SITE_COROSYNC, &text, NULL, NULL) &&
+               conf_parse(text, strlen(text), conf, reason, sizeof(reason)) == 0 && conf->n > 1;
+}
+
+/* By the tree's corosync.conf, or for a new or restored database by the host's. False: the daemon
+ * must not start. */
+static bool choose_mode(bool *local) {
         struct store_config config = {
                 .path = SITE_DATABASE, .read_only = true, .salvage = true, .disk = disk_system()};
         CLEANUP(state_done) struct state state;
         struct store_loaded loaded = {0};
         struct store *store = NULL;
-        struct stat st;
-        struct attr a;
+        struct stat st = {0};
         bool absent = stat(SITE_DATABASE, &st) < 0 && errno == ENOENT;
 
         state_init(&state);
@@ -104,10 +106,13 @@ static int choose_mode(bool *local) {
                 store->ops->close(store);
         free(loaded.damaged);
         if (r < 0) {
-                (void)fprintf(stderr, PROGRAM ": database %s\n",
-                              loaded.reason[0] ? loaded.reason : strerror(-r));
-                return 1;
+                SAY("database %s%s\n", loaded.reason[0] ? loaded.reason : strerror(-r),
+                    !absent && st.st_size == 0 ? "; " PLACED_REMEDY : "");
+                return false;
         }
+        if (loaded.replayed > 0) /* the newest copy has the same bytes as the file itself */
+                SAY("keeping the changes that were logged before the crash; if you have just "
+                    "restored config.db, stop pve-cluster and restore it again\n");
         if (!absent && state.pos.seq == 1) /* as an import leaves it */
                 first_start_configure();
         struct tree_usage usage_of_tree;
@@ -117,10 +122,28 @@ static int choose_mode(bool *local) {
                               ? usage_of_tree.inodes == 1
                               : loaded.adopted == 0 || state.pos.seq == 0;
         bool member = (is_new && access(SITE_COROSYNC, F_OK) == 0) ||
-                      stored_find(state.tree, TREE_COROSYNC, &a);
-        int status = track_local_mode(&loaded, member, *local);
+                      stored_find(state.tree, TREE_COROSYNC, &(struct attr){0});
+        if (!member && !*local && cluster_id_is_none(loaded.cluster_id) && first_start_is_over() &&
+            host_has_peers()) {
+                SAY("this config.db has no cluster, so the node takes the tree of the one "
+                    "in " SITE_COROSYNC "; to run alone, remove that file and restore again\n");
+                member = true;
+        }
+        const bool tracked = track_local_mode(&loaded, member, *local);
         *local = *local || !member;
-        return status;
+        return tracked;
+}
+
+/* pidof goes by the end of argv[0] and, if that has a space, also by the name of the process. */
+static void take_both_names(char **argv) {
+        /* NOLINTNEXTLINE(performance-no-int-to-ptr): that is how getauxval returns it */
+        const char *path = (const char *)getauxval(AT_EXECFN);
+        g_auto(GStrv) renamed = g_strdupv(argv);
+
+        g_free(renamed[0]);
+        renamed[0] = g_strconcat(SITE_PROCESS " ", path, NULL);
+        if (!strchr(argv[0], ' '))
+                (void)execv(path, renamed); /* else it keeps one name */
 }
 
 static int run(const struct flags *flags, char **shown) {
@@ -150,12 +173,12 @@ int launcher_main(int argc, char **argv) {
         if (status >= 0)
                 return status;
         if (geteuid() != 0) {
-                (void)fputs(PROGRAM ": permission denied; run as root\n", stderr);
+                SAY("permission denied; run as root\n");
                 return 1;
         }
+        take_both_names(argv);
         runtime_await_predecessor();
         (void)mkdir(SITE_STATE_DIR, 0700); /* the daemon reports it if one of them is missing */
         (void)mkdir(SITE_MOUNT, 0755);
-        status = placed_accept(flags.local) ? choose_mode(&flags.local) : 1;
-        return status >= 0 ? status : run(&flags, argv);
+        return placed_accept(flags.local) && choose_mode(&flags.local) ? run(&flags, argv) : 1;
 }

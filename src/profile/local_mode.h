@@ -2,8 +2,8 @@
  *
  * Each standalone start gives the database a new cluster id and epoch. Before the first one, the
  * file config.db-local records both as they were (local_record.h). The next normal start restores
- * them. The cluster then sees a member whose last changes were never confirmed: it keeps them if no
- * member is further on, else they become conflict records.
+ * them. It notes the local changes as acknowledged, so they win against epochs without changes
+ * (protocol.md, rule 4). Against later epochs with changes, they become conflict records.
  *
  * Call these before the daemon opens the database; `loaded` describes it. */
 #pragma once

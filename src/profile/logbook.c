@@ -106,16 +106,12 @@ void logbook_merge(struct logbook *l, const struct log_entry *x) {
 }
 
 static void entry_json(const struct log_entry *x, struct enc *out) {
-        json_raw(out, "{\"uid\": ");
-        enc_decimal(out, x->uid);
-        json_raw(out, ", \"time\": ");
-        enc_decimal(out, x->time);
-        json_raw(out, ", \"pri\": ");
-        enc_decimal(out, x->priority);
+        json_number(out, "{\"uid\": ", x->uid);
+        json_number(out, ", \"time\": ", x->time);
+        json_number(out, ", \"pri\": ", x->priority);
         json_raw(out, ", \"tag\": ");
         json_log_text(out, x->tag);
-        json_raw(out, ", \"pid\": ");
-        enc_decimal(out, x->pid);
+        json_number(out, ", \"pid\": ", x->pid);
         json_raw(out, ", \"node\": ");
         json_log_text(out, x->node);
         json_raw(out, ", \"user\": ");

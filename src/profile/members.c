@@ -42,14 +42,11 @@ static void node_json(const struct members *m, const struct net_node *node, stru
         if (node->name[0]) {
                 json_text(out, node->name);
         } else {
-                json_raw(out, "\"");
-                enc_decimal(out, node->id);
+                json_number(out, "\"", node->id);
                 json_raw(out, "\"");
         }
-        json_raw(out, ": { \"id\": ");
-        enc_decimal(out, node->id);
-        json_raw(out, ", \"online\": ");
-        enc_decimal(out, peers_online(m->peers, node->id));
+        json_number(out, ": { \"id\": ", node->id);
+        json_number(out, ", \"online\": ", peers_online(m->peers, node->id));
         if (node->name[0] && status_address(m->status, node->name, address)) {
                 json_raw(out, ", \"ip\": ");
                 json_text(out, address);
@@ -60,12 +57,9 @@ static void node_json(const struct members *m, const struct net_node *node, stru
 static void details_json(const struct members *m, bool quorate, struct enc *out) {
         json_raw(out, ",\n\"cluster\": { \"name\": ");
         json_text(out, m->info.cluster_name);
-        json_raw(out, ", \"version\": ");
-        enc_decimal(out, m->info.config_version);
-        json_raw(out, ", \"nodes\": ");
-        enc_decimal(out, m->nodes.n);
-        json_raw(out, ", \"quorate\": ");
-        enc_decimal(out, quorate);
+        json_number(out, ", \"version\": ", m->info.config_version);
+        json_number(out, ", \"nodes\": ", m->nodes.n);
+        json_number(out, ", \"quorate\": ", quorate);
         json_raw(out, " },\n\"nodelist\": {");
         for (size_t i = 0; i < m->nodes.n; i++) {
                 json_raw(out, i > 0 ? ",\n" : "\n");

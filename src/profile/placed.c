@@ -18,8 +18,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define STAGED   SITE_DATABASE REPAIR_SUFFIX
-#define SAY(...) (void)fprintf(stderr, "coteried-pmxcfs: " __VA_ARGS__)
+#define STAGED SITE_DATABASE REPAIR_SUFFIX
 
 static char aside[sizeof(SITE_STATE_DIR) + 64]; /* empty: nothing was replaced */
 
@@ -33,19 +32,26 @@ static errint_t open_staged(bool read_only, struct state *state, struct store **
         return r;
 }
 
-static errint_t stage_import(struct state *state, struct store_loaded *loaded) {
+/* The child inherits `lock`, because it goes on if this process is killed. */
+static errint_t stage_import(int lock, struct state *state, struct store_loaded *loaded) {
         g_autofree char *self = g_file_read_link("/proc/self/exe", NULL);
         g_autofree char *directory = g_path_get_dirname(self ?: "/");
         g_autofree char *sibling = g_build_filename(directory, "coterie", NULL);
+        char output[16 * KIB] = "";
         const struct child import = {.argv = CHILD_ARGV("coterie", "import", "pmxcfs",
                                                         (SITE_DATABASE), "--db", (STAGED)),
                                      .program = access(sibling, X_OK) == 0 ? sibling : NULL,
-                                     .fds = {CHILD_NULL, CHILD_NULL},
+                                     .fds = {lock},
+                                     .output = output,
+                                     .output_size = sizeof(output),
                                      .isolated = true};
         struct store *s = NULL;
         int status = 0;
         errint_t r = child_run(&import, &status);
 
+        (void)fputs(output, stderr);
+        if (status != 0 && (strstr(output, strerror(ENOSPC)) || strstr(output, "disk is full")))
+                return -ENOSPC;
         if (r < 0 || status != 0) {
                 (void)snprintf(loaded->reason, sizeof(loaded->reason), "coterie import pmxcfs: %s",
                                r < 0 ? strerror(-r) : "it failed, see above");
@@ -82,12 +88,9 @@ static errint_t stage_copy(const struct state *state, const struct store_loaded 
                 r = s->ops->set_promised(s, loaded->promised);
         if (r == 0 && member)
                 r = s->ops->set_cluster_id(s, loaded->cluster_id);
-        if (r == 0)
-                r = s->ops->replace(s, state, loaded->adopted, NULL, NULL);
-        if (r == 0)
-                r = s->ops->checkpoint_prepare(s, state, CHECKPOINT_CLEAN_STOP);
-        if (r == 0)
-                r = s->ops->checkpoint_run(s);
+        r = r ?: s->ops->replace(s, state, loaded->adopted, NULL, NULL);
+        r = r ?: s->ops->checkpoint_prepare(s, state, CHECKPOINT_CLEAN_STOP);
+        r = r ?: s->ops->checkpoint_run(s);
         s->ops->close(s);
         return r;
 }
@@ -131,7 +134,7 @@ static errint_t finish(void) {
         return exchange_finish(disk_system(), SITE_DATABASE, true);
 }
 
-static errint_t replace(int fd, struct store_loaded *loaded) {
+static errint_t replace(int lock, int fd, struct store_loaded *loaded) {
         CLEANUP(state_done) struct state state;
 
         state_init(&state);
@@ -140,10 +143,9 @@ static errint_t replace(int fd, struct store_loaded *loaded) {
                 return r;
         store_files_remove(STAGED, ~0u);
         (void)unlink(SITE_DATABASE BALLAST_SUFFIX); /* it holds no data, and the daemon renews it */
-        r = r == 0 ? stage_copy(&state, loaded) : stage_import(&state, loaded);
+        r = r == 0 ? stage_copy(&state, loaded) : stage_import(lock, &state, loaded);
         failpoint_kill("placed.kill");
-        if (r == 0)
-                r = keep_aside();
+        r = r ?: keep_aside();
         if (r < 0) {
                 store_files_remove(STAGED, ~0u);
                 aside[0] = '\0';
@@ -185,13 +187,12 @@ bool placed_accept(bool local) {
                     ": is in use by another process; stop pmxcfs first\n");
                 return false;
         }
-        errint_t r = origin == WHOLE_OWN ? 0 : replace(fd, &loaded);
+        errint_t r = origin == WHOLE_OWN ? 0 : replace(directory, fd, &loaded);
         if (r == 0)
                 return true;
         SAY("cannot start from " SITE_DATABASE ": %s; %s\n",
             loaded.reason[0] ? loaded.reason : strerror(-r),
-            r == -EBADMSG ? "it is unchanged: put another copy there, or on a member of a running "
-                            "cluster remove it"
+            r == -EBADMSG ? "it is unchanged: " PLACED_REMEDY
                           : "check the disk and its free space, and start again");
         /* A member may still heal, or get what it lacks from the others. */
         return origin == WHOLE_COPY && !local && access(SITE_COROSYNC, F_OK) == 0;

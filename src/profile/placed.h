@@ -7,6 +7,8 @@
 
 #include <stdbool.h>
 
+#define PLACED_REMEDY "put another copy there, or on a member of a running cluster remove it"
+
 /* Call it before anything else opens the database. `local` is the flag -l. False: the daemon must
  * not start, and stderr says why. */
 bool placed_accept(bool local);

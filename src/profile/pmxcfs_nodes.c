@@ -21,6 +21,7 @@ struct pmxcfs_nodes {
         _Atomic int64_t obstacle;
         _Atomic bool submitted;
         /* Protected by the state's lock; the main thread may change them under the read lock: */
+        struct net_ids unmarked; /* the new nodes that had no directory at the last tick */
         struct attr conf_attr;
         char *conf_text;
         struct conf conf; /* the last corosync.conf that had nodes */
@@ -30,12 +31,13 @@ struct pmxcfs_nodes {
 void pmxcfs_nodes_tree_changed(struct pmxcfs_nodes *p, const struct tree *t, bool live) {
         CLEANUP(enc_done) struct enc text = {0};
         char reason[256];
-        struct attr a;
 
-        if (!stored_find(t, TREE_COROSYNC, &a) ||
-            (live && a.ino == p->conf_attr.ino && a.change_seq == p->conf_attr.change_seq))
+        if (!live)
+                p->unmarked.n = 0;
+        if (p->unmarked.n > 0)
+                waker_wake(p->host->wake);
+        if (!stored_changed(t, TREE_COROSYNC, &p->conf_attr) && live)
                 return;
-        p->conf_attr = a;
         enc_init(&text, CONF_TEXT_MAX);
         if (stored_read(t, TREE_COROSYNC, &text) < 0 || text.len == 0)
                 return;
@@ -101,26 +103,44 @@ static void note_old(struct pmxcfs_nodes *p, const struct tree *t, uint32_t node
                 (void)g_hash_table_insert(p->news, g_strdup(name), NULL);
 }
 
+/* A directory that appears while its node runs pmxcfs was made by somebody else. */
+static void note_directories(struct pmxcfs_nodes *p, const struct tree *t,
+                             const struct net_ids *running) {
+        const struct net_ids before = p->unmarked;
+        char name[NAME_SIZE];
+
+        p->unmarked.n = 0;
+        for (size_t i = 0; i < running->n; i++)
+                if (is_new_id(p, t, running->id[i], name) && directory_of(t, name) == 0)
+                        p->unmarked.id[p->unmarked.n++] = running->id[i];
+                else if (net_ids_has(&before, running->id[i]) &&
+                         !g_hash_table_contains(p->news, name))
+                        (void)g_hash_table_insert(p->news, g_strdup(name), GINT_TO_POINTER(true));
+}
+
 /* Forgets the news that the tree has, and returns whether an operation can record more. */
 static bool plan_record(struct pmxcfs_nodes *p, const struct tree *t, struct op *op) {
-        const struct op_name mark = {MARK, strlen(MARK)};
         void *name = NULL, *wanted = NULL;
         GHashTableIter i;
 
         for (g_hash_table_iter_init(&i, p->news); g_hash_table_iter_next(&i, &name, &wanted);) {
                 const uint64_t directory = directory_of(t, name);
-                if (directory == 0)
+                const uint64_t parent = directory ?: child(t, INO_ROOT, "nodes");
+                const char *text = directory ? MARK : name;
+                const struct op_name entry = {text, strlen(text)};
+                const uint32_t mode = directory ? S_IFREG | 0640 : S_IFDIR | 0755;
+                if (directory == 0 && !(wanted && parent && op_name_valid(text, strlen(text))))
                         continue;
                 if ((child(t, directory, MARK) != 0) == (wanted != NULL)) {
                         g_hash_table_iter_remove(&i);
                         continue;
                 }
-                *op = (struct op){.kind = OP_UNLINK, .unlink = {.parent = directory, .name = mark}};
+                *op = (struct op){.kind = OP_UNLINK, .unlink = {.parent = parent, .name = entry}};
                 if (wanted)
                         *op = (struct op){.kind = OP_CREATE,
-                                          .create = {.parent = directory,
-                                                     .name = mark,
-                                                     .mode = S_IFREG | 0640,
+                                          .create = {.parent = parent,
+                                                     .name = entry,
+                                                     .mode = mode,
                                                      .gid = SITE_GROUP}};
                 return true;
         }
@@ -166,6 +186,7 @@ void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
                 return;
         engine_status(p->host->cluster->engine, &s);
         const struct tree *t = shared_state_read(p->host->state)->tree;
+        note_directories(p, t, &running);
         for (size_t i = 0; i < s.repl.n_members; i++)
                 note_old(p, t, s.repl.members[i].node);
         for (size_t i = 0; i < running.n; i++)

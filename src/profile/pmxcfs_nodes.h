@@ -7,7 +7,8 @@
  *
  * - /nodes exists, and /nodes/NAME does not.
  * - /nodes/NAME/.coterie-new exists. `pvecm add` makes the directory in advance, and a reinstalled
- *   node still has it, so the members create this empty file when a node enters corosync.conf.
+ *   node still has it, so the members create this empty file when a node enters corosync.conf,
+ *   or when its directory appears while it runs pmxcfs.
  *
  * A node ceases to be new once it could have received a tree: as a member, or from another pmxcfs
  * that is not new. The members then remove the file.

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #define START_TIME_FILE SITE_RUN_DIR "/starttime"
-#define PROCESS_NAME    "pmxcfs"
 #define PATIENCE_MS     10000u
 #define POLL_MS         20u
 
@@ -75,19 +74,14 @@ void runtime_await_predecessor(void) {
 }
 
 errint_t runtime_announce_start(void) {
-        /* killall goes by the first name, and pidof by the second. */
-        (void)prctl(PR_SET_NAME, PROCESS_NAME);
-        (void)stpncpy(program_invocation_name, PROCESS_NAME, strlen(program_invocation_name));
+        (void)prctl(PR_SET_NAME, SITE_PROCESS);
         if (unlink(SITE_RESTART_FLAG) < 0 && errno != ENOENT)
                 return -errno;
         return write_number(SITE_PID_FILE, (uint64_t)getpid());
 }
 
 void runtime_announce_stop(bool restarting) {
-        int fd = open(SITE_RESTART_FLAG, O_WRONLY | O_CREAT | O_CLOEXEC, 0444);
-
-        if (fd >= 0) /* without the flag, clients only fail sooner */
-                (void)close(fd);
+        (void)mknod(SITE_RESTART_FLAG, S_IFREG | 0444, 0); /* without it, clients fail sooner */
         if (!restarting)
                 (void)unlink(SITE_PID_FILE);
 }

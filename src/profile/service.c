@@ -17,10 +17,8 @@ static bool lacks_tree(const struct service *s) {
 errint_t service_versions(struct service *s, struct enc *out) {
         if (lacks_tree(s))
                 return -EIO;
-        json_raw(out, "{\n\"starttime\": ");
-        enc_decimal(out, s->start_time);
-        json_raw(out, ",\n\"clinfo\": ");
-        enc_decimal(out, members_version(s->members, atomic_load(&s->quorate)));
+        json_number(out, "{\n\"starttime\": ", s->start_time);
+        json_number(out, ",\n\"clinfo\": ", members_version(s->members, atomic_load(&s->quorate)));
         json_raw(out, ",\n\"vmlist\": ");
         (void)shared_state_read(s->state); /* only the lock is needed, here and below */
         enc_decimal(out, guests_version(s->guests));

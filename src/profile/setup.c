@@ -66,15 +66,13 @@ static bool set_file_size(struct setup *s, const struct tree *t, struct op *op) 
 }
 
 static bool create_corosync(struct setup *s, const struct tree *t, struct op *op) {
-        struct attr a;
-
         *op = (struct op){.kind = OP_CREATE,
                           .create = {.parent = INO_ROOT,
                                      .name = name_of(TREE_COROSYNC),
                                      .mode = S_IFREG | 0640,
                                      .gid = SITE_GROUP,
                                      .or_open = true}};
-        return s->corosync_len > 0 && !stored_find(t, TREE_COROSYNC, &a);
+        return s->corosync_len > 0 && !stored_find(t, TREE_COROSYNC, &(struct attr){0});
 }
 
 static bool fill_corosync(struct setup *s, const struct tree *t, struct op *op) {

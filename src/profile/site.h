@@ -14,10 +14,15 @@
 #define SITE_COROSYNC     "/etc/corosync/corosync.conf"
 #define SITE_RRD_DIR      "/var/lib/rrdcached/db"
 #define SITE_RRD_SOCKET   "/var/run/rrdcached.sock"
+#define SITE_PROCESS      "pmxcfs"
 #define SITE_SERVICE      "pve2"
 
 #define TREE_COROSYNC "corosync.conf"
 #define TREE_TOKENS   "priv/token.cfg"
+
+#define SAY(...)                                                                                   \
+        (void)fprintf(stderr, "coteried-pmxcfs: " __VA_ARGS__) /* before there is a log            \
+                                                                */
 
 #define SITE_GROUP 33u  /* www-data, which has this number on every Debian system */
 #define NAME_SIZE  256u /* of a key or a node name, with its NUL */

@@ -197,8 +197,7 @@ static void keys_json(GHashTable *table, struct enc *out) {
                         continue;
                 json_raw(out, before);
                 json_text(out, key);
-                json_raw(out, ": ");
-                enc_decimal(out, x->version);
+                json_number(out, ": ", x->version);
                 before = ",\n";
         }
 }

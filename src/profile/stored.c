@@ -29,6 +29,14 @@ bool stored_find(const struct tree *t, const char *path, struct attr *ret) {
         return tree_getattr(t, ino, ret) == 0 && S_ISREG(ret->mode);
 }
 
+bool stored_changed(const struct tree *t, const char *path, struct attr *last) {
+        const struct attr before = *last;
+
+        if (!stored_find(t, path, last))
+                *last = (struct attr){0};
+        return last->ino != before.ino || last->change_seq != before.change_seq;
+}
+
 void stored_append(const struct blob *content, struct enc *out) {
         size_t size = (size_t)blob_size(content);
         uint8_t *space = size > 0 ? enc_space(out, size) : NULL;

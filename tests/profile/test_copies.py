@@ -134,6 +134,38 @@ def a_crash_is_told_from_a_restore(t):
 
 
 @test
+def the_newest_copy_after_a_crash_gets_a_remedy(t):
+    host, wanted, _ = stopped_host(t)
+    eq('restore it again' in host.start().stderr, False)
+    wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+    host.write('logged', 'acknowledged')
+    host.stop(signal.SIGKILL)
+    saved = copy(host)
+    put(host, saved)
+    eq('restore it again' in host.start().stderr, True)
+    eq((host.tree / 'logged').read_text(), 'acknowledged')
+    host.stop()
+    put(host, saved)
+    serves(host, wanted)
+
+
+@test(programs=('flock',))
+def an_import_that_outlives_its_start_keeps_the_next_one_waiting(t):
+    host = Host(t.dir)
+    host.run('cp', host.sample(), DATABASE)
+    slow = t.dir / 'slow'
+    slow.write_text('#!/bin/sh\necho $$ >/run/import.pid; kill -9 $PPID; exec sleep infinity\n')
+    slow.chmod(0o755)
+    host.run('mount', '--bind', slow, daemon.BIN / 'coterie')
+    eq(host.spawn(daemon.BIN / 'coteried-pmxcfs').wait(), -signal.SIGKILL)
+    host.run('umount', '-l', daemon.BIN / 'coterie')
+    eq(host.run('flock', '-n', STATE, 'true', check=False).returncode, 1)
+    os.kill(int(host.path('/run/import.pid').read_text()), signal.SIGKILL)
+    eq(PLACED in host.start('-l').stderr, True)
+    host.stop()
+
+
+@test
 def a_torn_copy_is_refused(t):
     host, _, old = stopped_host(t)
     host.start()
@@ -145,7 +177,8 @@ def a_torn_copy_is_refused(t):
     eq((host.is_quorate(), 'damaged' in host.status()['reason']), (False, True))
     host.stop()
     for wipe in False, True:
-        for torn in old[:4096] + new[4096:], old[:65536] + new[65536:], old[:-9000], sample[:9000]:
+        for torn in (old[:4096] + new[4096:], old[:65536] + new[65536:], old[:-9000],
+                     sample[:9000], b''):
             put(host, torn, wipe)
             done = host.start(check=False)
             eq((done.returncode, 'put another copy' in done.stderr), (1, True), done.stderr)
@@ -161,10 +194,12 @@ def a_kill_or_a_full_disk_only_delays_it(t):
         eq(start_with(host, f'placed.kill=EIO@{step}', check=False).returncode, -signal.SIGKILL)
         serves(host, wanted, placed=step < 3)
     host.run('mount', '-t', 'tmpfs', '-o', 'size=4m', 'tmpfs', STATE)
-    put(host, saved)
-    done = host.start(check=False)
-    eq((done.returncode, 'No space left' in done.stderr), (1, True), done.stderr)
-    eq(os.listdir(host.path(STATE)), ['config.db'])
+    for data in host.path(host.sample()).read_bytes(), saved:
+        put(host, data)
+        done = host.start(check=False)
+        eq((done.returncode, 'No space left on device; check the disk' in done.stderr), (1, True),
+           done.stderr)
+        eq(os.listdir(host.path(STATE)), ['config.db'])
     host.run('mount', '-o', 'remount,size=64m', STATE)
     serves(host, wanted)
 
@@ -300,6 +335,7 @@ def members_get_the_tree_of_their_cluster(t):
         db.execute("DELETE FROM tree WHERE name = 'storage.cfg'")
     restore({alder: differing.read_bytes(), birch: sample, cedar: sample})
     wait_until(lambda: len(birch.status()['members']) == 3, PATIENCE, 'all are there')
+    eq('is empty' in birch.status()['reason'], False)
     birch.coterie('cluster', 'init')
     all_have(imported)
     restore({cedar: own})  # of the cluster before

@@ -95,6 +95,18 @@ def members_return_from_local_mode(t):
     eq([(host.tree / 'user.cfg').read_text() for host in hosts], ['cluster'] * 3)
     eq([is_recorded(cedar, path) for path in ('user.cfg', 'c')], [True, True])
 
+    # The others begin an epoch after alder has stopped, but change nothing in it.
+    epoch = birch.status()['epoch']
+    alder.stop()
+    wait_until(lambda: birch.status()['epoch'] > epoch, PATIENCE, 'the next epoch')
+    birch.stop()
+    cedar.stop()
+    write_in_local_mode(alder, 'repaired')
+    for host in hosts:
+        host.start()
+    network.wait_complete()
+    eq([(host.tree / 'repaired').read_text() for host in hosts], ['local on alder'] * 3)
+
     for writers in (), hosts:
         for host in hosts:
             host.stop()

@@ -114,6 +114,49 @@ def only_a_node_that_has_had_the_tree_stops_the_others(t):
 
 
 @test(timeout=600)
+def a_directory_that_another_node_makes_leaves_a_node_new(t):
+    alder, birch = Network(t.dir, 2).hosts
+    create(alder)
+    set_nodes(alder, 2)
+    wait_until(mark(alder, birch).exists, PATIENCE, 'the mark, without a directory from pvecm')
+    birch.path(HOST_CONF).write_text(alder.path(HOST_CONF).read_text())
+    birch.start_corosync()
+    pmxcfs = birch.imitate_pmxcfs()
+    goes_on_beside(alder, birch)
+    (alder.tree / 'nodes/birch').rename(alder.tree / 'removed')
+    alder.stop()
+    alder.start()
+    goes_on_beside(alder, birch)
+    (alder.tree / 'nodes/birch/qemu-server').mkdir(parents=True)
+    wait_until(mark(alder, birch).exists, PATIENCE, 'the mark')
+    goes_on_beside(alder, birch)
+    end(pmxcfs)
+    alder.stop()
+
+
+@test(timeout=600)
+def a_copy_from_before_the_cluster_separates_nobody(t):
+    alder, birch = Network(t.dir, 2).hosts
+    birch.start()
+    birch.write('user.cfg', 'before')
+    birch.stop()
+    birch.run('mv', DATABASE, '/run/before.db')
+    create(alder)
+    alder.write('user.cfg', 'cluster')
+    add(alder, birch)
+    switch(alder, birch)
+    birch.stop()
+    for wanted in ('cluster', 'cluster'), ('standalone', 'before'):
+        birch.run('cp', '/run/before.db', DATABASE)
+        birch.start()
+        birch.wait_quorate()
+        eq((birch.status()['mode'], (birch.tree / 'user.cfg').read_text()), wanted)
+        birch.stop()
+        birch.path(HOST_CONF).unlink(missing_ok=True)
+    alder.stop()
+
+
+@test(timeout=600)
 def a_new_node_can_get_an_old_copy_from_another_pmxcfs(t):
     alder, birch, cedar = Network(t.dir).hosts
     create(alder)
@@ -158,6 +201,8 @@ def a_node_is_separated_and_the_other_expects_one_vote(t):
     birch.coterie('restart')
     wait_until(lambda: birch.run('pidof', 'pmxcfs').stdout.split() == [str(birch.pid())],
                PATIENCE, 'pidof finds only the daemon')
+    eq(str(birch.pid()) in birch.run('pidof', 'coteried-pmxcfs').stdout.split(), True)
+    eq('/coteried-pmxcfs\0-l' in birch.path('/proc/%d/cmdline' % birch.pid()).read_text(), True)
     birch.run('sh', '-ec', 'rm -r /etc/pve/corosync.conf /etc/corosync/*; '
               'killall pmxcfs; $0', daemon.BIN / 'coteried-pmxcfs')
     birch.write('user.cfg', 'separated')

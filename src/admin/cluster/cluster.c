@@ -47,6 +47,7 @@ static void other_trees_reason(const struct cluster *cluster, const struct repl_
 bool cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
         struct net_cluster_info info = {0};
         bool empty = !s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0;
+        const char *waits = s->repl.adopted > 0 ? "; this node waits for the cluster's tree" : "; this node is empty and waits for the cluster's tree";
         const char *own = NULL;
 
         if (s->repl.damaged)
@@ -59,13 +60,13 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
         else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.weak && !info.quorate))
                 waiting_reason(cluster, &s->repl, buf, size);
         else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
-                (void)snprintf(buf, size, "no quorum; this node is empty and waits for the cluster's tree");
+                (void)snprintf(buf, size, "no quorum%s", waits);
         else
                 own = s->repl.reason;
         if (own && s->repl.progress.save_failed && !s->repl.stalled) /* replication knows no paths */
                 (void)snprintf(buf, size, "%s (%s" CONFLICTS_SUFFIX ")", own, cluster->db);
         else if (own)
-                (void)snprintf(buf, size, "%s%s%s", own, empty ? "; this node is empty and waits for the cluster's tree" : "",
+                (void)snprintf(buf, size, "%s%s%s", own, empty ? waits : "",
                                empty && !s->repl.any_founded ? "; to create a cluster, run `coterie cluster init` on one node" : "");
         if (own && s->repl.few_votes)
                 other_trees_reason(cluster, &s->repl, buf + strlen(buf), size - strlen(buf));

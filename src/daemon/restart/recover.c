@@ -279,7 +279,7 @@ static errint_t take_mount(struct daemon *d, struct fault *f) {
                 fuse_edge_abandon(edge);
                 return fault_set(f, 1, -ENOTCONN,
                                  "the mount of the crashed daemon was disconnected while this one "
-                                 "took it over; start coteried again");
+                                 "took it over; start the daemon again");
         }
         atomic_store(&d->edge, edge);
         daemon_guard_mount(d);

@@ -47,6 +47,16 @@ const char *vouch_doubt(const struct vouch_evidence *e) {
         return doubt ? doubt : watermark_doubt(e);
 }
 
+bool vouch_for_all(const struct vouch_evidence *e, uint8_t ret[REPL_NOTE_SIZE]) {
+        struct epoch_note note;
+
+        if (vouch_doubt(e) || epoch_note_decode(e->note, &note) < 0)
+                return false;
+        note.acked = lineage_head(&e->state->lineage);
+        epoch_note_encode(&note, ret);
+        return true;
+}
+
 void vouch_first_note(uint64_t promised, uint8_t ret[REPL_NOTE_SIZE]) {
         epoch_note_encode(&(struct epoch_note){.promised = promised, .peers.known = true}, ret);
 }
