@@ -16,11 +16,10 @@ LOCAL, LOCAL_TEMP, BASELINE_LOCAL = 'local', 'local_temp', 'baseline_local'
 LAZY = 'lazy'
 TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
 PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
-HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC,
-             rows.FSYNC_8K)
-MAIN_ROWS = (rows.READ, rows.REPLACE, rows.REPLACE_LARGE, rows.OVERWRITE, rows.ISOLATED,
-             rows.CROWD, rows.SPREAD, rows.FSYNC)
-ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT, rows.FSYNC_8K: rows.PUT_8K}
+HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.FSYNC)
+HEADLINE_PEERS = (COTERIE, PMXCFS, ETCD)
+MAIN_ROWS = (rows.READ, rows.REPLACE, rows.REPLACE_LARGE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC)
+ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT}
 ZFS_HEADLINE = '1 KiB every 6 s'  # a row of tests/kernels/zfs_bytes.py
 FEW_SAMPLES = 200
 Cells = dict[str, str]  # one line of a table, by column
@@ -212,21 +211,18 @@ def headline_table(phase: Phase, zfs: dict[str, float]) -> str:
         cells = ['' if v is None else f'**{number(v)}**' if number(v) in best else number(v)
                  for v in values]
         return {f'{phase.nodes} node' + 's' * (phase.nodes > 1): label,
-                **dict(zip(PEERS.values(), cells))}
+                **{PEERS[name]: cell for name, cell in zip(HEADLINE_PEERS, cells)}}
 
     def rates(row: Row) -> list[float | None]:
-        keys = ((row, COTERIE), (row, LOCAL), (row, PMXCFS), (ETCD_ROWS.get(row, row), ETCD))
+        keys = ((row, COTERIE), (row, PMXCFS), (ETCD_ROWS.get(row, row), ETCD))
         return [phase.results[key].rate if key in phase.results else None for key in keys]
 
-    days = [line(f'idle HA cluster on {fs}, defaults: MiB to disk per node and day',
-                 [phase.idle_day.get((fs, name)) for name in PEERS], True)
-            for fs in FILESYSTEMS]
-    lazy = line('idle HA cluster on ext4, `lazy_paths`: MiB to disk per node and day',
-                [phase.idle_day.get(('ext4', name)) for name in (LAZY, '', PMXCFS, ETCD)], True)
-    on_zfs = line(f'one node on ZFS, defaults, replace {ZFS_HEADLINE}: KiB to disk each time',
-                  [zfs.get(name) for name in PEERS], True)
+    day = line('idle cluster on ext4: MiB to disk per node and day',
+               [phase.idle_day.get(('ext4', name)) for name in HEADLINE_PEERS], True)
+    on_zfs = line(f'one node on ZFS, replace {ZFS_HEADLINE}: KiB to disk each time',
+                  [zfs.get(name) for name in HEADLINE_PEERS], True)
     speeds = [line(f'{row.name}: per second', rates(row), False) for row in HEADLINES]
-    return table([lazy, *days, on_zfs, *speeds])
+    return table([day, on_zfs, *speeds])
 
 
 def main_rows(text: str) -> str:

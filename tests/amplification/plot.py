@@ -1,4 +1,4 @@
-"""The README's plot: bytes at the device per byte of content, by file size, with the bounds."""
+"""The README's plot: bytes at the device per byte of content, by file size."""
 import shutil
 import subprocess
 from pathlib import Path
@@ -34,15 +34,9 @@ def draw(directory, results):
         script += f'${kind} << END\n' + ''.join(f'{x} {y}\n' for x, y in points[kind]) + 'END\n'
         curves.append(f'${kind} with linespoints lc "{color}" lw 2 pt {mark} ps 0.6 '
                       f'title "{title}"')
-    for kind, bound in real.BOUNDS.items():
-        script += (f'set arrow from {real.LARGE},{bound} to 65536,{bound} '
-                   f'nohead lc "{STYLES[kind][1]}" dt 2 lw 1.5\n')
-    curves.append(f'[{real.SMALL}:{real.LARGE}] "+" using 1:({real.SMALL_BOUND}) with lines '
-                  'lc "#555555" dt 2 lw 1.5 title "bounds that the tests assert"')
-    script += 'set samples 2\n'
     target = Path(directory) / 'bytes-by-size.svg'
     for terminal, path in (('svg', target), ('pngcairo', target.with_suffix('.png'))):
         script += (f'set terminal {terminal} size 640,400 font "sans,11" background "white"\n'
-                   f'set output "{path}"\nplot sample {", ".join(reversed(curves))}\n')
+                   f'set output "{path}"\nplot {", ".join(reversed(curves))}\n')
     subprocess.run(['gnuplot'], input=script, text=True, check=True)
     return str(target)
