@@ -9,6 +9,7 @@ from procedures_setup import DB, read, single_node, spoils
 from roots import test
 
 BACKUP = '/root/tree.backup'
+ASIDE = ('Move the database aside', 1)
 
 
 def take_backup(node):
@@ -34,16 +35,18 @@ def lose_all_but_one(network):
 
 
 @test
-@follows(('On a single node', 3), ('A standalone node', 1))
-def mend_a_single_node(blank, damaged, restoring):
+@follows(('On a single node', 3), ('A standalone node', 1), ASIDE)
+def mend_a_single_node(blank, damaged, restoring, aside):
     one = single_node(blank)
     take_backup(one)
     damage_a_file(one)
     assert 'victim' in damaged.run(1, one, status=1)
     assert 'victim' in damaged.run(2, one, status=6)
+    aside.run(1, one)
     damaged.run(3, one)
     assert one.run('ls ' + TREE) == 'kept\n'
     one.run('rm %s/kept' % TREE)
+    aside.run(1, one)
     restoring.run(1, one, FILE=BACKUP)
     return [one]
 
@@ -76,21 +79,22 @@ def one_survivor_of_five(cluster, page):
 
 
 @test
-@follows(('A whole cluster', 3))
-def restore_a_whole_cluster(cluster, page):
+@follows(('A whole cluster', 2), ASIDE)
+def restore_a_whole_cluster(cluster, page, aside):
     nodes = one, two, _ = list(cluster.nodes.values())
     take_backup(two)
     one.run('rm %s/kept; coterie cluster conf apply --force' % TREE)
-    page.run(1, *nodes)
-    page.run(2, two, FILE=BACKUP)
-    page.run(3, *nodes)
+    aside.run(1, *nodes)
+    page.run(1, two, FILE=BACKUP)
+    page.run(2, *nodes)
     return nodes
 
 
 @test
-@follows(('One node of a cluster', 1), ('In a cluster', 0), ('If a repair fails', 0))
-def mend_one_member(cluster, afresh, _healing, repair):
+@follows(('One node of a cluster', 1), ('In a cluster', 0), ('If a repair fails', 0), ASIDE)
+def mend_one_member(cluster, afresh, _healing, repair, aside):
     nodes = one, two, three = list(cluster.nodes.values())
+    aside.run(1, one)
     afresh.run(1, one)
     one.wait_writable(3)
     damage_a_file(two)
@@ -150,18 +154,20 @@ def run_standalone(node, name):
 
 
 @test
-@follows(('Rejoin the cluster', 2), ('Continue with its tree', 3))
-def a_member_ran_standalone(cluster, rejoining, continuing):
+@follows(('Rejoin the cluster', 2), ('Continue with its tree', 2), ASIDE)
+def a_member_ran_standalone(cluster, rejoining, continuing, aside):
     nodes = one, two, three = list(cluster.nodes.values())
     run_standalone(three, 'first')
+    rejoining.run_quoted(three, 'coterie dump tree.tar')
+    aside.run(1, three)
     rejoining.run(1, three)
     three.wait_writable(3)
     rejoining.run(2, three)
     assert read(one, 'first') == 'alone\n'
     run_standalone(two, 'second')
-    continuing.run(1, one, three)
-    continuing.run(2, two)
-    continuing.run(3, one, three)
+    aside.run(1, one, three)
+    continuing.run(1, two)
+    continuing.run(2, one, three)
     one.wait_writable(3)
     assert read(one, 'second') == 'alone\n'
     return nodes
