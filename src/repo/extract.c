@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { SELECTED = 1, ANCESTOR = 2, CREATED = 4, RESUMED = 8 };
+enum { SELECTED = 1, ANCESTOR = 2, CREATED = 4, RESUMED = 8, EXISTS = 16 };
 
 /* The sticky bit has no effect on a private directory, so nobody else sets it there. */
 #define UNFINISHED_MODE (S_ISVTX | S_IRWXU)
@@ -128,6 +128,7 @@ static errint_t check_target(struct extraction *x) {
                 int dir = x->marks[i] ? open_directory(x, path_at(x, i)->parent) : -1;
                 if (dir < 0 || fstatat(dir, name_of(x, i, name), &st, AT_SYMLINK_NOFOLLOW) < 0)
                         continue;
+                x->marks[i] |= EXISTS;
                 bool same_kind = S_ISDIR(st.st_mode) == path_at(x, i)->is_directory;
                 if (same_kind && (S_ISDIR(st.st_mode) || x->options->overwrite))
                         continue;
@@ -246,7 +247,10 @@ static errint_t make_directory(struct extraction *x, size_t i) {
 static errint_t make_directories(struct extraction *x) {
         errint_t r = 0;
         for (size_t i = 1; i < snapshot_paths(x->snapshot) && r == 0; i++)
-                r = x->marks[i] && path_at(x, i)->is_directory ? make_directory(x, i) : 0;
+                if (x->options->dry_run)
+                        x->counts.directories += x->marks[i] && path_at(x, i)->is_directory;
+                else if (x->marks[i] && path_at(x, i)->is_directory)
+                        r = make_directory(x, i);
         return r;
 }
 
@@ -296,6 +300,17 @@ static const char *free_temporary(int dir, const char *final, char buf[TEMPORARY
         return buf;
 }
 
+static errint_t count_file(struct extraction *x, size_t i, size_t first) {
+        const struct attr *attr = &path_at(x, i)->inode->image.attr;
+        if (x->options->listed)
+                x->options->listed(x->snapshot, i, x->marks[i] & EXISTS);
+        x->marks[i] |= CREATED;
+        x->counts.files += S_ISREG(attr->mode);
+        x->counts.others += !S_ISREG(attr->mode);
+        x->counts.bytes += S_ISREG(attr->mode) && first == 0 ? attr->size : 0;
+        return 0;
+}
+
 /* first: another name of the inode that has been restored, or 0. */
 static errint_t restore_file(struct extraction *x, size_t i, size_t first) {
         const struct snapshot_path *p = path_at(x, i);
@@ -322,12 +337,7 @@ static errint_t restore_file(struct extraction *x, size_t i, size_t first) {
                        : out.fatal < 0       ? out.fatal
                                              : problem(x, i, "create it", r);
         }
-        x->marks[i] |= CREATED;
-        bool regular = S_ISREG(p->inode->image.attr.mode);
-        x->counts.files += regular;
-        x->counts.others += !regular;
-        x->counts.bytes += regular && first == 0 ? p->inode->image.attr.size : 0;
-        return 0;
+        return count_file(x, i, first);
 }
 
 static int by_inode(const void *a, const void *b, void *ctx) {
@@ -351,10 +361,10 @@ static errint_t restore_files(struct extraction *x) {
         size_t last = 0; /* that was restored */
         for (guint k = 0; k < order->len && r == 0; k++) {
                 size_t i = g_array_index(order, size_t, k);
+                size_t first = path_at(x, last)->ino == path_at(x, i)->ino ? last : 0;
                 r = repo_check_interrupt(x->repo);
                 if (r == 0)
-                        r = restore_file(x, i,
-                                         path_at(x, last)->ino == path_at(x, i)->ino ? last : 0);
+                        r = (x->options->dry_run ? count_file : restore_file)(x, i, first);
                 last = x->marks[i] & CREATED ? i : last;
         }
         return r;
@@ -363,10 +373,14 @@ static errint_t restore_files(struct extraction *x) {
 static errint_t open_target(struct extraction *x) {
         char why[RESOLVE_WHY];
         bool created = false;
-        errint_t r = inode_open_path(x->options->directory, &x->root, &created, why);
+        const char *path = x->options->directory;
+        errint_t r = x->options->dry_run ? resolve_open(path, O_DIRECTORY, 0, &x->root, why)
+                                         : inode_open_path(path, &x->root, &created, why);
+        if (r == -ENOENT && x->options->dry_run)
+                return 0;
         if (r < 0) {
                 g_autofree char *after = g_strconcat(": ", why, NULL);
-                return fail(x, r, "cannot use the directory ", x->options->directory, after);
+                return fail(x, r, "cannot use the directory ", path, after);
         }
         x->marks[0] |= created ? CREATED : 0;
         if (created && path_at(x, 0)->inode)
@@ -404,10 +418,8 @@ errint_t extract(struct repo *r, struct snapshot *s, const struct extract_option
                 error = make_directories(&x);
         if (error == 0)
                 error = restore_files(&x);
-        if (error == 0)
-                error = finish_directories(&x);
-        if (error == 0)
-                error = flush(&x);
+        if (error == 0 && !options->dry_run)
+                error = finish_directories(&x) ?: flush(&x);
         if (error == -EINTR)
                 (void)repo_fail(r, error, "interrupted; the restore is incomplete");
         cleanup_fdp_(&x.dir);

@@ -174,3 +174,30 @@ def forget_yearly_and_the_metric(t):
     eq([b['rules'] for b in r.json('prune', '--keep-yearly', 2)['kept']], [['yearly']] * 2)
     eq(r.ids(), ids[1:])
     eq(json.loads(r.run('verify', '--json').stdout)['chunks'], len(r.chunks()))
+
+
+@test
+def a_dry_run_lists_files_and_writes_nothing(t):
+    d = t.daemon()
+    app = d.mnt / 'app'
+    app.mkdir()
+    (app / 'a').write_text('old')
+    (app / 'b').hardlink_to(app / 'a')
+    (app / 'c').symlink_to('a')
+    repo = Repository(t.dir / 'repo', d)
+    repo.backup()
+    (app / 'a').write_text('new')
+    (app / 'b').unlink()
+    before = d.status()['digest']
+    restore = ('restore', 'latest', '--to', d.mnt, '--overwrite')
+    *listed, summary = repo.run(*restore, '--dry-run').stdout.splitlines()
+    eq(sorted(listed), ['create  /app/b', 'replace /app/a', 'replace /app/c'])
+    assert summary.startswith('would restore 3 files and 1 directory (3 B)'), summary
+    says(repo.run(*restore[:-1], '--dry-run', status=1), 'give --overwrite')
+    planned = repo.json(*restore, '--dry-run')
+    eq(d.status()['digest'], before)
+    eq(repo.json(*restore), planned)
+    for option in '--to', '--db':
+        done = repo.run('restore', 'latest', option, t.dir / 'absent', '--dry-run')
+        eq(('would restore' in done.stdout, done.stderr), (True, ''))
+        eq(list(t.dir.glob('absent*')), [])

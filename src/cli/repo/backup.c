@@ -108,8 +108,15 @@ static void print_problem(void *ctx, const char *path, const char *what, errint_
         (void)cli_fail(ctx, CTL_FAILED, "%s: cannot %s: %s", shown, what, inode_strerror(error));
 }
 
-static int restore_files(struct repo_session *s, const struct backup *b,
-                         struct snapshot *snapshot) {
+static void print_file(const struct snapshot *snapshot, size_t file, bool existed) {
+        g_autofree char *path = snapshot_path_text(snapshot, file);
+        cleanup_free char *shown = cli_shown(path);
+        progress_end();
+        (void)printf("%-7s %s\n", existed ? "replace" : "create", shown);
+}
+
+static int restore_files(struct repo_session *s, const struct backup *b, struct snapshot *snapshot,
+                         bool dry_run) {
         g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
         for (size_t i = 2, at = 0; i < s->args->n; i++) {
                 if (session_find_path(s, snapshot, s->args->words[i], &at) != 0)
@@ -125,6 +132,8 @@ static int restore_files(struct repo_session *s, const struct backup *b,
                                           .n_paths = paths->len,
                                           .overwrite = arg_given(s->args, "--overwrite"),
                                           .owner_names = arg_given(s->args, "--owner-names"),
+                                          .dry_run = dry_run,
+                                          .listed = dry_run && !s->cli->json ? print_file : NULL,
                                           .skips = locks ? lock_filter_skips : NULL,
                                           .filter = locks,
                                           .problem = print_problem,
@@ -144,7 +153,8 @@ static int restore_files(struct repo_session *s, const struct backup *b,
                 return exit;
         }
         cleanup_free char *shown = cli_shown(arg_text(s->args, "--to"));
-        session_print(s, stdout, result, "restored %s and %s (%s) of backup %.8s to %s",
+        session_print(s, stdout, result, "%s %s and %s (%s) of backup %.8s to %s",
+                      dry_run ? "would restore" : "restored",
                       counted(c.files + c.others, "file", "files").text,
                       counted(c.directories, "directory", "directories").text,
                       counted_bytes(c.bytes).text, b->name, shown);
@@ -154,8 +164,8 @@ static int restore_files(struct repo_session *s, const struct backup *b,
         return exit;
 }
 
-static int restore_state(struct repo_session *s, const struct backup *b,
-                         struct snapshot *snapshot) {
+static int restore_state(struct repo_session *s, const struct backup *b, struct snapshot *snapshot,
+                         bool dry_run) {
         const char *database = arg_text(s->args, "--db");
         struct state state;
         uint64_t adopted = 0;
@@ -173,16 +183,17 @@ static int restore_state(struct repo_session *s, const struct backup *b,
         }
         if (r < 0)
                 return session_fail(s);
-        int exit = restore_database(s->cli, database, &state, adopted);
+        int exit = dry_run ? 0 : restore_database(s->cli, database, &state, adopted);
         state_done(&state);
         if (exit != 0)
                 return exit;
         cleanup_free char *shown = cli_shown(database);
         json_t *result = backup_json(b);
         (void)json_object_set_new(result, "database", json_escaped(database));
-        session_print(s, stdout, result, "restored backup %.8s to the database %s: %s", b->name,
-                      shown, counted(b->info.inodes, "inode", "inodes").text);
-        return restore_tell_of_tokens(s->cli, database);
+        session_print(s, stdout, result, "%s backup %.8s to the database %s: %s",
+                      dry_run ? "would restore" : "restored", b->name, shown,
+                      counted(b->info.inodes, "inode", "inodes").text);
+        return dry_run ? 0 : restore_tell_of_tokens(s->cli, database);
 }
 
 int repo_command_restore(struct repo_session *s) {
@@ -199,5 +210,6 @@ int repo_command_restore(struct repo_session *s) {
             snapshot_load(s->chunks, b, &snapshot) < 0)
                 return session_fail(s);
         progress_step(s->cli, "restoring", b->info.bytes, PROGRESS_BYTES);
-        return !database ? restore_files(s, b, snapshot) : restore_state(s, b, snapshot);
+        const bool dry_run = arg_given(s->args, "--dry-run");
+        return (database ? restore_state : restore_files)(s, b, snapshot, dry_run);
 }

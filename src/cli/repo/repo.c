@@ -135,6 +135,7 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--to DIRECTORY",
                                        "as files: these paths of the tree, or all"),
                                 OPTION("--overwrite", "replace files that exist in DIRECTORY"),
+                                OPTION("--dry-run", "only show what would be restored"),
                                 OPTION("--numeric-owner", "restore owners by id (the default)"),
                                 OPTION("--owner-names",
                                        "restore owners by name, where the name exists here"),

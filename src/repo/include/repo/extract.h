@@ -10,7 +10,9 @@ struct extract_options {
         size_t n_paths;           /* 0: all */
         bool overwrite;           /* else an existing file ends it before anything is written */
         bool owner_names;         /* owners get the ids that their names have here */
-        bool (*skips)(void *filter, const char *path, bool is_directory); /* may be NULL */
+        bool dry_run;             /* only lists and counts; reads no content */
+        void (*listed)(const struct snapshot *s, size_t file, bool existed); /* may be NULL */
+        bool (*skips)(void *filter, const char *path, bool is_directory);    /* may be NULL */
         void *filter;
         /* A path could not be restored as it was, for a reason other than a bad chunk. */
         void (*problem)(void *ctx, const char *path, const char *what, errint_t error);
