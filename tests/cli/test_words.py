@@ -21,12 +21,12 @@ def output(program, *argv):
                           text=True).stdout
 
 
-def on_terminal(d, columns, *argv):
+def on_terminal(d, columns, *argv, stream='stdout'):
     master, slave = pty.openpty()
     fcntl.ioctl(master, termios.TIOCSWINSZ, struct.pack('HHHH', 24, columns, 0, 0))
     seen = b''
-    with subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), *argv], stdout=slave,
-                          env={**os.environ, 'NO_COLOR': '1'}):
+    with subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), *argv],
+                          env={**os.environ, 'NO_COLOR': '1'}, **{stream: slave}):
         os.close(slave)
         try:
             while chunk := os.read(master, 65536):
@@ -144,6 +144,27 @@ def usage_errors_name_what_is_missing(t):
                        ('import pmxcfs a b --db c', 'unexpected argument "b"')):
         done = subprocess.run([str(BIN / 'coterie'), *argv.split()], capture_output=True, text=True)
         eq((argv, done.returncode, says in done.stderr), (argv, 2, True), done.stderr)
+
+
+@test
+def usage_has_its_own_line_on_a_terminal(t):
+    d = t.daemon(start=False)
+    piped = d.coterie('backup', check=False).stderr.rstrip().split('; ')
+    eq([part.split()[0] for part in piped], ['coterie', 'usage:', 'see'])
+    eq(on_terminal(d, 80, 'backup', stream='stderr').splitlines(), piped)
+
+
+@test
+def positions_have_one_form_on_a_terminal(t):
+    def check(piped, *argv):
+        for text, form in ((d.coterie(*argv).stdout, piped),
+                           (on_terminal(d, 200, *argv), r'\d+\.\d+')):
+            assert re.search(f'position +{form}, ', text), text
+    d = t.daemon()
+    check(r'epoch \d+, sequence \d+', 'status')
+    check(r'\(\d+, \d+\)', 'backup', '--replace', t.dir / 'backup')
+    d.stop()
+    check(r'\(\d+, \d+\)', 'check', d.db)
 
 
 @test

@@ -4,6 +4,7 @@
 #include "common/command_line.h"
 #include "common/output.h"
 #include "common/progress.h"
+#include "common/times.h"
 
 #include "store/files.h"
 #include "store/store.h"
@@ -30,8 +31,8 @@ static void print_result(const struct cli *cli, const char *key, const char *pat
                 return;
         }
         cli_bytes(bytes, size, sizeof(size));
-        (void)printf("%s: %s, position (%" PRIu64 ", %" PRIu64 "), digest %s, %s\n", path,
-                     counted(told->inodes, "inode", "inodes").text, told->pos.epoch, told->pos.seq, digest, size);
+        (void)printf(POSITION_FORMAT("%s: %s, position ", "(%" PRIu64 ", %" PRIu64 ")", ", digest %s, %s\n"),
+                     path, counted(told->inodes, "inode", "inodes").text, told->pos.epoch, told->pos.seq, digest, size);
 }
 
 static uint64_t size_of(const char *path) {

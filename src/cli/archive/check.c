@@ -2,6 +2,7 @@
 #include "commands.h"
 #include "image.h"
 #include "common/progress.h"
+#include "common/times.h"
 
 #include "base/resolve.h"
 #include <inttypes.h>
@@ -74,8 +75,8 @@ static void print_result(const struct cli *cli, const char *path, const struct s
                 json_decref(o);
                 return;
         }
-        (void)printf("%s: %s, %s, %s of content, %s, position (%" PRIu64 ", %" PRIu64 "), digest %s: ", path,
-                     counted(r->inodes, "inode", "inodes").text, counted(r->entries, "entry", "entries").text,
+        (void)printf(POSITION_FORMAT("%s: %s, %s, %s of content, %s, position ", "(%" PRIu64 ", %" PRIu64 ")", ", digest %s: "),
+                     path, counted(r->inodes, "inode", "inodes").text, counted(r->entries, "entry", "entries").text,
                      counted(r->content_bytes, "byte", "bytes").text, counted(r->log_records, "log record", "log records").text,
                      r->pos.epoch, r->pos.seq, digest);
         if (r->faults == 0)

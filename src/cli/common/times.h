@@ -23,6 +23,10 @@ const char *listed_time(int64_t sec, char buf[TIME_TEXT]);
 /* Likewise for a time in one of the daemon's reports, which a script gets as it is. */
 const char *reported_time(const char *utc, char buf[TIME_TEXT]);
 
+/* A format with an epoch and a sequence number: "3.1042" on a terminal, else as in `piped`. */
+#define POSITION_FORMAT(before, piped, after)                                                      \
+        (cli_terminal_width() > 0 ? before "%" PRIu64 ".%" PRIu64 after : before piped after)
+
 #define OPTION_SINCE(what)                                                                         \
         OPTION("--since WHEN",                                                                     \
                what " after a position (3.1042), a time (2026-11-30 18:05, yesterday) or a "       \

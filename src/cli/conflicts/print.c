@@ -241,8 +241,9 @@ void print_row(const struct cli *cli, const struct row *row) {
                 cli_print_json(o);
                 return;
         }
-        (void)printf("id         %s\nposition   epoch %" PRIu64 ", sequence %" PRIu64 "\n", row->id,
-                     x->pos.epoch, x->pos.seq);
+        (void)printf(POSITION_FORMAT("id         %s\nposition   ",
+                                     "epoch %" PRIu64 ", sequence %" PRIu64, "\n"),
+                     row->id, x->pos.epoch, x->pos.seq);
         (void)printf("kept       %s\npath       %s\noperation  %s\nstate      %s\n",
                      listed_time(row->record->saved.sec, saved), paths, op_kind_text(x->operation),
                      what);

@@ -104,7 +104,7 @@ static void print_status(const struct cli *cli, const json_t *s) {
         cluster_lines(t, s);
         line(t, "members", "%zu", json_array_size(json_object_get(s, "members")));
         progress_line(t, s);
-        line(t, "position", "epoch %" PRIu64 ", sequence %" PRIu64 ", committed: %" PRIu64 ", on disk: %" PRIu64,
+        line(t, "position", POSITION_FORMAT("", "epoch %" PRIu64 ", sequence %" PRIu64, ", committed: %" PRIu64 ", on disk: %" PRIu64),
              cli_number(s, "epoch"), cli_number(s, "sequence"), cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));
         g_autofree char *upgrade = cli_complete_commands(cli, "; `coterie cluster upgrade` raises it");
         if (cli_number(s, "feature_level") > 0) /* an older daemon has none */

@@ -125,9 +125,10 @@ char *usage_error(const struct arguments *a, const char *format, ...) {
         va_start(ap, format);
         g_string_append_vprintf(text, format, ap);
         va_end(ap);
-        g_string_append(text, g_str_has_suffix(text->str, "?") ? " Usage:" : "; usage:");
-        g_string_append_printf(text, " %s%s%s; see %s --help", command, synopsis[0] ? " " : "",
-                               synopsis, command);
+        const char *usage = g_str_has_suffix(text->str, "?") ? " Usage" : "; usage";
+        const bool tty = isatty(STDERR_FILENO);
+        g_string_append_printf(text, "%s: %s%s%s%ssee %s --help", tty ? "\nusage" : usage, command,
+                               synopsis[0] ? " " : "", synopsis, tty ? "\n" : "; ", command);
         return g_string_free(text, FALSE);
 }
 
