@@ -240,7 +240,7 @@ def sections(phases: Sequence[Phase], zfs: dict[str, float]) -> dict[str, str]:
         tables[prefix] = speed_table(phase, COTERIE)
         tables[f'{prefix}-temp-names'] = speed_table(phase, TEMP)
     tables['local'] = local_table(phases[-1])
-    for name in ('one-node', 'three-nodes', 'local'):
+    for name in ('three-nodes', 'local'):
         tables[f'{name}-main'] = main_rows(tables.get(name, ''))
     tables['corosync'] = corosync_table(phases[-1])
     tables['floor'] = floor_table(phases[-1])

@@ -237,8 +237,9 @@ OTHERS = (
     (r'tests/kernels/boot\.sh ', 'the entries kernel.* run it'),
     (r'coterie-sim ', 'the entries sim.* run it'),
     (rf'ln -s {TREE}/.coterie/metrics ', 'another program looks there'),
-    (r'(age|ssh|restic) .*\| coterie ', 'cli.repo_pipes runs it'),
+    (r'(mkdir \S+ && )?(age|ssh|restic) .*\| coterie ', 'cli.repo_pipes runs it'),
     (r'ansible-playbook |systemctl enable --now corosync coterie$', 'package.ansible runs the playbook, which does that'),
+    (r'deploy-app ', 'a_script_takes_back_its_changes runs it'),
     (r'bpftrace ', 'it wants a kernel with uprobes'),
 )
 
@@ -319,6 +320,8 @@ def run_online(stage, command, origin):
             shutil.rmtree(old, ignore_errors=True)
             old.mkdir()
     if re.match('coterie repo (?!init)', command):
+        (stage.d.mnt / 'app').mkdir(exist_ok=True)
+        (stage.d.mnt / 'app/app.conf').write_text(command)
         repository = stage.place(command.split()[3])
         stage.d.coterie('repo', 'init', repository)
         stage.d.coterie('repo', 'backup', repository)
@@ -410,6 +413,18 @@ def every_command_shown_is_run(t):
         ran += 1
     eq(ran > 25, True, ran)
     t.note('%d commands' % ran)
+
+
+@test(programs=('jq',))
+def a_script_takes_back_its_changes(t):
+    stage = Stage(t)
+    stage.fresh()
+    app = stage.d.start().mnt / 'app'
+    app.mkdir(exist_ok=True)
+    (app / 'a').write_text('good')
+    block = re.search(r'^before=.*?(?=```)', (ROOT / 'docs/guide/scripting.md').read_text(), re.M | re.S)[0]
+    stage.run('deploy-app() { cd /etc/cluster.d/app; echo bad >a; cp a b; false; }\n' + block, 'scripting.md')
+    eq({path.name: path.read_text() for path in app.iterdir()}, {'a': 'good'})
 
 
 # --- messages

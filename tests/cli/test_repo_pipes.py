@@ -32,7 +32,6 @@ def each_pipe_of_the_guide_brings_the_tree_back(t):
     eq(len(pairs), 3)
     for pair in pairs:
         copy = Repository(t.dir / 'copy')
-        (t.dir / 'restored').mkdir()
         run(pair.replace('/var/backups', str(t.dir)))
         if 'repo import' in pair:
             copy.restored('latest', t.dir / 'restored')

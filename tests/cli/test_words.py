@@ -148,7 +148,7 @@ def usage_errors_name_what_is_missing(t):
 
 @test
 def usage_has_its_own_line_on_a_terminal(t):
-    d = t.daemon(start=False)
+    d = t.daemon()
     piped = d.coterie('backup', check=False).stderr.rstrip().split('; ')
     eq([part.split()[0] for part in piped], ['coterie', 'usage:', 'see'])
     eq(on_terminal(d, 80, 'backup', stream='stderr').splitlines(), piped)

@@ -1,8 +1,8 @@
 """Runs the `console` blocks of the documents on the tutorial's cluster, and compares their output.
 
 `root@nodeN:~# COMMAND` runs on that node, and `$ sudo COMMAND` in the checkout. The lines up to the
-next prompt are what it prints on a terminal of 80 columns. With COTERIE_WRITE_GOLDEN=1, the
-pages get the output of this run instead.
+next prompt are what it prints on a terminal of 80 columns, and the answer to a question such as
+`[y/N] y` is typed there. With COTERIE_WRITE_GOLDEN=1, the pages get the output of this run instead.
 """
 import contextlib
 import os
@@ -16,6 +16,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BLOCK = re.compile(r'(?<=^```console\n).*?(?=^```$)', re.M | re.S)
 PROMPT = re.compile(r'^(root@node(\d):~# |\$ sudo )(.*)\n', re.M)
+QUESTION = r'\[\w+(?:/\w+)+\] '
 POSITION = re.compile(r'^\d+\.\d+(?=  )', re.M)
 # These report a state that takes time to settle, so they are repeated until they match.
 REPORTS = re.compile(r'coterie (status|doctor|members|conflicts|service status)( \|.*)?$')
@@ -43,18 +44,21 @@ def comparable(output):
     return text.split()
 
 
-def on_terminal(argv):
+def on_terminal(argv, answers=()):
     """Errors go to a file, since a terminal would also get the progress of a slow command."""
     master, slave = os.openpty()
     termios.tcsetwinsize(slave, (50, 80))
-    output = b''
+    output, left = b'', iter(answers)
     with tempfile.TemporaryFile() as errors:
         with subprocess.Popen(argv, cwd=ROOT, env={**os.environ, 'TERM': 'dumb'},
-                              stdin=subprocess.DEVNULL, stdout=slave, stderr=errors):
+                              stdin=slave if answers else subprocess.DEVNULL, stdout=slave,
+                              stderr=errors):
             os.close(slave)
             with contextlib.suppress(OSError):  # a terminal ends with EIO
                 while chunk := os.read(master, 65536):
                     output += chunk
+                    if re.search(QUESTION.encode() + rb'\Z', output):
+                        os.write(master, next(left, '').encode() + b'\n')
         os.close(master)
         errors.seek(0)
         output += errors.read()
@@ -91,7 +95,8 @@ class Page:
         argv = ['tools/tutorial.sh', 'shell', node, command] if node else command.split()
         assert argv[0] == 'tools/tutorial.sh', f'{self.path}: `{command}` would run on the host'
         deadline = time.monotonic() + (self.patience if REPORTS.match(command) else 0)
-        while comparable(output := on_terminal(argv)) != comparable(shown):
+        answers = re.findall(QUESTION + r'(\w+)$', shown, re.M)
+        while comparable(output := on_terminal(argv, answers)) != comparable(shown):
             if time.monotonic() >= deadline:
                 assert self.write, (f'{self.path} is stale; COTERIE_WRITE_GOLDEN=1 rewrites it. '
                                     f'For `{command}` it shows\n{shown}instead of\n{output}')

@@ -25,7 +25,9 @@ class Guide:
         chosen = self.left[heading][:blocks]
         del self.left[heading][:blocks]
         assert chosen, heading
-        return m.sh('set -o pipefail; cd /root\n' + ''.join(chosen))
+        # The reader answers this command's question on a terminal.
+        script = ''.join(chosen).replace('nginx.service.d --all', 'nginx.service.d --all --yes')
+        return m.sh('set -o pipefail; cd /root\n' + script)
 
 
 def check_site(m):

@@ -24,6 +24,7 @@ CRON, RESTORE = 'A cron job that runs once in the cluster', 'Restore a directory
 LEAVE = 'Leave Coterie'
 # The page's examples, and what takes their place here.
 EXAMPLES = {'192.0.2.': '10.79.0.', '0 3 * * *': '* * * * *',
+            'nftables.conf --all': 'nftables.conf --all --yes',  # there is no terminal
             'https://git.example.org/config.git': 'ssh://one.example.org/root/config'}
 
 PEBBLE = {'pebble': {'listenAddress': '10.79.0.1:14000', 'httpPort': 80, 'tlsPort': 443,
