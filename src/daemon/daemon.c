@@ -551,6 +551,7 @@ errint_t daemon_start(struct daemon *d, struct fault *f) {
 static void flush_gathered(struct daemon *d) {
         CLEANUP(completion_releasep) struct completion *flushed = completion_new();
 
+        engine_give_up(d->engine);
         fs_shutdown(d->fs, completion_signal, flushed);
         if (!completion_wait(flushed, STOP_FLUSH_MS))
                 log_error("stopping with unsaved writes: not flushed in %u ms", STOP_FLUSH_MS);

@@ -124,7 +124,6 @@ static void hook_tick(void *ctx, uint64_t now_ms) {
 static void hook_role(void *ctx, bool primary, const char *reason) {
         struct daemon *d = ctx;
 
-        extension_role(&d->extension, primary);
         (void)pthread_mutex_lock(&d->lock);
         d->primary = primary;
         free(d->reason);
@@ -144,7 +143,6 @@ static void hook_role(void *ctx, bool primary, const char *reason) {
 static void hook_stepped_out(void *ctx) {
         struct daemon *d = ctx;
 
-        extension_role(&d->extension, false);
         fs_locks_stalled(d->fs);
         lease_server_moved(d->admin.leases);
         waker_wake(d->wake);

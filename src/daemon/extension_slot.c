@@ -60,11 +60,6 @@ void extension_replaced(const struct extension_slot *x) {
                 x->ops->replaced(x->self, x->state->tree);
 }
 
-void extension_role(const struct extension_slot *x, bool primary) {
-        if (x->self)
-                x->ops->role(x->self, primary);
-}
-
 errint_t extension_writable(const struct extension_slot *x, errint_t verdict) {
         return x->self ? x->ops->writable(x->self, verdict) : verdict;
 }

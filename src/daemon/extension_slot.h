@@ -23,7 +23,6 @@ void extension_free(struct extension_slot *x);
 
 void extension_applied(const struct extension_slot *x, const struct engine_operation *o);
 void extension_replaced(const struct extension_slot *x);
-void extension_role(const struct extension_slot *x, bool primary);
 errint_t extension_writable(const struct extension_slot *x, errint_t verdict);
 void extension_before_rmdir(const struct extension_slot *x, const char *name);
 bool extension_restriction(const struct extension_slot *x, errint_t verdict, char *buf,

@@ -43,7 +43,7 @@ void status_text_update(struct status_text *text, const struct cluster *cluster,
         cluster_reason(cluster, &s, reason, sizeof(reason));
         fs_restriction(fs, restriction, sizeof(restriction));
         g_autoptr(GString) line = g_string_new("writable");
-        if (!s.repl.primary || s.store_failed || restriction[0])
+        if (!s.repl.primary || restriction[0])
                 g_string_printf(line, "read-only%s%s", reason[0] ? ": " : "", reason);
         if (restriction[0])
                 g_string_append_printf(line, "%s%s", reason[0] ? "; " : ": ", restriction);

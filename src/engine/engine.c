@@ -264,7 +264,7 @@ static void step_request(struct engine *e, struct request *q) {
                 if (refuse_early(e, q))
                         return;
                 struct repl_event ev = {
-                        .kind = REPL_REQUEST, .now_ms = step_now_ms(e), .request = {.kind = q->kind, .token = q->token}};
+                        .kind = REPL_REQUEST, .now_ms = step_now_ms(e), .request = {.kind = q->kind, .token = q->token, .flags = q->flags}};
                 ev.request.upto = q->upto;
                 ev.request.ordered = q->ordered;
                 ev.request.is_member = q->is_member;
@@ -517,10 +517,7 @@ static errint_t reserve_for(struct engine *e, struct request *q, const struct op
 
 /* A large reservation may have to grow a file. But a full disk is reported at once, as the runner would not get to it. */
 static bool runner_reserves(struct engine *e, uint64_t bytes) {
-        if (bytes < STORE_RESERVE_UNIT || !disk_wait_is_avoided())
-                return false;
-        HOLD(&e->lock);
-        return !e->waits_for_room;
+        return bytes >= STORE_RESERVE_UNIT && disk_wait_is_avoided() && !e->waits_for_room;
 }
 
 static void submit(struct engine *e, struct request *q, const struct op *op) {
@@ -569,6 +566,7 @@ void engine_submit_fenced(struct engine *e, const struct op *op, struct fence *f
         struct request *q = request_new(e, REQUEST_OPERATION, done, ctx);
 
         q->fence = fence_ref(fence);
+        q->flags = fence ? SUBMIT_PATIENT : 0;
         submit(e, q, op);
 }
 
@@ -637,10 +635,11 @@ void engine_invalidated(struct engine *e, uint64_t seq) {
 }
 
 errint_t engine_writable(const struct engine *e) {
-        if (disk_watch_is_out(e->watch))
-                return -EROFS;
-        return atomic_load_explicit(&e->accepts, memory_order_relaxed) && !atomic_load_explicit(&e->failed, memory_order_relaxed) ? 0
-                                                                                                                                  : -EROFS;
+        return e->accepts && !e->failed && !disk_watch_is_out(e->watch) ? 0 : -EROFS;
+}
+
+bool engine_can_write(const struct engine *e) {
+        return engine_writable(e) == 0 && !e->outvoted && !e->waits_for_room && !e->unrepaired;
 }
 
 /* --- the request layer's backend */
@@ -660,15 +659,17 @@ static void backend_barrier(void *ctx, struct position upto, bool ordered, void 
         struct request *q = request_new(ctx, REQUEST_BARRIER, done, done_ctx);
 
         q->from_backend = true;
+        q->flags = SUBMIT_PATIENT;
         q->upto = upto;
         q->ordered = ordered;
         post_barrier(ctx, q);
 }
-static void backend_echo(void *ctx, bool is_member, void (*done)(void *, const struct op_result *), void *done_ctx) {
+static void backend_echo(void *ctx, bool is_member, unsigned flags, void (*done)(void *, const struct op_result *), void *done_ctx) {
         struct request *q = request_new(ctx, REQUEST_ECHO, done, done_ctx);
         errint_t error = reserve(ctx, 0, true); /* the machine stands still on a full disk */
 
         q->is_member = is_member;
+        q->flags = flags;
         if (error < 0)
                 engine_finish(ctx, q, &(struct op_result){.error = error});
         else
@@ -691,7 +692,7 @@ static errint_t backend_writable(void *ctx) {
 }
 static struct fs_standing backend_standing(void *ctx) {
         const struct engine *e = ctx;
-        return (struct fs_standing){engine_primary_epoch(e), atomic_load(&e->early_answers)};
+        return (struct fs_standing){engine_primary_epoch(e), atomic_load(&e->early_answers), atomic_load(&e->patient)};
 }
 static void backend_arm(void *ctx, uint64_t at_ms) {
         struct engine *e = ctx;

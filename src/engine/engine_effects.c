@@ -40,6 +40,11 @@ static void post_plain(struct engine *e, enum repl_event_kind kind) {
         engine_post(e, ev, false);
 }
 
+void engine_give_up(struct engine *e) {
+        if (e->patient || (engine_writable(e) == 0 && e->primary_epoch == 0))
+                post_plain(e, REPL_GIVE_UP);
+}
+
 void engine_force(struct engine *e) {
         post_plain(e, REPL_FORGIVE);
 }
@@ -161,7 +166,10 @@ static void effect_role(struct engine *e, const struct repl_effect *f) {
 
         if (f->role.stalled && !was_stalled)
                 metric_add(e->config.metrics, METRIC_STALLS, 1);
+        if (f->role.primary || f->role.minority)
+                atomic_store(&e->outvoted, f->role.minority);
         atomic_store(&e->accepts, f->role.primary || f->role.settling);
+        atomic_store(&e->patient, f->role.patient);
         atomic_store(&e->primary_epoch, f->role.primary ? f->role.epoch : 0);
         latency_role(e, f->role.primary);
         engine_trace(e, "role: %s, epoch %llu: %s",

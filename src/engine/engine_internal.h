@@ -151,7 +151,7 @@ struct engine {
         struct lazy_flush lazy;
         enum sync_level level;
         bool quiescing;
-        bool waits_for_room; /* stalled until a checkpoint finds room */
+        _Atomic bool waits_for_room; /* stalled until a checkpoint finds room */
         char store_reason[480];
 
         pthread_t engine_thread, store_thread;
@@ -188,6 +188,8 @@ struct engine {
 
         _Atomic uint64_t next_token, in_flight;
         _Atomic bool accepts; /* primary, or about to be: requests are taken */
+        _Atomic bool patient;  /* only requests with SUBMIT_PATIENT are taken */
+        _Atomic bool outvoted; /* it has been in a minority since it was last primary */
         _Atomic bool ring_stalled;
         _Atomic bool lacks_tree;
         _Atomic uint64_t primary_epoch; /* 0: not primary */

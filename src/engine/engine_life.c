@@ -347,7 +347,9 @@ void engine_status(struct engine *e, struct engine_status *ret) {
         ret->queued = e->urgent.n + e->queue.n;
         ret->store_failed = atomic_load(&e->failed);
         ret->unrepaired = atomic_load(&e->unrepaired);
-        ret->repl.primary = ret->repl.primary && !ret->unrepaired; /* the machine learns of it afterwards */
+        ret->repl.primary = ret->repl.primary && engine_can_write(e); /* the machine may stand still */
+        for (size_t i = 0; i < ret->repl.n_members; i++)
+                ret->repl.members[i].synced &= ret->repl.members[i].node != e->node || !e->waits_for_room;
         ret->store_damaged = ret->store_failed && e->config.read_only_reason;
         ret->repl.damaged = ret->repl.damaged && atomic_load(&e->damaged); /* else the attempt is over */
         memcpy(ret->store_reason, e->store_reason, sizeof(ret->store_reason));

@@ -1,4 +1,5 @@
 /* files.c: open files. */
+#include "call/admit.h"
 #include "internal.h"
 #include "lock/survivors.h"
 #include "write/page_merge.h"
@@ -169,20 +170,11 @@ static bool keeps_stores(struct node *n) {
         return keeps;
 }
 
-void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, uint64_t offset, const void *p, size_t n, int flags,
-              bool kill_suid, bool writeback, struct fs_reply *r) {
-        struct handle *h = handle_of(fh);
-        (void)ino;
-        fs_count(fs, METRIC_FUSE_WRITE_CALLS, 1);
-        fs_count(fs, METRIC_FUSE_WRITE_BYTES, n);
-        metric_max(fs->config.metrics, METRIC_FUSE_WRITE_MAX, n);
-        if (h->kind == HANDLE_VIRTUAL) {
-                virtual_write(fs, c, h, offset, p, n, flags, r);
-                return;
-        }
+static void write_file(struct fs *fs, const struct fs_caller *c, struct handle *h, uint64_t offset, const void *p, size_t n, int flags,
+                       bool kill_suid, bool writeback, bool has_quorum, struct fs_reply *r) {
         if (!writeback)
                 opening_end(h);
-        errint_t error = !writeback && sequence_take_loss(h->sequence) ? -EIO : write_check(fs, h, writeback);
+        errint_t error = !writeback && sequence_take_loss(h->sequence) ? -EIO : has_quorum && fs_is_patient(fs) ? 0 : write_check(fs, h, writeback);
         const bool away = error == -EROFS && writeback && keeps_stores(h->node);
         if (away || (error == 0 && writeback))
                 error = mapping_write_back(h);
@@ -201,7 +193,7 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                                         .kill_suid = kill_suid && !writeback,
                                         .kill_sgid = c->kill_sgid,
                                         .mapped = writeback,
-                                        .unreserved = away,
+                                        .unreserved = away || has_quorum,
                                         .now = fs_now(fs),
                                         .caller = handle_caller(h, writeback ? &h->opener : c)};
                 error = writeback ? page_merge_write(h->node, &w) : node_change(h->node, &w);
@@ -219,6 +211,27 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
                 mapping_reply_direct_write(h->node, n, r);
         else
                 r->ops->write(r, n);
+}
+
+static void write_after_wait(struct fs *fs, const struct fs_call *x, struct fs_reply *r) {
+        write_file(fs, &x->caller, handle_of(x->fh), x->set.size, x->value, x->len, x->flags, x->kill_suid, false, x->has_quorum, r);
+}
+
+/* The kernel may keep a page locked that catching up has to invalidate, so a write waits only until that begins. */
+void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t fh, uint64_t offset, const void *p, size_t n, int flags,
+              bool kill_suid, bool writeback, struct fs_reply *r) {
+        struct handle *h = handle_of(fh);
+        (void)ino;
+        fs_count(fs, METRIC_FUSE_WRITE_CALLS, 1);
+        fs_count(fs, METRIC_FUSE_WRITE_BYTES, n);
+        metric_max(fs->config.metrics, METRIC_FUSE_WRITE_MAX, n);
+        const struct fs_call later = {.caller = *c, .fh = fh, .set.size = offset, .value = p, .len = n, .flags = flags, .kill_suid = kill_suid};
+        if (h->kind == HANDLE_VIRTUAL)
+                virtual_write(fs, c, h, offset, p, n, flags, r);
+        else if (!writeback && fs_is_patient(fs) && guard_applies(fs, h, c->pid))
+                admit_later(fs, &later, SUBMIT_BRIEF, r, write_after_wait);
+        else
+                write_file(fs, c, h, offset, p, n, flags, kill_suid, writeback, false, r);
 }
 
 /* Room for what fallocate(2) promises. It is a promise for the moment: holes take no room, here as on other sparse filesystems. */

@@ -106,7 +106,7 @@ static void finish_shutdown(struct gate *g, errint_t error) {
         g->on_done(g->ctx);
 }
 
-void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx) {
+static void flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx) {
         struct gate *g = gate_new(fs, NULL, finish_shutdown);
         g->on_done = done;
         g->ctx = ctx;
@@ -114,9 +114,13 @@ void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx) {
         gate_pass(g);
 }
 
+void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx) {
+        fs_is_patient(fs) ? done(ctx) : flush_all(fs, done, ctx);
+}
+
 void fs_shutdown(struct fs *fs, void (*done)(void *ctx), void *ctx) {
         locks_shutdown(fs);
-        fs_flush_all(fs, done, ctx);
+        flush_all(fs, done, ctx);
 }
 
 void fs_free(struct fs *fs) {

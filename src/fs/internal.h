@@ -155,7 +155,7 @@ struct gather_args {
         bool mapped;             /* a store through mmap: it takes no capabilities away */
         struct timestamp now;
         struct op_caller caller;
-        bool unreserved;         /* a store while the node is away, when no room can be reserved */
+        bool unreserved;         /* a store or a write under a lock while the node is away, when no room can be reserved */
         uint64_t want;           /* out, with -EAGAIN: so many bytes more must be reserved (node_reserve) */
         bool misplaced;          /* out: the kernel put these bytes elsewhere in its cache than they belong */
         bool began;              /* out: it was the first of a gather */
@@ -214,7 +214,8 @@ struct flight {
         bool launched, applied, done;
         bool in_tree; /* CONTENT: it was applied without an error */
         bool background, followed; /* see enum submit_flag */
-        bool held_back; /* UNLOCK: changes to other files come first */
+        bool held_back; /* UNLOCK: changes under the lock come first */
+        bool patient;   /* LOCK: its owner has a lock on the file already; see SUBMIT_PATIENT */
         _Atomic unsigned refs;
         struct fs *fs;
         struct node *node; /* NULL: of no inode in use. A reference */
@@ -451,6 +452,7 @@ void past_remove(struct fs *fs, uint64_t ino, uint64_t seq); /* nobody will be t
 #define backend_of(fs) (&(fs)->config.backend)
 static inline bool fs_can_lag(const struct fs *fs) { return backend_of(fs)->standing != NULL; }
 static inline struct fs_standing fs_standing(struct fs *fs) { return backend_of(fs)->standing(backend_of(fs)->ctx); } /* if it can */
+static inline bool fs_is_patient(struct fs *fs) { return fs_can_lag(fs) && fs_standing(fs).patient; }
 static inline uint64_t fs_now_ms(struct fs *fs) { return backend_of(fs)->monotonic_ms(backend_of(fs)->ctx); }
 static inline void fs_count(struct fs *fs, enum metric id, uint64_t n) { metric_add(fs->config.metrics, id, n); }
 /* No lock held. budget_log; budget_refuse followed by it. */

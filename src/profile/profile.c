@@ -34,8 +34,20 @@ struct profile {
         uint64_t refresh_at_ms;
         struct pmxcfs_nodes *pmxcfs;
         bool serving;
-        _Atomic bool has_quorum, debug;
+        _Atomic bool was_primary, debug;
 };
+
+static bool is_ready(const struct profile *p) {
+        return setup_is_done(p->setup) && pmxcfs_nodes_obstacle(p->pmxcfs) == 0;
+}
+
+/* The tree of a daemon that has just started may be old. */
+static bool has_quorum(const void *profile) {
+        const struct profile *p = profile;
+        const struct engine *e = p->host.cluster->engine;
+
+        return (p->was_primary || engine_primary_epoch(e)) && engine_can_write(e) && is_ready(p);
+}
 
 /* --- the files in the root */
 
@@ -55,8 +67,7 @@ static void read_write(void *profile, struct attr *a) {
 }
 
 static void shows_quorum(void *profile, struct attr *a) {
-        set_owner_and_mode(a, atomic_load(&((struct profile *)profile)->service.quorate) ? 0755
-                                                                                         : 0555);
+        set_owner_and_mode(a, has_quorum(profile) ? 0755 : 0555);
 }
 
 static errint_t refuse_write(void *profile, const void *p, size_t n) {
@@ -166,31 +177,6 @@ static void on_replaced(void *profile, const struct tree *tree) {
                 host_config_replaced(p->host_config);
 }
 
-static bool is_ready(const struct profile *p) {
-        return setup_is_done(p->setup) && pmxcfs_nodes_obstacle(p->pmxcfs) == 0;
-}
-
-/* The conditions change on different threads; the loop makes the last change win. */
-static void publish_quorum(struct profile *p) {
-        bool quorate;
-
-        do {
-                quorate = atomic_load(&p->has_quorum) && is_ready(p);
-                atomic_store(&p->service.quorate, quorate);
-        } while (quorate != (atomic_load(&p->has_quorum) && is_ready(p)));
-}
-
-/* While a change of membership settles, writes wait instead of failing: the quorum stands. */
-static void on_role(void *profile, bool primary) {
-        struct profile *p = profile;
-        bool settling = engine_writable(p->host.cluster->engine) == 0;
-
-        atomic_store(&p->has_quorum, primary || (settling && atomic_load(&p->has_quorum)));
-        publish_quorum(p);
-        if (!setup_is_done(p->setup))
-                waker_wake(p->host.wake);
-}
-
 /* Before the rule is in place, a secret would be created readable for all. */
 static errint_t check_writable(void *profile, errint_t verdict) {
         const struct profile *p = profile;
@@ -254,6 +240,8 @@ static void *create(const struct extension_host *host) {
         p->rrd = rrd_writer_new();
         p->setup = setup_new(&p->host);
         p->host_config = host->cluster->standalone ? NULL : host_config_new(&p->host);
+        s->has_quorum = has_quorum;
+        s->ctx = p;
         s->self = p->name;
         s->state = host->state;
         s->cluster = host->cluster;
@@ -310,7 +298,7 @@ static int tick(void *profile) {
 
         pmxcfs_nodes_tick(p->pmxcfs);
         obey_expected_votes(p->host.cluster);
-        publish_quorum(p);
+        p->was_primary = p->was_primary || engine_primary_epoch(p->host.cluster->engine) != 0;
         int config_ms = p->host_config ? host_config_tick(p->host_config) : -1;
         return sooner(sooner(setup_ms, config_ms), refresh_database(p));
 }
@@ -433,7 +421,6 @@ const struct extension pmxcfs_profile = {.files = files,
                                          .free = destroy,
                                          .applied = on_applied,
                                          .replaced = on_replaced,
-                                         .role = on_role,
                                          .writable = check_writable,
                                          .before_rmdir = before_rmdir,
                                          .restriction = explain_restriction};

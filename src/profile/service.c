@@ -18,7 +18,7 @@ errint_t service_versions(struct service *s, struct enc *out) {
         if (lacks_tree(s))
                 return -EIO;
         json_number(out, "{\n\"starttime\": ", s->start_time);
-        json_number(out, ",\n\"clinfo\": ", members_version(s->members, atomic_load(&s->quorate)));
+        json_number(out, ",\n\"clinfo\": ", members_version(s->members, s->has_quorum(s->ctx)));
         json_raw(out, ",\n\"vmlist\": ");
         (void)shared_state_read(s->state); /* only the lock is needed, here and below */
         enc_decimal(out, guests_version(s->guests));
@@ -32,7 +32,7 @@ errint_t service_versions(struct service *s, struct enc *out) {
 }
 
 void service_members(struct service *s, struct enc *out) {
-        members_json(s->members, atomic_load(&s->quorate), out);
+        members_json(s->members, s->has_quorum(s->ctx), out);
 }
 
 errint_t service_guests(struct service *s, struct enc *out) {

@@ -6,8 +6,6 @@
 #include "guests.h"
 #include "members.h"
 
-#include <stdatomic.h>
-
 struct service {
         const char *self;
         uint64_t start_time;
@@ -19,7 +17,8 @@ struct service {
         struct logbook *logbook;
         struct peers *peers;
         struct members *members;
-        _Atomic bool quorate;
+        bool (*has_quorum)(const void *ctx);
+        const void *ctx;
 };
 
 struct service_client {

@@ -93,8 +93,11 @@ struct request {
         struct op_result result;
         uint64_t since_ms;
 };
+enum refusal { REFUSE_NONE, REFUSE_IMPATIENT, REFUSE_ALL, REFUSE_STALLED /* all but unlocks */ }; /* of requests; see SUBMIT_PATIENT */
+
 struct barrier {
         uint64_t token, seq, since_ms;
+        bool patient, late; /* late: it came while others were refused */
         bool unplaced;   /* seq will be the position at which its message comes back (rule 23) */
         uint32_t number; /* of that message; 0: not sent */
 };
@@ -267,7 +270,8 @@ struct repl {
         uint64_t withdrawn_at; /* of the first withdrawn request that waits; 0: none */
         uint64_t lost_at;      /* now, when the primary view ended; requests are refused after the grace */
         struct op_queue given_up; /* by number: answered EIO, their fate is not known before the next epoch is adopted */
-        bool refusing;
+        enum refusal refusing, refusal_told;
+        bool patient; /* SUBMIT_PATIENT counts: this daemon has had a quorum, and has not given up on it */
         enum { LINK_KEPT, LINK_LOST, LINK_RESTORED } link; /* to corosync, since the last primary view */
 
         /* catching up */
@@ -318,7 +322,7 @@ struct repl {
         size_t n_held, cap_held;
         void **freed; /* decoded operations' scratch */
         size_t n_freed, cap_freed;
-        bool primary_told, settling_told;
+        bool primary_told;
         uint64_t role_epoch_told;
         const char *role_reason_told;
         uint64_t timer_at;
@@ -425,7 +429,7 @@ void stable_begin(struct repl *r); /* the epoch was adopted: acknowledge */
 void stable_request_barrier(struct repl *r, const struct repl_event *ev);
 void stable_own_barrier(struct repl *r); /* our TRAFFIC_BARRIER_HERE has come back */
 void stable_move_barriers(struct repl *r); /* another history was taken over */
-void stable_refuse_barriers(struct repl *r, int error);
+void stable_refuse_barriers(struct repl *r, enum refusal which, int late_error);
 
 /* request.c */
 void request_submit(struct repl *r, const struct repl_event *ev);
@@ -443,8 +447,8 @@ void request_answer(struct repl *r); /* those that are stable, or early and ackn
 void request_moved(struct repl *r, enum phase to); /* decides whether requests wait in that phase */
 uint64_t request_grace_ms(const struct repl *r);
 void request_grace(struct repl *r); /* refuses what has waited long enough */
-void request_refuse_all(struct repl *r, const char *why);
-void request_stalled(struct repl *r, const char *why); /* answers all callers, in any phase */
+void request_reply(struct repl *r, uint64_t token, int error);
+void request_refuse(struct repl *r, enum refusal which, const char *why);
 void request_free_all(struct repl *r);
 uint64_t request_lowest(const struct repl *r);
 bool request_waits(const struct repl *r, const struct op_origin *o); /* it is ours, and is sent again if it is lost */

@@ -271,13 +271,16 @@ static const char *role_reason(const struct repl *r) {
 
 static void tell_role(struct repl *r) {
         bool primary = is_primary(r), stalled = stall_is_ring(r);
-        bool settling = !primary && !r->refusing && !stall_reason(r);
+        enum refusal refusal = stall_reason(r) ? REFUSE_ALL : r->refusing;
         const char *reason = role_reason(r);
-        if (primary == r->primary_told && settling == r->settling_told && r->role_epoch_told == r->adopted && r->role_reason_told == reason)
+        if (primary == r->primary_told && refusal == r->refusal_told && r->role_epoch_told == r->adopted && r->role_reason_told == reason)
                 return;
         struct repl_effect *e = repl_effect(r, EFFECT_ROLE);
         e->role.primary = r->primary_told = primary;
-        e->role.settling = r->settling_told = settling;
+        r->refusal_told = refusal;
+        e->role.settling = !primary && refusal == REFUSE_NONE;
+        e->role.patient = refusal == REFUSE_IMPATIENT;
+        e->role.minority = repl_phase(r) == PHASE_MINORITY;
         e->role.stalled = stalled;
         e->role.reason = r->role_reason_told = reason;
         e->role.epoch = r->role_epoch_told = r->adopted;
@@ -287,8 +290,7 @@ static void tell_role(struct repl *r) {
 static uint64_t next_check(const struct repl *r) {
         enum phase p = repl_phase(r);
         uint64_t at = 0, soon = r->now + MAX_OF(repl_ack_timeout(r) / 16, (uint64_t)1);
-        bool settling = p != PHASE_ACTIVE && !r->refusing && p != PHASE_LEFT;
-        if (settling)
+        if (p != PHASE_ACTIVE && r->refusing != REFUSE_ALL)
                 at = r->lost_at + request_grace_ms(r);
         uint64_t readmit_at = readmit_next_check(r);
         if (readmit_at && (!at || readmit_at < at))
@@ -366,7 +368,7 @@ static void on_stop(struct repl *r) {
         r->stopping = true;
         r->lost_at = r->now; /* what is under way has until the acknowledgement's time is over */
         if (repl_phase(r) != PHASE_ACTIVE)
-                request_refuse_all(r, "stopping");
+                request_refuse(r, REFUSE_ALL, "stopping");
 }
 
 bool repl_is_founded(const struct repl *r) {
@@ -458,6 +460,11 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
                 break;
         case REPL_STOP:
                 on_stop(r);
+                break;
+        case REPL_GIVE_UP:
+                r->patient = repl_phase(r) == PHASE_ACTIVE;
+                if (r->refusing)
+                        request_refuse(r, REFUSE_ALL, "stopping");
                 break;
         case REPL_MORE:
                 order_more(r);

@@ -1,5 +1,7 @@
 """What breaks: each nemesis breaks something, waits, and mends it. Random choices come from the seed."""
 import struct
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Running
 
@@ -180,6 +182,25 @@ class AllAtOnceWithCorosync(AllAtOnce):
     what = ('daemon', 'corosync')
 
 
+class CorosyncEverywhere(Nemesis):
+    """Corosync is stopped in good order and started again, on all nodes within a second."""
+
+    def restart(self, n, delay=0):
+        time.sleep(delay)
+        self.c.inside(n, 'sh', '-c', 'pid=$(cat /run/corosync.pid); kill $pid; tail --pid $pid -s 0.05 -f /dev/null')
+        self.c.script('start', n, 'corosync')
+
+    def once(self):
+        with ThreadPoolExecutor(len(ALL)) as pool:
+            list(pool.map(self.restart, ALL, [self.r.random() for _ in ALL]))
+
+
+class CorosyncInALoop(CorosyncEverywhere):
+    def once(self):
+        for n in self.r.sample(ALL, 3):
+            self.restart(n)
+
+
 class RestartLoop(Nemesis):
     def once(self):
         n = self.r.choice(ALL)
@@ -242,5 +263,5 @@ NEMESES = {'partition_of_one': PartitionOfOne, 'partition_of_two': PartitionOfTw
            'killed_daemon': Killed, 'killed_corosync': KilledCorosync, 'stopped_daemon': Stopped, 'stopped_corosync': StoppedCorosync,
            'full_disk': FullDisk, 'slow_disk': SlowDisk, 'clock_jump': ClockJump, 'all_at_once': AllAtOnce,
            'all_at_once_with_corosync': AllAtOnceWithCorosync, 'restart_loop': RestartLoop, 'power_cut_of_one': PowerCutOfOne,
-           'power_cuts_in_turn': PowerCutsInTurn,
+           'power_cuts_in_turn': PowerCutsInTurn, 'corosync_everywhere': CorosyncEverywhere, 'corosync_in_a_loop': CorosyncInALoop,
            'power_cut_of_all': PowerCutOfAll, 'power_cut_of_all_unflushed': PowerCutOfAllUnflushed}

@@ -13,6 +13,7 @@ import history
 from cluster import FACTOR
 from harness import group_options, test, volume
 from nemesis import ALL, NEMESES
+from witness import writable_is_true
 
 group_options(__name__, long=True, serial_if_long=True, seconds=250)
 
@@ -88,8 +89,9 @@ def pair(c, workloads, nemesis, seed):
     logs = {w: [log for log, _ in clients[w]] for w in workloads}
     try:
         try:
-            NEMESES[nemesis](c, random.Random(seed)).run(volume(5 if nemesis in SHORT else 0.5, 60))
-            c.wait_primary(ALL, 90, synced=3)
+            with writable_is_true(c, ALL):
+                NEMESES[nemesis](c, random.Random(seed)).run(volume(5 if nemesis in SHORT else 0.5, 60))
+                c.wait_primary(ALL, 90, synced=3)
             for w in workloads:
                 c.wait(lambda: acknowledged(history.load(logs[w])) >= ENOUGH, 60, lambda: '%s: hardly anything was acknowledged: %d' % (w, acknowledged(history.load(logs[w]))))
             time.sleep(0.5)  # all write again

@@ -3,6 +3,11 @@
 
 #include <sys/stat.h>
 
+static bool has_quorum(const void *ctx) {
+        (void)ctx;
+        return false;
+}
+
 static uint64_t apply(struct tree *t, const struct op *op) {
         CLEANUP(change_set_done) struct change_set changes;
         struct op_result result;
@@ -43,7 +48,9 @@ static void count_update(void *rig, const char *key, const char *value) {
 void profile_rig_init(struct profile_rig *rig, const void *guest, size_t len) {
         struct service *s = &rig->service;
 
-        *rig = (struct profile_rig){.service = {.self = "alder", .state = shared_state_new(1)},
+        *rig = (struct profile_rig){.service = {.self = "alder",
+                                                .has_quorum = has_quorum,
+                                                .state = shared_state_new(1)},
                                     .cluster.standalone = true,
                                     .env = {.monotonic_ns = monotonic_ns, .ctx = rig}};
         s->cluster = &rig->cluster;

@@ -248,3 +248,24 @@ def remedies_name_the_unit_and_paths_of_the_profile(t):
         eq('pmxcfs' in printed(host, '--run-dir', '/run/other', command), False)
     eq([path in text for path in ('/etc/pve', 'pmxcfs.conf', 'coterie.conf')],
        [True, True, False], text)
+
+
+@test(timeout=120)
+def a_restart_of_corosync_costs_no_ha_lock(t):
+    """The node admits that it has no quorum, while the renewal waits."""
+    alder, birch = Network(t.dir, 2).hosts
+    create(alder)
+    add(alder, birch)
+    switch(alder, birch)
+    alder.coterie('set', 'read_only_grace=300s')
+    lock = 'priv/lock/ha_agent_alder_lock'
+    (alder.tree / lock).mkdir(parents=True)
+    alder.stop_corosync()
+    birch.stop_corosync()
+    alder.start_corosync()
+    alder.wait_quorate(False)
+    eq((alder.status()['writable'], alder.members()['cluster']['quorate']), (False, 0))
+    renewal = alder.spawn('perl', '-e', 'utime(0, time, shift) or die $!', '/etc/pve/' + lock)
+    birch.start_corosync()
+    eq((renewal.wait(), alder.is_quorate()), (0, True))
+    fails(errno.EEXIST, os.mkdir, birch.tree / lock)

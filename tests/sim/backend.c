@@ -89,11 +89,11 @@ static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsign
 }
 static void backend_barrier(void *ctx, struct position upto, bool ordered, void (*done)(void *, const struct op_result *), void *done_ctx) {
         sim_probe(((struct node *)ctx)->sim, PROBE_BARRIER);
-        submit_copy(ctx, (struct request){.kind = REQUEST_BARRIER, .from_fs = true, .upto = upto, .ordered = ordered}, NULL, done, done_ctx, NULL);
+        submit_copy(ctx, (struct request){.kind = REQUEST_BARRIER, .from_fs = true, .flags = SUBMIT_PATIENT, .upto = upto, .ordered = ordered}, NULL, done, done_ctx, NULL);
 }
-static void backend_echo(void *ctx, bool is_member, void (*done)(void *, const struct op_result *), void *done_ctx) {
+static void backend_echo(void *ctx, bool is_member, unsigned flags, void (*done)(void *, const struct op_result *), void *done_ctx) {
         (void)is_member; /* two trips are never wrong */
-        submit_copy(ctx, (struct request){.kind = REQUEST_ECHO}, NULL, done, done_ctx, NULL);
+        submit_copy(ctx, (struct request){.kind = REQUEST_ECHO, .flags = flags}, NULL, done, done_ctx, NULL);
 }
 static void backend_withdraw(void *ctx, uint64_t token) {
         struct pending_event *ev = driver_event(REPL_WITHDRAW, 0);
@@ -110,7 +110,7 @@ static errint_t backend_writable(void *ctx) {
 static struct fs_standing backend_standing(void *ctx) {
         const struct node *x = ctx;
 
-        return (struct fs_standing){x->primary ? x->primary_epoch : 0, x->repl ? repl_early_answers(x->repl) : 0};
+        return (struct fs_standing){x->primary ? x->primary_epoch : 0, x->repl ? repl_early_answers(x->repl) : 0, x->patient};
 }
 static errint_t backend_reserve(void *ctx, uint64_t bytes, bool frees) {
         struct node *x = ctx;

@@ -252,6 +252,7 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
                 x->primary = f->role.primary;
                 x->primary_epoch = f->role.epoch;
                 x->settling = f->role.settling;
+                x->patient = f->role.patient;
                 x->epoch = f->role.epoch;
                 sim_trace(x->sim, "node %u %s epoch %" G_GUINT64_FORMAT " seq %" G_GUINT64_FORMAT ": %s", x->i + 1,
                           f->role.primary ? "PRIMARY" : "not primary", f->role.epoch, x->state->pos.seq,
@@ -468,6 +469,6 @@ void driver_clear(struct node *x) {
         x->tick_at = x->pending_written = x->pending_flushed = x->pending_invalidated = 0;
         x->running = x->stalled = x->input_busy = x->job_busy = x->checkpoint_open = x->troubled = x->failed = x->write_out_asked =
                 x->full = x->no_room = false;
-        x->primary = x->settling = false;
+        x->primary = x->settling = x->patient = false;
         x->dirty_since = x->refuse_until = 0;
 }

@@ -1,6 +1,7 @@
 /* history.c: see history.h. */
 #include "history_private.h"
 
+#include "nemesis.h"
 #include "client.h"
 #include "cluster.h"
 #include "early_answers.h"
@@ -276,6 +277,8 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
         struct record *r;
         int32_t error = f->reply.result.error;
 
+        if (error == -EROFS && q->flags & SUBMIT_PATIENT && script_only_restarts_corosync(s->config.script))
+                sim_violation(s, VERDICT_SAFETY, "patient", "node %u refuses a write that had to wait for the quorum", x->i + 1);
         if (q->kind == REQUEST_ECHO)
                 return;
         if (q->kind == REQUEST_BARRIER) {

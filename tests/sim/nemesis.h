@@ -14,6 +14,7 @@ const char *fault_name(enum fault f);
 errint_t fault_parse(const char *text, uint32_t *ret_bits); /* "all", "none", or names with commas */
 
 /* Scripted schedules: for what chance meets too rarely. They pass on the right machine. */
+bool script_only_restarts_corosync(int k); /* -1 is no script */
 unsigned script_count(void);
 const char *script_name(unsigned k);
 void script_start(struct sim *s, unsigned k);

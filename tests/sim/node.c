@@ -7,6 +7,7 @@
 #include "early_answers.h"
 #include "history.h"
 #include "older_files.h"
+#include "nemesis.h"
 #include "simnet.h"
 #include "variant.h"
 
@@ -125,6 +126,7 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
                                               .version_max = s->cluster->old_release >> x->i & 1 ? s->cluster->old_version : 0,
                                               .burst_bytes = s->config.flood ? FLOOD_BURST : 0,
                                               .ack_timeout_ms = 3000,
+                                              .grace_follows_ring = script_only_restarts_corosync(s->config.script),
                                               .forgetful_wait_ms = UINT64_MAX};
         if (x->repl_config.incarnation & 2) /* trees and logs are small here: so that they take several portions too */
                 x->repl_config.portion_bytes = 512u << (x->repl_config.incarnation >> 2) % 8;

@@ -96,7 +96,7 @@ struct node {
         bool job_busy, checkpoint_open, troubled, failed, write_out_asked, full, no_room;
         uint64_t appended, written, flushed, dirty_since;
         uint64_t timer_at[4], tick_at;
-        bool primary, settling;
+        bool primary, settling, patient;
         uint64_t primary_epoch;
         uint64_t epoch;
         struct record *record; /* of the state */

@@ -35,7 +35,9 @@ struct act {
                 NO_PART,
                 NO_GIVE,
                 FREE,
-                FLAP
+                FLAP,
+                RING_STOP, /* its corosync */
+                RING_START
         } what;
         unsigned node;         /* from 0 */
         unsigned component[3]; /* CUT */
@@ -140,6 +142,15 @@ static const struct act unheard_acts[] = {
         {0, SHORT_TAILS, 1, {0}, 1},  {0, CUT, 0, {1, 0, 0}, 700},   {0, SHORT_TAILS, 0, {0}, 900}, {0, KILL, 0, {0}, 100},
         {0, START, 0, {0}, 200},      {0, HEAL, 0, {0}, 1500}};
 
+/* Corosync is restarted everywhere: at once, then in a loop, then with a long gap. A new one is alone at first. */
+static const struct act corosync_acts[] = {
+        {3000, RING_STOP, 0, {0}, 0},  {0, RING_STOP, 1, {0}, 20},   {0, RING_STOP, 2, {0}, 900},  {0, CUT, 0, {0, 1, 2}, 1},
+        {0, RING_START, 0, {0}, 100},  {0, RING_START, 1, {0}, 20},  {0, RING_START, 2, {0}, 500}, {0, HEAL, 0, {0}, 1500},
+        {9000, RING_STOP, 0, {0}, 0},  {0, CUT, 0, {1, 0, 0}, 1},    {0, RING_START, 0, {0}, 700}, {0, RING_STOP, 1, {0}, 100},
+        {0, CUT, 0, {0, 1, 2}, 1},     {0, RING_START, 1, {0}, 700}, {0, RING_STOP, 2, {0}, 100},  {0, CUT, 0, {0, 0, 1}, 1},
+        {0, RING_START, 2, {0}, 700},  {0, HEAL, 0, {0}, 1500},      {16000, RING_STOP, 1, {0}, 0}, {0, RING_STOP, 2, {0}, 5},
+        {0, RING_START, 1, {0}, 9000}, {0, RING_START, 2, {0}, 5}};
+
 #define SCRIPT(n, text)                                                                                                                    \
         { #n, text, n##_acts, ARRAY_LEN(n##_acts) }
 static const struct script scripts[] = {
@@ -159,6 +170,7 @@ static const struct script scripts[] = {
         SCRIPT(late_sender, "a stopped daemon sends before it learns that it was expelled"),
         SCRIPT(older_files, "a member returns with an older database while the best one is cut off"),
         SCRIPT(unheard, "a node works on although nobody else gets its messages"),
+        SCRIPT(corosync, "corosync is restarted on all nodes"),
 };
 
 unsigned script_count(void) {
@@ -166,6 +178,10 @@ unsigned script_count(void) {
 }
 const char *script_name(unsigned k) {
         return scripts[k].name;
+}
+
+bool script_only_restarts_corosync(int k) {
+        return k >= 0 && scripts[k].acts == corosync_acts;
 }
 
 static void cut(struct sim *s, const struct act *a) {
@@ -186,6 +202,14 @@ static void act_more(struct sim *s, const struct act *a, struct node *x) {
                 break;
         case NO_JOINED:
                 simnet_hold(s, a->node, simnet_held(s, a->node), WIRE_JOINED);
+                break;
+        case RING_STOP:
+                s->faults[FAULT_COROSYNC_KILL]++;
+                simnet_corosync(s, a->node, false);
+                break;
+        case RING_START:
+                simnet_corosync(s, a->node, true);
+                simnet_join(s, a->node, (uint32_t)++x->pids);
                 break;
         case SHORT_TAILS:
                 simnet_short_tails(s, a->node);

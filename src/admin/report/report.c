@@ -237,7 +237,7 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
 }
 
 bool report_writable(const struct report_sources *src) {
-        return fs_writable(src->fs) == 0;
+        return engine_can_write(src->cluster->engine) && fs_writable(src->fs) == 0; /* options and the profile may restrict the mount */
 }
 
 /* The cluster's reason, then the profile's. */

@@ -18,6 +18,7 @@ static bool poll_wait(const struct quiesce *q) {
 
 errint_t quiesce_commands(struct quiesce *q, struct fault *f) {
         q->deadline_ms = env_now_ms() + q->timeout_ms;
+        engine_give_up(q->engine);
         ctl_server_pause(q->ctl, true);
         while (!ctl_server_is_drained(q->ctl))
                 if (!poll_wait(q))

@@ -42,6 +42,7 @@ struct attempt {
         uint64_t absence;   /* and after the changes of this one */
         bool may_race;      /* with a change that was answered early */
         bool may_be_second; /* try of its call, which ESTALE would fail */
+        bool is_open;       /* it belongs to an open file, and only waits for the quorum */
 };
 
 struct admission *admission_new(void) {
@@ -288,11 +289,14 @@ static void finish_waiting(struct gate *g, errint_t error) {
         struct attempt *t = &w->attempt;
         struct fs_reply *r = gate_take_reply(g); /* NULL: its caller was interrupted */
 
-        if (error == 0 && !t->call.caller.in_window)
+        if (error == 0 && !t->call.caller.in_window && !t->is_open)
                 admission_answered(t->fs, fs_standing(t->fs).epoch, t->arrived_ms);
         else
                 admission_primary(t->fs);
-        if (error < 0)
+        t->call.has_quorum = error == 0;
+        if (r && t->is_open)
+                t->run(t->fs, &t->call, r);
+        else if (error < 0)
                 reply_err(r, error == -ENOSPC ? error : fs_writable(t->fs) ?: -EROFS);
         else if (r)
                 conclude(t, r);
@@ -305,7 +309,7 @@ static void echoed(void *gate, const struct op_result *result) {
         gate_pass(gate);
 }
 
-static void await_echo(const struct attempt *t, struct fs_reply *r) {
+static void await_echo(const struct attempt *t, unsigned flags, struct fs_reply *r) {
         const struct fs_backend *b = backend_of(t->fs);
         struct gate *g = gate_new(t->fs, r, finish_waiting);
         struct waiter *w = g->ctx = NEW(struct waiter);
@@ -315,13 +319,22 @@ static void await_echo(const struct attempt *t, struct fs_reply *r) {
         call->name = w->copies[0] = g_strdup(call->name);
         call->target = w->copies[1] = g_strdup(call->target);
         call->value = w->copies[2] = g_memdup2(call->value, call->len);
-        b->echo(b->ctx, t->call.caller.in_window, echoed, g);
+        b->echo(b->ctx, t->call.caller.in_window, flags, echoed, g);
+}
+
+void admit_later(struct fs *fs, const struct fs_call *call, unsigned flags, struct fs_reply *r,
+                 admitted_fn run) {
+        await_echo(&(struct attempt){.fs = fs, .call = *call, .run = run, .is_open = true},
+                   SUBMIT_PATIENT | flags, r);
 }
 
 void admit_call(struct fs *fs, const struct fs_call *call, struct fs_reply *r, admitted_fn run) {
+        const bool waits = fs_is_patient(fs) && guard_applies(fs, NULL, call->caller.pid);
+
         /* A read-only node refuses the call anyway, with the error that fits it. */
-        if (!fs_can_lag(fs) || is_exempt(fs, call) || fs_removable(fs) < 0) {
-                run(fs, call, r);
+        if (!fs_can_lag(fs) || is_exempt(fs, call) || (!waits && fs_removable(fs) < 0)) {
+                (waits && call->set.set & FS_SET_SIZE) ? admit_later(fs, call, 0, r, run)
+                                                       : run(fs, call, r);
                 return;
         }
         struct attempt t = {.fs = fs, .call = *call, .run = run, .arrived_ms = fs_now_ms(fs)};
@@ -329,5 +342,5 @@ void admit_call(struct fs *fs, const struct fs_call *call, struct fs_reply *r, a
         if (t.call.caller.in_window && !t.may_race)
                 conclude(&t, r);
         else
-                await_echo(&t, r);
+                await_echo(&t, guard_applies(fs, NULL, call->caller.pid) ? SUBMIT_PATIENT : 0, r);
 }

@@ -26,6 +26,9 @@ void admission_free(struct admission *a);
 /* Calls `run`, now or later from another thread, or replies with an error. */
 typedef void (*admitted_fn)(struct fs *fs, const struct fs_call *call, struct fs_reply *r);
 void admit_call(struct fs *fs, const struct fs_call *call, struct fs_reply *r, admitted_fn run);
+/* For a call on an open file: runs it when the quorum is back, or has stayed away. */
+void admit_later(struct fs *fs, const struct fs_call *call, unsigned flags, struct fs_reply *r,
+                 admitted_fn run);
 
 /* The cluster has answered, in this epoch, what was sent at `sent_ms`. */
 void admission_answered(struct fs *fs, uint64_t epoch, uint64_t sent_ms);

@@ -80,6 +80,12 @@ struct fs_guard *guard_for_write(struct node *n, const struct handle *h, int32_t
         return guard_new(n->fs, n->ino, h, pid, mapped);
 }
 
+bool guard_applies(struct fs *fs, const struct handle *h, int32_t pid) {
+        CLEANUP(fs_guard_freep) struct fs_guard *g = guard_new(fs, 0, h, pid, false);
+
+        return g && !guard_is_fenced(g);
+}
+
 void fs_guard_free(struct fs_guard *g) {
         if (!g)
                 return;
@@ -178,7 +184,8 @@ GArray *guards_files(struct fs *fs, struct lock_id id) {
         (void)pthread_mutex_lock(&fs->handles_lock);
         for (const GList *l = fs->guards.head; l; l = l->next) {
                 const struct fs_guard *g = l->data;
-                if (g->ino == 0 || g->ino == id.ino || !guard_has(g, id))
+                const bool may_overlap = g->answered || guard_has_stores(g) || !fs_can_lag(fs);
+                if (g->ino == 0 || (g->ino == id.ino && may_overlap) || !guard_has(g, id))
                         continue;
                 if (!inos)
                         inos = g_array_new(FALSE, FALSE, sizeof(uint64_t));

@@ -15,6 +15,8 @@ struct node;
  * mapping has no caller: it is made under every lock that this node has on the file, and under the
  * node's claim. No lock may be held. */
 struct fs_guard *guard_for_write(struct node *n, const struct handle *h, int32_t pid, bool mapped);
+/* Whether a change by this caller would be under locks that are not lost. No lock may be held. */
+bool guard_applies(struct fs *fs, const struct handle *h, int32_t pid);
 /* The change of `from` is gathered with those of *into. */
 void guard_merge(struct fs_guard **into, const struct fs_guard *from);
 struct fence *guard_fence_ref(const struct fs_guard *g); /* a new fence if there is no guard */
@@ -27,8 +29,8 @@ bool guard_has_stores(
 /* Whether one of its locks is on the file that is changed. Only for its creator; takes no lock. */
 bool guard_locks_file(const struct fs_guard *g);
 
-/* The other files whose content has unanswered changes made under this lock: uint64_t, the
- * caller's. NULL if there are none. */
+/* The files whose unanswered changes an unlock has to wait for, because they would need the lock
+ * back after an absence: uint64_t, the caller's. NULL if there are none. */
 GArray *guards_files(struct fs *fs, struct lock_id id);
 
 /* The caller holds handles_lock for the rest. */

@@ -62,7 +62,7 @@ static void other_files_answered(struct gate *g, errint_t error) {
         node_pump(n);
 }
 
-/* Sends what was written to other files under the lock, and holds the unlock back for it. The gate is the caller's to pass; NULL: none. */
+/* Sends what was written under the lock, and holds the unlock back for it. The gate is the caller's to pass; NULL: none. */
 static struct gate *flush_other_files(struct flight *f) {
         GArray *inos = guards_files(f->fs, (struct lock_id){f->op.unlock.ino, f->op.unlock.owner, f->op.unlock.flags & LOCK_WHOLE});
         if (!inos)
@@ -98,15 +98,6 @@ static void unlock_send(struct flight *f) {
         flight_go(f);
         if (others)
                 gate_pass(others);
-}
-
-/* g: waits for it; NULL: nobody does. */
-static void unlock_go(struct node *n, uint64_t owner, uint32_t flags, struct gate *g) {
-        struct flight *f = unlock_new(n, owner, flags, 0, UINT64_MAX);
-        f->gate = g;
-        if (g)
-                (void)atomic_fetch_add(&g->count, 1);
-        unlock_send(f);
 }
 
 void locks_unlock_if(struct node *n, struct lock_id id, uint64_t start, uint64_t end, errint_t (*check)(struct flight *f)) {
@@ -198,7 +189,12 @@ void locks_interrupted(struct waiting *w) {
         struct lock_request *q = (struct lock_request *)w;
         (void)pthread_mutex_lock(&q->fs->locks_lock);
         q->interrupted = true;
+        const bool unanswered = q->in_flight;
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
+        if (unanswered && fs_is_patient(q->fs))
+                request_answer(q, -EINTR);
+        else if (unanswered) /* the quorum may yet be lost */
+                fs_interrupt(q->fs, w->unique);
         request_withdraw_if_due(q);
         request_unref(q);
 }
@@ -243,6 +239,7 @@ static void request_done(struct flight *f, const struct op_result *r) {
                                                           : locks_held(s->locks, q->op.lock.ino, &o, q->op.lock.flags & LOCK_WHOLE);
         (void)pthread_mutex_lock(&fs->locks_lock);
         q->in_flight = false;
+        const bool has_left = !q->link;
         if (queued && q->granted_seq == 0) {
                 q->number = r->offset;
                 request_look(q, s, &o); /* it may have been granted in a history that was taken over */
@@ -253,7 +250,9 @@ static void request_done(struct flight *f, const struct op_result *r) {
         bool again = r->error == 0
                              ? !held                                                           /* and lost since */
                              : r->error == -EAGAIN && atomic_load(&fs->unlocks) != q->unlocks; /* by this node's own, on its way out */
-        if (granted_unseen) { /* at an unknown position, so nothing would tell when that is stable */
+        if (has_left) {
+                strays_suspect(fs);
+        } else if (granted_unseen) { /* at an unknown position, so nothing would tell when that is stable */
                 request_go(q);
         } else if (queued) {
                 request_withdraw_if_due(q);
@@ -273,6 +272,7 @@ static void request_go(struct lock_request *q) {
         f->op = q->op;
         f->op.time = fs_now(fs);
         f->lock = q;
+        f->patient = grants_state(fs, request_id(q)) == GRANT_HELD; /* as in each transaction of SQLite */
         f->applied_fn = request_applied;
         f->finish = request_done;
         request_ref(q);
@@ -374,7 +374,7 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
                               .unlock = {.ino = h->node->ino, .owner = owner, .flags = flags, .start = start, .end = end}};
         struct lock_reservation reservation = {0};
         const struct lock_id id = {h->node->ino, owner, flags & LOCK_WHOLE};
-        /* The grant lasts until the writes to other files are answered, so that the lock can come back for them. */
+        /* The grant lasts until the writes under it are answered, so that the lock can come back for them. */
         g_autoptr(GArray) others = guards_files(fs, id);
         bool held = (others && reclaim_is_pending(fs, id)) || held_here(fs, id.ino, owner, id.flock);
         errint_t error = held ? admit(fs, &op, &reservation) : 0; /* it may split a range in two */
@@ -458,17 +458,31 @@ bool locks_closing(struct handle *h, uint64_t owner) {
         struct fs *fs = h->node->fs;
         if (atomic_load(&fs->n_owners) == 0)
                 return false;
-        bool locked_through = owner_remove(h, owner, false), held = held_here(fs, h->node->ino, owner, false);
+        const struct lock_id id = {h->node->ino, owner, false};
+        g_autoptr(GArray) files = handle_writes(h) ? guards_files(fs, id) : NULL;
+        bool held = held_here(fs, id.ino, owner, false);
+        if (files && (held || reclaim_is_pending(fs, id))) /* the grant lasts as in unlock() */
+                return true;
+        bool locked_through = owner_remove(h, owner, false);
         if (locked_through || held)
-                grants_unlocked(fs, (struct lock_id){h->node->ino, owner, false}, 0, UINT64_MAX);
+                grants_unlocked(fs, id, 0, UINT64_MAX);
         if (locked_through)
-                handle_record_unlocked(h, (struct lock_id){h->node->ino, owner, false});
+                handle_record_unlocked(h, id);
         reclaims_review(fs);
         return held;
 }
 
+static errint_t disown_at_launch(struct flight *f) {
+        (void)owner_remove(f->gate->handle, f->op.unlock.owner, false);
+        return end_grant_at_launch(f);
+}
+
 void locks_close(struct handle *h, uint64_t owner, struct gate *g) {
-        unlock_go(h->node, owner, 0, g);
+        struct flight *f = unlock_new(h->node, owner, 0, 0, UINT64_MAX);
+        f->gate = g;
+        f->prepare = g->handle ? disown_at_launch : NULL;
+        (void)atomic_fetch_add(&g->count, 1);
+        unlock_send(f);
 }
 
 void locks_released(struct handle *h) {
@@ -486,7 +500,7 @@ void locks_released(struct handle *h) {
                 (void)node_flush(h->node);
         for (size_t i = 0; i < n; i++)
                 if (held_here(fs, h->node->ino, owners[i].owner, owners[i].flock))
-                        unlock_go(h->node, owners[i].owner, owners[i].flock ? LOCK_WHOLE : 0, NULL);
+                        unlock_send(unlock_new(h->node, owners[i].owner, owners[i].flock ? LOCK_WHOLE : 0, 0, UINT64_MAX));
         free(owners);
 }
 

@@ -246,7 +246,7 @@ static void launch_to_backend(struct flight *f) {
         struct payload payload = {0};
         errint_t r = f->node && atomic_load(&f->node->gone) ? -ESTALE : is_refused(f) ? -EIO : f->prepare ? f->prepare(f) : 0;
         struct op op = f->op; /* the flight's own stays as it is: it may have to be applied to an orphan, by another thread */
-        if (r == 0 && guard_is_suspended(f->guard))
+        if (r == 0 && guard_is_suspended(f->guard) && !fs_is_patient(fs))
                 r = fs_writable(fs);
         for (size_t i = 0; i < ARRAY_LEN(f->named) && r == 0; i++)
                 r = f->named[i] != 0 ? incomplete_check(fs, f->named[i]) : 0;

@@ -85,7 +85,7 @@ static void ask(struct fs *fs) {
         struct question *q = NEW(struct question);
 
         *q = (struct question){fs, path_uses_mark(fs)};
-        backend_of(fs)->echo(backend_of(fs)->ctx, false, echoed, q);
+        backend_of(fs)->echo(backend_of(fs)->ctx, false, 0, echoed, q);
 }
 
 void path_uses_tick(struct fs *fs, uint64_t now_ms) {

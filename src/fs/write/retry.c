@@ -139,7 +139,8 @@ static void end_call(gpointer call) {
 }
 
 unsigned retry_flags(const struct flight *f) {
-        return (may_repeat(f) ? SUBMIT_REPEATABLE : 0u) | (may_resume(f) ? SUBMIT_RESUMABLE : 0u);
+        return (may_repeat(f) ? SUBMIT_REPEATABLE : 0u) | (may_resume(f) ? SUBMIT_RESUMABLE : 0u) |
+               (f->kind == FLIGHT_CONTENT || f->guard || f->patient ? SUBMIT_PATIENT : 0u);
 }
 
 bool retry_is_repeating(struct node *n) {

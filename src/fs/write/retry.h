@@ -1,13 +1,13 @@
 /* retry.h: keeps accepted writes through a short absence from the cluster.
  *
+ * Replication lets them wait for a quorum (SUBMIT_PATIENT). This is for what it refuses even so.
  * The timer sends gathered writes although no call has asked for that. If they are refused with
  * EROFS, they have surely not happened, and nobody needs the answer yet. Their flight then goes
  * back into its queue, which stands still until the node is writable again. Its fence stays with
  * it, so a lock that is lost meanwhile still refuses it.
  *
  * The next attempt is the last once a call waits for the file, as close(2) does, or after
- * RETRY_MS, which does not apply under a lock or to a mapped file. So calls without a quorum still
- * fail at once.
+ * RETRY_MS, which does not apply under a lock or to a mapped file.
  *
  * Mapped pages also outlast an unknown outcome. No other node writes the file under the claim, so
  * sending them twice does no harm. If this node has applied them, they count as written: only a

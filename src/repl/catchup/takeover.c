@@ -117,7 +117,7 @@ void catchup_saved(struct repl *r, const struct repl_event *ev) {
                         "cannot save the changes that the cluster lacks: %s; free space in, or "
                         "repair, the conflicts directory beside the database",
                         ev->saved.error);
-        request_refuse_all(r, r->reason);
+        request_refuse(r, REFUSE_ALL, r->reason);
         c->faults++;
         catchup_back_off(r);
 }
@@ -129,7 +129,7 @@ static void replace(struct repl *r) {
 
         request_lost(r, &c->built, c->lost_ino);
         if (n_lost > 0) /* a rename must not follow the lost write of its file */
-                request_stalled(r, "changes before them were lost");
+                request_refuse(r, REFUSE_STALLED, "changes before them were lost");
         for (size_t i = 0; i < r->recent_n; i++) {
                 const struct recent *x = recent_nth(r, i);
                 if (x->pos.seq >= c->saved_from_seq && x->change.seq == x->pos.seq &&
@@ -143,7 +143,7 @@ static void replace(struct repl *r) {
         c->has_built = false;
         stable_rebase(r, false);
         if (c->saved_from_seq != UINT64_MAX) /* they would confirm changes that are gone */
-                stable_refuse_barriers(r, -EIO);
+                stable_refuse_barriers(r, REFUSE_ALL, -EIO);
         stable_move_barriers(r);
         r->promised = MAX_OF(r->promised, c->begin.adopted);
         struct repl_effect *e = repl_effect(r, EFFECT_REPLACE);

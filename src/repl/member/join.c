@@ -131,7 +131,7 @@ static void hold_stale(struct repl *r) {
         for (size_t i = 0; i < awaited->n && len < sizeof(nodes); i++)
                 len += (size_t)snprintf(nodes + len, sizeof(nodes) - len, "%snode %u", i > 0 ? ", " : "", awaited->nodes[i]);
         repl_move_text(r, PHASE_HOLD, REPL_STALE_REASON, nodes);
-        request_refuse_all(r, r->reason);
+        request_refuse(r, REFUSE_IMPATIENT, r->reason);
 }
 
 void join_chosen(struct repl *r) {

@@ -49,7 +49,7 @@ void stall_set_disk(struct repl *r, bool hangs) {
         PRE(hangs || stall_is_disk(r));
         r->stall->hangs = hangs ? r->stall->hangs + 1 : r->stall->hangs - 1;
         if (hangs)
-                request_stalled(r, REPL_DISK_HUNG_REASON);
+                request_refuse(r, REFUSE_STALLED, REPL_DISK_HUNG_REASON);
 }
 
 static uint64_t probe_interval_ms(const struct repl *r) {
@@ -118,7 +118,9 @@ static void track_requests(struct repl *r) {
                 s->progress_ms = s->clock_ms;
         s->active = active;
         s->oldest_ms = oldest_ms;
-        s->waiting = oldest_ms != UINT64_MAX || (!active && !is_read_only(r));
+        /* Waiting for a quorum is no stall, unless one has come and gone without an answer. */
+        bool awaits_quorum = r->refusing == REFUSE_IMPATIENT && s->activations == 0;
+        s->waiting = (oldest_ms != UINT64_MAX && !awaits_quorum) || (!active && !is_read_only(r));
 }
 
 /* Every member has acknowledged in this round, so a new request has a chance. */
@@ -136,7 +138,7 @@ static bool has_recovered(const struct repl *r) {
 static void begin_stall(struct repl *r, const char *reason) {
         r->stall->reason = reason;
         r->stall->echoed = false;
-        request_stalled(r, reason);
+        request_refuse(r, REFUSE_STALLED, reason);
 }
 
 static void end_stall(struct repl *r) {

@@ -10,6 +10,7 @@ struct echo {
         unsigned trips; /* that are left */
         bool sent;      /* the message under way was sent after the request */
         uint64_t seq;   /* where the last one came back */
+        unsigned flags;
 };
 
 struct echoes {
@@ -27,20 +28,14 @@ void echoes_free(struct echoes *t) {
         free(t);
 }
 
-void echo_request(struct repl *r, uint64_t token, bool is_member) {
+void echo_request(struct repl *r, const struct repl_event *ev) {
         struct echoes *t = r->echoes;
 
         ARRAY_GROW(t->waiting, t->n, t->cap, 8);
-        t->waiting[t->n++] =
-                (struct echo){.token = token, .since_ms = r->now, .trips = is_member ? 1 : TRIPS};
-}
-
-static void answer(struct repl *r, const struct echo *x, errint_t error) {
-        struct repl_effect *e = repl_effect(r, EFFECT_REPLY);
-
-        e->reply.token = x->token;
-        e->reply.result.error = error;
-        e->reply.pos = r->state->pos;
+        t->waiting[t->n++] = (struct echo){.token = ev->request.token,
+                                           .since_ms = r->now,
+                                           .trips = ev->request.is_member ? 1 : TRIPS,
+                                           .flags = ev->request.flags};
 }
 
 static void count_trip(struct repl *r) {
@@ -65,7 +60,7 @@ static void count_trip(struct repl *r) {
 void echoes_pump(struct repl *r) {
         struct echoes *t = r->echoes;
         size_t kept = 0;
-        bool due = false;
+        bool due = false, joins = repl_phase(r) >= PHASE_CATCHUP && repl_phase(r) <= PHASE_ACTIVE;
 
         count_trip(r);
         const bool may_send = repl_phase(r) == PHASE_ACTIVE && !r->busy && t->number == 0;
@@ -73,8 +68,8 @@ void echoes_pump(struct repl *r) {
                 struct echo *x = &t->waiting[i];
                 if (x->trips > 0 && may_send)
                         due = x->sent = true;
-                if (x->trips == 0 && x->seq <= r->invalidated)
-                        answer(r, x, 0);
+                if (x->flags & SUBMIT_BRIEF ? joins : x->trips == 0 && x->seq <= r->invalidated)
+                        request_reply(r, x->token, 0);
                 else
                         t->waiting[kept++] = *x;
         }
@@ -85,10 +80,16 @@ void echoes_pump(struct repl *r) {
         }
 }
 
-void echoes_refuse(struct repl *r) {
-        for (size_t i = 0; i < r->echoes->n; i++)
-                answer(r, &r->echoes->waiting[i], -EROFS);
-        r->echoes->n = 0;
+void echoes_refuse(struct repl *r, enum refusal which) {
+        struct echoes *t = r->echoes;
+        size_t kept = 0;
+
+        for (size_t i = 0; i < t->n; i++)
+                if (t->waiting[i].flags & SUBMIT_PATIENT && which != REFUSE_ALL)
+                        t->waiting[kept++] = t->waiting[i];
+                else
+                        request_reply(r, t->waiting[i].token, -EROFS);
+        t->n = kept;
 }
 
 size_t echoes_count(const struct repl *r) {

@@ -14,8 +14,8 @@
 struct echoes *echoes_new(void);
 void echoes_free(struct echoes *t);
 
-void echo_request(struct repl *r, uint64_t token, bool is_member);
-void echoes_pump(struct repl *r);   /* after each event */
-void echoes_refuse(struct repl *r); /* answers all with -EROFS */
+void echo_request(struct repl *r, const struct repl_event *ev);
+void echoes_pump(struct repl *r);                       /* after each event */
+void echoes_refuse(struct repl *r, enum refusal which); /* with -EROFS */
 size_t echoes_count(const struct repl *r);
 uint64_t echoes_oldest_ms(const struct repl *r); /* UINT64_MAX: there is none */

@@ -15,7 +15,7 @@ static void reply(struct repl *r, uint64_t token, const struct op_result *result
         e->reply.pos = pos;
 }
 
-static void reply_error(struct repl *r, uint64_t token, int error) {
+void request_reply(struct repl *r, uint64_t token, int error) {
         struct op_result result = {.error = error};
         reply(r, token, &result, r->state->pos);
 }
@@ -62,7 +62,7 @@ static struct position position_of_loss(const struct repl *r, const struct late_
 /* Its caller is told that nobody knows; it is never sent again. If a takeover has undone it, and saved nothing because it was going to be
  * sent again, its record does not wait for an epoch, which this daemon may never see. */
 static void give_up(struct repl *r, struct request *q) {
-        reply_error(r, q->token, -EIO);
+        request_reply(r, q->token, -EIO);
         if (q->flags & SUBMIT_REPEATABLE) {
                 request_remove(r, q);
                 return;
@@ -81,7 +81,7 @@ static void give_up(struct repl *r, struct request *q) {
 
 /* The same while it is under way: it stays in its place, where it is looked for when it comes back. */
 static void abandon(struct repl *r, struct request *q) {
-        reply_error(r, q->token, -EIO);
+        request_reply(r, q->token, -EIO);
         q->token = REPL_TOKEN_OWN;
         q->abandoned = true;
         q->withdrawn_at = 0;
@@ -136,7 +136,7 @@ static bool refuse_unsupported(struct repl *r, struct request *q) {
             op_decode(b->bytes + b->head_at, b->head_len, b->bytes + b->payload_at, b->payload_len, &op, &scratch) < 0 ||
             MAX_OF(feature_level_needed(&op), feature_level_raised(&op)) <= r->choice.version)
                 return false;
-        reply_error(r, q->token, q->unsure ? -EIO : -EOPNOTSUPP);
+        request_reply(r, q->token, q->unsure ? -EIO : -EOPNOTSUPP);
         request_remove(r, q);
         return true;
 }
@@ -153,7 +153,7 @@ void request_refuse_fenced(struct repl *r, struct request *q) {
         if (q->unsure && !(q->flags & SUBMIT_REPEATABLE))
                 (void)conflict_one(r, r->state, q->op, r->state->pos);
         int refusal = fence_refuses(q->fence) ? -ENOLCK : -ESTALE;
-        reply_error(r, q->token, q->unsure ? -EIO : refusal);
+        request_reply(r, q->token, q->unsure ? -EIO : refusal);
         request_remove(r, q);
 }
 
@@ -165,18 +165,22 @@ static bool is_unlock(const void *head, size_t head_len) {
 
 /* An unlock outlives a stall without its caller: this node may stay a member, and then nobody else would release the lock. */
 static void detach_unlock(struct repl *r, struct request *q) {
-        reply_error(r, q->token, -EIO);
+        request_reply(r, q->token, -EIO);
         q->token = REPL_TOKEN_OWN;
         q->withdrawn_at = 0;
+}
+
+static bool is_refused(const struct repl *r, unsigned flags) {
+        return r->refusing >= (flags & SUBMIT_PATIENT ? REFUSE_ALL : REFUSE_IMPATIENT);
 }
 
 /* --- events */
 void request_submit(struct repl *r, const struct repl_event *ev) {
         bool stalled = stall_reason(r) && ev->request.token != REPL_TOKEN_OWN;
         bool unlock = stalled && ev->request.kind == REQUEST_OPERATION && is_unlock(ev->request.head, ev->request.head_len);
-        bool refused = (stalled || (repl_phase(r) != PHASE_ACTIVE && r->refusing)) && !unlock;
+        bool refused = (stalled || (repl_phase(r) != PHASE_ACTIVE && is_refused(r, ev->request.flags))) && !unlock;
         if (refused || r->stopping || repl_phase(r) == PHASE_LEFT || r->n_requests + r->n_barriers + echoes_count(r) >= REPL_REQUESTS_MAX) {
-                reply_error(r, ev->request.token, -EROFS);
+                request_reply(r, ev->request.token, -EROFS);
                 return;
         }
         if (ev->request.kind == REQUEST_BARRIER) {
@@ -184,7 +188,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 return;
         }
         if (ev->request.kind == REQUEST_ECHO) {
-                echo_request(r, ev->request.token, ev->request.is_member);
+                echo_request(r, ev);
                 return;
         }
         PRE(ev->request.head_len <= OP_HEAD_MAX && ev->request.payload.len <= OP_PAYLOAD_MAX);
@@ -194,7 +198,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 .token = ev->request.token,
                 .number = r->next_number - 1, /* repl_next_origin gave it out just before */
                 .fate = FATE_QUEUED,
-                .flags = r->n_members > 1 ? ev->request.flags : ev->request.flags & (SUBMIT_REPEATABLE | SUBMIT_RESUMABLE),
+                .flags = r->n_members > 1 ? ev->request.flags : ev->request.flags & (SUBMIT_REPEATABLE | SUBMIT_RESUMABLE | SUBMIT_PATIENT),
                 .op = opbuf_new(ev->request.head, ev->request.head_len, ev->request.payload.data, ev->request.payload.len),
                 .source = blob_ref(ev->request.payload.source),
                 .fence = fence_ref(ev->request.fence),
@@ -219,7 +223,7 @@ void request_withdraw(struct repl *r, uint64_t token) {
                 if (q->token != token)
                         continue;
                 if (q->fate == FATE_QUEUED && q->sent == 0 && !q->unsure) { /* surely in nobody's history, and never will be */
-                        reply_error(r, token, -EINTR);
+                        request_reply(r, token, -EINTR);
                         request_remove(r, q);
                 } else if (!q->withdrawn_at) {
                         q->withdrawn_at = MAX_OF(r->now, (uint64_t)1);
@@ -230,7 +234,7 @@ void request_withdraw(struct repl *r, uint64_t token) {
         }
         for (size_t i = 0; i < r->n_barriers; i++)
                 if (r->barriers[i].token == token) {
-                        reply_error(r, token, -EINTR);
+                        request_reply(r, token, -EINTR);
                         memmove(&r->barriers[i], &r->barriers[i + 1], (--r->n_barriers - i) * sizeof(r->barriers[0]));
                         return;
                 }
@@ -322,7 +326,7 @@ void request_lost(struct repl *r, const struct state *now, uint64_t lost_ino) {
                 if (lost && !surely) {
                         give_up(r, q);
                 } else if (lost) {
-                        reply_error(r, q->token, -ESTALE);
+                        request_reply(r, q->token, -ESTALE);
                         request_remove(r, q);
                 }
         }
@@ -352,7 +356,7 @@ void request_adopted(struct repl *r) {
                         q->unsure = true;
                 } else {
                         repl_log(r, 4, "the outcome of request %" PRIu64 " is unknown", q->number);
-                        reply_error(r, q->token, -EIO);
+                        request_reply(r, q->token, -EIO);
                         request_remove(r, q);
                 }
         }
@@ -384,59 +388,43 @@ void request_answer(struct repl *r) {
 }
 
 /* --- refusing */
-void request_refuse_all(struct repl *r, const char *why) {
-        size_t unknown = 0;
-        r->refusing = true;
-        while (r->first) {
-                struct request *q = r->first;
-                bool surely = q->fate == FATE_QUEUED && !q->unsure;
-                unknown += !surely;
-                if (!surely) {
-                        give_up(r, q);
-                        continue;
-                }
-                reply_error(r, q->token, -EROFS);
-                request_remove(r, q);
-        }
-        if (unknown > 0)
-                repl_log(r, 4, "requests with an unknown outcome: %zu (%s)", unknown, why);
-        stable_refuse_barriers(r, -EIO);
-        echoes_refuse(r);
-}
 
-/* Unlike request_refuse_all(), this may happen while the round goes on. What was handed to the transport as a whole keeps its place, and
- * is applied like another node's operation if it comes back. What was handed over in part is applied by nobody. */
-void request_stalled(struct repl *r, const char *why) {
+/* A stall may come while the round goes on. What was handed to the transport as a whole then keeps its place, and is applied like another
+ * node's operation if it comes back. What was handed over in part is applied by nobody. */
+void request_refuse(struct repl *r, enum refusal which, const char *why) {
+        const bool stalled = which == REFUSE_STALLED;
         size_t unknown = 0;
+        which = r->patient && !stalled ? MAX_OF(r->refusing, which) : REFUSE_ALL;
         if (repl_phase(r) != PHASE_ACTIVE)
-                r->refusing = true;
+                r->refusing = which;
         for (struct request *q = r->first, *next; q; q = next) {
                 next = q->next;
-                if (q->token == REPL_TOKEN_OWN)
+                if (stalled ? q->token == REPL_TOKEN_OWN : !is_refused(r, q->flags))
                         continue;
-                if (is_unlock(q->op->bytes + q->op->head_at, q->op->head_len)) {
+                if (stalled && is_unlock(q->op->bytes + q->op->head_at, q->op->head_len)) {
                         detach_unlock(r, q);
                 } else if (q->fate == FATE_QUEUED && !q->unsure) {
-                        reply_error(r, q->token, -EROFS);
+                        request_reply(r, q->token, -EROFS);
                         request_remove(r, q);
                 } else {
                         unknown++;
-                        q->fate == FATE_SENT ? abandon(r, q) : give_up(r, q);
+                        (stalled && q->fate == FATE_SENT) ? abandon(r, q) : give_up(r, q);
                 }
         }
         if (unknown > 0)
                 repl_log(r, 4, "requests with an unknown outcome: %zu (%s)", unknown, why);
-        stable_refuse_barriers(r, -EIO);
-        echoes_refuse(r);
+        stable_refuse_barriers(r, which, -EROFS);
+        echoes_refuse(r, which);
 }
 
 /* A restarted corosync forms a ring of its own before it finds the other nodes, so that minority does not end the grace. */
 void request_moved(struct repl *r, enum phase to) {
         if (to == PHASE_ACTIVE) {
-                r->refusing = false;
+                r->refusing = REFUSE_NONE;
+                r->patient = true;
                 r->link = LINK_KEPT;
         } else if (to == PHASE_LEFT || (to == PHASE_MINORITY && (r->link == LINK_KEPT || r->refusing))) {
-                request_refuse_all(r, r->reason);
+                request_refuse(r, to == PHASE_LEFT || r->stopping ? REFUSE_ALL : REFUSE_IMPATIENT, r->reason);
         } else if (to == PHASE_OFFLINE && r->link == LINK_KEPT) {
                 r->link = LINK_LOST;
         } else if (r->link == LINK_LOST) {
@@ -446,14 +434,18 @@ void request_moved(struct repl *r, enum phase to) {
         }
 }
 
-/* A new corosync takes several pings to bring its links up. */
+/* From lost_at to the next refusal. A new corosync takes several pings to bring its links up, and a quorum that returns at the last moment
+ * still needs a round. */
 uint64_t request_grace_ms(const struct repl *r) {
-        return r->config.read_only_grace_ms * (r->config.grace_follows_ring && r->link == LINK_RESTORED ? 2 : 1);
+        const uint64_t ms = r->config.read_only_grace_ms;
+        if (!r->config.grace_follows_ring)
+                return r->refusing ? MIN_OF(ms, (uint64_t)REPL_PATIENCE_MS) : ms;
+        if (!r->refusing)
+                return r->link == LINK_RESTORED ? 2 * ms : ms;
+        return REPL_PATIENCE_MS + (repl_phase(r) == PHASE_MINORITY || repl_phase(r) == PHASE_OFFLINE ? 0 : ms);
 }
 
 void request_grace(struct repl *r) {
-        enum phase p = repl_phase(r);
-        if (p == PHASE_ACTIVE || p == PHASE_LEFT || r->refusing || r->now - r->lost_at < request_grace_ms(r))
-                return;
-        request_refuse_all(r, r->reason);
+        while (repl_phase(r) != PHASE_ACTIVE && r->refusing != REFUSE_ALL && r->now - r->lost_at >= request_grace_ms(r))
+                request_refuse(r, r->refusing ? REFUSE_ALL : REFUSE_IMPATIENT, r->reason);
 }

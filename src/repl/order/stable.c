@@ -305,7 +305,8 @@ void stable_request_barrier(struct repl *r, const struct repl_event *ev) {
         uint64_t seq = r->state->pos.seq;
         if (repl_phase(r) == PHASE_ACTIVE && upto.epoch == r->choice.epoch)
                 seq = MIN_OF(seq, upto.seq);
-        r->barriers[r->n_barriers++] = (struct barrier){.token = ev->request.token, .seq = seq, .since_ms = r->now, .unplaced = unplaced};
+        r->barriers[r->n_barriers++] = (struct barrier){.token = ev->request.token, .seq = seq, .since_ms = r->now, .unplaced = unplaced,
+                                                        .patient = ev->request.flags & SUBMIT_PATIENT, .late = r->refusing != REFUSE_NONE};
         if (repl_phase(r) != PHASE_ACTIVE)
                 return;
         stable_barrier(r, seq);
@@ -334,12 +335,14 @@ void stable_move_barriers(struct repl *r) {
                 r->barriers[i].seq = r->state->pos.seq;
 }
 
-void stable_refuse_barriers(struct repl *r, int error) {
+void stable_refuse_barriers(struct repl *r, enum refusal which, int late_error) {
+        size_t kept = 0;
         for (size_t i = 0; i < r->n_barriers; i++) {
-                struct repl_effect *e = repl_effect(r, EFFECT_REPLY);
-                e->reply.token = r->barriers[i].token;
-                e->reply.result.error = error;
-                e->reply.pos = r->state->pos;
+                const struct barrier b = r->barriers[i];
+                if (b.patient && which != REFUSE_ALL)
+                        r->barriers[kept++] = b;
+                else
+                        request_reply(r, b.token, b.late ? late_error : -EIO);
         }
-        r->n_barriers = 0;
+        r->n_barriers = kept;
 }

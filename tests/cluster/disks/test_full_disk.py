@@ -49,6 +49,7 @@ def newcomer(c, busy):
         c.wait(has_left, 60, 'node 3 stops queueing messages')
         recycle_logs(c)
     eq(c.status(3)['store']['failed'], False)
+    eq(c.status(3)['writable'], False)
     eq('is full' in c.reason(3), True, c.reason(3))
     release(filler, 9 * MIB)
     c.wait_primary(ALL, 30, synced=3)
@@ -90,3 +91,22 @@ def newcomer_in_a_quiet_cluster(c):
 def newcomer_in_a_busy_cluster(c):
     """It receives the whole tree, more messages than it can keep, and then a difference."""
     newcomer(c, busy=True)
+
+
+@test(timeout=120)
+def member_that_is_left_behind_says_so(c):
+    c.wait_primary(ALL, 30, synced=3)
+    c.inside(2, 'mount', '-o', 'remount,resuid=65534', '/var/lib/coterie')
+    filler = leave_free(disk(c, 2))
+
+    def is_full():
+        (c.mnt(1) / os.urandom(8).hex()).write_bytes(os.urandom(MIB))
+        return 'is full' in c.reason(2)
+    c.wait(is_full, 60, 'the disk of node 2 is full')
+    status = c.status(2)
+    eq((status['writable'], status['primary']), (False, False))
+    eq([m for m in status['members'] if m['node'] == 2 and m['synced']], [])
+    assert 'is full' in c.coterie(2, 'status', '--wait', '2s', check=False).stderr
+    os.unlink(filler)
+    c.wait_primary(ALL, 60, synced=3)
+    eq(c.status(2)['writable'], True)

@@ -249,10 +249,11 @@ static void b_barrier(void *ctx, struct position upto, bool ordered, void (*done
         (void)pthread_mutex_unlock(&k->lock);
         hand_over(k, i);
 }
-static void b_echo(void *ctx, bool is_member, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
+static void b_echo(void *ctx, bool is_member, unsigned flags, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx) {
         struct fake *k = ctx;
         struct fake_item *i = NEW(struct fake_item);
         *i = (struct fake_item){.echo = true, .done = done, .ctx = done_ctx};
+        (void)flags;
         k->echo_trips += is_member ? 1 : 2;
         hand_over(k, i);
 }
@@ -370,7 +371,7 @@ static void b_self(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnation) {
 
 static struct fs_standing b_standing(void *ctx) {
         const struct fake *k = ctx;
-        return (struct fs_standing){k->catching_up ? 0 : k->epoch, k->early};
+        return (struct fs_standing){k->catching_up ? 0 : k->epoch, k->early, false};
 }
 
 void fake_fs_config(struct fake *k, void (*change)(struct fs_config *c)) {

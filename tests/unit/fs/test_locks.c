@@ -294,10 +294,11 @@ START_TEST(what_was_written_comes_before_the_unlock) {
         ck_assert_int_eq(lock(k, f, fh, 1, F_WRLCK, 0, TO_EOF), 0);
         ck_assert_int_eq(do_text(k, f, fh, 0, "inside"), 0);
         lock_go(k, &a, f, fh, 1, F_UNLCK, 0, TO_EOF, false);
-        ck_assert_uint_eq(fake_waiting(k), 2);
+        ck_assert_uint_eq(fake_waiting(k), 1); /* until its answer, the write may need the lock back */
         fake_apply(k);
         ck_assert_uint_eq(fake_attr(k, f).size, 6);
         ck_assert(!is_free(k, f, 0, 0));
+        fake_answer(k);
         fake_apply(k);
         ck_assert(is_free(k, f, 0, 0));
         ck_assert(!answer_there(&a));

@@ -525,6 +525,44 @@ START_TEST(a_restarted_corosync_gets_twice_the_grace) {
 }
 END_TEST
 
+static uint64_t patient_mkdir(struct hcluster *c, const char *name) {
+        c->flags = SUBMIT_PATIENT;
+        const uint64_t token = hc_mkdir(c, 0, name);
+        c->flags = 0;
+        return token;
+}
+
+enum { QUORUM_RETURNS, TIME_IS_OVER, SIGNAL_COMES, DAEMON_STOPS, ENDINGS };
+
+START_TEST(only_patient_requests_wait_in_a_minority) {
+        struct hcluster c;
+        begin(&c, 5000);
+        c.nodes[0].r->config.grace_follows_ring = true;
+        const uint64_t sent = patient_mkdir(&c, "sent");
+        (void)hc_view(&c, HC_SET(0));
+        (void)hc_view(&c, HC_SET(1, 2));
+        hc_settle(&c);
+        const uint64_t late = patient_mkdir(&c, "late");
+        hc_refused(&c, 0, hc_mkdir(&c, 0, "new"), -EROFS);
+        run_for(&c, REPL_PATIENCE_MS - 200);
+        ck_assert(!hc_reply(&c, 0, sent) && !hc_reply(&c, 0, late));
+        if (_i == TIME_IS_OVER)
+                run_for(&c, 400);
+        else if (_i == SIGNAL_COMES)
+                hc_step(&c, 0, &(struct repl_event){.kind = REPL_WITHDRAW, .withdraw = {late}});
+        else if (_i == DAEMON_STOPS)
+                hc_step(&c, 0, &(struct repl_event){.kind = REPL_GIVE_UP});
+        (void)hc_view(&c, ALL3);
+        run_for(&c, 100);
+        static const int errors[ENDINGS][2] = {{0, 0}, {-EIO, -EROFS}, {0, -EINTR}, {-EIO, -EROFS}};
+        hc_refused(&c, 0, sent, errors[_i][0]);
+        hc_refused(&c, 0, late, errors[_i][1]);
+        ck_assert(hc_has(&c, 1, "late") == (_i == QUORUM_RETURNS) && !hc_has(&c, 1, "new"));
+        hc_alike(&c, ALL3);
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_stall(void) {
         Suite *s = suite_create("stall");
         TCase *t = tcase_create("all");
@@ -550,6 +588,7 @@ Suite *suite_stall(void) {
         tcase_add_test(t, a_starved_node_blames_nobody);
         tcase_add_test(t, a_node_that_keeps_dropping_out_is_named);
         tcase_add_test(t, a_member_that_never_came_back_is_not_flapping);
+        tcase_add_loop_test(t, only_patient_requests_wait_in_a_minority, 0, ENDINGS);
         tcase_add_test(t, the_grace_waits_for_the_ring);
         tcase_add_test(t, a_restarted_corosync_gets_twice_the_grace);
         tcase_add_test(t, a_slow_disk_that_the_quorum_needs_is_taken_in);

@@ -16,6 +16,8 @@ enum submit_flag {
         /* Its submitter waits for a suspended fence and submits it again. That refusal is therefore
          * ENOLCK even if it was sent before: it is not in this node's history. */
         SUBMIT_RESUMABLE = 1 << 5,
+        SUBMIT_PATIENT = 1 << 6, /* it waits through a short loss of quorum (rule 13) */
+        SUBMIT_BRIEF = 1 << 7,   /* an echo that ends with a quorum, before this node catches up */
 };
 
 /* The members that run with `acknowledge = local`. */

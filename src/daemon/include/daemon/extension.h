@@ -46,7 +46,6 @@ struct extension {
          * an operation was applied, or the whole tree was replaced. */
         void (*applied)(void *self, const struct engine_operation *o);
         void (*replaced)(void *self, const struct tree *tree);
-        void (*role)(void *self, bool primary);
         /* Returns the error for a change through the mount, FS_ONLY_REMOVALS (fs/extension.h),
          * or 0. verdict is the daemon's own. */
         errint_t (*writable)(void *self, errint_t verdict);

@@ -41,6 +41,7 @@ struct fs_call {
         bool kill_suid, kill_sgid; /* OPEN; SETXATTR */
         struct fs_set set;         /* SETATTR, as is: */
         uint64_t fh;
+        bool has_quorum; /* set by admit_later */
 };
 
 void fs_call(struct fs *fs, const struct fs_call *call, struct fs_reply *r);

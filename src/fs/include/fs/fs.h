@@ -131,6 +131,7 @@ struct fs_holder { /* who was granted a lock */
 struct fs_standing {
         uint64_t epoch; /* in which this node is primary; 0: it is not */
         unsigned early; /* enum early_answers */
+        bool patient;   /* it is read-only, but requests with SUBMIT_PATIENT still wait for the quorum */
 };
 
 /* What the request layer needs of the rest. */
@@ -148,7 +149,7 @@ struct fs_backend {
         void (*barrier)(void *ctx, struct position upto, bool ordered, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
         /* Only with `standing`. done is called as for submit, once this node and its kernel have every change that was answered anywhere
          * before. Nothing is written. is_member: the others cannot have gone on without this node, which halves the wait. */
-        void (*echo)(void *ctx, bool is_member, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
+        void (*echo)(void *ctx, bool is_member, unsigned flags, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
         void (*keep_lost)(void *ctx, const struct op *op); /* saves one that was never sent as a conflict record; may be NULL */
         void (*withdraw)(void *ctx, uint64_t token);
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
@@ -218,7 +219,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms);  /* flushes what has been gathered
 errint_t fs_limit(struct fs *fs, const char *setting, errint_t error); /* it refused a request: logs that soon, and returns error */
 errint_t fs_writable(struct fs *fs); /* 0, or -EROFS */
 void fs_node_renamed(struct fs *fs); /* the symlinks `self` and `local` have new targets */
-void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx); /* everything gathered */
+void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx); /* everything gathered, unless that waits for a quorum */
 void fs_shutdown(struct fs *fs, void (*done)(void *ctx), void *ctx);  /* the same, and whoever waits for a lock gets EINTR */
 /* A local operation was applied (also when it was refused: result says so), state write lock held by the caller, before fs_changed of the same
  * seq: gathered bytes that it carried now come from the tree, new files are pinned before anybody can remove them, an operation that

@@ -62,6 +62,7 @@ enum repl_event_kind {
         REPL_CLOSED,      /* the transport's connection is gone: not primary at once, no view until the next REPL_VIEW */
         REPL_STOP,        /* finish: answer or refuse what waits, leave */
         REPL_MORE,        /* go on with the event before: the effects said `more` */
+        REPL_GIVE_UP,     /* a stop or restart begins: patient requests wait no longer than others */
         REPL_FORGIVE,     /* an administrator: stop waiting for absent members, whatever they may have that we lack */
         REPL_SAVED,       /* saved: answer to EFFECT_SAVE */
         REPL_STATUS,      /* status: what this node says of itself from now on */
@@ -161,6 +162,8 @@ struct repl_effect {
                          uint64_t lost_ino; /* numbers of `old` from here on may be other files' in the new history, or nobody's */ } replace;
                 struct { bool primary; const char *reason; uint64_t epoch;
                          bool stalled;  /* not primary because the ring makes no progress */
+                         bool minority; /* no primary view can come of this round */
+                         bool patient;  /* requests are refused, except those with SUBMIT_PATIENT */
                          bool settling; /* not primary, but a view change is under way: requests wait for it, at most read_only_grace_ms */ } role;
                 struct { const void *head; size_t head_len; struct op_payload payload; struct position pos; } conflict;
                 struct { uint64_t tag; struct discarded *list; } save;
@@ -179,6 +182,7 @@ struct repl_effects {
 #define REPL_ACK_TIMEOUT_MS     5000u
 #define REPL_FORGETFUL_WAIT_MS  60000u
 #define REPL_READ_ONLY_GRACE_MS 5000u
+#define REPL_PATIENCE_MS        15000u
 #define REPL_STALL_TIMEOUT_MS   25000u /* of the option only */
 #define REPL_WINDOW_DEFAULT     (8u * 1024u * 1024u)
 #define REPL_PORTION_DEFAULT    (512u * 1024u)

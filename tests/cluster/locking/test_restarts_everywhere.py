@@ -1,0 +1,85 @@
+"""Corosync is restarted on all nodes, as by an upgrade, under 18 busy writers."""
+import json
+import random
+import sqlite3
+import subprocess
+import sys
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+from harness import eq, group_options, test, volume
+from nemesis import ALL, CorosyncEverywhere, CorosyncInALoop
+
+group_options(__name__, seconds=30, long=True, serial_if_long=True)
+
+OPTIONS = ['--ack-timeout=60s']
+KINDS = ('sqlite', 'sqlite', 'holder', 'unlocker', 'closer', 'plain')
+
+
+def start(c, stack, node, kind, name):
+    process = subprocess.Popen(
+        ['nsenter', '-t', str(c.init_pid(node)), '-m', '-p', '--', sys.executable, '-S', '-c',
+         Path(__file__).with_name('busy_writer.py').read_text(), kind, '/mnt/' + name],
+        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    stack.callback(process.stdin.close)
+    return process
+
+
+def stored(c, kind, name):
+    if kind != 'sqlite':
+        return [int(line) for line in c.read(1, name).split()]
+    for path in c.mnt(1).glob(name + '*'):
+        (c.dir / path.name).write_bytes(path.read_bytes())
+    with closing(sqlite3.connect(c.dir / name)) as db:
+        return [row[0] for row in db.execute('SELECT v FROM t')]
+
+
+def takeovers(c):
+    logs = {n: c.mnt(n).parent / 'run/coterie/coteried.log' for n in ALL}
+    return {n: log.read_text().count('by difference') for n, log in logs.items()}
+
+
+def run_once(c, nemesis, run):
+    """Returns the nodes that caught up by difference, and the writers that came to harm."""
+    c.wait_primary(ALL, 60, synced=3)
+    before, harmed = takeovers(c), []
+    with ExitStack() as stack:
+        keys = [(n, kind, f'{run}-{n}-{i}') for n in ALL for i, kind in enumerate(KINDS)]
+        writers = {key: start(c, stack, *key) for key in keys}
+        eq({process.stdout.readline() for process in writers.values()}, {'ready\n'})
+        nemesis.once()
+        c.wait_primary(ALL, 90, synced=3)
+    errors = set()
+    for (node, kind, name), process in writers.items():
+        report = json.loads(process.stdout.read())
+        process.wait()
+        found = stored(c, kind, name)
+        eq(found, sorted(set(found)), name)
+        errors |= {f'{kind}: {error}' for error in report['errors']}
+        missing = set(report['accepted']) - set(found)
+        if missing or not report['goes_on']:
+            harmed.append((node, kind, len(missing), report['goes_on']))
+    for path in c.mnt(1).glob(run + '-*'):
+        path.unlink()
+    replaced = [n for n, count in takeovers(c).items() if count > before[n]]
+    print(f'{run}: by difference {replaced}, harmed {harmed}, errors {sorted(errors)}', flush=True)
+    return replaced, harmed
+
+
+def writers_go_on(c, fault):
+    nemesis = fault(c, random.Random(1))
+    runs = [run_once(c, nemesis, f'{fault.__name__}{i}') for i in range(volume(1, 20))]
+    c.notes.append(f'{len(runs)} runs, {sum(bool(r) for r, _ in runs)} with a catch-up by '
+                   f'difference, {sum(bool(h) for _, h in runs)} with lost locks')
+    eq([h for replaced, harmed in runs for h in harmed if h[0] not in replaced or h[1] == 'plain'],
+       [], 'node, kind of writer, missing lines, and whether it goes on')
+
+
+@test(timeout=volume(240, 2400))
+def at_once(c):
+    writers_go_on(c, CorosyncEverywhere)
+
+
+@test(timeout=volume(240, 2400))
+def in_a_loop(c):
+    writers_go_on(c, CorosyncInALoop)
