@@ -1,7 +1,9 @@
 """`coterie changes` lists what each job has done, and `undo --change` takes one of them back."""
+import contextlib
 import fcntl
 import json
 import os
+import pty
 import re
 import subprocess
 
@@ -75,6 +77,102 @@ def an_earlier_change_is_undone_unless_its_paths_have_changed(t):
 
 
 @test
+def a_restored_path_does_not_block_the_rest(t):
+    d = t.daemon()
+    job(d, 'echo 1 | tee a b >c')
+    before = state(d.mnt)
+    for mine, restore in (('sed -i s/1/2/ a b c', 'echo 1 >a'), ('rm a b', 'cp c a'),
+                          ('touch x y', 'rm x'), ('mv a x; rm b', 'mv x a')):
+        job(d, mine)
+        position = listed(d)[0]['position']
+        job(d, restore)
+        done = undo(d, '--change', position)
+        eq((done.returncode, state(d.mnt)), (0, before), done)
+
+
+@test
+def a_script_that_changed_nothing_undoes_nothing(t):
+    d = t.daemon()
+    call = f'{BIN}/coterie --run-dir {d.run_dir} undo . --yes'
+    for n, save in enumerate(('sed -i s/none/x/ a', 'echo 1 >a',
+                              f'echo 2 >a; setsid -w sh -c "{LOGIN}; touch b"')):
+        job(d, f'echo {n} >a')
+        job(d, f'{save}; {call} 2>&1 | grep -q "nothing to undo"; test $PIPESTATUS = 1')
+        eq((d.mnt / 'a').read_text(), f'{n}\n')
+    job(d, f'{call} >/dev/null; test ! -e b')
+
+
+@test
+def an_edit_through_a_symlink_is_named(t):
+    d = t.daemon()
+    job(d, 'mkdir -p on/sub; touch a b c; ln -s ../a ../c on; ln -s ../../b on/sub')
+    job(d, 'echo typo | tee on/a >on/sub/b')
+    said = d.coterie('undo', d.mnt / 'on', '--dry-run').stderr
+    eq(sorted(re.findall(r'give (\S+)', said)), [f'{d.mnt}/a', f'{d.mnt}/b'])
+
+
+@test
+def changes_are_selected_by_user_and_time(t):
+    d = t.daemon()
+    for script in 'touch a', f'{LOGIN}; touch b', 'touch c':
+        job(d, script)
+    eq([paths(listed(d, '--user', uid)) for uid in (0, LOGIN_UID, 7)],
+       [['/c', '/b', '/a'], ['/b'], []])
+    eq([paths(listed(d, '--since', when)) for when in ('1h ago', listed(d)[1]['position'], 'now')],
+       [['/c', '/b', '/a'], ['/c'], []])
+    refused(undo(d, '--user', 'lp'), 1, 'no change by lp')
+    refused(undo(d, '--user', 'lp', '--change', '1.1'), 2, 'either')
+    eq((undo(d, '--user', 'nobody').returncode, sorted(os.listdir(d.mnt))), (0, ['a', 'c']))
+
+
+def on_terminal(d, *words, answer='', meanwhile=':'):
+    keyboard, terminal = pty.openpty()
+    said = ''
+    with subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, *words], stdin=terminal,
+                          stdout=terminal, stderr=terminal) as p, contextlib.suppress(OSError):
+        os.close(terminal)
+        while chunk := os.read(keyboard, 4096):  # it ends with EIO
+            said += chunk.decode()
+            if said.endswith('[y/N] '):
+                job(d, meanwhile)
+                os.write(keyboard, answer.encode() + b'\n')
+    os.close(keyboard)
+    return p.returncode, said
+
+
+@test
+def the_question_offers_adjoining_changes_and_ones_own(t):
+    clock = Clocked(t)
+    d = clock.start()
+    cases = (('y', ':', 0, 'new'), ('2', ':', 0, 'theirs'), ('3', ':', 0, 'old theirs'),
+             ('4', ':', 1, 'new theirs'), ('no', ':', 1, 'new theirs'),
+             ('3', 'echo 1 >5/new', 5, 'new theirs'))
+    for at, script in ((0, 'mkdir %s; touch %s/old'), (100, 'rm %s/old'), (106, 'touch %s/new'),
+                       (200, f'{LOGIN}; touch %s/theirs')):
+        clock.set(at)
+        job(d, script.replace('%s', '{0..5}'))
+    said = undo(d, '--dry-run', '--change', listed(d)[1]['position']).stdout
+    assert 'larger change' in said and 'To undo all' not in said, said
+    for n, (answer, meanwhile, status, left) in enumerate(cases):
+        code, said = on_terminal(d, 'undo', d.mnt / str(n), answer=answer, meanwhile=meanwhile)
+        eq((code, sorted(os.listdir(d.mnt / str(n)))), (status, left.split()), said)
+        eq(re.findall(r'(?m)^  (\S)  .*: (\d) paths? in [\d.]+ s, .*by (\w+)', said),
+           [('y', '1', 'nobody'), ('2', '1', 'root'), ('3', '2', 'root')], said)
+        eq((said.count('[y/N]'), 'Undid' in said, 'larger' in said), (1, status == 0, False), said)
+
+
+@test
+def a_terminal_is_told_first_that_there_is_nothing(t):
+    d = t.daemon()
+    job(d, 'touch a')
+    position = listed(d)[0]['position']
+    undo(d)
+    code, said = on_terminal(d, 'undo', d.mnt, '--change', position)
+    eq((code, said.splitlines()[-1], '[y/N]' in said), (0, 'Nothing to undo.', False))
+    assert on_terminal(d, 'history', 'forget', d.mnt / 'b')[1].startswith('This node had no')
+
+
+@test
 def a_colleagues_change_amid_a_job_is_not_undone(t):
     d = t.daemon()
     job(d, f'echo 1 >a; setsid -w sh -c "{LOGIN}; echo theirs >>a"; chmod 600 a')
@@ -103,7 +201,7 @@ def a_colleagues_step_amid_a_burst_outlasts_pruning(t):
     job(d, f'{burst}; setsid -w sh -c "{LOGIN}; echo theirs >>f"; {burst}')
     d.sync(checkpoint=True)
     done = d.coterie('changes', '-p', '--user', 'nobody')
-    assert '+theirs' in done.stdout and 'are pruned' in done.stderr, done
+    assert '+theirs' in done.stdout and 'are pruned' not in done.stderr, done
     undo(d)
     assert 'theirs' in (d.mnt / 'f').read_text()
 
@@ -272,6 +370,26 @@ def only_the_newest_versions_are_read(t):
         d.coterie('sync', '--checkpoint')
     job(d, 'rm -r old')  # it begins before the first versions that are read
     eq(len(listed(d, '-n', 1)[0]['paths']), 1501)
+
+
+@test
+def a_query_for_recent_versions_misses_no_path(t):
+    d = t.daemon()
+
+    def rows(*words):
+        found = json.loads(d.coterie('history', '--json', *words).stdout)
+        return found['versions'], found['pruned']
+    job(d, 'mkdir old; cd old; touch {1..1400}')
+    since = listed(d, '-n', 1)[0]['position']
+    old = rows()[0]
+    for step in (lambda: job(d, 'echo 1 >old/1; touch a'), lambda: job(d, 'rm old/2; mv old/3 b'),
+                 lambda: d.coterie('history', 'forget', d.mnt / 'a'),
+                 lambda: (d.stop(), d.start()), lambda: job(d, 'mv old x; mv x y; mv y z')):
+        step()
+        for _ in 'from the log', 'from the database':
+            versions, pruned = rows()
+            eq(rows('--since', since), (versions[len(old):], pruned))
+            d.sync(checkpoint=True)
 
 
 @test

@@ -219,10 +219,14 @@ void cli_bytes(uint64_t v, char *buf, size_t size) {
 }
 
 bool cli_confirm(const char *question, enum unattended unattended) {
-        char answer[16] = "";
-
         if (!isatty(STDIN_FILENO) && unattended != UNATTENDED_READ)
                 return unattended == UNATTENDED_YES;
+        return cli_answer(question) == 'y';
+}
+
+char cli_answer(const char *question) {
+        char answer[16] = "";
+
         (void)fflush(stdout);
         /* Standard error may go to a file, where nobody would see the question. */
         const char *terminal = isatty(STDERR_FILENO) ? NULL : ttyname(STDIN_FILENO);
@@ -230,5 +234,5 @@ bool cli_confirm(const char *question, enum unattended unattended) {
         (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "%s [y/N] ", question);
         if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
                 (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "\n");
-        return g_ascii_tolower(answer[0]) == 'y';
+        return g_ascii_tolower(answer[0]);
 }

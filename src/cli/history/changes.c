@@ -9,26 +9,16 @@
 
 #define PATHS_SHOWN 10u /* of one change, on a terminal */
 
-static bool is_by(const struct row *row, const void *user) {
-        const struct op_caller *who = &row->version.caller;
-        char name[USER_TEXT];
-
-        return !(row->version.what & VERSION_CAUGHT_UP) &&
-               (strcmp(user_text(who->uid, name), user) == 0 ||
-                (who->facts.login.known &&
-                 strcmp(user_text(who->facts.login.uid, name), user) == 0));
-}
-
 static void print_change(const struct recent *r, const struct user_change *c) {
         const struct session *s = r->listing.session;
         g_autofree char *author = recent_author_text(r, c->last);
         g_autoptr(GList) rows = list_change_rows(c);
         unsigned room = cli_terminal_width() > 0 ? PATHS_SHOWN : UINT_MAX;
-        char position[POSITION_TEXT], time[TIME_TEXT];
+        char time[TIME_TEXT];
         GList *l = rows;
 
-        position_text(c->last->version.at.pos, position);
-        (void)printf("%s%s%s  %s  %s", color_on(COLOR_YELLOW), position, color_off(COLOR_YELLOW),
+        (void)printf("%s%s%s  %s  %s", color_on(COLOR_YELLOW),
+                     POSITION_WORD(c->last->version.at.pos), color_off(COLOR_YELLOW),
                      local_time_text(c->last->version.at.time.sec, time), author);
         if (c->processes > 1)
                 (void)printf(" (%u processes)", c->processes);
@@ -75,23 +65,22 @@ static int print_json(const struct recent *r) {
 
 static int cli_changes(struct cli *cli) {
         SESSION(s, cli);
-        const char *user = arg_text(&cli->args, "--user");
+        char since[WHEN_TEXT];
         const uint64_t count = arg_number(&cli->args, "-n") ?: UINT_MAX;
         CLEANUP(recent_done)
-        struct recent r = {.listing = listing_of(&s), .wants = user ? is_by : NULL, .ctx = user};
+        struct recent r = {.listing = listing_of(&s), .user = arg_text(&cli->args, "--user")};
 
         if (cli->json && arg_given(&cli->args, "-p"))
                 return cli_usage(cli, "-p has no JSON form; give only one of -p and --json");
-        int exit = session_open(&s, cli->args.words[0])
-                           ?: recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
+        int exit = session_when(cli, "--since", since) ?: session_open(&s, cli->args.words[0]);
+        if (exit == 0 && since[0] && (exit = listing_fetch(&r.listing, since)) == 0)
+                r.since = s.from.pos;
+        exit = exit ?: recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
         if (exit != 0)
                 return exit;
         exit = cli->json ? print_json(&r) : print_list(&r);
         (void)fflush(stdout); /* main checks the stream */
-        bool incomplete = r.listing.pruned->len + r.listing.damaged->len > 0;
-        for (guint i = 0; i < r.rows->len; i++)
-                incomplete |= history_follows_gap(&((struct row *)r.rows->pdata[i])->version);
-        if (incomplete)
+        if (r.listing.pruned->len + r.listing.damaged->len > 0)
                 (void)cli_fail(cli, 0,
                                "some versions are pruned or missing; see `coterie history`");
         list_changed_targets(&s, "", r.changes->len == 0);
@@ -111,4 +100,4 @@ const struct cli_command command_changes = COMMAND(
                 OPTION("-n N", "list only the newest N changes", POSITIVE_COUNT),
                 OPTION("-p", "also print each change as coterie diff does"),
                 OPTION("--user NAME", "list only this user's changes, also those made with sudo"),
-                OPTION_NO_FOLLOW, OPTION_JSON));
+                OPTION_SINCE("list only changes that ended"), OPTION_NO_FOLLOW, OPTION_JSON));

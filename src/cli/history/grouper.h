@@ -1,4 +1,4 @@
-/* grouper.h: the pieces from which changes are made. Private to grouping.c and grouping_jobs.c. */
+/* grouper.h: the pieces from which changes are made, and how rows relate. */
 #pragma once
 
 #include "grouping.h"
@@ -8,8 +8,6 @@
 /* Ends the change of a process that has only written files in place, which is all that a shell does
  * itself, and of processes that the daemon cannot see. */
 #define SHORT_PAUSE_NS INT64_C(1000000000)
-/* More than a loop or a playbook usually takes from one program to the next. */
-#define STEP_PAUSE_NS (4 * SHORT_PAUSE_NS)
 
 /* A piece saves files, or else renames some, or does neither. */
 enum role { WRITER, RENAMER, HELPER };

@@ -92,8 +92,7 @@ static void find_passing(struct grouper *g, const GPtrArray *rows) {
         for (guint i = 0; i < rows->len; i++)
                 g_hash_table_insert(ends, (char *)((struct row *)rows->pdata[i])->path,
                                     rows->pdata[i]);
-        for (guint i = 0; i < rows->len; i++) {
-                struct row *row = rows->pdata[i];
+        FOR_ITEMS (struct row, row, rows) {
                 if (row->version.was.mode == 0 && strcmp(row->path, g->top) != 0)
                         g_hash_table_insert(lives, (char *)row->path, g_ptr_array_new());
                 GPtrArray *life = g_hash_table_lookup(lives, row->path);
@@ -167,10 +166,8 @@ static struct piece *piece_split(struct grouper *g, struct piece *p, struct posi
         g_hash_table_remove_all(p->first);
         g_hash_table_remove_all(p->last);
         g_hash_table_remove_all(p->saved);
-        for (guint i = 0; i < rows->len; i++) {
-                struct row *row = rows->pdata[i];
+        FOR_ITEMS (struct row, row, rows)
                 piece_add(g, position_cmp(row->version.at.pos, at) <= 0 ? p : rest, row);
-        }
         return rest;
 }
 
@@ -244,12 +241,10 @@ static bool is_result(const struct piece *p, const struct row *row) {
 }
 
 bool piece_has_result(const struct grouper *g, const struct piece *p) {
-        for (guint i = 0; i < p->rows->len; i++) {
-                const struct row *row = p->rows->pdata[i];
+        FOR_ITEMS (const struct row, row, p->rows)
                 if (is_result(p, row) &&
                     !g_str_has_suffix(unnamed_part(g, row->path), "/.git/index"))
                         return true;
-        }
         return false;
 }
 
@@ -279,8 +274,7 @@ static bool stands_alone(const struct piece *p) {
 static enum role role_of(const struct grouper *g, const struct piece *p) {
         enum role role = HELPER;
 
-        for (guint i = 0; i < p->rows->len; i++) {
-                const struct row *row = p->rows->pdata[i];
+        FOR_ITEMS (const struct row, row, p->rows) {
                 const bool may_be_link = row->version.was.mode == 0 && row->after.nlink > 1;
                 if (is_in_git(g, row->path))
                         continue;
@@ -302,8 +296,7 @@ static bool shares_backup_suffix(const struct piece *writer, const struct piece 
         }
         if (!source || !g_str_has_prefix(moved->path, source))
                 return false;
-        for (guint i = 0; i < writer->rows->len; i++) {
-                const struct row *row = writer->rows->pdata[i];
+        FOR_ITEMS (const struct row, row, writer->rows) {
                 g_autofree char *backup =
                         g_strconcat(row->path, moved->path + strlen(source), NULL);
                 if (is_save(row) && g_hash_table_contains(writer->last, backup))
@@ -330,8 +323,7 @@ static enum closeness closeness(const struct piece *writer, const struct piece *
         for (guint i = 0; i < writer->rows->len; i++)
                 g_hash_table_add(used,
                                  g_path_get_dirname(((struct row *)writer->rows->pdata[i])->path));
-        for (guint i = 0; i < helper->rows->len; i++) {
-                const struct row *row = helper->rows->pdata[i];
+        FOR_ITEMS (const struct row, row, helper->rows) {
                 g_autofree char *directory = g_path_get_dirname(row->path);
                 if (row->version.was.mode == 0 && g_hash_table_contains(used, row->path))
                         return USES_ITS_DIRECTORY;
@@ -412,8 +404,7 @@ static void assign(const struct grouper *g, struct grouping *ret, struct piece *
         if (!c->first || is_later(c->first, first_of(p)))
                 c->first = first_of(p);
         c->continues = c->continues || p->floor.seq != 0;
-        for (guint i = 0; i < p->rows->len; i++) {
-                struct row *row = p->rows->pdata[i];
+        FOR_ITEMS (struct row, row, p->rows) {
                 struct position before = version_before(&row->version);
                 if (g_hash_table_contains(g->passing, row) && position_cmp(before, p->floor) < 0)
                         before = p->floor; /* after separate_reuse, it is only a lower bound */
@@ -436,8 +427,7 @@ static void make_changes(const struct grouper *g, struct grouping *ret) {
                                                               (GDestroyNotify)g_ptr_array_unref);
 
         for (enum role role = WRITER; role <= HELPER; role++)
-                for (guint i = 0; i < g->pieces->len; i++) {
-                        struct piece *p = g->pieces->pdata[i];
+                FOR_ITEMS (struct piece, p, g->pieces) {
                         if (!piece_has_result(g, p))
                                 continue;
                         p->role = role_of(g, p);
@@ -482,28 +472,26 @@ void grouping_done(struct grouping *g) {
         g_clear_pointer(&g->owners, g_hash_table_unref);
 }
 
-bool change_may_be_part(const struct grouping *g, const struct user_change *c) {
-        if (c->continues && g_hash_table_size(c->paths) > 1)
+bool change_may_be_part(const struct grouping *g, struct user_change *c) {
+        g_autoptr(GPtrArray) adjoining = change_adjoining(g, c, LONG_PAUSE_NS);
+
+        if (adjoining->len > 1 || (c->continues && g_hash_table_size(c->paths) > 1))
                 return true;
         for (guint i = 0; i < g->changes->len && g->changes->pdata[i] != c; i++) {
                 const struct user_change *other = g->changes->pdata[i];
-                if (has_command(c->first) && same_job(other->last, c->first))
-                        return true;
                 const bool adjoins = same_program(other->last, c->first) &&
                                      !row_is_by_us(c->first) &&
                                      ns_between(other->last, c->first) <= LONG_PAUSE_NS;
-                GHashTableIter all;
                 if (!adjoins && !same_process(other->last, c->last))
                         continue;
-                g_hash_table_iter_init(&all, other->paths);
-                for (void *path; g_hash_table_iter_next(&all, &path, NULL);)
+                FOR_PATHS (path, row, other)
                         if (!g_hash_table_contains(c->paths, path))
                                 return true;
         }
         return false;
 }
 
-GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c) {
+GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c, int64_t pause_ns) {
         GPtrArray *found = g_ptr_array_new();
         const struct row *first = c->first;
         guint i = 0;
@@ -513,13 +501,16 @@ GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c) {
                 (void)g_ptr_array_find(g->changes, c, &i); /* it is there */
         while (i-- > 0) {
                 struct user_change *other = g->changes->pdata[i];
-                const bool bridged =
-                        history_follows_gap(&first->version) && same_job(other->last, first);
-                if (!bridged && ns_between(other->last, first) > STEP_PAUSE_NS)
+                /* With the long pause, a slow script stays together however long it waits. */
+                const bool whole_job = pause_ns == LONG_PAUSE_NS && has_command(first);
+                const bool bridged = (whole_job || history_follows_gap(&first->version)) &&
+                                     same_job(other->last, first);
+                const bool distant = !bridged && ns_between(other->last, first) > pause_ns;
+                if (distant && !whole_job)
                         break;
                 const bool in_background = is_later(other->last, first) &&
                                            ns_between(other->first, first) > STEP_PAUSE_NS;
-                if (in_background || facts_of(other->last)->job == 0 ||
+                if (distant || in_background || facts_of(other->last)->job == 0 ||
                     !(same_person(other->last, c->first) || same_job(other->last, c->first)))
                         continue;
                 g_ptr_array_add(found, other);
@@ -529,14 +520,11 @@ GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c) {
 }
 
 void change_absorb(struct user_change *c, struct user_change *earlier) {
-        GHashTableIter all;
-
         earlier->absorbed_by = c;
         c->processes += earlier->processes;
         if (position_cmp(earlier->before, c->before) < 0)
                 c->before = earlier->before;
-        g_hash_table_iter_init(&all, earlier->paths);
-        for (void *path, *row; g_hash_table_iter_next(&all, &path, &row);)
+        FOR_PATHS (path, row, earlier)
                 if (!g_hash_table_contains(c->paths, path) ||
                     ((struct row *)row)->version.what & OF_NAME)
                         g_hash_table_insert(c->paths, path, row);

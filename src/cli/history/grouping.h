@@ -20,6 +20,8 @@
 
 /* No change has a longer pause. It outlasts the loss of a node. */
 #define LONG_PAUSE_NS INT64_C(30000000000)
+/* More than a loop or a playbook usually takes from one program to the next. */
+#define STEP_PAUSE_NS INT64_C(4000000000)
 
 struct user_change {
         GHashTable *paths;       /* that it left different: path -> its last struct row */
@@ -31,6 +33,12 @@ struct user_change {
         bool continues; /* its process had made an earlier change */
 };
 
+#define FOR_PATHS(path, row, change)                                                               \
+        for (GHashTableIter all_,                                                                  \
+             *once_ = (g_hash_table_iter_init(&all_, (change)->paths), &all_);                     \
+             once_; once_ = NULL)                                                                  \
+                for (void *(path), *(row); g_hash_table_iter_next(&all_, &(path), &(row));)
+
 struct grouping {
         GPtrArray *changes; /* struct user_change, by their last rows, oldest first */
         GHashTable *owners; /* struct row -> its change; other rows are in none */
@@ -41,12 +49,12 @@ struct grouping {
 struct grouping grouping_make(const GPtrArray *rows, const char *top);
 void grouping_done(struct grouping *g);
 /* Whether the rules may have cut a command in two: the job or process has made another change, or
- * its program has just before. Outside a job, repeated saves of one file do not count. */
-bool change_may_be_part(const struct grouping *g, const struct user_change *c);
+ * its person or program has just before. Outside a job, repeated saves of a file do not count. */
+bool change_may_be_part(const struct grouping *g, struct user_change *c);
 
-/* The changes that the same person made just before, each within seconds of the next: perhaps one
+/* The changes that the same person made before, each within that pause of the next: perhaps one
  * loop or one playbook. Newest first, beginning with `c`. Unref the array. */
-GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c);
+GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c, int64_t pause_ns);
 /* Makes `c` stand for an earlier change too. */
 void change_absorb(struct user_change *c, struct user_change *earlier);
 

@@ -9,6 +9,7 @@
 #include "mounted/mounted.h"
 #include "txn/submit.h"
 
+#include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -33,7 +34,7 @@ static const char *add_day(struct table *t, char time[TIME_TEXT], char day[TIME_
 static void add_row(const struct session *s, struct table *t, const struct row *row, char *day) {
         const struct history_version *v = &row->version;
         const bool anonymous = (v->what & VERSION_CAUGHT_UP) != 0;
-        char position[POSITION_TEXT], time[TIME_TEXT] = "?", user[AUTHOR_TEXT];
+        char time[TIME_TEXT] = "?", user[AUTHOR_TEXT];
         g_autofree char *program = g_strndup(v->caller.program, LIMIT_PROGRAM);
         g_autofree char *path = g_strconcat(s->mountpoint, row->path[1] ? row->path : "", NULL);
         g_autofree char *change = row_change_text(s, row);
@@ -41,11 +42,10 @@ static void add_row(const struct session *s, struct table *t, const struct row *
         size_t above = 0; /* the length of the directory that holds the session's path */
         if (day && row->path[1] && history_path_within(row->path, s->path))
                 above = strlen(s->mountpoint) + (size_t)(strrchr(s->path, '/') + 1 - s->path);
-        position_text(v->at.pos, position);
         (void)local_time_text(v->at.time.sec, time);
         table_row(t,
                   (const char *const[]){
-                          position, day ? add_day(t, time, day) : time,
+                          POSITION_WORD(v->at.pos), day ? add_day(t, time, day) : time,
                           anonymous ? "-" : node_listed(s->cli, v->node),
                           anonymous ? "-" : author_text(v->caller.uid, v->caller.facts.login, user),
                           program[0] ? program : "-", path + above, change});
@@ -87,8 +87,7 @@ static void print_damage(const struct listing *l) {
         g_autofree char *lost = session_lost_text(l->session);
         char mark[MARK_TEXT];
 
-        for (guint i = 0; i < l->damaged->len; i++) {
-                const struct row *row = &g_array_index(l->damaged, struct row, i);
+        FOR_LISTED (row, l->damaged) {
                 cleanup_free char *shown = session_shown(l->session, row->path);
                 (void)printf(row->only_content ? "The content of %s before %s is damaged.\n"
                                                : "A version of %s up to %s is damaged.\n",
@@ -140,10 +139,7 @@ static void set_bytes(json_t *o, const char *key, const char *text, size_t n) {
 }
 
 static json_t *position_json(struct position pos) {
-        char text[POSITION_TEXT];
-
-        position_text(pos, text);
-        return json_string(text);
+        return json_string(POSITION_WORD(pos));
 }
 
 static json_t *mark_json(struct history_mark m) {
@@ -289,8 +285,6 @@ static bool name_target(const struct session *of, const char *link, const char *
         CLEANUP(listing_done) struct listing l = listing_of(&s);
 
         s.quiet = true;
-        if (!g_file_test(link, G_FILE_TEST_IS_SYMLINK))
-                return false;
         (void)session_open_as(&s, followed, false); /* an ambiguous target is named too */
         if (!s.path || history_path_within(s.path, of->path) || listing_fetch(&l, since) != 0 ||
             l.versions->len + l.pruned->len == 0)
@@ -302,17 +296,29 @@ static bool name_target(const struct session *of, const char *link, const char *
         return true;
 }
 
+static bool name_targets_below(const struct session *s, const char *path, const char *since) {
+        DIR *dir = opendir(path);
+        bool named = false;
+
+        for (const struct dirent *e; dir && (e = readdir(dir));) {
+                g_autofree char *entry = g_build_filename(path, e->d_name, NULL);
+                if (e->d_type == DT_LNK)
+                        named |= name_target(s, entry, since);
+                if (e->d_type == DT_DIR && !g_str_equal(e->d_name, ".") &&
+                    !g_str_equal(e->d_name, ".."))
+                        named |= name_targets_below(s, entry, since);
+        }
+        if (dir)
+                (void)closedir(dir); /* it was only read */
+        return named;
+}
+
 bool list_changed_targets(const struct session *s, const char *since, bool entries) {
         g_autofree char *whole = g_strconcat(s->mountpoint, s->path, NULL);
         const uint32_t type = s->path[1] ? mounted_type(s->root, s->path) : 0;
-        g_autoptr(GDir) dir = entries && S_ISDIR(type) ? g_dir_open(whole, 0, NULL) : NULL;
 
-        bool named = S_ISLNK(type) && name_target(s, whole, since);
-        for (const char *name; dir && (name = g_dir_read_name(dir));) {
-                g_autofree char *entry = g_build_filename(whole, name, NULL);
-                named = name_target(s, entry, since) || named;
-        }
-        return named;
+        return S_ISLNK(type) ? name_target(s, whole, since)
+                             : entries && S_ISDIR(type) && name_targets_below(s, whole, since);
 }
 
 /* Whether the link has other text than it had at that time, or that cannot be ruled out. */
@@ -422,10 +428,13 @@ static int forget(struct listing *l) {
                 (void)printf("{\"forgotten\": %u}\n", l->versions->len);
                 return 0;
         }
-        (void)printf("All nodes forget the history of %s (versions on this node: %u).\n", shown,
-                     l->versions->len);
-        if (l->versions->len == 0)
-                (void)puts("This node had no version of it; check the path if you expected some.");
+        const char *none =
+                l->versions->len > 0
+                        ? ""
+                        : "This node had no version of it; check the path if you expected some.\n";
+        const bool first = isatty(STDOUT_FILENO);
+        (void)printf("%sAll nodes forget the history of %s (versions on this node: %u).\n%s",
+                     first ? none : "", shown, l->versions->len, first ? "" : none);
         print_not_forgotten(l, shown);
         return 0;
 }

@@ -10,8 +10,8 @@ json_t *list_range_json(const struct session *s, struct position from);
 GList *list_change_rows(const struct user_change *c); /* one per path, sorted; g_list_free it */
 
 /* Names the target of the session's path, if that is a symlink and the target has changed after
- * `since` (a WHEN, or ""). With `entries`, does so for the symlinks in a directory too. False: it
- * named none. */
+ * `since` (a WHEN, or ""). With `entries`, does so for the symlinks below a directory too. False:
+ * it named none. */
 bool list_changed_targets(const struct session *s, const char *since, bool entries);
 /* Names the first of s->links that led elsewhere at `since`, and then returns `exit`; else 0. */
 int list_check_links(const struct session *s, const char *since, int exit);

@@ -55,12 +55,11 @@ int listing_add_results(struct listing *l) {
         struct session *s = l->session;
         g_autoptr(GHashTable) next = g_hash_table_new(g_str_hash, g_str_equal);
         g_autoptr(GTree) states = NULL;
-        char begin[POSITION_TEXT], end[POSITION_TEXT];
 
-        position_text(s->from.pos.seq != 0 ? s->from.pos : s->span.begin.pos, begin);
-        position_text(s->span.end.pos, end);
         s->aside = true;
-        int exit = session_compare(s, begin, end, &states);
+        int exit = session_compare(
+                s, POSITION_WORD(s->from.pos.seq != 0 ? s->from.pos : s->span.begin.pos),
+                POSITION_WORD(s->span.end.pos), &states);
         s->aside = false;
         for (guint i = l->versions->len; exit == 0 && i-- > 0;) {
                 struct row *row = &g_array_index(l->versions, struct row, i);

@@ -10,8 +10,7 @@ static bool look_alike(const struct side *a, const struct side *b) {
 static GHashTable *differing_paths(GTree *range) {
         GHashTable *paths = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 
-        for (GTreeNode *n = g_tree_node_first(range); n; n = g_tree_node_next(n)) {
-                const struct path_change *c = g_tree_node_value(n);
+        FOR_COMPARED (c, range) {
                 const bool known = c->from.known && c->to.known;
                 const struct row row = {
                         .version.what = known ? version_what(&c->from.state, &c->to.state) : 0};
@@ -25,11 +24,9 @@ static GHashTable *differing_paths(GTree *range) {
 static GHashTable *final_inodes(GTree *comparison, const struct user_change *change) {
         GHashTable *inodes = g_hash_table_new(g_int64_hash, g_int64_equal);
 
-        for (GTreeNode *n = g_tree_node_first(comparison); n; n = g_tree_node_next(n)) {
-                struct path_change *c = g_tree_node_value(n);
+        FOR_COMPARED (c, comparison)
                 if (c->to.state.mode != 0 && change_concerns(change, c->path))
                         g_hash_table_insert(inodes, &c->to.state.ino, &c->to);
-        }
         return inodes;
 }
 
@@ -40,8 +37,7 @@ static const char *find_later_change(GTree *range, GTree *later, const struct us
         g_autoptr(GHashTable) then = range ? final_inodes(range, change) : NULL;
         g_autoptr(GHashTable) now = range ? final_inodes(later, change) : NULL;
 
-        for (GTreeNode *n = g_tree_node_first(later); n; n = g_tree_node_next(n)) {
-                const struct path_change *c = g_tree_node_value(n);
+        FOR_COMPARED (c, later) {
                 const struct path_change *goal = range ? g_tree_lookup(range, c->path) : NULL;
                 if (!change_concerns(change, c->path) || look_alike(&c->from, &c->to) ||
                     (goal && (!goal->from.known || look_alike(&goal->from, &c->to))))
@@ -84,13 +80,37 @@ int range_read(struct session *s, const char *from, const char *to, GHashTable *
         return 0;
 }
 
-int range_changed_since(struct session *s, const struct user_change *change, struct position at,
+/* Removes from `later` what is as it was when `since` began. A name that is vacant again stays if
+ * its file has not gone back, but elsewhere. */
+static void drop_restored(GTree *later, GTree *since) {
+        g_autoptr(GHashTable) astray = g_hash_table_new(g_int64_hash, g_int64_equal);
+
+        FOR_COMPARED (c, since) {
+                if (!look_alike(&c->from, &c->to)) {
+                        g_hash_table_add(astray, &c->from.state.ino);
+                        g_hash_table_add(astray, &c->to.state.ino);
+                }
+        }
+        FOR_COMPARED (c, since) {
+                const struct path_change *left = g_tree_lookup(later, c->path);
+                if (left && look_alike(&c->from, &c->to) &&
+                    (c->to.state.mode != 0 ||
+                     !g_hash_table_contains(astray, &left->from.state.ino)))
+                        g_tree_remove(later, c->path);
+        }
+}
+
+int range_changed_since(struct session *s, const struct user_change *change, struct position undone,
                         char **ret_path) {
         g_autoptr(GTree) later = NULL;
-        char from[POSITION_TEXT];
 
-        position_text(at, from);
-        const int exit = session_compare(s, from, "", &later);
+        int exit = session_compare(s, POSITION_WORD(change->last->version.at.pos), "", &later);
+        for (size_t i = 0; exit == 0 && i < 2 && find_later_change(NULL, later, change); i++) {
+                g_autoptr(GTree) since = NULL;
+                if ((exit = session_compare(s, POSITION_WORD(i == 0 ? undone : change->before), "",
+                                            &since)) == 0)
+                        drop_restored(later, since);
+        }
         if (exit == 0)
                 *ret_path = g_strdup(find_later_change(NULL, later, change));
         return exit;
@@ -101,24 +121,19 @@ char *range_undo_line(const struct session *s, struct position from, struct posi
                       bool *ret_wider) {
         g_autofree char *whole = g_strconcat(s->mountpoint, s->path[1] ? s->path : "", NULL);
         g_autoptr(GTree) range = NULL;
-        char first[POSITION_TEXT], last[POSITION_TEXT] = "";
+        const char *first = POSITION_WORD(from), *last = to.seq != 0 ? POSITION_WORD(to) : "";
         struct session aside =
                 *s; /* the running revert depends on the fields of its last request */
 
-        position_text(from, first);
-        if (to.seq != 0)
-                position_text(to, last);
         aside.socket = -1;
         aside.quiet = true;
         *ret_wider = session_compare(&aside, first, last, &range) != 0;
         cleanup_fdp_(&aside.socket);
         if (!range)
                 return session_revert_line(s, from);
-        for (GTreeNode *n = g_tree_node_first(range); n; n = g_tree_node_next(n)) {
-                const struct path_change *c = g_tree_node_value(n);
+        FOR_COMPARED (c, range)
                 *ret_wider |= !look_alike(&c->from, &c->to) && !is_meant(ctx, c->path);
-        }
-        position_text(to.seq != 0 ? to : aside.span.end.pos, last);
+        last = POSITION_WORD(to.seq != 0 ? to : aside.span.end.pos);
         return cli_command_line(s->cli, "undo", whole, "--from", first, "--to", last, "--yes",
                                 arg_given(&s->cli->args, "--no-follow") ? "--no-follow" : NULL,
                                 NULL);

@@ -12,8 +12,9 @@
  * status, after printing one line if it is not 0. */
 int range_read(struct session *s, const char *from, const char *to, GHashTable **ret_paths);
 
-/* A path of the change that is no longer as it was at that position, or NULL; g_free it. */
-int range_changed_since(struct session *s, const struct user_change *change, struct position at,
+/* A path of the change that is neither as the change left it, nor back at its state before the
+ * change or at `undone`, which is before its last part; or NULL. g_free it. */
+int range_changed_since(struct session *s, const struct user_change *change, struct position undone,
                         char **ret_path);
 
 /* The command that undoes a range; g_free it. A `to` of zeros is the present. *ret_wider: it also

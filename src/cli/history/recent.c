@@ -1,17 +1,19 @@
 /* recent.c: see recent.h. */
 #include "recent.h"
+#include "grouper.h"
 #include "list.h"
 #include "unfinished.h"
 
+#include "base/proc.h"
 #include "base/scratch.h"
 #include "common/nodes.h"
-#include "store/timeline.h"
 
 #include <sys/stat.h>
 
 #define CHANGES_SHOWN 5u
 #define FIRST_READ    1024u /* versions */
 #define READ_GROWTH   8u
+#define OWN_READ_MAX  65536u
 
 static void forget_changes(struct recent *r) {
         g_clear_pointer(&r->changes, g_ptr_array_unref);
@@ -31,10 +33,7 @@ static void widen(struct session *s, const char *path) {
 }
 
 bool recent_widen(struct recent *r, const struct user_change *c) {
-        GHashTableIter all;
-
-        g_hash_table_iter_init(&all, c->paths);
-        for (void *path; g_hash_table_iter_next(&all, &path, NULL);)
+        FOR_PATHS (path, row, c)
                 widen(r->listing.session, path);
         return strcmp(r->listing.session->path, r->path) != 0;
 }
@@ -59,6 +58,27 @@ static bool is_scratch(const struct recent *r, const struct row *row) {
                !S_ISDIR(row->after.mode);
 }
 
+static bool is_user(uint32_t uid, const char *user) {
+        char name[USER_TEXT];
+
+        return strcmp(user_text(uid, name), user) == 0 ||
+               g_ascii_string_to_unsigned(user, 10, uid, uid, NULL, NULL);
+}
+
+static bool is_wanted(const struct recent *r, const struct row *row) {
+        const struct history_version *v = &row->version;
+        const struct login login = v->caller.facts.login;
+
+        if (position_cmp(v->at.pos, r->since) <= 0 ||
+            (r->at && position_cmp(v->at.pos, *r->at) != 0) ||
+            ((r->own || r->user) && v->what & VERSION_CAUGHT_UP))
+                return false;
+        if (r->user)
+                return is_user(v->caller.uid, r->user) ||
+                       (login.known && is_user(login.uid, r->user));
+        return !r->own || same_person(row, &r->self);
+}
+
 /* `others`: the paths outside the user's whose rows count too. */
 static void group(struct recent *r, GHashTable *others, unsigned n) {
         g_autoptr(GHashTable) wanted = g_hash_table_new(NULL, NULL);
@@ -66,16 +86,14 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
         forget_changes(r);
         r->rows = g_ptr_array_new();
         r->changes = g_ptr_array_new();
-        for (guint i = 0; i < r->listing.versions->len; i++) {
-                struct row *row = &g_array_index(r->listing.versions, struct row, i);
+        FOR_LISTED (row, r->listing.versions)
                 if (!history_excludes(r->listing.session->exclude, row->path) &&
                     !is_scratch(r, row) &&
                     (history_path_within(row->path, r->path) || is_within_any(row->path, others)))
                         g_ptr_array_add(r->rows, row);
-        }
         r->grouping = grouping_make(r->rows, r->path);
         for (guint i = 0; i < r->rows->len; i++)
-                if (!r->wants || r->wants(r->rows->pdata[i], r->ctx))
+                if (is_wanted(r, r->rows->pdata[i]))
                         g_hash_table_add(
                                 wanted, g_hash_table_lookup(r->grouping.owners, r->rows->pdata[i]));
         for (guint i = r->grouping.changes->len; r->changes->len < n && i-- > 0;) {
@@ -89,9 +107,10 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
 /* The set of changes that must be read whole. */
 static GHashTable *needed_changes(const struct recent *r) {
         GHashTable *needed = g_hash_table_new(NULL, NULL);
-        g_autoptr(GPtrArray) all = r->with_adjoining && r->changes->len > 0
-                                           ? change_adjoining(&r->grouping, r->changes->pdata[0])
-                                           : g_ptr_array_ref(r->changes);
+        g_autoptr(GPtrArray) all =
+                r->adjoining_ns > 0 && r->changes->len > 0
+                        ? change_adjoining(&r->grouping, r->changes->pdata[0], r->adjoining_ns)
+                        : g_ptr_array_ref(r->changes);
 
         for (guint i = 0; i < all->len; i++)
                 g_hash_table_add(needed, all->pdata[i]);
@@ -133,8 +152,7 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
                         g_hash_table_add(renames, &row->version.at.pos.seq);
                 }
         }
-        for (guint i = 0; i < r->listing.versions->len; i++) {
-                struct row *row = &g_array_index(r->listing.versions, struct row, i);
+        FOR_LISTED (row, r->listing.versions) {
                 const struct row *link =
                         linked_inode(row) ? g_hash_table_lookup(links, linked_inode(row)) : NULL;
                 /* The rename may have been that of a directory above the path. */
@@ -183,17 +201,15 @@ static int open_window(struct session *s, uint64_t versions, struct window *w) {
 
 static int fetch(struct recent *r, const struct window *w) {
         struct session *s = r->listing.session;
-        char since[POSITION_TEXT] = "";
+        const char *since = w->since.pos.seq != 0 ? POSITION_WORD(w->since.pos) : "";
 
-        if (w->since.pos.seq != 0)
-                position_text(w->since.pos, since);
         listing_done(&r->listing);
         r->listing = listing_of(s);
         int exit = listing_fetch(&r->listing, since) ?: listing_add_results(&r->listing);
-        for (guint i = 0; i < r->listing.versions->len; i++) {
-                struct row *row = &g_array_index(r->listing.versions, struct row, i);
+        FOR_LISTED (row, r->listing.versions) {
                 if (w->node != 0 && row->version.node != w->node)
                         continue;
+                r->self.version.node = row->version.node;
                 row->by_caller = g_hash_table_contains(w->jobs, &row->version.caller.facts.job);
                 row->by_script = g_hash_table_contains(w->scripts, &row->version.caller.pid);
         }
@@ -206,14 +222,12 @@ static bool has_read_enough(const struct recent *r, const struct window *w, unsi
                 return w->since.pos.seq == 0;
         g_autoptr(GHashTable) needed = needed_changes(r);
         g_autoptr(GHashTable) cut = unfinished_at(r->listing.session, w->since.pos);
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct row *row = r->rows->pdata[i];
+        FOR_ITEMS (const struct row, row, r->rows)
                 if (g_hash_table_contains(needed, g_hash_table_lookup(r->grouping.owners, row)) &&
                     (timeline_ns(row->version.at.time) - timeline_ns(w->since.time) <=
                              LONG_PAUSE_NS ||
                      g_hash_table_contains(cut, row->path) || history_follows_gap(&row->version)))
                         return false;
-        }
         return true;
 }
 
@@ -244,11 +258,15 @@ int recent_read(struct recent *r, unsigned n) {
         struct window w = {.jobs = jobs,
                            .scripts = scripts,
                            .node = cli_number(json_object_get(status, "cluster"), "node")};
+        struct login *login = &r->self.version.caller.facts.login;
 
+        r->self.version.caller.uid = geteuid();
+        login->known = proc_login_uid(getpid(), &login->uid) == 0;
         r->path = g_strdup(s->path);
         for (uint64_t versions = MAX_OF(n, FIRST_READ); exit == 0; versions *= READ_GROWTH) {
                 exit = open_window(s, versions, &w) ?: read_window(r, &w, n);
-                if (exit == 0 && has_read_enough(r, &w, n))
+                if (exit == 0 && (has_read_enough(r, &w, n) ||
+                                  (r->own && r->changes->len == 0 && versions >= OWN_READ_MAX)))
                         break;
         }
         memcpy(s->path, r->path, strlen(r->path) + 1); /* it has only been shortened */
@@ -272,8 +290,7 @@ static const struct row *main_row(const struct recent *r, const struct user_chan
         const struct row *best = c->last;
         unsigned best_depth = UINT_MAX;
 
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct row *row = r->rows->pdata[i];
+        FOR_ITEMS (const struct row, row, r->rows) {
                 unsigned depth = 0;
                 if (g_hash_table_lookup(c->paths, row->path) != row ||
                     !history_path_within(row->path, r->path))
@@ -288,13 +305,10 @@ static const struct row *main_row(const struct recent *r, const struct user_chan
         return best;
 }
 
-/* A rename counts once. */
-static unsigned count_paths(const struct user_change *c) {
+unsigned recent_count_paths(const struct user_change *c) {
         unsigned n = 0;
-        GHashTableIter all;
 
-        g_hash_table_iter_init(&all, c->paths);
-        for (void *row; g_hash_table_iter_next(&all, NULL, &row);) {
+        FOR_PATHS (path, row, c) {
                 g_autofree char *source = row_source(row);
                 n += !source || !g_hash_table_contains(c->paths, source);
         }
@@ -311,7 +325,7 @@ char *recent_change_text(const struct recent *r, const struct user_change *c) {
         shown.temporary = row->temporary || (other && !g_hash_table_contains(c->paths, other));
         g_autofree char *change = row_change_text(s, &shown);
         cleanup_free char *path = session_shown(s, row->path), *what = cli_shown(change);
-        const unsigned more = count_paths(c) - 1;
+        const unsigned more = recent_count_paths(c) - 1;
         GString *text = g_string_new(NULL);
         g_string_printf(text, "%s %s %s", mark_text(c->last->version.at, mark), path, what);
         if (more > 0)

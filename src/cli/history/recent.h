@@ -9,12 +9,15 @@
 
 struct recent {
         struct listing listing; /* set it with listing_of; the rest begins as zeros */
-        /* Optional: only a change with such a row is wanted. */
-        bool (*wants)(const struct row *row, const void *ctx);
-        const void *ctx;
-        bool with_adjoining; /* read the changes that adjoin the wanted ones too */
-        char *path;          /* that the user has named */
-        GPtrArray *rows;     /* of that path, and of the other names in those changes' renames */
+        /* Optional: only a change with a row that fits all of these is wanted. */
+        const char *user; /* a name or a number */
+        const struct position *at;
+        struct position since;
+        bool own;             /* by the person who runs this command, and not too far back */
+        int64_t adjoining_ns; /* not 0: read the changes that adjoin the wanted one too */
+        struct row self;      /* has that person as its author */
+        char *path;           /* that the user has named */
+        GPtrArray *rows;      /* of that path, and of the other names in those changes' renames */
         struct grouping grouping;
         GPtrArray *changes; /* the last ones that concern the path, newest first */
 };
@@ -33,6 +36,7 @@ struct position recent_beginning(const struct recent *r, const struct user_chang
 /* "3.1042 (time) /etc/cluster.d/app deleted, and 12 more paths"; printable. g_free it. */
 char *recent_change_text(const struct recent *r, const struct user_change *c);
 char *recent_author_text(const struct recent *r, const struct row *row); /* likewise */
+unsigned recent_count_paths(const struct user_change *c);                /* a rename counts once */
 
 /* Lists the last few on standard error, each with the command that undoes it. */
 void recent_print_commands(const struct cli *cli, const char *argument);

@@ -60,15 +60,13 @@ static gboolean note_departure(gpointer path, gpointer change, gpointer renamed)
 
 /* The same comparison for the root, or NULL. Its pages go to `s`, of which nothing else changes. */
 static GTree *compare_all(struct session *s) {
-        char from[POSITION_TEXT], to[POSITION_TEXT], root[] = "/";
+        char root[] = "/";
         struct session all = *s;
         GTree *changes = NULL;
 
         all.path = root;
         all.quiet = true;
-        position_text(s->from.pos, from);
-        position_text(s->to.pos, to);
-        (void)session_compare(&all, from, to, &changes);
+        (void)session_compare(&all, POSITION_WORD(s->from.pos), POSITION_WORD(s->to.pos), &changes);
         s->socket = all.socket; /* it may have connected again */
         return changes;
 }

@@ -77,10 +77,8 @@ static bool has_several_steps(const struct revert *r) {
 
 static GHashTable *directories_above(const struct user_change *c) {
         GHashTable *above = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-        GHashTableIter all;
 
-        g_hash_table_iter_init(&all, c->paths);
-        for (void *path; g_hash_table_iter_next(&all, &path, NULL);)
+        FOR_PATHS (path, row, c)
                 for (char *dir = g_path_get_dirname(path); g_hash_table_add(above, dir);)
                         dir = g_path_get_dirname(dir);
         return above;
@@ -123,22 +121,19 @@ static bool ignores(void *revert, const char *path, bool is_directory) {
 /* The user has agreed to undo one change, and not one that came while the question was open. */
 static int check_unchanged(const struct revert *r) {
         g_autoptr(GTree) changes = NULL;
-        char seen[POSITION_TEXT];
 
         if (!r->request->only || r->started)
                 return 0;
-        position_text(r->request->seen, seen);
         r->session->aside = true;
-        int exit = compare(r, seen, &changes);
+        int exit = compare(r, POSITION_WORD(r->request->seen), &changes);
         r->session->aside = false;
-        for (GTreeNode *n = exit == 0 ? g_tree_node_first(changes) : NULL; n;
-             n = g_tree_node_next(n)) {
-                const struct path_change *c = g_tree_node_value(n);
+        if (exit != 0)
+                return exit;
+        FOR_COMPARED (c, changes)
                 if (!path_state_equal(&c->from.state, &c->to.state))
                         return submit_fail_path(r->cli, CTL_CONDITION, c->path,
                                                 "it was changed in the meantime");
-        }
-        return exit;
+        return 0;
 }
 
 /* --- preparing */
@@ -192,9 +187,14 @@ static int prepare(struct revert *r) {
                 return cli_fail(r->cli, CTL_NO_QUORUM, "the node is read-only: %s", read_only);
         g_autofree char *line = session_revert_line(r->session, r->session->from.pos);
         g_autofree char *partial = g_strdup_printf(": %s --partial", line);
+        const struct session *s = r->session;
+        const bool local = session_away_at(s, s->from) || s->lost.pos.seq != 0 ||
+                           g_hash_table_size(s->damaged) > 0; /* all nodes prune alike */
         return cli_fail(r->cli, CTL_FAILED, "%s: %s; %s, or restore the rest with%s",
                         r->started ? "incomplete" : "nothing was changed", r->incomplete,
-                        x->obstacle ? "move it back yourself first" : "try another node or time",
+                        x->obstacle ? "move it back yourself first"
+                        : local     ? "try another node or time"
+                                    : "try another time",
                         r->request->only ? " --partial" : partial);
 }
 
@@ -377,8 +377,7 @@ static bool gets_present_time(const struct revert *r, const struct path_change *
 
 /* For the contents that came back by a rename. */
 static void touch_renamed(const struct revert *r) {
-        for (GTreeNode *n = g_tree_node_first(r->restoration.changes); n; n = g_tree_node_next(n)) {
-                const struct path_change *c = g_tree_node_value(n);
+        FOR_COMPARED (c, r->restoration.changes) {
                 cleanup_fd int parent = -1;
                 const char *name = NULL;
                 if (gets_present_time(r, c) &&
@@ -523,7 +522,10 @@ static void print_notes(const struct revert *r) {
 
 static void print_result(const struct revert *r) {
         const size_t count = plan_count(r->plan);
+        const bool undoes = r->request->only && isatty(STDOUT_FILENO);
 
+        if (r->request->ret_count)
+                *r->request->ret_count = count;
         if (r->request->report && count > 0 && !r->request->dry_run)
                 (void)json_object_set_new(r->request->report, "redo",
                                           list_range_json(r->session, r->before));
@@ -532,12 +534,15 @@ static void print_result(const struct revert *r) {
         if (r->cli->json || r->request->dry_run)
                 return;
         if (count == 0) {
-                (void)puts(r->incomplete ? "Nothing was reverted." : "Nothing to revert.");
+                (void)puts(undoes          ? "Nothing was undone."
+                           : r->incomplete ? "Nothing was reverted."
+                                           : "Nothing to revert.");
                 return;
         }
         g_autofree char *undo = r->request->only ? undo_line(r, r->before, (struct position){0})
                                                  : session_revert_line(r->session, r->before);
-        (void)printf("Reverted %zu path%s%s. To %s%s%s: %s\n", count, count == 1 ? "" : "s",
+        (void)printf("%s %zu path%s%s. To %s%s%s: %s\n",
+                     undoes ? "Undid the change to" : "Reverted", count, count == 1 ? "" : "s",
                      r->incomplete ? ", but not all" : "", r->request->only ? "redo" : "undo",
                      r->resumes ? " this run, but not the interrupted one before it" : "",
                      r->undoable ? "" : " as far as the history allows", undo);

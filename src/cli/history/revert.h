@@ -14,7 +14,8 @@ struct revert_request {
         /* For an undo. It leaves alone what that change does not concern, and fails if the rest has
          * changed since `seen`. */
         const struct user_change *only;
-        json_t *report; /* further keys for --json; the revert adds "redo" */
+        json_t *report;    /* further keys for --json; the revert adds "redo" */
+        size_t *ret_count; /* of the paths that it has listed; may be NULL */
         struct position seen;
         struct position from, to; /* the range (range.h) that holds the change */
 };

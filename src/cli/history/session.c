@@ -31,6 +31,11 @@ static int tell(const struct session *s, struct cli_problem p) {
 
 /* --- texts */
 
+const char *session_position_word(struct position pos, char buf[POSITION_TEXT]) {
+        position_text(pos, buf);
+        return buf;
+}
+
 char *session_shown(const struct session *s, const char *path) {
         g_autofree char *whole = g_strconcat(s->mountpoint, path[1] ? path : "", NULL);
         return cli_shown(whole);
@@ -38,10 +43,8 @@ char *session_shown(const struct session *s, const char *path) {
 
 char *session_revert_line(const struct session *s, struct position to) {
         g_autofree char *whole = g_strconcat(s->mountpoint, s->path[1] ? s->path : "", NULL);
-        char position[POSITION_TEXT];
 
-        position_text(to, position);
-        return cli_command_line(s->cli, "revert", whole, "--to", position,
+        return cli_command_line(s->cli, "revert", whole, "--to", POSITION_WORD(to),
                                 arg_given(&s->cli->args, "--no-follow") ? "--no-follow" : NULL,
                                 NULL);
 }
@@ -399,13 +402,13 @@ int session_content(struct session *s, const char *path, const struct side *side
                     bool *ret_kept) {
         const struct path_state *state = &side->state;
         g_autoptr(GByteArray) bytes = g_byte_array_new();
-        char ino[24], size[24], check[24], at[POSITION_TEXT], offset[24];
-        const char *const words[] = {"history", "content", ino, size, check, at, offset};
+        char ino[24], size[24], check[24], offset[24];
+        const char *const words[] = {
+                "history", "content", ino, size, check, POSITION_WORD(side->at), offset};
 
         (void)snprintf(ino, sizeof(ino), "%" PRIu64, state->ino);
         (void)snprintf(size, sizeof(size), "%" PRIu64, state->size);
         (void)snprintf(check, sizeof(check), "%" PRIu64, state->check);
-        position_text(side->at, at);
         for (*ret_kept = true; *ret_kept && bytes->len < state->size;) {
                 CLEANUP(ctl_result_done) struct ctl_result part = {0};
                 (void)snprintf(offset, sizeof(offset), "%u", bytes->len);

@@ -236,11 +236,8 @@ static void print_all(struct differ *d, GTree *changes) {
 static int compare_change(struct session *s, const struct user_change *c, struct position end,
                           GTree **ret) {
         g_autoptr(GPtrArray) others = g_ptr_array_new();
-        char from[POSITION_TEXT], to[POSITION_TEXT];
 
-        position_text(c->before, from);
-        position_text(end, to);
-        const int exit = session_compare(s, from, to, ret);
+        const int exit = session_compare(s, POSITION_WORD(c->before), POSITION_WORD(end), ret);
         for (GTreeNode *n = exit == 0 ? g_tree_node_first(*ret) : NULL; n; n = g_tree_node_next(n))
                 if (!change_concerns(c, g_tree_node_key(n)))
                         g_ptr_array_add(others, g_tree_node_key(n));
@@ -252,10 +249,8 @@ static int compare_change(struct session *s, const struct user_change *c, struct
 static bool is_brief(GTree *changes) {
         uint64_t bytes = 0;
 
-        for (GTreeNode *n = g_tree_node_first(changes); n; n = g_tree_node_next(n)) {
-                const struct path_change *c = g_tree_node_value(n);
+        FOR_COMPARED (c, changes)
                 bytes += c->from.state.size + c->to.state.size;
-        }
         return g_tree_nnodes(changes) <= BRIEF_PATHS && bytes <= BRIEF_BYTES;
 }
 

@@ -1,20 +1,32 @@
 /* undo.c: `coterie undo`, a revert of only the paths of one change, to just before it. */
 #include "commands.h"
+#include "grouper.h"
 #include "list.h"
 #include "range.h"
 #include "recent.h"
 #include "revert.h"
 #include "show.h"
 
+#include "mounted/mounted.h"
 #include "txn/submit.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define ADJOINING_SHOWN 10u
+#define RUNS_OFFERED    4u /* that end with one change; so one digit can name each offer */
 
-/* The value of --change, or NULL for the last change. */
-static const char *chosen(const struct recent *r) {
-        return arg_text(&r->listing.session->cli->args, "--change");
+/* What the question offers: the values for --change, and a line for each. The first is for `y`. */
+struct offers {
+        GPtrArray *ranges;
+        GString *text;
+};
+
+static int undo_choice(const struct cli *cli, const char *choice, struct revert_request request);
+
+/* An option selects the change. */
+static bool chosen(const struct recent *r) {
+        return r->at || r->user;
 }
 
 /* For a chosen change, refuse_changed_since judges these. */
@@ -23,7 +35,7 @@ static bool is_afterwards(const struct recent *r, const struct user_change *c,
         return chosen(r) && position_cmp(row->version.at.pos, c->last->version.at.pos) > 0;
 }
 
-static int refuse_no_change(const struct recent *r) {
+static int refuse_no_change(const struct recent *r, const char *choice) {
         const struct session *s = r->listing.session;
         cleanup_free char *shown = session_shown(s, s->path);
         char mark[MARK_TEXT];
@@ -31,9 +43,9 @@ static int refuse_no_change(const struct recent *r) {
         list_changed_targets(s, "", true);
         if (chosen(r))
                 return cli_fail(s->cli, CTL_FAILED,
-                                "%s has no change at %s; nothing was changed; `coterie changes` "
+                                "%s has no change %s %s; nothing was changed; `coterie changes` "
                                 "with this path lists the positions",
-                                shown, chosen(r));
+                                shown, choice ? "at" : "by", choice ?: r->user);
         return cli_fail(s->cli, CTL_FAILED,
                         "nothing to undo: this node's history, which begins at %s, has no change "
                         "to %s%s",
@@ -76,8 +88,7 @@ static const char *find_beside(const struct recent *r, const struct user_change 
                                const char **ret_above) {
         const char *above = r->path, *beside = NULL;
 
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct row *row = r->rows->pdata[i];
+        FOR_ITEMS (const struct row, row, r->rows) {
                 const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
                 if (!owner || (owner != c && owner->absorbed_by != c) ||
                     history_path_within(row->path, r->path))
@@ -104,16 +115,11 @@ static int refuse_wider(const struct recent *r, const struct user_change *c) {
                         shown, directory);
 }
 
-/* `undone`: a second position whose state the paths may have, or zeros. */
 static int refuse_changed_since(struct session *s, const struct user_change *c,
                                 struct position undone) {
         g_autofree char *path = NULL;
-        int exit = range_changed_since(s, c, c->last->version.at.pos, &path);
+        int exit = range_changed_since(s, c, undone, &path);
 
-        if (path && undone.seq != 0) {
-                g_clear_pointer(&path, g_free);
-                exit = range_changed_since(s, c, undone, &path);
-        }
         if (!path)
                 return exit;
         cleanup_free char *shown = session_shown(s, path);
@@ -132,66 +138,64 @@ static void add_missing(const struct recent *r, struct user_change *c, GArray *m
 
         for (guint i = 0; missing == r->listing.pruned && i < r->rows->len; i++)
                 g_hash_table_add(listed, (char *)((struct row *)r->rows->pdata[i])->path);
-        for (guint i = 0; i < missing->len; i++) {
-                struct row *row = &g_array_index(missing, struct row, i);
+        FOR_LISTED (row, missing)
                 if (position_cmp(row->version.at.pos, c->before) > 0 && !row->only_content &&
                     !is_afterwards(r, c, row) && history_path_within(row->path, r->path) &&
                     !g_hash_table_contains(listed, row->path) &&
                     !g_hash_table_contains(c->paths, row->path))
                         g_hash_table_insert(c->paths, (char *)row->path, row);
-        }
 }
 
 /* Whether the last version before the change is gone, and so may have been part of it. */
 static bool follows_pruned(const struct recent *r, const struct user_change *c) {
         const struct position previous = recent_previous(r, c);
 
-        for (guint i = 0; i < r->listing.pruned->len; i++) {
-                const struct row *row = &g_array_index(r->listing.pruned, struct row, i);
+        FOR_LISTED (row, r->listing.pruned)
                 if (position_cmp(row->version.at.pos, previous) > 0 &&
                     position_cmp(row->version.at.pos, c->before) <= 0 &&
                     history_path_within(row->path, r->path) &&
                     (!g_hash_table_contains(c->paths, row->path) || row_has_other_job(c->first)))
                         return true;
-        }
         return false;
 }
 
 static bool spans_gap(const struct recent *r, const struct user_change *c) {
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct row *row = r->rows->pdata[i];
+        FOR_ITEMS (const struct row, row, r->rows)
                 if (history_follows_gap(&row->version) && change_concerns(c, row->path) &&
                     position_cmp(row->version.at.pos, c->before) > 0 && !is_afterwards(r, c, row))
                         return true;
-        }
         return false;
 }
 
-/* A path for which the undo of all these changes would be refused, or NULL. g_free it. */
-static char *find_obstacle(const struct recent *r, const GPtrArray *adjoining) {
-        g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
-        struct user_change all = *(struct user_change *)adjoining->pdata[0];
+/* A path for which the undo of the first `n` changes would be refused, or NULL; g_free it. Adds
+ * their paths to `paths`. */
+static char *find_obstacle(const struct recent *r, const GPtrArray *adjoining, guint n,
+                           GHashTable *paths) {
+        struct user_change **c = (struct user_change **)adjoining->pdata, all = *c[0];
         const char *above = NULL;
 
         all.paths = paths;
-        for (guint i = 0; i < adjoining->len; i++)
-                change_absorb(&all, adjoining->pdata[i]);
+        for (guint i = 0; i < n; i++)
+                change_absorb(&all, c[i]);
         const struct row *row = find_entangled(r, &all);
         char *path = g_strdup(row ? row->path : find_beside(r, &all, &above));
-        if (!path && chosen(r)) /* refuse_changed_since meets the same errors */
-                (void)range_changed_since(r->listing.session, &all, all.last->version.at.pos,
-                                          &path);
-        for (guint i = 0; i < adjoining->len; i++)
-                ((struct user_change *)adjoining->pdata[i])->absorbed_by = NULL;
+        if (!path && (chosen(r) || r->own)) /* refuse_changed_since meets the same errors */
+                (void)range_changed_since(r->listing.session, &all, c[0]->before, &path);
+        for (guint i = 0; i < n; i++)
+                c[i]->absorbed_by = NULL;
         return path;
+}
+
+static char *range_text(const struct user_change *oldest, const struct user_change *newest) {
+        return g_strconcat(POSITION_WORD(oldest->last->version.at.pos), "..",
+                           POSITION_WORD(newest->last->version.at.pos), NULL);
 }
 
 static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, const char *path,
                             FILE *out) {
         const struct cli *cli = r->listing.session->cli;
-        const struct user_change *newest = adjoining->pdata[0],
-                                 *oldest = adjoining->pdata[adjoining->len - 1];
-        char first[POSITION_TEXT], last[POSITION_TEXT];
+        const struct user_change *oldest = adjoining->pdata[adjoining->len - 1];
+        g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
 
         (void)fputs(
                 oldest->absorbed_by
@@ -208,7 +212,7 @@ static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, 
                 (void)fprintf(out, "  and %u more\n", adjoining->len - 1 - ADJOINING_SHOWN);
         if (oldest->absorbed_by)
                 return;
-        g_autofree char *obstacle = find_obstacle(r, adjoining);
+        g_autofree char *obstacle = find_obstacle(r, adjoining, adjoining->len, paths);
         if (obstacle) {
                 cleanup_free char *shown = session_shown(r->listing.session, obstacle);
                 (void)fprintf(out,
@@ -216,9 +220,7 @@ static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, 
                               shown);
                 return;
         }
-        position_text(oldest->last->version.at.pos, first);
-        position_text(newest->last->version.at.pos, last);
-        g_autofree char *range = g_strconcat(first, "..", last, NULL);
+        g_autofree char *range = range_text(oldest, adjoining->pdata[0]);
         g_autofree char *line =
                 cli_command_line(cli, "undo", path, "--change", range,
                                  arg_given(&cli->args, "--no-follow") ? "--no-follow" : NULL, NULL);
@@ -234,8 +236,8 @@ static bool overlaps_another(const struct recent *r, const struct user_change *c
         return previous != c && position_cmp(previous->last->version.at.pos, c->before) > 0;
 }
 
-static void describe(const struct recent *r, const struct user_change *c,
-                     const GPtrArray *adjoining) {
+static void describe(const struct recent *r, struct user_change *c, const GPtrArray *adjoining,
+                     bool offers) {
         const struct cli *cli = r->listing.session->cli;
         FILE *out = cli->json ? stderr : stdout;
         g_autofree char *text = recent_change_text(r, c), *author = recent_author_text(r, c->last);
@@ -268,9 +270,9 @@ static void describe(const struct recent *r, const struct user_change *c,
                 (void)fprintf(out,
                               "Other changes were made meanwhile, and are not undone; see: %s\n",
                               list);
-        if (adjoining->len > 1)
+        if (!offers && adjoining->len > 1)
                 print_adjoining(r, adjoining, whole, out);
-        else if (change_may_be_part(&r->grouping, c))
+        else if (!(offers && row_has_other_job(c->first)) && change_may_be_part(&r->grouping, c))
                 (void)fprintf(out,
                               "It may be the end of a larger change, whose rest is not undone; "
                               "for earlier ones: %s\n",
@@ -278,8 +280,84 @@ static void describe(const struct recent *r, const struct user_change *c,
         (void)fflush(out); /* main checks the stream */
 }
 
-static int refuse_link(const struct session *s, const char *since) {
-        if (arg_given(&s->cli->args, "--no-follow") || !list_changed_targets(s, since, false))
+/* Offers the first `n` of these changes together. False: the person's own is overwritten. */
+static bool offer(struct offers *o, const struct recent *r, const GPtrArray *adjoining, guint n) {
+        const struct user_change *c = adjoining->pdata[0], *oldest = adjoining->pdata[n - 1];
+        g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
+        g_autofree char *obstacle = find_obstacle(r, adjoining, n, paths),
+                        *author = recent_author_text(r, oldest->last),
+                        *text = recent_change_text(r, oldest);
+        cleanup_free char *shown = obstacle ? session_shown(r->listing.session, obstacle) : NULL;
+        const unsigned count = recent_count_paths(&(struct user_change){.paths = paths});
+        const int key = o->ranges->len == 0 ? 'y' : obstacle ? '-' : '1' + (int)o->ranges->len;
+        const struct row *first = is_later(oldest->first, c->first) ? c->first : oldest->first;
+
+        if (obstacle && r->own && n == 1)
+                return false;
+        g_string_append_printf(o->text, "  %c  %s change", key, r->own ? "your own last" : "this");
+        if (n > 1)
+                g_string_append_printf(o->text, " and the %u before it", n - 1);
+        g_string_append_printf(o->text, ": %u path%s in %.1f s, %sby %s\n", count,
+                               count == 1 ? "" : "s",
+                               MAX_OF((double)ns_between(first, c->last) / 1e9, 0.0),
+                               n > 1 ? "begun " : "", author);
+        if (key != 'y')
+                g_string_append_printf(o->text, "     %s %s\n",
+                                       obstacle ? "blocked by other work on" : "from",
+                                       shown ?: text);
+        if (key != '-')
+                g_ptr_array_add(o->ranges, range_text(oldest, c));
+        return true;
+}
+
+/* Offers the change at that position, or else the person's own last one, with all that adjoin it.
+ * Those may include earlier work, so it also offers each shorter run that follows a pause of over
+ * twice the longest within it. It reads anew, so as not to affect what `y` does. */
+static void offer_runs(struct offers *o, const struct cli *cli, const struct position *at) {
+        SESSION(s, cli);
+        CLEANUP(recent_done)
+        struct recent r = {
+                .listing = listing_of(&s), .at = at, .own = !at, .adjoining_ns = LONG_PAUSE_NS};
+        int64_t longest = SHORT_PAUSE_NS / 2;
+
+        if (session_open(&s, cli->args.words[0]) != 0 || recent_read(&r, 1) != 0 ||
+            r.changes->len == 0)
+                return;
+        g_autoptr(GPtrArray) all =
+                change_adjoining(&r.grouping, r.changes->pdata[0], LONG_PAUSE_NS);
+        struct user_change **c = (struct user_change **)all->pdata;
+        for (guint n = 1, runs = 2; n <= all->len; n++) {
+                const int64_t pause = n < all->len ? ns_between(c[n]->last, c[n - 1]->first) : 0;
+                (void)recent_widen(&r, c[n - 1]); /* for the other names of its renames */
+                const bool ends = n == all->len || (pause / 2 > longest && runs < RUNS_OFFERED);
+                if ((n == 1 ? r.own : ends) && !offer(o, &r, all, n))
+                        break;
+                runs += n > 1 && ends;
+                longest = MAX_OF(longest, pause);
+        }
+}
+
+/* A script means its own last save. If that has changed nothing, `c` is somebody else's work. */
+static int refuse_foreign(const struct recent *r, const struct user_change *c) {
+        const struct row *own = NULL;
+
+        FOR_ITEMS (const struct row, row, r->rows)
+                if (row->by_caller && facts_of(row)->job != 0 && !facts_of(row)->at_prompt)
+                        own = row;
+        if (chosen(r) || c->last->by_caller || !own || !row_changes_nothing(own) ||
+            (is_later(c->last, own) &&
+             (same_person(own, c->last) || ns_between(own, c->first) > LONG_PAUSE_NS)))
+                return 0;
+        return cli_fail(r->listing.session->cli, CTL_FAILED,
+                        "nothing to undo: this script's last save changed nothing, and that change "
+                        "is another job's; to undo it anyway, give its position to --change");
+}
+
+/* The symlinks in a directory are only named. */
+static int refuse_link(const struct session *s, struct position last) {
+        if (arg_given(&s->cli->args, "--no-follow") ||
+            !list_changed_targets(s, POSITION_WORD(last), last.seq != s->span.end.pos.seq) ||
+            !S_ISLNK(mounted_type(s->root, s->path)))
                 return 0;
         return cli_fail(s->cli, CTL_USAGE,
                         "nothing was changed; to undo the last change of the symlink itself, add "
@@ -292,21 +370,32 @@ static void show_content(struct session *s, const struct revert_request *request
                 (void)show_change(s, request->only, request->to, true); /* the revert fails too */
 }
 
-static int ask_and_revert(struct session *s, struct revert_request request) {
+static int ask_and_revert(struct session *s, struct revert_request request,
+                          const struct offers *o) {
         const struct cli *cli = s->cli;
+        const guint n = o ? o->ranges->len : 0;
+        size_t count = 0;
 
         if (request.dry_run || request.confirmed)
                 return revert_run(s, &request);
         request.dry_run = true;
+        request.ret_count = &count;
         int exit = revert_run(s, &request);
         if (exit != 0 && !(request.partial && exit == CTL_FAILED))
                 return exit;
         if (!isatty(STDIN_FILENO))
                 return cli_fail(cli, CTL_USAGE,
                                 "nothing was changed; without a terminal, give --yes to undo this");
-        if (!cli_confirm("Undo this change?", UNATTENDED_NO))
-                return cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
+        if (count == 0 && n <= 1)
+                return cli_done(cli, "Nothing to undo.") ?: exit;
+        if (n > 1 || (o && strstr(o->text->str, "\n  - ")))
+                (void)printf("You can answer:\n%s", o->text->str);
+        const char answer = cli_answer("Undo this change?");
         request.dry_run = false;
+        if (answer > '1' && (guint)(answer - '1') < n)
+                return undo_choice(cli, o->ranges->pdata[answer - '1'], request);
+        if (answer != 'y')
+                return cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
         request.confirmed = request.listed = true;
         return submit_catch_up(cli) ?: revert_run(s, &request);
 }
@@ -330,11 +419,7 @@ static int undo_range(struct session *s, struct revert_request request) {
         request.only = &(struct user_change){.paths = paths, .before = request.from};
         request.seen = s->span.end.pos;
         show_content(s, &request);
-        return ask_and_revert(s, request);
-}
-
-static bool is_at(const struct row *row, const void *position) {
-        return position_cmp(row->version.at.pos, *(const struct position *)position) == 0;
+        return ask_and_revert(s, request, NULL);
 }
 
 /* POSITION, or FIRST..LAST. */
@@ -353,7 +438,7 @@ static bool absorb_back_to(GPtrArray *adjoining, struct position first) {
                 struct user_change *c = adjoining->pdata[i];
                 if (i > 0)
                         change_absorb(adjoining->pdata[0], c);
-                if (is_at(c->last, &first)) {
+                if (position_cmp(c->last->version.at.pos, first) == 0) {
                         g_ptr_array_set_size(adjoining, (gint)i + 1);
                         return true;
                 }
@@ -361,13 +446,28 @@ static bool absorb_back_to(GPtrArray *adjoining, struct position first) {
         return false;
 }
 
-static int undo_change(struct recent *r, struct position first, struct revert_request request) {
+static int ask_with_offers(const struct recent *r, struct revert_request request) {
+        g_autoptr(GPtrArray) ranges = g_ptr_array_new_with_free_func(g_free);
+        g_autoptr(GString) text = g_string_new(NULL);
+        struct offers o = {ranges, text};
+
+        (void)offer(&o, r, r->changes, 1); /* `y` is always offered */
+        offer_runs(&o, r->listing.session->cli, &request.to);
+        if (!chosen(r) && !same_person(request.only->last, &r->self))
+                offer_runs(&o, r->listing.session->cli, NULL);
+        return ask_and_revert(r->listing.session, request, &o);
+}
+
+static int undo_change(struct recent *r, const char *choice, struct position first,
+                       struct revert_request request) {
         struct session *s = r->listing.session;
         struct user_change *c = r->changes->pdata[0];
-        g_autoptr(GPtrArray) adjoining = change_adjoining(&r->grouping, c);
+        g_autoptr(GPtrArray) adjoining = change_adjoining(&r->grouping, c, r->adjoining_ns);
         /* The undo that has printed FIRST..LAST may have taken LAST back already. */
-        const struct position undone = first.seq != 0 ? c->before : (struct position){0};
-        char before[POSITION_TEXT], last[POSITION_TEXT];
+        const struct position undone = c->before;
+        const bool answered = request.only; /* the revert checks for changes since the question */
+        const bool offers = !request.dry_run && !request.confirmed && first.seq == 0 &&
+                            isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
 
         if (c->last->version.what & VERSION_CAUGHT_UP)
                 return cli_fail(s->cli, CTL_FAILED,
@@ -378,33 +478,54 @@ static int undo_change(struct recent *r, struct position first, struct revert_re
                 return cli_fail(s->cli, CTL_FAILED,
                                 "%s are not adjoining changes of one user; nothing was changed; "
                                 "undo them one by one, or use --from and --to",
-                                chosen(r));
+                                choice);
         request.only = c;
-        request.when = before;
-        request.seen = s->span.end.pos;
+        request.when = POSITION_WORD(c->before);
+        request.seen = answered ? request.seen : s->span.end.pos;
         request.to = c->last->version.at.pos;
-        position_text(c->before, before);
-        position_text(request.to, last);
-        int exit = chosen(r) ? 0 : refuse_link(s, last);
+        int exit = chosen(r) ? 0 : refuse_link(s, request.to);
         if (exit != 0)
                 return exit;
         if (request.report)
                 (void)json_object_set_new(request.report, "undone", list_change_json(c));
         (void)recent_widen(r, c); /* only the change's paths are reverted in any case */
-        show_content(s, &request);
-        describe(r, c, adjoining);
+        if (!answered)
+                show_content(s, &request);
+        describe(r, c, adjoining, offers || (answered && adjoining->len == 1));
         request.from = recent_beginning(r, c);
         add_missing(r, c, r->listing.pruned);
         add_missing(r, c, r->listing.damaged);
-        exit = chosen(r) ? refuse_changed_since(s, c, undone) : 0;
-        return exit ?: refuse_entangled(r, c) ?: refuse_wider(r, c) ?: ask_and_revert(s, request);
+        exit = chosen(r) && !answered ? refuse_changed_since(s, c, undone) : 0;
+        exit = exit ?: refuse_foreign(r, c) ?: refuse_entangled(r, c) ?: refuse_wider(r, c);
+        if (exit != 0 || answered)
+                return exit ?: revert_run(s, &request);
+        return offers ? ask_with_offers(r, request) : ask_and_revert(s, request, NULL);
+}
+
+/* `choice`: as --change takes it, or NULL for the last change. */
+static int undo_choice(const struct cli *cli, const char *choice, struct revert_request request) {
+        SESSION(s, cli);
+        struct position first = {0}, last = {0};
+        CLEANUP(recent_done) struct recent r = {.listing = listing_of(&s)};
+
+        if (choice && !parse_choice(choice, &first, &last))
+                return cli_usage(cli,
+                                 "--change takes a position such as 3.1042, or 3.1030..3.1042");
+        r.at = choice ? &last : NULL;
+        r.user = choice ? NULL : arg_text(&cli->args, "--user");
+        /* A script may run the command after "To undo all", so that keeps to the short pause. */
+        r.adjoining_ns = first.seq != 0 ? LONG_PAUSE_NS : STEP_PAUSE_NS;
+        int exit = request.dry_run ? 0 : submit_catch_up(cli);
+        exit = exit ?: session_open(&s, cli->args.words[0]) ?: recent_read(&r, 1);
+        if (exit != 0 || r.changes->len == 0)
+                return exit ?: refuse_no_change(&r, choice);
+        return undo_change(&r, choice, first, request);
 }
 
 static int cli_undo(struct cli *cli) {
         SESSION(s, cli);
-        struct position first = {0}, last = {0};
-        CLEANUP(recent_done)
-        struct recent r = {.listing = listing_of(&s), .ctx = &last, .with_adjoining = true};
+        const char *choice = arg_text(&cli->args, "--change");
+        const bool range = arg_given(&cli->args, "--from") || arg_given(&cli->args, "--to");
         json_auto_t *report = cli->json ? json_object() : NULL;
         const struct revert_request request = {.report = report,
                                                .dry_run = arg_given(&cli->args, "--dry-run"),
@@ -413,34 +534,26 @@ static int cli_undo(struct cli *cli) {
 
         if (cli->json && !request.dry_run && !request.confirmed)
                 return cli_usage(cli, "--json needs --yes or --dry-run");
-        if (arg_given(&cli->args, "--from") || arg_given(&cli->args, "--to"))
-                return chosen(&r) ? cli_usage(cli, "give either --change, or --from and --to")
-                                  : undo_range(&s, request);
-        if (chosen(&r) && !parse_choice(chosen(&r), &first, &last))
-                return cli_usage(cli,
-                                 "--change takes a position such as 3.1042, or 3.1030..3.1042");
-        r.wants = chosen(&r) ? is_at : NULL;
-        int exit = request.dry_run ? 0 : submit_catch_up(cli);
-        exit = exit ?: session_open(&s, cli->args.words[0]) ?: recent_read(&r, 1);
-        if (exit != 0)
-                return exit;
-        return r.changes->len == 0 ? refuse_no_change(&r) : undo_change(&r, first, request);
+        if (range + (choice != NULL) + arg_given(&cli->args, "--user") > 1)
+                return cli_usage(cli, "give either --change, or --from and --to, or --user");
+        return range ? undo_range(&s, request) : undo_choice(cli, choice, request);
 }
 
 const struct cli_command command_undo = COMMAND(
         "undo", "PATH", cli_undo, "take back the last change of a file or directory",
         .help = "A change is what one typed command, such as a script or git pull, has done at or "
                 "below PATH until it paused. Within a script, and below feature level 4, it is "
-                "what one program has done. Shows the change and its author, asks, and then "
-                "reverts its paths. What others have changed beside them stays. An undo is a "
+                "what one program has done. Shows the last change, whoever made it, and asks. The "
+                "question also offers the changes just before it, and your own last. An undo is a "
                 "change too, so a second one takes it back; coterie changes lists earlier ones.",
         .examples = "coterie undo /etc/cluster.d/app/app.conf\n"
-                    "coterie undo /etc/cluster.d/app --yes",
+                    "coterie undo /etc/cluster.d/app --user alice",
         .options = OPTIONS(
                 OPTION_YES("do not ask; required without a terminal"),
                 OPTION("--dry-run", "only show the change and list what would change"),
                 OPTION("--change POSITION",
                        "undo this change instead of the last; FIRST..LAST undoes adjoining changes of one user"),
+                OPTION("--user NAME", "undo this user's last change, also one made with sudo"),
                 OPTION("--from POSITION", "instead of the last change, undo what came after this"),
                 OPTION("--to POSITION", "with --from: the end of what is undone"),
                 OPTION("--partial",

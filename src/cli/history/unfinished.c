@@ -13,13 +13,11 @@ static void take_save(void *saves, enum history_item kind, const char *path, str
 
 GHashTable *unfinished_at(struct session *s, struct position at) {
         GHashTable *saves = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-        char when[POSITION_TEXT];
 
-        position_text(at, when);
         const bool quiet = s->quiet;
         s->aside = s->quiet = true;
-        (void)session_ask(s, (const char *const[]){"unfinished", s->path, when}, 3, false,
-                          take_save, saves); /* the comparison meets the same errors */
+        (void)session_ask(s, (const char *const[]){"unfinished", s->path, POSITION_WORD(at)}, 3,
+                          false, take_save, saves); /* the comparison meets the same errors */
         s->aside = false;
         s->quiet = quiet;
         return saves;
@@ -29,9 +27,7 @@ bool unfinished_warn(struct session *s, struct position at) {
         g_autoptr(GHashTable) saves = unfinished_at(s, at);
         g_autoptr(GList) paths = g_list_sort(g_hash_table_get_keys(saves), (GCompareFunc)strcmp);
         g_autoptr(GHashTable) named = g_hash_table_new(g_int64_hash, g_int64_equal);
-        char position[POSITION_TEXT];
 
-        position_text(at, position);
         for (const GList *l = paths; l && g_hash_table_size(named) < SAVES_SHOWN; l = l->next) {
                 struct position *before = g_hash_table_lookup(saves, l->data);
                 if (history_excludes(s->exclude, l->data) || !g_hash_table_add(named, &before->seq))
@@ -41,7 +37,7 @@ bool unfinished_warn(struct session *s, struct position at) {
                 (void)cli_fail(s->cli, 0,
                                "%s lies inside a save of %s, which this revert leaves half done; "
                                "to go back to before it began, and undo all since then: %s",
-                               position, shown, line);
+                               POSITION_WORD(at), shown, line);
         }
         return g_hash_table_size(named) > 0;
 }

@@ -35,6 +35,18 @@ printf '#!/bin/sh\nexec vim.tiny -N -u NONE -i NONE --cmd "set hid nofs sws=" "$
 printf '#!/bin/sh\nrm -r ./*; cp -r /run/t/new/. .; chmod 640 a\n' >bin/deploy
 printf '#!/bin/sh\necho 4242 >/proc/self/loginuid; exec setsid -w sh -c "$1"\n' >bin/bob
 printf '[user]\nname=a\nemail=a@example.org\n[init]\ntemplateDir=\n' >.gitconfig
+printf '#!/bin/sh\nexec setsid -w sh "$@"\n' >bin/session
+printf '#!/bin/sh\nansible-playbook -i localhost, -c local -e d=$PWD "$@" $T/play.yml\n' >bin/play
+cat >play.yml <<'END'
+- hosts: all
+  gather_facts: false
+  vars: {ansible_python_interpreter: /usr/bin/python3}
+  tasks:
+    - copy: {content: new, dest: '{{ d }}/a'}
+    - command: sleep {{ wait | default(0) }}
+    - lineinfile: {line: more, path: '{{ d }}/b'}
+    - file: {state: absent, path: '{{ d }}/sub'}
+END
 chmod +x bin/*
 '''
 GIT = 'git init -q; git add .; git commit -qm 1'
@@ -103,23 +115,69 @@ deploy ## sed -i s/80/90/ a
 {GIT}; echo x >a; echo y >z ## sh -c 'git checkout -q .; git clean -qf'
 sh -c 'git init -q; git add a'
 '''.strip().splitlines()
-# Several jobs: the command that `undo` prints takes back the rest.
+# Several jobs: another answer, or the command that `undo` prints, takes back the rest.
 ADJOINING = r'''
 for f in a b c; do sudo sed -i s/80/81/ $f; bob 'date >>beside'; done; rm link
 echo 1 >a; echo 2 >>a; mv a z; mkdir a && mv z a
 for f in a b c; do setsid -w cp $T/new/a $f; pause 2; done
 '''.strip().splitlines()
 PAUSED = "sh -c 'rm a; pause 60; chmod 600 b'"
+# What stands before " #+ " is typed just before, and stays. `session` stands in for ssh.
+FURTHER = rf'''
+rm -r sub && cp -r $T/new sub
+rm -r sub && pause 6 && cp -r $T/new sub
+rm -r sub; pause 20; mkdir sub; pause 20; tar -C sub -xf $T/new.tar
+sudo rm -r sub && sudo cp -r $T/new sub
+mv sub sub.old && cp -r $T/new sub
+cp -r $T/new next && mv sub last && mv next sub && rm -r last
+cp a a.bak; pause 8; vi -s $T/long a
+cp $T/new/a a && chmod 600 a && chown 7 a
+mv a t; mv b a; mv t b; echo >>a
+rm link && ln -s b link
+mkdir off && mv a b off
+for f in a b c; do sed -i s/80/81/ $f; pause 10; done
+for n in $(seq 15); do cp a copy$n; done
+for n in 1 2 3; do echo $n >>a; pause 3; done
+echo 1 | coterie put a; echo 2 | coterie put b
+{GIT}; echo x >a ## git add a && git commit -qm 2 && git rm -q b
+sh -c 'echo 1 >a; pause 2; echo 2 >>a; pause 2; echo 3 >>a'
+sh -c 'sed -i s/80/81/ a; pause 6; sed -i s/81/82/ a; rm b'
+sh -c 'rm -r sub; pause 300; cp -r $T/new sub'
+sh -c 'rm a; pause 45; bob "date >beside"; pause 45; rm b'
+sh -c 'rsync -a $T/new/ .; pause 10; rsync -a $T/old/ .'
+play
+play -e wait=6
+play -e ansible_shell_executable=$T/bin/session
+play -e ansible_shell_executable=$T/bin/session -e wait=6
+play -e ansible_shell_executable=$T/bin/session; bob 'date >beside'
+rm a; bob 'date >beside'
+sudo sed -i s/80/81/ a b; pause 600; bob 'date >beside'
+deploy; bob 'date >beside'; bob 'date >>beside'
+mv sub other; bob 'date >beside'
+rm -r sub && cp -r $T/new sub; bob 'date >beside'
+rm -r sub; bob 'date >beside'; pause 10; cp -r $T/new sub
+bob 'echo theirs >>a' #+ sed -i s/80/81/ a
+rm a; for n in 1 2 3 4; do bob "echo $n >beside"; pause 60; done
+rm a; bob 'for n in 1 2 3 4; do echo $n >beside; pause 5; done'
+deploy; bob 'for n in $(seq 1500); do echo $n >beside; done'; coterie sync --checkpoint
+for f in a b c; do rm $f; bob "echo $f >beside"; pause 5; done
+echo good >a; pause 10 #+ rm b
+echo good >a; pause 10 #+ sed -i s/good/bad/ a
+echo good >a; pause 15 #+ rm -r sub && cp -r $T/new sub
+echo good >a; pause 25 #+ rm b; pause 5; rm c; bob 'date >beside'
+rm -r sub && pause 40 && cp -r $T/new sub
+rm a; setsid -w sh -c 'for n in 1 2 3; do pause 5; echo $n >beside; done'
+'''.strip().splitlines()
 
 
 class Terminal:
     """A login on a node."""
 
     def __init__(self, c, node):
-        self.c = c
+        self.c, self.since = c, '0.0'
         self.keyboard, terminal = pty.openpty()
         env = {'PATH': f'/run/t/bin:{c.bin}:{os.environ["PATH"]}', 'T': '/run/t', 'HOME': '/run/t',
-               'TERM': 'dumb'}
+               'TERM': 'dumb', 'LC_ALL': 'C.UTF-8'}
         self.shell = subprocess.Popen(
             ['nsenter', '-t', str(c.init_pid(node)), '-m', '-n', '-p', 'setsid', '-cw', 'sh', '-ec',
              f"{LOGIN}; exec env --default-signal PS1='<ready $?>' bash --norc --noediting -i"],
@@ -131,8 +189,15 @@ class Terminal:
         os.close(self.keyboard)
         self.c.wait_ended(self.shell, 'the shell ends')
 
+    def choose(self, said):
+        """The largest offer of this login that begins after `since`, and not with `beside`."""
+        offers = re.findall(rf'^  (\d)  .* in [\d.]+ s, .*by {re.escape(SHOWN)}.*\n'
+                            r' +from (\S+) (?!.*/beside)', said, re.M)
+        keys = [key for key, at in offers if int(at.split('.')[1]) > int(self.since.split('.')[1])]
+        return max(keys, default='y')
+
     def read(self):
-        """Up to the next prompt. It agrees to every question."""
+        """Up to the next prompt. It answers every question."""
         said, seen = '', 0
         while True:
             while not (found := re.search(r'<(ready|pause) (\d+)>|\[y/N\]', said[seen:])):
@@ -142,7 +207,7 @@ class Terminal:
                 return int(found[2]), said
             if found[1]:
                 advance_clocks(self.c, int(found[2]))
-            os.write(self.keyboard, b'y\n')
+            os.write(self.keyboard, self.choose(said).encode() + b'\n')
 
     def type(self, line, check=True):
         os.write(self.keyboard, line.encode() + b'\n')
@@ -173,7 +238,7 @@ def outcome(terminal, top, before, undo):
     if f'Made by {SHOWN}' not in said:
         return 'wrong', said
     if state(top) == wanted:
-        return 'whole', said
+        return 'adjoining' if 'Together with' in said else 'whole', said
     if offer := re.search(r'^To undo all \d+: (.*)', said, re.M):
         said += terminal.type(offer[1], check=False)
         return 'adjoining' if state(top) == wanted else 'wrong', said
@@ -201,6 +266,7 @@ def try_situation(c, terminal, number, line, expected):
         if earlier:
             terminal.type(f'{earlier}; pause 60')
         before, since = state(c.mnt(1) / name), position(c.status(1))
+        terminal.since = since
         terminal.type(command)
         assert state(c.mnt(1) / name) != before, line
         found, said = outcome(terminal, c.mnt(1) / name, before, undo)
@@ -227,6 +293,26 @@ def typed_commands_are_undone(c):
     c.wait_equal()
 
 
+@test(tier='nightly', timeout=1800, programs=(*PROGRAMS, 'ansible-playbook'))
+def the_question_offers_the_right_result(c):
+    lines, misses = [*WHOLE, *ADJOINING, PAUSED, *FURTHER], {}
+    c.inside(1, 'sh', '-ec', SETUP)
+    prepare(c, [f'offer{n}' for n in range(len(lines))])
+    with contextlib.closing(Terminal(c, 1)) as terminal:
+        for n, line in enumerate(lines):
+            earlier, _, command = line.replace(' ## ', '; pause 60 #+ ').rpartition(' #+ ')
+            top = c.mnt(1) / f'offer{n}'
+            terminal.type(f'cd /mnt/{top.name}; {earlier}')
+            before, terminal.since = state(top), position(c.status(1))
+            terminal.type(command)
+            assert state(top) != before, line
+            found, said = outcome(terminal, top, before, 'coterie undo .')
+            if found not in ('whole', 'adjoining') or said.count('[y/N]') != 1:
+                misses[line] = said
+    print(f'offered in {len(lines) - len(misses)} of {len(lines)}; missed:', *misses, sep='\n')
+    assert len(misses) <= 0.02 * len(lines), '\n'.join(itertools.chain(*misses.items()))
+
+
 @test(timeout=240, programs=PROGRAMS)
 def a_script_that_calls_undo_gets_its_last_program(c):
     with contextlib.closing(Terminal(c, 1)) as terminal:
@@ -234,5 +320,6 @@ def a_script_that_calls_undo_gets_its_last_program(c):
             terminal.type(f"mkdir /mnt/own{n}; cd /mnt/own{n}; sh -ec 'echo 1 >a; sed -i s/1/2/ a; "
                           f"sudo sed -i s/2/3/ a; {wrapper} {c.bin}/coterie undo . --yes; :'")
             eq(c.read(2, f'own{n}/a'), '2\n', wrapper)
+        terminal.since = position(c.status(1))
         said = terminal.type('coterie undo .')
         assert said.index('\n-3\n+2\n') < said.index('[y/N]'), said
