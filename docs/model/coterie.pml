@@ -7,6 +7,9 @@
  * change while it waits, and a node that does not hear of the others just does not act. ACKs are not in the order but remember their place
  * in it: who is there, and has not missed what comes before, has them.
  *
+ * With DIRECT, each ACK is also a datagram. It has no place in the order: any member of the view may use it at any later time, or never. That
+ * includes those sent while a tail is delivered, and those whose sender has crashed or moved on. DIRECT_NODIGEST must fail.
+ *
  * Begins with all three in the synced set of epoch 1; with COLD: with nobody there yet.
  * Bounds: VIEWS views, OPS operations, CUTS nodes cut off, CRASHES crashes. Checked: an epoch is adopted only with a state that holds, at the same place,
  * every operation acknowledged in an earlier epoch.
@@ -52,6 +55,9 @@ typedef view_t {
         byte from[QUEUE];
         byte ack_log[N];      /* what each has acknowledged: a history */
         byte ack_at[12];      /* member * 4 + length: place in the order of the ACK of that length, from 1; 0: none */
+#ifdef DIRECT
+        byte direct_log[N];   /* the history that each has acknowledged by datagram */
+#endif
 };
 
 node_t node[N];
@@ -69,7 +75,11 @@ byte acked_epoch[OPS + 1];
 /* Member j of our view has acknowledged our history up to place k, and we have that ACK: an ACK of a greater length says it too. */
 #define SEEN(j, l)  (V.ack_at[(j) * 4 + (l)] > 0 && V.ack_at[(j) * 4 + (l)] <= ME.pos + 1 && (V.ack_at[(j) * 4 + (l)] <= hole || (group & BIT(j))))
 #define TOLD(j, k)  (((k) < 1 && SEEN(j, 1)) || ((k) < 2 && SEEN(j, 2)) || ((k) < 3 && SEEN(j, 3)))
-#ifdef NODIGEST
+#if defined(DIRECT_NODIGEST)
+#define CONFIRMED(j, k) ((j) == i || AT(V.direct_log[j], k) != 0)
+#elif defined(DIRECT) /* this includes all that the ring can say */
+#define CONFIRMED(j, k) ((j) == i || PREFIX(V.direct_log[j], (k) + 1) == PREFIX(ME.log, (k) + 1))
+#elif defined(NODIGEST)
 #define CONFIRMED(j, k) ((j) == i || TOLD(j, k)) /* our own needs no message */
 #else
 #define CONFIRMED(j, k) ((j) == i || (TOLD(j, k) && PREFIX(V.ack_log[j], (k) + 1) == PREFIX(ME.log, (k) + 1)))
@@ -89,12 +99,16 @@ inline post(kind_, arg_) {
 }
 
 inline ack() { /* what is sent while a tail is delivered arrives in the next view, where nobody counts it */
+#ifdef DIRECT
+        V.direct_log[i] = ME.log
+#else
         if
         :: !draining ->
                 V.ack_at[i * 4 + ME.length] = (V.ack_at[i * 4 + ME.length] == 0 -> V.n + 1 : V.ack_at[i * 4 + ME.length]);
                 V.ack_log[i] = ME.log
         :: else
         fi
+#endif
 }
 
 inline acknowledge(x_, k_) {
@@ -155,6 +169,9 @@ inline clear(v_) {
                 :: k < N -> view[v_].ack_log[k] = 0; view[v_].ack_at[k * 4] = 0; view[v_].ack_at[k * 4 + 1] = 0; view[v_].ack_at[k * 4 + 2] = 0; view[v_].ack_at[k * 4 + 3] = 0; k++
                 :: else -> break
                 od;
+#ifdef DIRECT
+                view[v_].direct_log[0] = 0; view[v_].direct_log[1] = 0; view[v_].direct_log[2] = 0;
+#endif
                 view[v_].n = 0; view[v_].members = 0; view[v_].epoch = 0; view[v_].length = 0; view[v_].log = 0; view[v_].label = 0
         :: else
         fi

@@ -32,6 +32,9 @@ check rules holds -DVIEWS=2 -DOPS=2
 check self-acknowledged fails -DVIEWS=2 -DOPS=2 -DSELFACK
 check rules-four-views holds -DVIEWS=4 -DOPS=2 -DCUTS=0 -DONLY=3 -DTHEN=6 -DLAST=3
 check no-promise fails -DVIEWS=4 -DOPS=2 -DCUTS=0 -DONLY=3 -DTHEN=6 -DLAST=3 -DNOPROMISE
+check direct holds -DDIRECT -DVIEWS=2 -DOPS=2 -DCRASHES=1
+check direct-four-views holds -DDIRECT -DVIEWS=4 -DOPS=2 -DCUTS=0 -DONLY=3 -DTHEN=6 -DLAST=3
+check direct-no-digest fails -DDIRECT -DVIEWS=2 -DOPS=2 -DDIRECT_NODIGEST
 if [ "${FULL:-0}" = 1 ]; then # up to an hour and 12 GB each
     check rules-three-operations holds -DVIEWS=2 -DOPS=3 -DONLY=6
     check rules-cold holds -DVIEWS=2 -DOPS=2 -DCOLD

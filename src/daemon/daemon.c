@@ -65,6 +65,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                          .read_only_grace_ms = o->read_only_grace.number,
                          .stall_timeout_ms = options_stall_timeout_ms(o),
                          .acknowledge_local = options_acknowledge_local(o),
+                         .direct_port = o->standalone.number ? 0 : (uint16_t)o->direct_port.number,
                          .window_bytes = o->send_window.number},
                 .watermark = d->watermark ? d->watermark : d->crash.watermark,
                 .read_only_reason = d->loaded.read_only ? d->loaded.reason : NULL,
@@ -103,6 +104,8 @@ static struct net *cluster_net_new(struct daemon *d) {
         if (d->options->standalone.number)
                 return net_loop_new((uint32_t)d->options->node.number, &handler);
         config.network = d->network < 0 ? -1 : fcntl(d->network, F_DUPFD_CLOEXEC, 0);
+        config.direct_port = (uint16_t)d->options->direct_port.number;
+        config.metrics = d->metrics;
         d->intake = intake_new(&handler);
         handler = intake_handler(d->intake);
         return net_corosync_new(&config, &handler);

@@ -83,6 +83,7 @@ static bool may_apply(enum repl_event_kind kind) {
         case REPL_INVALIDATED:
         case REPL_SENT:
         case REPL_BUSY:
+        case REPL_DATAGRAM:
                 return false;
         default:
                 return true;

@@ -1,6 +1,7 @@
 /* engine_effects.c: carrying out what a step asked for, in its order, as the runner and without locks; and events of the transport. */
 #include "engine_internal.h"
 
+#include "base/hold.h"
 #include "base/log.h"
 #include "base/usdt.h"
 #include "core/op_traits.h"
@@ -209,6 +210,9 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
         case EFFECT_SEND:
                 effect_send(e, f);
                 break;
+        case EFFECT_DATAGRAM:
+                e->net->ops->send_datagram(e->net, f->datagram.node, f->datagram.port, f->datagram.data);
+                break;
         case EFFECT_COMMIT:
                 effect_commit(e, f);
                 break;
@@ -304,11 +308,25 @@ void effects_run(struct engine *e, const struct repl_effects *effects) {
 
 /* --- the transport's callbacks: hand over and return */
 
+_Static_assert(NET_DATAGRAM_SIZE == REPL_DATAGRAM_SIZE, "the transport carries the machine's datagrams");
+
+/* Anybody on the network can repeat datagrams, so they must not pile up. */
+static bool has_room_for_datagram(struct engine *e) {
+        HOLD(&e->lock);
+        return e->queue.n < 4 * (size_t)REPL_MEMBERS_MAX;
+}
+
 static void net_deliver(void *ctx, struct net_member sender, const void *data, size_t len) {
         struct engine *e = ctx;
         struct repl_event ev = {.kind = REPL_DELIVER,
                                 .deliver = {.sender = {.node = sender.node, .pid = sender.pid}, .data = data, .len = len}};
 
+        if (sender.pid == NET_DATAGRAM_PID) {
+                ev.kind = REPL_DATAGRAM;
+                if (has_room_for_datagram(e))
+                        engine_deliver(e, &ev);
+                return;
+        }
         metric_add(e->config.metrics, METRIC_MESSAGES_DELIVERED, 1);
         USDT2(message_delivered, sender.node, len);
         engine_deliver(e, &ev);

@@ -298,6 +298,8 @@ static errint_t open_cmap(struct corosync_link *l) {
                 e = error_of(cmap_track_add(l->cmap, "totem.config_version", changes, on_config, l, &track));
         if (e == 0)
                 e = error_of(cmap_track_add(l->cmap, "runtime.config.totem.", changes, on_config, l, &track));
+        if (e == 0) /* a reload may bring nothing but a new key file */
+                e = error_of(cmap_track_add(l->cmap, "config.reload_in_progress", changes, on_config, l, &track));
         return e < 0 ? e : read_config(l);
 }
 

@@ -6,13 +6,12 @@
 
 #include <stdio.h>
 
-#define LINKS_MAX 8u
 #define PERIOD_MS 10000u
 #define SILENT_MS 60000u /* for a delivery; a node without a quorum has none */
 
 void knet_links_configure(struct knet_links *k, cmap_handle_t config) {
         k->configured = 0;
-        for (unsigned link = 0; link < LINKS_MAX; link++) {
+        for (unsigned link = 0; link < NET_LINKS_MAX; link++) {
                 char key[CMAP_KEYNAME_MAXLEN];
                 size_t len = 0;
                 (void)snprintf(key, sizeof(key), "nodelist.node.0.ring%u_addr", link);
@@ -33,7 +32,7 @@ static bool open_stats(struct knet_links *k) {
 static uint32_t count_down(const struct knet_links *k, unsigned links, uint32_t node) {
         uint32_t down = 0;
 
-        for (unsigned link = 0; link < LINKS_MAX; link++) {
+        for (unsigned link = 0; link < NET_LINKS_MAX; link++) {
                 char key[CMAP_KEYNAME_MAXLEN];
                 uint8_t connected = 0;
                 (void)snprintf(key, sizeof(key), "stats.knet.node%u.link%u.connected", node, link);

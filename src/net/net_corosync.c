@@ -4,6 +4,7 @@
  * thread waiting for the disk, another one may stand in for it. */
 #include "callback_gate.h"
 #include "corosync_link.h"
+#include "datagrams.h"
 
 #include "base/disk_wait.h"
 #include "base/env.h"
@@ -52,6 +53,8 @@ struct net_corosync {
         pthread_mutex_t link_lock; /* makes it so: held by the thread unless it allows a stand-in; taken before send_lock */
         pthread_mutex_t send_lock; /* serializes link_send, and keeps the link open for it; taken before `lock` */
         _Atomic unsigned direct_sends;
+        struct datagrams *datagrams; /* NULL without direct_port */
+        bool datagrams_stale;        /* the thread's own */
 
         pthread_mutex_t lock; /* guards what follows */
         struct message *first, **last;
@@ -105,6 +108,7 @@ static void refresh_info(struct net_corosync *c) {
                                         .weak_reason = q->weak_reason};
 
         c->link.info_new = false;
+        c->datagrams_stale = true;
         link_read_info(&c->link, &info);
         lock(c);
         c->info = info;
@@ -265,6 +269,7 @@ static bool has_queued(struct net_corosync *c) {
 }
 
 #define WAKE (LINK_ALL + 1u) /* beside the link's parts */
+#define FIRST_SOCKET (2 * WAKE) /* and one bit for each further link */
 
 /* The thread waits for three deliveries per operation; epoll does not register its descriptors anew each time. */
 static int open_epoll(const struct net_corosync *c) {
@@ -283,7 +288,7 @@ static int open_epoll(const struct net_corosync *c) {
 
 /* Which connections have something to tell, or have ended; all of them now and then, whatever the descriptors say. */
 static int await_parts(struct net_corosync *c, int epoll, int timeout_ms) {
-        struct epoll_event events[4];
+        struct epoll_event events[4 + NET_LINKS_MAX];
         int n = epoll_wait(epoll, events, ARRAY_LEN(events), timeout_ms);
         unsigned parts = 0;
 
@@ -295,7 +300,7 @@ static int await_parts(struct net_corosync *c, int epoll, int timeout_ms) {
                 waker_clear(c->wake_fd);
         if (parts & LINK_CPG)
                 atomic_store(&c->direct_sends, 0);
-        return n <= 0 ? LINK_ALL : (int)(parts & LINK_ALL);
+        return n <= 0 ? LINK_ALL : (int)(parts & ~WAKE);
 }
 
 struct recounts {
@@ -326,6 +331,19 @@ static void follow_witnesses(struct net_corosync *c) {
         c->link.votes.settled = false; /* so they are counted again */
 }
 
+/* A delivery shows that no membership is forming, so corosync can be asked (corosync_link.h). */
+static errint_t serve_datagrams(struct net_corosync *c, int epoll, unsigned parts) {
+        datagrams_receive(c->datagrams, parts / FIRST_SOCKET, &c->handler);
+        if (c->link.open && c->link.delivered && c->datagrams_stale) {
+                struct datagram_settings *settings = datagrams_read_settings(c->link.cmap, c->link.node);
+                c->datagrams_stale = false;
+                corosync_allow_stand_in(&c->net, true);
+                datagrams_configure(c->datagrams, settings, epoll, FIRST_SOCKET);
+                corosync_allow_stand_in(&c->net, false);
+        }
+        return c->link.open ? 0 : -ENOTCONN; /* a stand-in may have left the group */
+}
+
 /* One connected life: until the connection is gone or stop is asked for. */
 static errint_t serve(struct net_corosync *c) {
         cleanup_fd int epoll = open_epoll(c);
@@ -348,6 +366,8 @@ static errint_t serve(struct net_corosync *c) {
                 if (suspending(c))
                         return -ECANCELED;
                 e = link_dispatch(&c->link, (unsigned)parts);
+                if (e == 0 && c->datagrams)
+                        e = serve_datagrams(c, epoll, (unsigned)parts);
                 if (e < 0)
                         return e;
                 if (atomic_exchange(&c->force_quorum, false))
@@ -463,6 +483,10 @@ static errint_t corosync_send(struct net *n, const struct iovec *iov, int n_iov)
         return 0;
 }
 
+static void corosync_send_datagram(struct net *n, uint32_t node, uint16_t port, const uint8_t *data) {
+        datagrams_send(corosync_of(n)->datagrams, node, port, data);
+}
+
 /* False: the thread is stuck in a call to corosync, and will make no further callback. */
 static bool join_thread(struct net_corosync *c) {
         do {
@@ -563,6 +587,7 @@ static void corosync_close(struct net *n) {
         if (c->abandoned)
                 return;
         drop_queue(c);
+        datagrams_free(c->datagrams);
         cleanup_fdp_(&c->wake_fd);
         cleanup_fdp_(&c->network);
         (void)pthread_mutex_destroy(&c->lock); /* nobody holds them */
@@ -611,6 +636,7 @@ static errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
 static const struct net_ops corosync_ops = {
         .start = corosync_start,
         .send = corosync_send,
+        .send_datagram = corosync_send_datagram,
         .suspend = corosync_suspend,
         .set_presence = corosync_set_presence,
         .allow_stand_in = corosync_allow_stand_in,
@@ -632,6 +658,8 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
         c->nodes_ctx = config->ctx;
         c->network = config->network;
         (void)snprintf(c->group, sizeof c->group, "%s", config->group);
+        if (config->direct_port != 0)
+                c->datagrams = datagrams_new(config->direct_port, c->group, config->metrics);
         errint_t error = waker_open(&c->wake_fd);
         POST(error == 0);
         c->last = &c->first;
@@ -667,4 +695,17 @@ void net_corosync_info(struct net *n, struct net_cluster_info *ret) {
         *ret = c->info;
         ret->stepped_out = !c->info.connected && c->presence != NET_PRESENT;
         unlock(c);
+        if (c->datagrams)
+                datagrams_problem(c->datagrams, ret->direct_problem, sizeof(ret->direct_problem));
+}
+
+int net_corosync_copy_socket(struct net *n, unsigned link) {
+        return corosync_of(n)->datagrams ? datagrams_copy_socket(corosync_of(n)->datagrams, link) : -1;
+}
+
+void net_corosync_adopt_socket(struct net *n, unsigned link, int fd) {
+        if (corosync_of(n)->datagrams)
+                datagrams_adopt_socket(corosync_of(n)->datagrams, link, fd);
+        else
+                cleanup_fdp_(&fd);
 }

@@ -12,7 +12,7 @@
  *   closes.c     notices that a writer has closed a file    share.c  writers yield to a newcomer
  *   batch.c     when concurrent writers wait for each other, to share a message
  *   early.c     answers that do not wait for the other members    founding.c  one founder among many
- *   echo.c      finding out that this node is up to date
+ *   echo.c      finding out that this node is up to date      direct.c  acknowledgements as datagrams
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
@@ -201,6 +201,7 @@ struct repl {
         struct debts *debts;
         struct early *early;
         struct echoes *echoes;
+        struct direct *direct;
         struct healing *healing; /* NULL: the state is sound */
         struct founding founding;
         struct state_cell phase;

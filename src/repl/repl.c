@@ -6,6 +6,7 @@
 #include "member/stall.h"
 #include "member/election.h"
 #include "member/healing.h"
+#include "order/direct.h"
 #include "order/early.h"
 #include "order/echo.h"
 #include "base/array.h"
@@ -89,6 +90,7 @@ struct repl *repl_new(const struct repl_config *config, struct state *state) {
         r->readmit = readmit_new();
         r->early = early_new();
         r->echoes = echoes_new();
+        r->direct = direct_new();
         r->share = share_new();
         change_set_init(&r->changes);
         stable_rebase(r, false);
@@ -137,6 +139,7 @@ void repl_free(struct repl *r) {
         free(r->readmit);
         early_free(r->early);
         echoes_free(r->echoes);
+        free(r->direct);
         free(r->share);
         free(r->recent);
         free(r->barriers);
@@ -286,6 +289,11 @@ static void tell_role(struct repl *r) {
         e->role.epoch = r->role_epoch_told = r->adopted;
 }
 
+/* Of two times, where 0 means never. */
+static uint64_t sooner(uint64_t a, uint64_t b) {
+        return a && (!b || a < b) ? a : b;
+}
+
 /* When something has to be looked at although no event may come. 0: nothing. */
 static uint64_t next_check(const struct repl *r) {
         enum phase p = repl_phase(r);
@@ -309,25 +317,16 @@ static uint64_t next_check(const struct repl *r) {
         uint64_t idle = stable_ack_idle_end(r);
         if (idle && p == PHASE_ACTIVE && (!at || idle < at))
                 at = idle;
-        uint64_t held = batch_deadline(&r->batch, r->now);
-        if (held && (!at || held < at))
-                at = held;
-        held = send_hold_end(r);
-        if (held && (!at || held < at))
-                at = held;
-        if (r->lease_at && p == PHASE_ACTIVE && (!at || r->lease_at < at))
-                at = r->lease_at;
-        uint64_t share_at = share_next_check(r);
-        if (share_at && (!at || share_at < at))
-                at = share_at;
-        uint64_t stall_at = stall_next_check(r);
-        if (stall_at && (!at || stall_at < at))
-                at = stall_at;
+        at = sooner(at, sooner(batch_deadline(&r->batch, r->now), send_hold_end(r)));
+        at = sooner(at, p == PHASE_ACTIVE ? r->lease_at : 0);
+        at = sooner(at, sooner(share_next_check(r), stall_next_check(r)));
         return at && at <= r->now ? r->now + 1 : at;
 }
 
 static void settle(struct repl *r) {
         join_step(r);
+        if (r->config.direct_port) /* a datagram may have come, or the message that it waits for */
+                stable_update(r);
         readmit_check(r);
         early_announce(r);
         send_pump(r);
@@ -339,9 +338,8 @@ static void settle(struct repl *r) {
                 repl_fail(r, "stopped");
         stall_check(r);
         tell_role(r);
-        uint64_t at = next_check(r), debts_at = debts_update(r);
-        if (debts_at && (!at || debts_at < at))
-                at = debts_at;
+        uint64_t at = sooner(next_check(r), debts_update(r));
+        at = sooner(at, sooner(direct_probe(r), echoes_next_check(r)));
         if (at && (!r->timer_at || at < r->timer_at)) {
                 struct repl_effect *e = repl_effect(r, EFFECT_ARM);
                 e->arm.id = REPL_TIMER_CHECK;
@@ -411,6 +409,9 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
                 stall_delivered(r, ev->deliver.sender.node);
                 debts_delivered(r);
                 view_deliver(r, ev);
+                break;
+        case REPL_DATAGRAM:
+                direct_receive(r, ev);
                 break;
         case REPL_VIEW:
                 view_begin(r, ev);
@@ -596,6 +597,8 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 ret->members[i].other_tree = has_other_tree(r, m);
                 ret->members[i].acked_seq = m->acked;
                 ret->members[i].acked_medium = m->medium;
+                ret->members[i].path = direct_path(r, i);
+                ret->members[i].direct_port = m->election_info ? m->election_info->direct_port : 0;
                 ret->members[i].feature_level_max = m->state.highest;
                 ret->any_founded = ret->any_founded || (m->has_state && !cluster_id_is_none(m->state.cluster_id));
         }

@@ -48,6 +48,10 @@
         X(EARLY_LOSS_UNTOLD, "early-loss-untold", "fsync succeeds after an answered change was lost")                                      \
         X(SAME_BYTES_DROPPED, "same-bytes-dropped", "a write is not sent if its node has the same bytes already")                          \
         X(LAZY_IN_MEMORY, "lazy-in-memory", "lazy records do not outlast the daemon")                                                      \
+        X(DIRECT_NO_DIGEST, "direct-no-digest", "a datagram counts without comparing digests")                                             \
+        X(DIRECT_ANY_ROUND, "direct-any-round", "datagrams of earlier rounds count")                                                       \
+        X(DIRECT_APPLIED, "direct-applied", "a datagram acknowledges what is only applied")                                                \
+        X(DIRECT_HASTY_ECHO, "direct-hasty-echo", "an echo ends before this node has what the datagrams acknowledge")                      \
         X(LOCK_RELEASED_TOO_EARLY, "lock-released-too-early", "locks of members that have not joined the epoch yet are released")
 
 enum repl_variant {

@@ -92,8 +92,7 @@ static void backend_barrier(void *ctx, struct position upto, bool ordered, void 
         submit_copy(ctx, (struct request){.kind = REQUEST_BARRIER, .from_fs = true, .flags = SUBMIT_PATIENT, .upto = upto, .ordered = ordered}, NULL, done, done_ctx, NULL);
 }
 static void backend_echo(void *ctx, bool is_member, unsigned flags, void (*done)(void *, const struct op_result *), void *done_ctx) {
-        (void)is_member; /* two trips are never wrong */
-        submit_copy(ctx, (struct request){.kind = REQUEST_ECHO, .flags = flags}, NULL, done, done_ctx, NULL);
+        submit_copy(ctx, (struct request){.kind = REQUEST_ECHO, .is_member = is_member, .flags = flags}, NULL, done, done_ctx, NULL);
 }
 static void backend_withdraw(void *ctx, uint64_t token) {
         struct pending_event *ev = driver_event(REPL_WITHDRAW, 0);

@@ -2,6 +2,7 @@
 #include "change_copy.h"
 #include "client.h"
 #include "cluster_faults.h"
+#include "datagrams.h"
 #include "early_answers.h"
 #include "history.h"
 #include "holds.h"
@@ -268,6 +269,9 @@ static void effect_run(struct node *x, const struct repl_effect *f) {
         case EFFECT_NOTE:
                 side_files_write_note(x, f);
                 break;
+        case EFFECT_DATAGRAM:
+                datagrams_send(x, f);
+                break;
         case EFFECT_STABLE:
                 fs_locks_stable(x->fs, f->stable.seq);
                 lease_desk_stable(x, f->stable.seq);
@@ -356,6 +360,7 @@ static void step_request(struct node *x, struct request *q) {
         }
         ev.request.flags = q->flags;
         ev.request.ordered = q->ordered;
+        ev.request.is_member = q->is_member;
         ev.request.upto = q->upto;
         q->applied = q->upto.epoch == x->state->pos.epoch ? MIN_OF(q->upto.seq, x->state->pos.seq) : x->state->pos.seq;
         g_hash_table_insert(x->requests, &q->token, q);

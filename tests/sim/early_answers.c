@@ -55,7 +55,8 @@ bool early_check_reply(struct node *x, const struct request *q, struct record *r
         return true;
 }
 
-/* A node that is cut off learns of nothing, so the strict form needs a run without faults. */
+/* A node that is cut off learns of nothing, so the strict form needs a run in which nodes are
+ * at most slow. */
 uint64_t early_barrier_covers(const struct node *x, const struct request *q) {
         const struct record *r = q->last_early;
 
@@ -63,9 +64,10 @@ uint64_t early_barrier_covers(const struct node *x, const struct request *q) {
                 return q->applied;
         if (history_ancestor(x->record, r->seq) == r)
                 return MAX_OF(q->applied, r->seq);
-        if (x->sim->config.faults == 0 && x->sim->config.script < 0)
+        if ((x->sim->config.faults & ~(1u << FAULT_SLOW_NODE)) == 0 && x->sim->config.script < 0)
                 sim_violation(x->sim, VERDICT_SAFETY, "barrier",
-                              "a barrier of node %u misses %" PRIu64 ", which was answered before",
+                              "a barrier or echo of node %u misses %" PRIu64
+                              ", which was answered before",
                               x->i + 1, r->seq);
         return q->applied;
 }

@@ -261,6 +261,8 @@ static void held_by_all(const struct node *x, const struct record *r) {
         for (size_t k = 0; k < st.n_members; k++) {
                 const struct node *y = &s->nodes[st.members[k].node - 1];
 
+                if (s->config.direct && st.members[k].synced && y != x && y->highest_adopted < st.adopted && st.members[k].acked_seq > 0)
+                        sim_violation(s, VERDICT_SAFETY, "held", "node %u counts node %u, which has not adopted the epoch", x->i + 1, y->i + 1);
                 if (st.members[k].synced && ((y->damaged && r->seq > y->damaged_at) || (history_ancestor(y->kept_written, r->seq) != r &&
                                                                                         history_ancestor(y->lost_written, r->seq) != r)))
                         sim_violation(s, VERDICT_SAFETY, "held",
@@ -279,6 +281,8 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
 
         if (error == -EROFS && q->flags & SUBMIT_PATIENT && script_only_restarts_corosync(s->config.script))
                 sim_violation(s, VERDICT_SAFETY, "patient", "node %u refuses a write that had to wait for the quorum", x->i + 1);
+        if (q->kind == REQUEST_ECHO && q->is_member && error == 0)
+                (void)early_barrier_covers(x, q); /* for its check */
         if (q->kind == REQUEST_ECHO)
                 return;
         if (q->kind == REQUEST_BARRIER) {
@@ -330,6 +334,7 @@ void history_role(struct node *x) {
         struct sim *s = x->sim;
         struct record *f = s->history->frontier;
 
+        x->highest_adopted = MAX_OF(x->highest_adopted, x->epoch);
         if (!x->primary)
                 return;
         sim_probe(s, PROBE_EPOCH_BEGUN);

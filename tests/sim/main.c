@@ -68,6 +68,7 @@ static void usage(FILE *to) {
                     "  --txn             every node also submits transactions\n"
                     "  --flood           writers fill the ring whenever a node catches up\n"
                     "  --local           some nodes have acknowledge = local\n"
+                    "  --direct          most nodes have direct_port, on a network that promises nothing\n"
                     "  --hung-disk       no faults but disks that take writes and never flush; waits are bounded\n"
                     "  --variant NAME    the machine broken on purpose; --list-variants\n"
                     "  --jobs N          processes (1)\n"
@@ -350,6 +351,9 @@ static bool take_option(struct plan *p, int c, const char *arg) {
         case 'E':
                 p->config.temp_names = true;
                 break;
+        case 'D':
+                p->config.direct = true;
+                break;
         case 'Z':
                 p->config.lazy = true;
                 break;
@@ -414,6 +418,7 @@ int main(int argc, char **argv) {
                                                 {"flood", 0, 0, 'F'},
                                                 {"hung-disk", 0, 0, 'U'},
                                                 {"local", 0, 0, 'A'},
+                                                {"direct", 0, 0, 'D'},
                                                 {"lazy", 0, 0, 'Z'},
                                                 {"txn", 0, 0, 'X'},
                                                 {"variant", 1, 0, 'v'},

@@ -4,6 +4,7 @@
 #include "client.h"
 #include "cluster.h"
 #include "flood.h"
+#include "datagrams.h"
 #include "early_answers.h"
 #include "history.h"
 #include "older_files.h"
@@ -133,6 +134,7 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
         memcpy(x->repl_config.cluster_id, loaded->cluster_id, sizeof x->repl_config.cluster_id);
         side_files_read_note(x, x->repl_config.note);
         early_configure(x, &x->repl_config);
+        datagrams_configure(x, &x->repl_config);
         x->repl = repl_new(&x->repl_config, x->state);
         ev = driver_event(REPL_START, 0);
         ev->ev.start.random = sim_draw(s);

@@ -21,7 +21,7 @@ struct request {
         bool from_fs;
         struct fence *fence;
         unsigned flags;
-        bool ordered;
+        bool ordered, is_member;
         const struct record *last_early; /* anywhere, when it began */
         struct position upto;
         bool overtaken; /* its node discarded changes while it waited */
@@ -60,6 +60,8 @@ struct node {
         bool powered, paused;
         uint64_t boot, pids;
         uint64_t lost_early_in; /* the life in which it lost an answered change that no fsync has reported */
+        uint64_t highest_adopted; /* in any life */
+        uint8_t last_datagram[SIM_NODES_MAX][REPL_DATAGRAM_SIZE]; /* by receiver */
         struct simdisk *disk;          /* sqlite */
         struct store_backing *backing; /* memory */
         struct side_files files;

@@ -135,6 +135,7 @@ struct sim_config {
         bool txn;            /* every node also submits transactions */
         bool flood;          /* writers fill the ring whenever a node catches up */
         bool local;          /* some nodes have acknowledge = local */
+        bool direct;         /* most nodes have direct_port */
         bool hung_disk;      /* the only fault is a disk that takes writes but never flushes */
         bool trace;
         bool quiet;

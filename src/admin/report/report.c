@@ -44,6 +44,8 @@ static json_t *members(const struct report_sources *src, const struct repl_statu
                 set(m, "feature_level_max", number(r->members[i].feature_level_max));
                 set(m, "acked_sequence", number(r->members[i].acked_seq));
                 set(m, "flushed_sequence", number(r->members[i].acked_medium));
+                set(m, "direct_port", number(r->members[i].direct_port));
+                set(m, "path", json_string(r->members[i].path == PATH_DIRECT ? "direct" : r->members[i].path == PATH_BLOCKED ? "blocked" : "ring"));
                 int64_t behind;
                 if (engine_clock_behind(src->cluster->engine, r->members[i].node, &behind))
                         set(m, "clock_behind_ms", json_integer(behind));
@@ -233,6 +235,8 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
         set(c, "token_ms", number(info.token_ms));
         set(c, "consensus_ms", number(info.consensus_ms));
         set(c, "stall_timeout_ms", number(r->stall_timeout_ms));
+        set(c, "direct_port", number(src->options->direct_port.number));
+        set(c, "direct_problem", report_text(info.direct_problem));
         set(root, "cluster", c);
 }
 

@@ -91,6 +91,22 @@ static void check_stall_timeout(struct doctor *d) {
                       timeout_ms, failover_ms);
 }
 
+static void check_direct_port(struct doctor *d) {
+        const json_t *members = json_object_get(d->status, "members"), *m;
+        const char *problem = cli_text(cluster_of(d), "direct_problem");
+
+        if (problem[0])
+                found(d, LEVEL_FAULT, "direct port", "", "direct_port is refused: %s", problem);
+        for (size_t i = 0; !problem[0] && (m = json_array_get(members, i)); i++)
+                if (strcmp(cli_text(m, "path"), "blocked") == 0)
+                        found(d, LEVEL_ADVICE, "direct port",
+                              "open direct_port in the firewalls of both nodes, and run `coterie doctor` there",
+                              "the path to node %" PRIu64 " (%s) is blocked: UDP port %" PRIu64
+                              " does not answer, so acknowledgements take the ring",
+                              cli_number(m, "node"), cli_text(m, "name"),
+                              cli_number(m, "direct_port"));
+}
+
 void check_ring(struct doctor *d) {
         bool stalled = cli_flag(d->status, "stalled");
 
@@ -106,4 +122,5 @@ void check_ring(struct doctor *d) {
                 error == 0 && !stalled && 2 * stats->token_age_ms <= stats->token_timeout_ms;
         report_offline(d, error < 0 ? NULL : stats);
         check_stall_timeout(d);
+        check_direct_port(d);
 }

@@ -63,6 +63,18 @@ static void cluster_lines(struct table *t, const json_t *s) {
         line(t, "timeouts", "token %" PRIu64 " ms, consensus %" PRIu64 " ms", cli_number(c, "token_ms"), cli_number(c, "consensus_ms"));
 }
 
+static void path_lines(struct table *t, const json_t *s) {
+        const json_t *c = json_object_get(s, "cluster"), *m;
+        const char *problem = cli_text(c, "direct_problem");
+
+        if (cli_number(c, "direct_port") == 0)
+                return;
+        line(t, "direct port", "%" PRIu64 "%s%s", cli_number(c, "direct_port"), problem[0] ? " is refused: " : "", problem);
+        for (size_t i = 0; (m = json_array_get(json_object_get(s, "members"), i)); i++)
+                if (cli_number(m, "node") != cli_number(c, "node"))
+                        line(t, "path", "to node %s: %s", node_described(s, cli_number(m, "node")), cli_text(m, "path"));
+}
+
 static void progress_line(struct table *t, const json_t *s) {
         const json_t *p = json_object_get(s, "catching_up");
         char received[32];
@@ -103,6 +115,7 @@ static void print_status(const struct cli *cli, const json_t *s) {
         line(t, "database", "%s", cli_text(s, "database"));
         cluster_lines(t, s);
         line(t, "members", "%zu", json_array_size(json_object_get(s, "members")));
+        path_lines(t, s);
         progress_line(t, s);
         line(t, "position", POSITION_FORMAT("", "epoch %" PRIu64 ", sequence %" PRIu64, ", committed: %" PRIu64 ", on disk: %" PRIu64),
              cli_number(s, "epoch"), cli_number(s, "sequence"), cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));

@@ -2,6 +2,7 @@
  * /etc/coterie know. For each tree it writes:
  *
  * - A drop-in that makes the service wait for the filesystems of its files and its mount point.
+ * - With direct_port, a drop-in that lets the service use IP.
  * - A mask for coterie-early@NAME.target if one of those needs the network. The network may need
  *   ordinary services, so making these wait for the tree would be an ordering cycle.
  * - A mount unit, which is what RequiresMountsFor= looks for. It only wants the service: with
@@ -195,9 +196,9 @@ static void write_mount(struct generator *g, const char *service, const char *co
 
 /* --- trees */
 
-/* Only the lines with paths, each by itself: a mistake elsewhere must not lose the mount unit, and
- * control_group would ask a name service, which a generator must not do. */
-static void read_paths(struct options *o, const char *config) {
+/* Only the lines that it needs, each by itself: a mistake elsewhere must not lose the mount unit,
+ * and control_group would ask a name service, which a generator must not do. */
+static void read_options(struct options *o, const char *config) {
         g_autofree char *text = NULL;
         char reason[OPTIONS_REASON];
 
@@ -206,8 +207,8 @@ static void read_paths(struct options *o, const char *config) {
                 return;
         g_auto(GStrv) lines = g_strsplit(text, "\n", 0);
         for (char **line = lines; *line; line++) {
-                if (!g_regex_match_simple("^\\s*(db|mountpoint|log[-_]file)\\s*=", *line,
-                                          G_REGEX_RAW, 0))
+                if (!g_regex_match_simple("^\\s*(db|mountpoint|log[-_]file|direct[-_]port)\\s*=",
+                                          *line, G_REGEX_RAW, 0))
                         continue;
                 FILE *f = fmemopen(*line, strlen(*line), "r");
                 POST(f != NULL);
@@ -221,7 +222,12 @@ static void generate_tree(struct generator *g, const char *name, const char *ser
         CLEANUP(options_done) struct options o;
 
         options_init(&o);
-        read_paths(&o, config);
+        read_options(&o, config);
+        g_autofree char *drop_in = g_strdup_printf("%s.d/50-direct-port.conf", service);
+        if (o.direct_port.number != 0)
+                write_unit(g, drop_in,
+                           HEADER
+                           "[Service]\nRestrictAddressFamilies=AF_INET AF_INET6\nIPAddressDeny=\n");
         if (!o.mount_at.set || !o.mount_at.text[0])
                 return;
         g_autofree char *mountpoint = real_path(o.mount_at.text);

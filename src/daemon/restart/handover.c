@@ -190,3 +190,8 @@ struct machine_record machine_record_decode(struct dec *d) {
         r.position.seq = dec_varint(d);
         return r;
 }
+
+void sockets_encode(const int by_link[NET_LINKS_MAX], struct enc *e, struct fdlist *fds) {
+        for (unsigned link = 0; link < NET_LINKS_MAX; link++)
+                enc_fd(e, fds, by_link[link]);
+}

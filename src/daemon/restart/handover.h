@@ -11,6 +11,7 @@
 
 #include "base/fdlist.h"
 #include "daemon/fault.h"
+#include "net/net.h"
 #include "repl/repl.h"
 
 #define HANDOVER_VERSION 1u
@@ -31,6 +32,7 @@ enum handover_tag {
         SECTION_EXTENSION = 15,
         SECTION_WRITERS = 16, /* since version 0.3.0 */
         SECTION_CRASH = 17,   /* likewise */
+        SECTION_SOCKETS = 18, /* since version 0.7.0, with direct_port */
         SECTION_TAGS
 };
 
@@ -94,3 +96,4 @@ void process_record_encode(const struct process_record *r, struct enc *e, struct
 struct process_record process_record_decode(struct dec *d, const struct fdlist *fds);
 void machine_record_encode(const struct machine_record *r, struct enc *e);
 struct machine_record machine_record_decode(struct dec *d);
+void sockets_encode(const int by_link[NET_LINKS_MAX], struct enc *e, struct fdlist *fds);

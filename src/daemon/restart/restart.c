@@ -65,6 +65,7 @@ struct restart {
         struct process_record process;
         struct successor_call call;
         bool in_group;
+        struct fdlist sockets; /* copies, by link */
 };
 
 void daemon_restart_reply(int client, enum ctl_status status, const char *message) {
@@ -181,6 +182,13 @@ static void describe_process(struct restart *r) {
         r->process.silent_at_ms = r->quiesce.silent_at_ms;
 }
 
+static void save_sockets(struct restart *r) {
+        for (unsigned link = 0; link < NET_LINKS_MAX; link++)
+                fdlist_add(&r->sockets, net_corosync_copy_socket(r->daemon->net, link));
+        sockets_encode(r->sockets.fds, &r->state.body, &r->state.fds);
+        handover_put(&r->state, SECTION_SOCKETS);
+}
+
 static errint_t start_standby(struct restart *r, struct fault *f) {
         struct daemon *d = r->daemon;
         struct handover_writer *w = &r->state;
@@ -197,6 +205,8 @@ static errint_t start_standby(struct restart *r, struct fault *f) {
         handover_put(w, SECTION_WATCHERS);
         herald_save(r->quiesce.herald, &w->body);
         handover_put(w, SECTION_HERALD);
+        if (d->options->direct_port.number && !d->options->standalone.number)
+                save_sockets(r);
         handover_put_descriptors(w);
         if (w->error < 0)
                 return cannot_save(w->error, f);
@@ -338,6 +348,9 @@ void daemon_restart(struct daemon *d) {
                 hand_over(&r, &f);
         handover_writer_done(&r.state);
         cleanup_fdp_(&r.process.old_program);
+        for (size_t i = 0; i < r.sockets.n; i++)
+                cleanup_fdp_(&r.sockets.fds[i]);
+        fdlist_done(&r.sockets);
         errint_t error = quiesce_undo(&r.quiesce);
         if (error < 0) {
                 log_error("cannot start: %s", strerror(-error));

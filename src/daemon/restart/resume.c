@@ -255,6 +255,9 @@ errint_t daemon_resume(struct daemon *d, struct fault *f) {
         liveness_enter(&d->liveness, (struct liveness_phase){.kind = PHASE_CHANGING});
         cleanup_fdp_(&r->process.mount);
         cleanup_fdp_(&r->process.old_program);
+        struct dec *sockets = &r->state.sections[SECTION_SOCKETS]; /* it may be missing */
+        for (unsigned link = 0; link < NET_LINKS_MAX && !d->options->standalone.number; link++)
+                net_corosync_adopt_socket(d->net, link, dec_fd(sockets, &r->state.fds));
         /* Waiting lock requests must be in place before an operation can grant them. */
         intake_set(d->intake, INTAKE_WAIT);
         errint_t error = daemon_start_engine(d, f);

@@ -136,6 +136,7 @@ void election_encode_info(const struct repl *r, struct enc *e) {
                                   .restarted = r->config.continuation.in_place,
                                   .batches_acks = !r->config.plain_acks,
                                   .answers_early = r->config.acknowledge_local,
+                                  .direct_port = r->config.direct_port,
                                   .empty = usage.next_ino == INO_ROOT + 1,
                                   .acked = election_acked(r),
                                   .lineage = r->state->lineage};

@@ -5,7 +5,14 @@
 #define NOTE_VERSION 1u
 #define NOTE_BODY    (REPL_NOTE_SIZE - 4u)
 
-enum { INFO_SURVIVOR = 1, INFO_EMPTY = 2, INFO_BATCHES = 4, INFO_EARLY = 8, INFO_RESTARTED = 128 };
+enum {
+        INFO_SURVIVOR = 1,
+        INFO_EMPTY = 2,
+        INFO_BATCHES = 4,
+        INFO_EARLY = 8,
+        INFO_DIRECT = 16,
+        INFO_RESTARTED = 128
+};
 
 bool peers_has(const struct peers *p, uint32_t node) {
         for (size_t i = 0; i < p->n; i++)
@@ -32,13 +39,16 @@ static struct peers peers_decode(struct dec *d) {
 }
 
 void election_info_encode(const struct election_info *c, struct enc *e) {
-        enc_u8(e, (uint8_t)((c->survivor ? INFO_SURVIVOR : 0) | (c->empty ? INFO_EMPTY : 0) |
-                            (c->batches_acks ? INFO_BATCHES : 0) |
-                            (c->answers_early ? INFO_EARLY : 0) |
-                            (c->restarted ? INFO_RESTARTED : 0)));
+        enc_u8(e,
+               (uint8_t)((c->survivor ? INFO_SURVIVOR : 0) | (c->empty ? INFO_EMPTY : 0) |
+                         (c->batches_acks ? INFO_BATCHES : 0) |
+                         (c->answers_early ? INFO_EARLY : 0) | (c->direct_port ? INFO_DIRECT : 0) |
+                         (c->restarted ? INFO_RESTARTED : 0)));
         peers_encode(&c->peers, e);
         change_id_encode(&c->acked, e);
         lineage_encode_brief(&c->lineage, e);
+        if (c->direct_port)
+                enc_u16(e, c->direct_port);
 }
 
 errint_t election_info_decode(const void *p, size_t n, struct election_info *ret) {
@@ -53,6 +63,7 @@ errint_t election_info_decode(const void *p, size_t n, struct election_info *ret
         c.peers = peers_decode(&d);
         c.acked = change_id_decode(&d);
         errint_t r = lineage_decode_brief(&d, &c.lineage);
+        c.direct_port = flags & INFO_DIRECT ? dec_u16(&d) : 0;
         if (r == 0)
                 *ret = c;
         return r;

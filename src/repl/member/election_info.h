@@ -19,6 +19,7 @@ struct election_info {
         bool restarted;     /* its kernel still serves cached data: no epoch without it */
         bool batches_acks;  /* it knows TRAFFIC_UNHURRIED */
         bool answers_early; /* it may, in this round */
+        uint16_t direct_port;
         struct peers peers;
         struct change_id acked; /* the newest change that it knows to be acknowledged */
         struct lineage lineage; /* brief */

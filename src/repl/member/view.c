@@ -3,6 +3,7 @@
 #include "catchup/share.h"
 #include "election.h"
 #include "healing.h"
+#include "order/direct.h"
 
 /* --- quorum notices, kept by ring: they come early, late, again with another verdict, or not at all */
 static bool ring_equal(struct repl_ring a, struct repl_ring b) {
@@ -119,6 +120,7 @@ static void round_reset(struct repl *r) {
         donor_stop(r);
         share_round_ended(r);
         debts_round_ended(r);
+        direct_round_ended(r);
         stable_rebase(r, true);
 }
 

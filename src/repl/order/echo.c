@@ -2,6 +2,7 @@
 #include "echo.h"
 
 #include "base/array.h"
+#include "direct.h"
 
 #define TRIPS 2u
 
@@ -11,6 +12,7 @@ struct echo {
         bool sent;      /* the message under way was sent after the request */
         uint64_t seq;   /* where the last one came back */
         unsigned flags;
+        uint64_t stamp; /* of the datagrams whose answers replace the trip; 0: none */
 };
 
 struct echoes {
@@ -35,7 +37,8 @@ void echo_request(struct repl *r, const struct repl_event *ev) {
         t->waiting[t->n++] = (struct echo){.token = ev->request.token,
                                            .since_ms = r->now,
                                            .trips = ev->request.is_member ? 1 : TRIPS,
-                                           .flags = ev->request.flags};
+                                           .flags = ev->request.flags,
+                                           .stamp = ev->request.is_member ? direct_ask_all(r) : 0};
 }
 
 static void count_trip(struct repl *r) {
@@ -57,6 +60,28 @@ static void count_trip(struct repl *r) {
         }
 }
 
+static uint64_t datagrams_end_ms(const struct repl *r, const struct echo *x) {
+        return x->since_ms + direct_idle_ms(r);
+}
+
+static void count_datagrams(const struct repl *r, struct echo *x) {
+        const bool active = repl_phase(r) == PHASE_ACTIVE;
+
+        if (active && direct_all_answered(r, x->stamp)) {
+                x->trips = 0;
+                x->seq = r->state->pos.seq;
+        }
+        if (!active || x->trips == 0 || r->now >= datagrams_end_ms(r, x))
+                x->stamp = 0;
+}
+
+uint64_t echoes_next_check(const struct repl *r) {
+        for (size_t i = 0; i < r->echoes->n; i++)
+                if (r->echoes->waiting[i].stamp != 0)
+                        return datagrams_end_ms(r, &r->echoes->waiting[i]);
+        return 0;
+}
+
 void echoes_pump(struct repl *r) {
         struct echoes *t = r->echoes;
         size_t kept = 0;
@@ -66,7 +91,9 @@ void echoes_pump(struct repl *r) {
         const bool may_send = repl_phase(r) == PHASE_ACTIVE && !r->busy && t->number == 0;
         for (size_t i = 0; i < t->n; i++) {
                 struct echo *x = &t->waiting[i];
-                if (x->trips > 0 && may_send)
+                if (x->stamp != 0)
+                        count_datagrams(r, x);
+                if (x->trips > 0 && may_send && x->stamp == 0)
                         due = x->sent = true;
                 if (x->flags & SUBMIT_BRIEF ? joins : x->trips == 0 && x->seq <= r->invalidated)
                         request_reply(r, x->token, 0);

@@ -4,7 +4,8 @@
  * The node sends an empty TRAFFIC, which takes no position and reaches no disk. When that comes
  * back, the node has all that its ring had delivered anywhere before. A corosync that was paused
  * may still have the token of a ring that the others have left, and delivers its own message with
- * it. It gets no further token, so a second trip shows that the ring is whole.
+ * it. It gets no further token, so a second trip shows that the ring is whole. Where one trip
+ * is enough, a datagram from every member can replace it (direct.h).
  *
  * The machine owns the struct. */
 #pragma once
@@ -17,5 +18,6 @@ void echoes_free(struct echoes *t);
 void echo_request(struct repl *r, const struct repl_event *ev);
 void echoes_pump(struct repl *r);                       /* after each event */
 void echoes_refuse(struct repl *r, enum refusal which); /* with -EROFS */
+uint64_t echoes_next_check(const struct repl *r);       /* 0: none waits for datagrams */
 size_t echoes_count(const struct repl *r);
 uint64_t echoes_oldest_ms(const struct repl *r); /* UINT64_MAX: there is none */

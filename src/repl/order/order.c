@@ -1,5 +1,6 @@
 /* order.c: operations in the order in which they are delivered: pieces put together, positions counted, applied by those who hold the
  * state, kept for later by a newcomer. One operation is applied per step. */
+#include "direct.h"
 #include "early.h"
 #include "member/debt.h"
 #include "machine.h"
@@ -89,6 +90,8 @@ static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const
         enum urgency urgency = awaited || r->changes.n_locks > 0 ? URGENCY_NOW : is_unhurried(r) ? URGENCY_BATCH : URGENCY_IDLE;
         if (q && lock_directory)
                 q->early = false;
+        if (r->changes.n_locks > 0)
+                direct_awaited_by_any(r);
         stable_push(r, b, changed, ends_our_wait(r), urgency, state_digest(r->state));
         donor_applied(r);
         if (op_is_lock(op->kind))
@@ -207,7 +210,7 @@ static bool queue_apply(struct repl *r, struct op_queue *q) {
 }
 
 static void deliver_op(struct repl *r, size_t from, const struct wire_op *op, struct opbuf *kept) {
-        r->delivered_seq++;
+        direct_awaited_by(r, from, ++r->delivered_seq);
         if (repl_applies(r)) {
                 PRE(r->state->pos.seq + 1 == r->delivered_seq || repl_variant(VARIANT_OLD_EPOCH) ||
                     repl_variant(VARIANT_ADOPT_BEFORE_CAUGHT_UP) || repl_variant(VARIANT_EXPEL_WITHOUT_ROUND));
@@ -227,6 +230,7 @@ static bool of_epoch(const struct repl *r, uint64_t epoch, size_t from) {
 static void deliver_barrier(struct repl *r, size_t from, uint64_t seq) {
         if (!repl_in_s(r))
                 return;
+        direct_awaited_by(r, from, seq);
         if (from == r->self)
                 stable_own_barrier(r);
         else if (!repl_variant(VARIANT_FSYNC_ORIGIN))

@@ -1,5 +1,6 @@
 /* send.c: messages out: their names and numbers; acknowledgements and operations that travel together; the window. */
 #include "catchup/share.h"
+#include "direct.h"
 #include "early.h"
 
 uint32_t send_under_way(const struct repl *r) {
@@ -19,6 +20,8 @@ void send_message(struct repl *r, enum wire_type type, const void *body, size_t 
                 .instance = r->instance,
                 .number = ++r->own_number,
         };
+        if (type != WIRE_TRAFFIC)
+                direct_follow(r, h.number);
         uint8_t *data = repl_scrap(r, WIRE_HEADER + len);
         if (len > 0)
                 memcpy(data + WIRE_HEADER, body, len);
@@ -55,6 +58,7 @@ static void mark_sent(struct repl *r, struct request *q, uint32_t number) {
         q->fate = FATE_SENT;
         q->sent = q->op->len;
         r->next_send = q->next;
+        direct_follow(r, number);
 }
 
 static void mark_begun(struct repl *r, struct request *q, uint32_t number) {

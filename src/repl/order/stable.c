@@ -1,5 +1,6 @@
 /* stable.c: what is applied, written, on the medium and clear of the kernel's caches here; what every member of S has acknowledged, with
  * the same digest; barriers. */
+#include "direct.h"
 #include "early.h"
 #include "member/debt.h"
 #include "member/election.h"
@@ -99,14 +100,17 @@ static void own_ack(struct repl *r) {
                 if (recent_at(r, s)->urgency == URGENCY_NOW)
                         r->ack_wanted = s;
                 else if (recent_at(r, s)->urgency == URGENCY_IDLE)
-                        idle_ms = REPL_ACK_IDLE_MS;
+                        idle_ms = direct_idle_ms(r);
         if (medium > me->medium && seq == me->acked && !r->ack_idle_end)
-                idle_ms = REPL_ACK_IDLE_MS;
+                idle_ms = direct_idle_ms(r);
         me->acked = seq;
         me->medium = MAX_OF(me->medium, medium);
         if (!stable_ack_untold(r))
                 return;
-        if (r->ack_wanted > r->told_seq || (me->medium > r->told_medium && r->medium_wanted > r->told_medium))
+        bool wanted = r->ack_wanted > r->told_seq || (me->medium > r->told_medium && r->medium_wanted > r->told_medium);
+        if (wanted)
+                idle_ms = direct_idle_ms(r);
+        if (wanted && !direct_acknowledge(r))
                 r->ack_due = true;
         else if (!r->ack_idle_end || r->now + idle_ms < r->ack_idle_end)
                 r->ack_idle_end = r->now + idle_ms;
@@ -212,6 +216,7 @@ void stable_update(struct repl *r) {
                         (void)claim_settle(r, &r->members[i]);
         if (repl_phase(r) != PHASE_ACTIVE)
                 return;
+        direct_settle(r);
         uint64_t reached = synced_min(r, false);
         bool tell = false;
         if (reached > r->stable) {
@@ -237,6 +242,7 @@ void stable_begin(struct repl *r) {
         r->told_seq = r->told_medium = 0;
         r->stable_due = MAX_OF(r->state->pos.seq, (uint64_t)1);
         r->ack_due = r->n_members > 1;
+        direct_awaited_by_any(r);
         own_ack(r);
         for (size_t i = 0; i < r->n_barriers; i++) {
                 if (r->barriers[i].unplaced) /* a member that has left may have answered early too */

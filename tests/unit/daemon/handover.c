@@ -98,6 +98,17 @@ START_TEST(writers_are_loaded_and_saved_alike) {
 }
 END_TEST
 
+START_TEST(sockets_are_saved_by_link) {
+        g_autoptr(GByteArray) bytes = contents(unit_data("handover/v1-sockets"));
+        CLEANUP(fdlist_done) struct fdlist fds = {0};
+        CLEANUP(enc_done) struct enc e;
+
+        enc_init(&e, KIB);
+        sockets_encode((const int[]){7, -1, 9, -1, -1, -1, -1, -1}, &e, &fds);
+        expect_section(bytes, SECTION_SOCKETS, &e);
+}
+END_TEST
+
 START_TEST(unknown_sections_are_skipped_and_versions_refused) {
         static const uint8_t section[] = {200, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 42};
         g_autoptr(GByteArray) bytes = golden();
@@ -137,6 +148,7 @@ static Suite *handover_suite(void) {
         const TTest *tests[] = {version_1_loads,
                                 what_is_loaded_is_saved_alike,
                                 writers_are_loaded_and_saved_alike,
+                                sockets_are_saved_by_link,
                                 unknown_sections_are_skipped_and_versions_refused,
                                 a_cut_state_is_refused,
                                 damaged_bytes_load_or_are_refused};

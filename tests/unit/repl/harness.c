@@ -205,6 +205,8 @@ static void run_effect(struct hcluster *c, size_t i, const struct repl_effect *f
                 x->reason = f->role.reason;
                 x->epoch = f->role.epoch;
                 break;
+        case EFFECT_DATAGRAM: /* lost, unless a hook takes it */
+                break;
         case EFFECT_NODE_STATUS:
                 x->n_statuses++;
                 break;

@@ -1,6 +1,7 @@
 /* test_wire.c: the bytes of each version, pinned by tests/data/wire (one hex line per file; COTERIE_WRITE_GOLDEN=1 writes those that are
  * missing), and what is no message. */
 #include "core/nodestatus.h"
+#include "order/direct.h"
 #include "suites.h"
 #include "catchup/transfer.h"
 #include "unit.h"
@@ -55,6 +56,17 @@ static void golden(unsigned version, const char *name, const struct enc *e) {
         free(line);
         free(want);
 }
+
+START_TEST(direct_port_is_golden) {
+        CLEANUP(enc_done) struct enc e;
+        enc_init(&e, WIRE_BODY_MAX);
+        datagram_encode(&(struct datagram){1, 2, 3, 4, 5, 6, 8, 7, {9, 10}, DATAGRAM_ASK | DATAGRAM_LOSSY}, enc_space(&e, REPL_DATAGRAM_SIZE));
+        golden(4, "datagram", &e);
+        enc_reset(&e);
+        election_info_encode(&(struct election_info){.direct_port = 5415}, &e);
+        golden(4, "election-info-direct", &e);
+}
+END_TEST
 
 START_TEST(sparse_content_is_golden) {
         const struct extent x = {BLOB_CHUNK, 2, EXTENT_DATA};
@@ -349,6 +361,7 @@ Suite *suite_wire(void) {
         tcase_add_test(t, other_versions_are_told_apart);
         tcase_add_test(t, bodies_cut_or_too_long_are_refused);
         tcase_add_test(t, sparse_content_is_golden);
+        tcase_add_test(t, direct_port_is_golden);
         suite_add_tcase(s, t);
         return s;
 }

@@ -49,6 +49,9 @@
         X(HISTORY_PRUNED_BY_COUNT, "history_pruned_by_count", "versions pruned early for history_versions_max")                            \
         X(MESSAGES_SENT, "messages_sent", "messages handed to the transport")                                                              \
         X(MESSAGES_DELIVERED, "messages_delivered", "messages delivered by the transport")                                                 \
+        X(DATAGRAMS_SENT, "datagrams_sent", "packets sent from direct_port")                                                               \
+        X(DATAGRAMS_RECEIVED, "datagrams_received", "authentic packets received on direct_port")                                           \
+        X(DATAGRAMS_DROPPED, "datagrams_dropped", "other packets received on direct_port")                                                 \
         X(VIEW_CHANGES, "view_changes", "membership changes")                                                                                     \
         X(STALLS, "stalls", "times that the ring made no progress for stall_timeout")                                                      \
         X(CONFLICTS, "conflicts", "operations kept as conflict records")                                                                   \

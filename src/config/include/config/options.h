@@ -56,6 +56,7 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(quick_wakeup, OPTION_BOOL, "quick_wakeup", "auto", 0, OPTION_AUTO, NULL, "under load, keep idle processors polling (/dev/cpu_dma_latency) for lower latency at higher power use; auto: only in a virtual machine with at most 4 processors") \
         X(posix_locks, OPTION_CHOICE, "posix_locks", "auto", 0, 2, "auto cluster local", "whether flock(2) and fcntl(2) locks apply to the whole cluster or only to this node; auto: local if standalone") \
         X(acknowledge, OPTION_CHOICE, "acknowledge", "all", 0, 1, "all local", "whether an ordinary change waits for all nodes, or only until it is ordered and this node has it") \
+        X(direct_port, OPTION_NUMBER, "direct_port", "0", 0, UINT16_MAX, NULL, "UDP port for acknowledgements, which makes small writes in a cluster faster; 0: none") \
         X(ack_timeout, OPTION_DURATION, "ack_timeout", "5s", 100, 300000, NULL, "expel a member that makes no progress for this long") \
         X(forgetful_wait, OPTION_DURATION, "forgetful_wait", "60s", 1, DURATION_NEVER, NULL, "how long to wait for offline nodes if the quorum relies on a node that may have lost writes") \
         X(heal, OPTION_BOOL, "heal", "yes", 0, 1, NULL, "in a cluster, replace a damaged database by the tree of the other members") \

@@ -54,6 +54,9 @@ struct net_nodelist {
                 char name[256]; /* "" if it has none */
         } node[NET_NODES_MAX];
 };
+#define NET_LINKS_MAX     8u /* corosync's limit */
+#define NET_DATAGRAM_SIZE 76u
+#define NET_DATAGRAM_PID  0u /* marks a datagram in `deliver`; of those, only the sender's node is promised */
 struct net_handler {
         void (*deliver)(void *ctx, struct net_member sender, const void *data, size_t len);
         void (*view)(void *ctx, struct net_ring ring, const struct net_member *members, size_t n);
@@ -71,6 +74,7 @@ struct net;
 struct net_ops {
         errint_t (*start)(struct net *n);                                    /* connects or keeps trying in the background */
         errint_t (*send)(struct net *n, const struct iovec *iov, int n_iov); /* -EAGAIN: not taken, writable() will come; -ENOTCONN */
+        void (*send_datagram)(struct net *n, uint32_t node, uint16_t port, const uint8_t *data); /* only with direct_port */
         /* on: leaves the group, calls `closed`, and does not connect until called with off. Does not block; allowed before start. NULL in
          * a transport without other members. */
         void (*suspend)(struct net *n, bool on);
@@ -105,6 +109,8 @@ struct net_corosync_config {
         const char *group; /* CPG group: one per tree */
         int network;       /* a network namespace where corosync's sockets are, entered by the transport's own thread; -1: this process's.
                               Closed with the transport */
+        uint16_t direct_port; /* 0: none */
+        struct metrics *metrics; /* for that port */
         void (*nodes_changed)(void *ctx); /* may be NULL; on the transport's thread: node_id or node_name may have new answers */
         void *ctx;
 };
@@ -114,6 +120,7 @@ struct net_cluster_info {
         char cluster_name[256];
         uint64_t config_version; /* of corosync.conf; 0: it has none */
         char problem[256]; /* why not connected, in words */
+        char direct_problem[512]; /* why direct_port is not open, or "" */
         uint32_t token_ms, consensus_ms; /* effective; 0 while unknown */
         uint32_t links_down; /* redundant links to nodes of the ring */
         bool quorate; /* what votequorum said last, of whatever ring */
@@ -128,3 +135,6 @@ void net_corosync_force_quorum(struct net *n);
 /* Witnesses are other nodes that run no daemon. While they are in the ring, their votes count like a quorum device's. Any thread. */
 void net_corosync_set_witnesses(struct net *n, const struct net_ids *nodes);
 void net_corosync_info(struct net *n, struct net_cluster_info *ret);
+/* The sockets of direct_port, for a successor: the caller owns a copy, or gets -1. Adopting takes it, before `start`. */
+int net_corosync_copy_socket(struct net *n, unsigned link);
+void net_corosync_adopt_socket(struct net *n, unsigned link, int fd);

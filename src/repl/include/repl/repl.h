@@ -42,6 +42,7 @@ struct repl_member {
 };
 #define REPL_MEMBERS_MAX 64u
 #define REPL_NOTE_SIZE   512u
+#define REPL_DATAGRAM_SIZE 76u
 
 enum repl_event_kind {
         REPL_START = 1,   /* the transport is open; now_ms, random */
@@ -70,7 +71,8 @@ enum repl_event_kind {
         REPL_DISK_HUNG,   /* the driver has answered all requests by itself: give them up as in a stall, and refuse new ones */
         REPL_DISK_BACK,   /* disk_back: that is over. If the driver has left the group, it stays out until EFFECT_REJOIN */
         REPL_FOUND,       /* an administrator: this node, which belonged to no cluster, founds one; found.cluster_id is on the medium */
-        REPL_FOUND_IF_NEEDED /* found: try once to found a cluster, if all of these nodes are members and none has a tree */
+        REPL_FOUND_IF_NEEDED, /* found: try once to found a cluster, if all of these nodes are members and none has a tree */
+        REPL_DATAGRAM     /* deliver, without a pid: an authentic datagram of that node, at any time and any number of times */
 };
 
 enum repl_request_kind {
@@ -140,7 +142,8 @@ enum repl_effect_kind {
         EFFECT_TRACE,      /* text of a state move */
         EFFECT_NODE_STATUS,  /* a member, perhaps this one, has sent its node status: see repl_node_status */
         EFFECT_CLOSE_NOTICE, /* close_notice: a question to this node, or an answer */
-        EFFECT_STABLE      /* stable.seq: all up to it is stable, with it locks that this node's requests waited for, or an epoch that has just begun */
+        EFFECT_STABLE,     /* stable.seq: all up to it is stable, with it locks that this node's requests waited for, or an epoch that has just begun */
+        EFFECT_DATAGRAM    /* datagram: REPL_DATAGRAM_SIZE bytes for one node; they may be lost */
 };
 struct repl_effect {
         enum repl_effect_kind kind;
@@ -150,6 +153,7 @@ struct repl_effect {
                          struct op_result result; bool local; uint64_t token; /* local: our own request `token` */
                          bool from_kernel; /* local, and our kernel knows what it changed */ } commit;
                 struct { uint64_t seq; } flush, stable;
+                struct { uint32_t node; uint16_t port; const uint8_t *data; } datagram;
                 struct { bool if_needed; } rejoin;
                 struct { uint64_t promised, adopted; const uint8_t *cluster_id; /* NULL: unchanged; else 16 bytes for store->set_cluster_id */ } persist;
                 struct { uint64_t token; struct op_result result; struct position pos; } reply; /* result.error also EROFS, EIO, EINTR, ESTALE (rules 13, 14) */
@@ -214,6 +218,7 @@ struct repl_config {
         uint64_t stall_timeout_ms;  /* no progress of the ring for so long: requests fail (rule 19). 0: not watched, as on a standalone node */
         uint64_t window_bytes;      /* sent and not yet acknowledged */
         bool acknowledge_local;     /* answer ordinary changes early (rule 23) */
+        uint16_t direct_port;       /* where this node receives datagrams (rule 26); 0: it uses none */
         bool plain_acks;            /* for tests: know as little of that rule as version 0.3.0 */
         uint64_t portion_bytes;     /* that a donor reads of its log, or freezes of its inodes, before operations have their turn again */
         uint64_t burst_bytes;       /* that writers send before they yield to a newcomer (rule 21); the same on all members */
@@ -268,6 +273,7 @@ struct repl_slow { /* a node that holds up the others, as this one sees it */
 };
 #define REPL_DISK_HUNG_REASON "the disk that holds the database hangs: this node has left the cluster, and rejoins when the disk answers"
 #define REPL_STALE_REASON "waiting for %s, which may have newer changes; `coterie cluster force-quorum` overrides this"
+enum repl_path { PATH_RING, PATH_DIRECT, PATH_BLOCKED /* both have a port, but get no receipts */ }; /* of our acknowledgements */
 struct repl_status {
         const char *state; /* the machine's state in words */
         bool primary;
@@ -281,6 +287,7 @@ struct repl_status {
         struct { uint32_t node, pid; bool synced, expelled, damaged; uint64_t acked_seq, acked_medium;
                  bool has_history; /* it has had a tree, of whatever cluster */
                  bool other_tree;  /* it belongs to another cluster than this node or, if this node has none, than most votes */
+                 enum repl_path path; uint16_t direct_port;
                  unsigned feature_level_max; /* 0: not known yet */ } members[REPL_MEMBERS_MAX];
         size_t n_slow;
         struct repl_slow slow[REPL_MEMBERS_MAX];
