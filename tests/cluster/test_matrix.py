@@ -11,6 +11,7 @@ from pathlib import Path
 
 import history
 from cluster import FACTOR
+from direct_port import flapping_firewall
 from harness import group_options, test, volume
 from nemesis import ALL, NEMESES
 from witness import writable_is_true
@@ -126,3 +127,11 @@ def add(nemesis):
 
 for name in NEMESES:
     add(name)
+
+
+@test(timeout=volume(300, 2500))
+def with_direct_port(c):
+    c.with_options, c.preloaded = [], False  # so that prepare() keeps the cluster
+    with flapping_firewall(c):
+        for nemesis in volume(['killed_daemon'], SHORT):
+            pair(c, SHORT[nemesis], nemesis, int(os.environ.get('COTERIE_SEED') or random.SystemRandom().randrange(1 << 32)))

@@ -11,6 +11,7 @@ import time
 from pathlib import Path
 
 import kept
+from direct_port import flapping_firewall
 from harness import at_least, eq, group_options, test, volume
 from test_faults import Writer
 
@@ -158,3 +159,9 @@ def anything(c):
         w.check()
     keepers.check()
     c.notes.append('%d writes acknowledged, %d refused' % (sum(len(w.acknowledged) for w in writers), sum(w.refused for w in writers)))
+
+
+@test(timeout=480, tier='full')
+def anything_with_direct_port(c):
+    with flapping_firewall(c):
+        anything(c)

@@ -1,9 +1,11 @@
 """The order of boot and shutdown, under a real systemd in namespaces."""
+import json
+
 import releases
 import roots
 from hosts import SOURCE, STANDALONE, TREE, UNITS, run_tests, seen, wait_writable
 from roots import test
-from units import wait
+from units import COROSYNC_CONF, wait
 
 BOOTS = 10
 EARLY = 'DefaultDependencies=no\nRequiresMountsFor="%s"'
@@ -234,6 +236,27 @@ def services_find_the_tree(host):
     stops = (host.root / 'var/log/stops').read_text().count('from the tree')
     assert stops == 1 + 3 * BOOTS, stops
     return '%d boots; %d stopping services read the tree, %d wrote' % (3 * BOOTS, stops, written)
+
+
+@test
+def direct_port_opens_the_sandbox_to_ip(host):
+    def status():
+        return json.loads(m.inside('coterie', 'status', '--json', check=False).stdout)
+
+    def packet_arrives():
+        m.sh('echo >/dev/udp/127.0.0.1/5415')
+        return status()['counters']['datagrams_dropped'] > 0
+    host.found_cluster()
+    host.write('etc/corosync/other-key', 'k' * 128)
+    host.write('etc/corosync/corosync.conf', COROSYNC_CONF.replace(
+        'token:', 'secauth: on\nkeyfile: /etc/corosync/other-key\ntoken:'))
+    with host.booted() as m:
+        wait_writable(m)
+        m.sh('echo "direct_port = 5415" >>/etc/coterie/coterie.conf; coterie restart')
+        wait(lambda: 'systemctl daemon-reload' in status()['cluster']['direct_problem'], 30, status)
+        m.sh('systemctl daemon-reload; systemctl restart coterie')
+        wait_writable(m)
+        wait(packet_arrives, 30, status)
 
 
 main = run_tests

@@ -17,6 +17,7 @@ import time
 from pathlib import Path
 
 from cluster import FACTOR
+from direct_port import OPTION
 from harness import eq, group_options, test, volume
 from nemesis import ALL, NEMESES, Behind, BehindDaemon, Lagging
 from repeats_client import SOURCES, Client, final_step, make_directory, make_sources
@@ -78,11 +79,12 @@ class PowerWatch:
 
 
 class Run:
-    def __init__(self, c, acknowledge):
+    def __init__(self, c, acknowledge, *options):
         self.c, self.acknowledge, self.started_with = c, acknowledge, None
+        self.options = options
         self.seed = int(os.environ.get('COTERIE_SEED') or random.SystemRandom().randrange(1 << 32))
         self.random = random.Random(self.seed)
-        self.sources = c.dir.parent / f'sources-{acknowledge}'
+        self.sources = c.dir.parent / f'sources-{acknowledge}-{len(options)}'
         self.processes = multiprocessing.get_context('fork')
         self.outcomes, self.faults, self.states = collections.Counter(), [], 0
         self.checks = collections.Counter()
@@ -92,7 +94,7 @@ class Run:
         if self.started_with != (options, preload):
             self.c.down()
             self.c.up(f'--acknowledge={self.acknowledge}', '--ack-timeout=2s', *options,
-                      preload=preload)
+                      *self.options, preload=preload)
             self.started_with = options, preload
         self.c.wait_primary(ALL, 60, synced=3)
 
@@ -245,3 +247,8 @@ def acknowledge_all(c):
 @test(timeout=volume(300, 1500))
 def acknowledge_local(c):
     Run(c, 'local').run()
+
+
+@test(timeout=volume(300, 1500))
+def acknowledge_local_with_direct_port(c):
+    Run(c, 'local', OPTION).run()
