@@ -236,6 +236,9 @@ class Coterie(Filesystem):
 
     def prepare(self) -> None:
         super().prepare()
+        self.apply_settings()
+
+    def apply_settings(self) -> None:
         for setting in self.settings:
             self.boxes[0].run(self.binaries / 'coterie', 'set', setting)
 
