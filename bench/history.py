@@ -1,19 +1,23 @@
 #!/usr/bin/env python3
-"""Measures what the history costs on one node. Needs root, and takes about three minutes.
+"""Measures what the history costs on one node. Needs root, and takes about five minutes.
 
 Fails if a replace is over 10 % slower than with history=off, if memory grows by over 10 MB, or if
 `coterie history PATH` takes over 50 ms among 1,000,000 versions. Also fails if undoing the rename
 of 100,000 paths, or repeating that revert, takes the daemon over 3 s of processor time, or over 12
-times as much as for 10,000."""
+times as much as for 10,000. Finding the last change may take at most twice the processor time after
+loading 100,000 files as after loading 10,000."""
 import argparse
 import contextlib
 import ctypes
+import io
 import json
 import os
 import random
+import resource
 import statistics
 import subprocess
 import sys
+import tarfile
 import tempfile
 import time
 from pathlib import Path
@@ -23,6 +27,7 @@ VERSIONS = 1_000_000
 DIRECTORIES, FILES = 40, 250
 SLOWDOWN_MAX, MEMORY_MAX, QUERY_MAX_S = 1.10, 10**7, 0.050
 REVERT_PATHS, REVERT_MAX_S, REVERT_GROWTH_MAX = (10_000, 100_000), 3.0, 12
+LAST_GROWTH_MAX = 2
 
 
 class Node:
@@ -171,16 +176,60 @@ def measure_reverts(programs: Path) -> bool:
     return all(b <= min(REVERT_MAX_S, REVERT_GROWTH_MAX * a) for a, b in zip(few, many))
 
 
+def load(n: Node, files: int) -> None:
+    with tarfile.open(n.work / 'files.tar', 'w') as tar:
+        for i in range(files):
+            member = tarfile.TarInfo(f'{i // FILES}/file{i % FILES}')
+            member.size = 4
+            tar.addfile(member, io.BytesIO(b'old\n'))
+    n.coterie('load', n.work / 'files.tar')
+    n.coterie('sync', '--checkpoint')
+
+
+def time_command(n: Node, command: str) -> float:
+    """The processor time of the command and the daemon."""
+    def spent() -> float:
+        return n.cpu_seconds() + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+    paths = {'TREE': n.mnt, 'FILE': n.mnt / '0/file0'}
+    before = spent()
+    said = n.coterie(*(paths.get(word, word) for word in command.split()))
+    if '/0/file0' not in said:
+        sys.exit(f'{command} said: {said[-200:]}')
+    return spent() - before
+
+
+def measure_last_change(programs: Path) -> bool:
+    """After a pause, a query also checks all of the history for damage. That has no bound here."""
+    ratios = []
+    with node(programs, 'on') as few, node(programs, 'on') as many:
+        for n, files in zip((few, many), REVERT_PATHS):
+            load(n, files)
+        time.sleep(31)  # or else the load may be part of the last change, and has to be read
+        for n in few, many:
+            (n.mnt / '0/file0').write_text('new\n')
+        for command in 'changes -n 1', 'changes FILE', 'undo TREE --yes':
+            time.sleep(10)
+            rounds = [[time_command(n, command) for n in (few, many)] for _ in range(9)]
+            a, b = (statistics.median(pair[i] for pair in rounds) for i in (0, 1))
+            ratios.append(b / a)
+            print(f'{command}, CPU time: {a * 1e3:.0f} ms after {REVERT_PATHS[0]:,} files, '
+                  f'{b * 1e3:.0f} ms after {REVERT_PATHS[1]:,}; ratio {b / a:.1f}; '
+                  f'after a pause {rounds[0][1] * 1e3:.0f} ms, '
+                  f'ratio {rounds[0][1] / rounds[0][0]:.1f}')
+    return max(ratios) <= LAST_GROWTH_MAX
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('--bin', type=Path, default=Path('build/release/bin'))
     parser.add_argument('--rounds', type=int, default=20, help='of 4,000 replaces on each side')
-    parser.add_argument('--only', choices=('replaces', 'queries', 'reverts'))
+    parser.add_argument('--only', choices=('replaces', 'queries', 'reverts', 'last'))
     options = parser.parse_args()
     programs = options.bin.resolve()
     parts = {'replaces': lambda: measure_replaces(programs, options.rounds),
              'queries': lambda: measure_queries(programs),
-             'reverts': lambda: measure_reverts(programs)}
+             'reverts': lambda: measure_reverts(programs),
+             'last': lambda: measure_last_change(programs)}
     passed = [measure() for name, measure in parts.items() if options.only in (None, name)]
     return 0 if all(passed) else 1
 

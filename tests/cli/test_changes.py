@@ -364,7 +364,8 @@ def only_the_newest_versions_are_read(t):
     clock.set(100)
     job(d, 'echo 1 >a')
     for _ in 'from the log', 'from the database':
-        for words in ('changes', '-n', '1'), ('diff', d.mnt), ('undo', d.mnt, '--dry-run'):
+        for words in (('changes', '-n', '1'), ('changes', d.mnt / 'older/1'), ('diff', d.mnt),
+                      ('undo', d.mnt, '--dry-run')):
             assert received(d, *words) < received(d, 'history') / 3, words
         eq([len(change['paths']) for change in listed(d, '-n', 2)], [1, 1501])
         d.coterie('sync', '--checkpoint')

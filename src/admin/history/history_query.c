@@ -178,6 +178,7 @@ void query_fill_page(struct query *q, const char *cursor,
         struct history_path p = {.path = cursor};
         errint_t r = 0;
 
+        history_view_narrow(q->view, q->from.at.pos);
         while ((r = history_view_next(q->view, p.path, q->from.at.pos, &p)) == 0) {
                 put(q, &p);
                 if (q->page.len >= HISTORY_PAGE_BYTES) {
@@ -299,6 +300,15 @@ void history_answer_known(const struct history_sources *s, struct ctl_call *c) {
         if (r == 0)
                 query_begin_item(&q, HISTORY_KNOWN, q.top, strlen(q.top));
         query_send_page(&q, r == -ENOENT ? 0 : r);
+}
+
+void history_answer_several(const struct history_sources *s, struct ctl_call *c) {
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
+
+        if (!query_open(&q) || !query_resolve(&q, ctl_call_word(c, 2), true, &q.from))
+                return;
+        const char *answer = history_view_has_several(q.view, q.from.at.pos) ? "[true]" : "[false]";
+        ctl_call_reply(c, CTL_OK, "", answer, strlen(answer));
 }
 
 /* --- recent and content */

@@ -15,5 +15,6 @@ void history_answer_state(const struct history_sources *s, struct ctl_call *c);
 void history_answer_arrivals(const struct history_sources *s, struct ctl_call *c);
 void history_answer_unfinished(const struct history_sources *s, struct ctl_call *c);
 void history_answer_recent(const struct history_sources *s, struct ctl_call *c);
+void history_answer_several(const struct history_sources *s, struct ctl_call *c);
 void history_answer_known(const struct history_sources *s, struct ctl_call *c);
 void history_answer_content(const struct history_sources *s, struct ctl_call *c);

@@ -40,6 +40,7 @@ static const struct query_kind {
         {"state", 3, history_answer_state},
         {"arrivals", 4, history_answer_arrivals},
         {"known", 2, history_answer_known},
+        {"several", 3, history_answer_several},
         {"content", 6, history_answer_content},
         {"hold", 2, answer_hold},
         {"release", 2, answer_hold},

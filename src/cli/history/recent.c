@@ -129,6 +129,15 @@ static uint64_t *linked_inode(struct row *row) {
         return v->what & VERSION_REPLACED && v->was.nlink > 1 ? &v->was.ino : NULL;
 }
 
+/* A link makes one version. So the files of a load need no search for other names in the whole
+ * tree, except with a daemon before 0.7.0, which does not know the request. */
+static bool is_bulk(const struct session *s, const struct row *row) {
+        const char *words[] = {"history", "several", row->path, POSITION_WORD(row->version.at.pos)};
+        json_auto_t *reply = cli_ask_quietly(s->cli, s->cli->timeout_ms, 4, words);
+
+        return json_is_true(json_array_get(reply, 0));
+}
+
 /* Undoing one end of a rename would lose the file or double it. False: all names were known. */
 static bool add_other_names(struct recent *r, GHashTable *others) {
         struct session *s = r->listing.session;
@@ -136,6 +145,7 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
         g_autoptr(GHashTable) needed = needed_changes(r);
         g_autoptr(GHashTable) renames = g_hash_table_new(g_int64_hash, g_int64_equal);
         g_autoptr(GHashTable) links = g_hash_table_new(g_int64_hash, g_int64_equal);
+        uint64_t asked = 0;
 
         for (guint i = 0; i < r->rows->len; i++) {
                 struct row *row = r->rows->pdata[i];
@@ -144,7 +154,10 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
                     i + 1 < r->rows->len) /* the last may hide a change */
                         continue;
                 if (!other && linked_inode(row)) {
-                        widen(s, "/");
+                        if (s->path[1] && (row->version.what != VERSION_CREATED ||
+                                           (row->version.at.pos.seq != asked && !is_bulk(s, row))))
+                                widen(s, "/");
+                        asked = row->version.at.pos.seq;
                         g_hash_table_insert(links, linked_inode(row), row);
                 } else if (other && !history_path_within(other, r->path)) {
                         widen(s, other);

@@ -263,6 +263,7 @@ void history_close(struct history *h) {
         g_ptr_array_unref(h->captured);
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);
+        g_clear_pointer(&h->recent, g_tree_unref);
         saves_free(h->saves);
         g_hash_table_destroy(h->unneeded);
         history_scan_free(h->salvage);

@@ -276,6 +276,7 @@ struct pruning *pruning_new(struct history *h) {
         p->freed = g_array_set_size(h->freed, 0);
         p->content = h->config.content;
         p->unneeded = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        p->recent = &h->recent;
         h->abandons = false;
         p->early = memset(&h->early, 0, sizeof(h->early));
         return p;

@@ -14,6 +14,10 @@
 
 #include <stdatomic.h>
 
+#define RECENT_VERSIONS                                                                            \
+        1280 /* that history.recent begins with; more than a command reads first                   \
+              */
+
 /* An old content that no checkpoint has written yet. Once its operation has ended, home_lock
  * protects it. */
 struct pending_content {
@@ -113,6 +117,10 @@ struct history {
         struct early_pruning early;
         uint64_t size_log_due_ms, count_log_due_ms;
         struct timeline *stored_timeline; /* as in the tables; NULL: none */
+        /* At least the paths whose rows have a version or a floor after that position. A reader
+         * makes this set, and prune_put keeps it up; NULL: there is none. */
+        GTree *recent;
+        struct position recent_after;
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
         bool pages_damaged;           /* the tables must be abandoned, not dropped */
@@ -183,6 +191,7 @@ struct pruning {
         struct content *content;
         GArray *unneeded; /* inodes whose held contents may have lost their last borrower */
         GArray *freed;
+        GTree **recent; /* of the history */
         struct early_pruning *early;
         uint64_t removed, held;     /* so far: saves, and contents that were held in their place */
         uint64_t most_saves;        /* of a path that has got a version */
@@ -192,6 +201,7 @@ struct pruning *pruning_new(struct history *h); /* history_commit.c, as the next
 void pruning_free(struct pruning *p);
 DEFINE_FREEP(pruning_free, struct pruning)
 errint_t history_drop_tables(struct history *h);
+errint_t prune_put(struct pruning *p, const char *path);     /* writes p->entry */
 errint_t prune_restore(struct pruning *p, const char *path); /* adds p->entry as a new row */
 errint_t prune_remove(struct pruning *p, const char *path);  /* the reverse */
 void prune_refs(struct pruning *p, struct history_entry *x, size_t at, size_t count);

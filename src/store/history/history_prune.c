@@ -46,8 +46,16 @@ static errint_t remove_oldest(struct pruning *p, struct history_entry *x, size_t
         return 0;
 }
 
+errint_t prune_put(struct pruning *p, const char *path) {
+        if (*p->recent && g_tree_nnodes(*p->recent) > 4 * RECENT_VERSIONS)
+                g_clear_pointer(p->recent, g_tree_unref);
+        if (*p->recent && !history_path_is_held(path))
+                g_tree_insert(*p->recent, g_strdup(path), NULL);
+        return history_db_put_entry(p->home, path, &p->entry);
+}
+
 errint_t prune_oldest(struct pruning *p, const char *path, size_t count) {
-        return remove_oldest(p, &p->entry, count) ?: history_db_put_entry(p->home, path, &p->entry);
+        return remove_oldest(p, &p->entry, count) ?: prune_put(p, path);
 }
 
 /* How many of the oldest steps are beyond the limits of a path. */
@@ -174,7 +182,7 @@ static errint_t sweep(struct pruning *p, const struct criteria *criteria) {
                     !(count > 0 && history_path_is_held(path))) {
                         r = prune_remove(p, path);
                 } else if (count > 0) {
-                        r = history_db_put_entry(p->home, path, x);
+                        r = prune_put(p, path);
                 }
         }
         return r == -ENOENT ? contents_flush(p) : r;

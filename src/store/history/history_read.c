@@ -21,6 +21,7 @@ struct history_view {
         struct history_mark lost;
         struct timeline *timeline;
         bool verifies; /* contents */
+        struct position only_after;
         uint64_t versions_max;
         uint64_t end_id;    /* stored versions from here on are in `pending`, or came later */
         GPtrArray *pending; /* copies of struct pending, by path */
@@ -277,6 +278,20 @@ struct history_mark history_view_back(struct history_view *v, uint64_t count) {
         return row.version.at;
 }
 
+bool history_view_has_several(struct history_view *v, struct position pos) {
+        CLEANUP(history_row_done) struct history_row previous = {0};
+        const struct history_moment m = {.after = pos};
+        struct history_mark mark;
+        uint64_t id = 0, n = 0;
+
+        for (guint i = 0; i < v->marks->len; i++)
+                n += position_cmp(g_array_index(v->marks, struct history_mark, i).pos, pos) == 0;
+        HOLD(v->history->config.home_lock);
+        return n > 1 || (history_rows_find_time(&v->stored, v->end_id, &m, &id, &mark) == 0 &&
+                         id > 1 && history_rows_get(&v->stored, id - 1, &previous) == 0 &&
+                         position_cmp(previous.version.at.pos, pos) == 0);
+}
+
 errint_t history_view_position(struct history_view *v, const struct history_moment *m,
                                struct position *ret) {
         struct history_mark found = v->span.begin;
@@ -356,6 +371,49 @@ errint_t history_view_check(struct history_view *v, struct position pos) {
         return before.seq <= pos.seq && pos.seq <= after.seq ? 0 : -ENOENT;
 }
 
+static gint by_bytes(gconstpointer a, gconstpointer b, G_GNUC_UNUSED gpointer ctx) {
+        return strcmp(a, b);
+}
+
+/* Versions do not name their paths, so finding the recent ones takes one pass over all paths. After
+ * an error the view does without them, and meets that error itself. */
+void history_view_narrow(struct history_view *v, struct position after) {
+        CLEANUP(history_row_done) struct history_row base = {0};
+        struct history *h = v->history;
+        char path[LIMIT_PATH + 1] = "";
+        errint_t r = 0;
+
+        v->only_after = position_cmp(after, v->only_after) > 0 ? after : v->only_after;
+        HOLD(h->config.home_lock);
+        if (h->recent || v->end_id <= RECENT_VERSIONS ||
+            history_rows_next(&v->stored, v->end_id - RECENT_VERSIONS, &base) < 0 ||
+            position_cmp(base.version.at.pos, after) > 0)
+                return;
+        h->recent = g_tree_new_full(by_bytes, NULL, g_free, NULL);
+        h->recent_after = base.version.at.pos;
+        while ((r = history_db_next_entry(h->config.home, path, path, &v->entry)) == 0)
+                if (!history_path_is_held(path) &&
+                    ((v->entry.n > 0 && v->entry.refs[v->entry.n - 1].id > base.id) ||
+                     position_cmp(v->entry.floor.pos, h->recent_after) > 0))
+                        g_tree_insert(h->recent, g_strdup(path), NULL);
+        if (r != -ENOENT)
+                g_clear_pointer(&h->recent, g_tree_unref);
+}
+
+static errint_t next_entry(struct history_view *v, const char *cursor) {
+        const struct history *h = v->history;
+        errint_t r = -ENOENT;
+
+        if (!h->recent || position_cmp(v->only_after, h->recent_after) < 0)
+                return history_db_next_entry(h->config.home, cursor, v->path, &v->entry);
+        for (GTreeNode *n = g_tree_upper_bound(h->recent, cursor); n && r == -ENOENT;
+             n = g_tree_node_next(n)) {
+                (void)g_strlcpy(v->path, g_tree_node_key(n), sizeof(v->path));
+                r = history_db_get_entry(h->config.home, v->path, &v->entry);
+        }
+        return r;
+}
+
 /* The first stored path of the view above `cursor`, into v->path and v->entry. */
 static errint_t next_stored(struct history_view *v, const char *cursor) {
         struct home *home = v->history->config.home;
@@ -369,8 +427,7 @@ static errint_t next_stored(struct history_view *v, const char *cursor) {
                 if (r != -ENOENT)
                         return r;
         }
-        errint_t r = history_db_next_entry(home, strcmp(cursor, below) < 0 ? below : cursor,
-                                           v->path, &v->entry);
+        errint_t r = next_entry(v, strcmp(cursor, below) < 0 ? below : cursor);
         if (r == 0 && history_path_is_held(v->path))
                 r = history_db_next_entry(home, HELD_END, v->path, &v->entry);
         return r == 0 && !history_path_within(v->path, v->top) ? -ENOENT : r;
@@ -510,6 +567,11 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                 (void)g_strlcpy(v->path, pending->path, sizeof(v->path));
                 v->entry.floor = v->lost;
                 v->entry.n = 0;
+                r = v->only_after.seq != 0 && v->end_id != 0 /* its row may have been skipped */
+                            ? history_db_get_entry(v->stored.home, v->path, &v->entry)
+                            : 0;
+                if (r < 0 && r != -ENOENT)
+                        return noting_damage(v->history, r);
         }
         struct collection c = {.view = v, .after = after, .floor = v->entry.floor};
         c.unfolded = unfolds ? v->unfolded->len : 0;

@@ -304,7 +304,7 @@ static size_t thin_instead(void *survey, const char *path, const struct history_
                 goal.fitting += going == 0 && !x->refs[i].continues;
         }
         if (goal.bytes > 0 && goal.fitting > 0)
-                s->error = gaps_thin(p, goal, s->bytes) ?: history_db_put_entry(p->home, path, x);
+                s->error = gaps_thin(p, goal, s->bytes) ?: prune_put(p, path);
         count_lost(p->early, user, uid, p->removed - removed);
         return 0;
 }

@@ -13,6 +13,7 @@
  *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on;
  *                                 none if it is gone, with HISTORY_DAMAGED_TEXT if by damage
  *   hold PATH, release PATH       suspend pruning for a revert, or end that; {"changed": BOOL}
+ *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts
  *   forget PATH
  *

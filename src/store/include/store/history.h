@@ -129,9 +129,13 @@ const struct history_span *history_view_span(const struct history_view *v);
 struct history_mark history_view_lost(const struct history_view *v);
 /* From now on history_view_next reads the versions' contents, to set content_damaged. */
 void history_view_verify_contents(struct history_view *v);
+/* From now on it may skip paths below the top that have no version or floor after that position. */
+void history_view_narrow(struct history_view *v, struct position after);
 const struct timeline *history_view_timeline(const struct history_view *v);
 /* Of a version of any path, about `count` before the newest; zeros if there are fewer. */
 struct history_mark history_view_back(struct history_view *v, uint64_t count);
+/* Whether the operation at that position is known to have several versions, of any paths. */
+bool history_view_has_several(struct history_view *v, struct position pos);
 /* Of the last version of any path that the moment includes; at least the span's beginning. */
 errint_t history_view_position(struct history_view *v, const struct history_moment *m,
                                struct position *ret);
