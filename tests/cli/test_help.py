@@ -88,7 +88,7 @@ def a_subcommand_has_its_own_page(t):
        ['apply', 'put', 'install', 'reload', 'coterie'])
     for word in 'typo', 'enroll':
         eq(piped('cluster', word, '--help'), piped('cluster', '--help'))
-    eq('; see coterie cluster add --help' in shown(80, 'coterie', 'cluster', 'add'), True)
+    eq('\nsee coterie cluster add --help' in shown(80, 'coterie', 'cluster', 'add'), True)
 
 
 @test(needs_fuse=False, tier='full')

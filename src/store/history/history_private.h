@@ -14,9 +14,7 @@
 
 #include <stdatomic.h>
 
-#define RECENT_VERSIONS                                                                            \
-        1280 /* that history.recent begins with; more than a command reads first                   \
-              */
+#define RECENT_VERSIONS 1280 /* that history.recent begins with; a command first reads fewer */
 
 /* An old content that no checkpoint has written yet. Once its operation has ended, home_lock
  * protects it. */
