@@ -78,7 +78,7 @@ class Context:
 
     def close(self):
         for d in self.daemons:
-            if not d.expect_alive:  # a sanitizer may be looking for leaks, and reports a kill
+            if d.pid and not d.expect_alive:  # a sanitizer may be looking for leaks, and reports a kill
                 with contextlib.suppress(AssertionError):
                     d.wait_gone(10)
             if d.pid and d.alive():
