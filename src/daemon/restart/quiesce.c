@@ -16,17 +16,6 @@ static bool poll_wait(const struct quiesce *q) {
         return env_now_ms() < q->deadline_ms;
 }
 
-errint_t quiesce_commands(struct quiesce *q, struct fault *f) {
-        q->deadline_ms = env_now_ms() + q->timeout_ms;
-        engine_give_up(q->engine);
-        ctl_server_pause(q->ctl, true);
-        while (!ctl_server_is_drained(q->ctl))
-                if (!poll_wait(q))
-                        return fault_set(f, 1, -EBUSY,
-                                         "other commands did not finish in time; try again later");
-        return 0;
-}
-
 static bool operations_have_ended(const struct quiesce *q) {
         struct engine_status status;
 
@@ -37,6 +26,20 @@ static bool operations_have_ended(const struct quiesce *q) {
                 return false;
         fs_flush_gathered(q->fs);
         return fs_is_quiet(q->fs);
+}
+
+errint_t quiesce_commands(struct quiesce *q, struct fault *f) {
+        q->deadline_ms = env_now_ms() + q->timeout_ms / 2; /* for writes that await a quorum */
+        while (engine_primary_epoch(q->engine) == 0 && !operations_have_ended(q) && poll_wait(q))
+                g_usleep(10 * G_TIME_SPAN_MILLISECOND);
+        q->deadline_ms = env_now_ms() + q->timeout_ms;
+        engine_give_up(q->engine);
+        ctl_server_pause(q->ctl, true);
+        while (!ctl_server_is_drained(q->ctl))
+                if (!poll_wait(q))
+                        return fault_set(f, 1, -EBUSY,
+                                         "other commands did not finish in time; try again later");
+        return 0;
 }
 
 /* The ping is answered after the engine has finished whatever it was doing. */

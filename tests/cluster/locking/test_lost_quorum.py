@@ -6,7 +6,7 @@ from harness import eq, group_options, test
 from lock_actor import INSERT, OPEN_WAL, actor, count_rows, fenced
 from nemesis import ALL
 
-group_options(__name__, seconds=20)
+group_options(__name__, seconds=40)
 
 OPTIONS = ['--ack-timeout=60s', '--gather-time=60s']
 TOKEN_MS = 1500
@@ -60,17 +60,31 @@ def accepted_bytes_and_holders_wait_but_others_do_not(c):
 
 
 @test(timeout=120)
-def a_stop_or_restart_saves_the_bytes_that_wait(c):
-    for command in ('restart', 'stop'):
+def a_stop_saves_the_bytes_that_wait(c):
+    c.wait_primary(ALL, 30, synced=3)
+    records = c.status(3)['conflicts']['records']
+    with ExitStack() as stack:
+        eq(actor(c, stack)(OPEN.format('stop')), 'ok')
+        with others_away(c):
+            c.coterie(3, 'stop')
+            c.script('start', 3, 'daemon')
+    eq((c.read(1, 'stop'), c.status(3)['conflicts']['records']), ('', records + 1))
+
+
+@test(timeout=180)
+def a_restart_lets_the_bytes_wait_and_else_saves_them(c):
+    for name, wanted in ('short', ('1', 0)), ('long', ('', 1)):
         c.wait_primary(ALL, 30, synced=3)
         records = c.status(3)['conflicts']['records']
-        with ExitStack() as stack:
-            eq(actor(c, stack)(OPEN.format(command)), 'ok')
+        with ThreadPoolExecutor(1) as pool, ExitStack() as stack:
+            eq(actor(c, stack)(OPEN.format(name)), 'ok')
             with others_away(c):
-                c.coterie(3, command)
-                if command == 'stop':
-                    c.script('start', 3, 'daemon')
-        eq((c.read(1, command), c.status(3)['conflicts']['records']), ('', records + 1))
+                restart = pool.submit(c.coterie, 3, 'restart')
+                c.wait(lambda: restart.done() or (name == 'short' and c.status(3)['requests']), 60,
+                       'the restart sends the bytes')
+            restart.result()
+        c.wait_primary(ALL, 60, synced=3)
+        eq((c.read(1, name), c.status(3)['conflicts']['records'] - records), wanted, name)
 
 
 @test(timeout=120)
