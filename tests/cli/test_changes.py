@@ -146,11 +146,11 @@ def the_question_offers_adjoining_changes_and_ones_own(t):
     d = clock.start()
     cases = (('y', ':', 0, 'new'), ('2', ':', 0, 'theirs'), ('3', ':', 0, 'old theirs'),
              ('4', ':', 1, 'new theirs'), ('no', ':', 1, 'new theirs'),
-             ('3', 'echo 1 >5/new', 5, 'new theirs'))
+             ('3', 'echo 1 >5/new', 5, 'new theirs'), ('23', ':', 1, 'new theirs'))
     for at, script in ((0, 'mkdir %s; touch %s/old'), (100, 'rm %s/old'), (106, 'touch %s/new'),
                        (200, f'{LOGIN}; touch %s/theirs')):
         clock.set(at)
-        job(d, script.replace('%s', '{0..5}'))
+        job(d, script.replace('%s', '{0..6}'))
     said = undo(d, '--dry-run', '--change', listed(d)[1]['position']).stdout
     assert 'larger change' in said and 'To undo all' not in said, said
     for n, (answer, meanwhile, status, left) in enumerate(cases):

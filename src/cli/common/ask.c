@@ -234,5 +234,5 @@ char cli_answer(const char *question) {
         (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "%s [y/N] ", question);
         if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
                 (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "\n");
-        return g_ascii_tolower(answer[0]);
+        return strspn(answer, "0123456789") > 1 ? '\0' : g_ascii_tolower(answer[0]);
 }
