@@ -145,6 +145,8 @@ static char *load_key(const struct datagram_settings *s, const char *group, stru
         uint8_t secret[KEY_MAX];
         size_t n = 0;
 
+        if (s->hosts->len == 0)
+                return g_strdup("corosync lists no nodes; check that it runs and has a nodelist");
         if (!s->has_crypto)
                 return g_strdup("corosync uses no key; set crypto_hash in corosync.conf, and give "
                                 "all nodes one authkey");

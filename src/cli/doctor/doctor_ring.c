@@ -100,7 +100,7 @@ static void check_direct_port(struct doctor *d) {
         for (size_t i = 0; !problem[0] && (m = json_array_get(members, i)); i++)
                 if (strcmp(cli_text(m, "path"), "blocked") == 0)
                         found(d, LEVEL_ADVICE, "direct port",
-                              "open direct_port in the firewalls of both nodes, and run `coterie doctor` there",
+                              "open direct_port in the firewalls of both nodes, or reload corosync after a new key; run `coterie doctor` there",
                               "the path to node %" PRIu64 " (%s) is blocked: UDP port %" PRIu64
                               " does not answer, so acknowledgements take the ring",
                               cli_number(m, "node"), cli_text(m, "name"),
