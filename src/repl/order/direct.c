@@ -3,16 +3,14 @@
 
 #include "early.h"
 
-#define STAMPS_PER_MS 1024u
-#define ASK_MS        100u  /* between receipts, while there are writes */
-#define TRUST_MS      300u  /* for which a receipt counts, from the stamp that it returns */
-#define LOSSY_MS      1000u /* for which a missing datagram is reported */
-#define PROBE_MS      5000u
-#define RETRY_MS      500u
-#define BLOCKED_ASKS  3u
-#define IDLE_MS_MEMBER                                                                             \
-        4u /* every member gets every ACK, so larger clusters send them less often                 \
-            */
+#define STAMPS_PER_MS  1024u
+#define ASK_MS         100u  /* between receipts, while there are writes */
+#define TRUST_MS       300u  /* for which a receipt counts, from the stamp that it returns */
+#define LOSSY_MS       1000u /* for which a missing datagram is reported */
+#define PROBE_MS       5000u
+#define RETRY_MS       500u
+#define BLOCKED_ASKS   3u
+#define IDLE_MS_MEMBER 6u /* all get every ACK, so larger clusters send them less often */
 
 struct peer {
         /* what we send */
