@@ -84,6 +84,7 @@ class Sandbox:
 
     def __init__(self, node: int, init_pid: int, image: Path, filesystem: str) -> None:
         self.node, self.image, self.log = node, image, image.with_suffix('.log')
+        self.log.write_bytes(b'')  # that of an earlier cluster would say that etcd is ready
         self.daemons: list[subprocess.Popen[bytes]] = []
         with image.open('wb') as file:
             file.truncate(DISK_BYTES)
