@@ -268,17 +268,26 @@ def crash_by_fault_in_every_thread(t):
     while True:
         d = t.daemon(str(nth))
         need_plain_build(d, 'a sanitizer handles these signals')
-        tids = sorted(int(x) for x in os.listdir('/proc/%d/task' % d.pid))
-        tids = [tid for tid in tids if not is_guardians(d.pid, tid)]
+        tids = []
+        wait_until(lambda: find_lasting_threads(d.pid, tids), 60, 'every thread has begun and waits')
         if nth == len(tids):
             break
-        wait_until(lambda: all(sleeps(d.pid, tid) for tid in tids), 60, 'every thread has begun and waits')
         break_thread(tids[nth], overflow if nth % 2 else jump)
         text = after_crash(d, 'signal 11 (SIGSEGV), address 0x')
         eq('thread %d (' % tids[nth] in text, True, text[:300])
         nth += 1
     t.note('%d threads' % nth)
     eq(nth >= 10, True, 'threads: main, engine, store, control, workers, notifications')
+
+
+def find_lasting_threads(pid, tids):
+    """False while one is busy, or while one of those runs that end after a single job."""
+    try:
+        tids[:] = sorted(int(x) for x in os.listdir('/proc/%d/task' % pid) if not is_guardians(pid, int(x)))
+        return all(sleeps(pid, tid) and Path('/proc/%d/task/%d/comm' % (pid, tid)).read_text().strip() not in (
+            'cmdline', 'owner-lookup', 'group-lookup', 'refresh', 'revalidate') for tid in tids)
+    except (FileNotFoundError, ProcessLookupError):
+        return False
 
 
 def sleeps(pid, tid):
