@@ -1,6 +1,7 @@
 """The order of boot and shutdown, under a real systemd in namespaces."""
 import json
 
+import manual
 import releases
 import roots
 from hosts import SOURCE, STANDALONE, TREE, UNITS, run_tests, seen, wait_writable
@@ -252,9 +253,10 @@ def direct_port_opens_the_sandbox_to_ip(host):
         'token:', 'secauth: on\nkeyfile: /etc/corosync/other-key\ntoken:'))
     with host.booted() as m:
         wait_writable(m)
-        m.sh('echo "direct_port = 5415" >>/etc/coterie/coterie.conf; coterie restart')
+        configure, *restart = manual.sections()['Direct port'].blocks[0]
+        m.sh(configure + '; coterie restart')
         wait(lambda: 'systemctl daemon-reload' in status()['cluster']['direct_problem'], 30, status)
-        m.sh('systemctl daemon-reload; systemctl restart coterie')
+        m.sh('; '.join(restart))
         wait_writable(m)
         wait(packet_arrives, 30, status)
 

@@ -12,6 +12,7 @@ DB = '/var/lib/coterie/tree.db'
 # The first two build and install, which package.build and package.install do.
 ELSEWHERE = {'As Debian packages': 1, 'From the build directory': 1} | DEVICE
 ELSEWHERE['If addresses have already changed'] = 1  # cluster.commands.new_addresses
+ELSEWHERE['Direct port'] = 1  # package.boots
 CLAIMS.update(ELSEWHERE)
 
 
