@@ -141,6 +141,7 @@ class Sandbox:
             for number in (signal.SIGTERM, signal.SIGKILL):  # pmxcfs can miss the first
                 with suppress(OSError, subprocess.TimeoutExpired):
                     if daemon.poll() is None:
+                        daemon.send_signal(signal.SIGCONT)  # nsenter stops with its child
                         os.kill(child_of(daemon.pid), number)
                     daemon.wait(1)
         self.holder.communicate()
