@@ -458,7 +458,8 @@ def the_target_keeps_its_mode_and_owner(t):
     for n, (root, mode, empty, wanted) in enumerate((
             (0o755, 0o700, False, (0o700, 7)), (0o755, 0o1777, False, (0o1777, 7)),
             (0o755, 0o700, True, (0o700, 7)), (0o750, 0o700, True, (0o700, 7)),
-            (0o700, 0o1777, False, (0o1777, 7)),
+            (0o700, 0o1777, False, (0o1777, 7)), (0o755, 0o755, True, (0o755, 7)),
+            (0o700, 0o750, False, (0o750, 7)), (0o700, 0o750, True, (0o700, 5)),
             (0o700, 0o755, True, (0o700, 5)))):  # only the root protects the archive's files
         (t.dir / 'in.tar').write_bytes(
             archive(member('./', type=tarfile.DIRTYPE, mode=root, uid=5), member('f', b'new')))
@@ -470,3 +471,18 @@ def the_target_keeps_its_mode_and_owner(t):
             eq((stat.S_IMODE(into.stat().st_mode), into.stat().st_uid), wanted, into)
             eq(((into / 'f').read_text(), 'stays open' in said),
                ('new', root == 0o700 and not empty), said)
+
+
+@test
+def the_acl_of_the_top_directory_is_not_dropped_silently(t):
+    d = t.daemon()
+    acl = {'SCHILY.acl.access': 'user::rwx,user:9:---,group::r-x,mask::r-x,other::r-x'}
+    (t.dir / 'in.tar').write_bytes(
+        archive(member('./', type=tarfile.DIRTYPE, mode=0o755, pax_headers=acl)))
+    for n, (mode, empty, restored, warned) in enumerate((
+            (0o775, True, True, False), (0o755, False, False, True), (0o700, True, False, False))):
+        into = d.mnt / str(n)
+        (into if empty else into / 'other').mkdir(parents=True)
+        into.chmod(mode)
+        said = d.coterie('load', t.dir / 'in.tar', '--merge', '--into', into).stderr
+        eq((ACCESS in os.listxattr(into), 'stays open' in said), (restored, warned), said)

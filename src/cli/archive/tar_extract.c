@@ -12,6 +12,7 @@
 #include "tar_batch.h"
 #include "tar_reader.h"
 
+#include "base/acl.h"
 #include "base/env.h"
 #include "base/io.h"
 #include "repo/inode_writer.h"
@@ -490,19 +491,27 @@ static void take_member(struct extraction *x, const struct tar_member *from, con
                 commit_members(x);
 }
 
-/* The directory after --into keeps its attributes. But the files of a private archive may have no
- * other protection than its root, which therefore closes a target that holds nothing else. */
+/* The directory after --into keeps its attributes. An empty one takes those of the archive's root
+ * if it has only what mkdir gave it, or if the files may have no other protection. */
 static bool skip_root(struct extraction *x, struct archive_entry *root) {
+        mode_t admitted = archive_entry_mode(root);
         struct stat st;
-        const bool exposes =
-                stat(".", &st) == 0 && st.st_mode & ~archive_entry_mode(root) & S_IXOTH;
 
-        if (!arg_given(&x->cli->args, "--into") || !is_directory(root) || (exposes && x->was_empty))
+        if (!arg_given(&x->cli->args, "--into") || !is_directory(root) || stat(".", &st) < 0)
+                return false;
+        const char *key = NULL;
+        (void)archive_entry_xattr_reset(root);
+        while (archive_entry_xattr_next(root, &key, &(const void *){0}, &(size_t){0}) == 0)
+                if (strcmp(key, ACL_ACCESS) == 0) /* it may deny somebody */
+                        admitted &= ~(mode_t)S_IXOTH;
+        const bool exposes = st.st_mode & ~admitted & (S_IXGRP | S_IXOTH);
+        const bool plain = (st.st_mode & ALLPERMS) == 0755 && st.st_uid == geteuid();
+        if (x->was_empty && (exposes || plain))
                 return false;
         if (exposes)
                 (void)cli_fail(x->cli, 0,
-                               "warning: the archive's top directory is private, but the target "
-                               "stays open to other users; chmod o= closes it");
+                               "warning: the archive's top directory is private or has an ACL, but "
+                               "the target stays open to other users; chmod go= closes it");
         x->exact_acls |= archive_entry_acl_count(root, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT) > 0;
         return true;
 }
