@@ -13,10 +13,13 @@ def settings_and_rules_refuse_what_would_match_nothing(t):
         for value in ('my file.txt', 'Copy of *.txt', "it's", '**.key', '{id}', r'a.b\ c.d',
                       COMMAS):
             d.coterie('set', f'{name}={value}')
-        for value in (*NOWHERE, SPACES, BRACES, '"*.key"', '/a /b', '/a/**/b'):
+        for value in (*NOWHERE, SPACES, BRACES, '"*.key"', '/a /b', '/a/**/b /c'):
             eq(d.coterie('set', f'{name}={value}', check=False).returncode, 2, value)
         eq(d.coterie('get', name).stdout, COMMAS + '\n')
         assert 'a space counts' in d.coterie('set', f'{name}=keys certs').stderr
+    for name in ('history_exclude', 'lazy_paths'):
+        assert '** matches one name only' in d.coterie('set', f'{name}=/a/**/**/b').stderr
+        eq(d.coterie('get', name).stdout, '/a/**/**/b\n')
     rule = ('rule', 'add', 'r', '--replace', 'plain')
     for value in (BRACES, '/{a.b,c.d}', '*,v', '/dc=a,dc=b', '/my dir'):
         d.coterie(*rule, value)

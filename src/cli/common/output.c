@@ -100,9 +100,12 @@ void scratch_leave(struct scratch *s) {
 }
 
 int cli_check_pattern(const struct cli *cli, const char *text, enum pattern_syntax syntax) {
-        const char *mistake = pattern_mistake(text, syntax);
+        g_autoptr(GString) meant = g_string_new(text);
         cleanup_free char *shown = cli_shown(text);
 
+        if (syntax == PATTERN_LIST && g_string_replace(meant, "**/", "*/", 0) > 0)
+                (void)cli_fail(cli, 0, "warning: %s: ** matches one name only, as * does", shown);
+        const char *mistake = pattern_mistake(meant->str, syntax);
         if (!mistake && matches(syntax == PATTERN_RULE ? "^[^{\\\\]*[ ,]" : "[^\\\\] ", text))
                 (void)cli_fail(cli, 0, "warning: %s: a space%s counts as part of the name", shown,
                                syntax == PATTERN_RULE ? " or comma" : "");
