@@ -459,6 +459,7 @@ def the_target_keeps_its_mode_and_owner(t):
             (0o755, 0o700, False, (0o700, 7)), (0o755, 0o1777, False, (0o1777, 7)),
             (0o755, 0o700, True, (0o700, 7)), (0o750, 0o700, True, (0o700, 7)),
             (0o700, 0o1777, False, (0o1777, 7)), (0o755, 0o755, True, (0o755, 7)),
+            (0o750, 0o2770, True, (0o750, 5)),  # the target has another group
             (0o700, 0o750, False, (0o750, 7)), (0o700, 0o750, True, (0o700, 5)),
             (0o700, 0o755, True, (0o700, 5)))):  # only the root protects the archive's files
         (t.dir / 'in.tar').write_bytes(
@@ -480,9 +481,25 @@ def the_acl_of_the_top_directory_is_not_dropped_silently(t):
     (t.dir / 'in.tar').write_bytes(
         archive(member('./', type=tarfile.DIRTYPE, mode=0o755, pax_headers=acl)))
     for n, (mode, empty, restored, warned) in enumerate((
-            (0o775, True, True, False), (0o755, False, False, True), (0o700, True, False, False))):
+            (0o775, True, True, False), (0o755, False, False, True), (0o700, True, False, False),
+            (0o750, True, False, True))):
         into = d.mnt / str(n)
         (into if empty else into / 'other').mkdir(parents=True)
         into.chmod(mode)
         said = d.coterie('load', t.dir / 'in.tar', '--merge', '--into', into).stderr
         eq((ACCESS in os.listxattr(into), 'stays open' in said), (restored, warned), said)
+
+
+@test
+def a_new_directory_takes_the_owner_unless_that_opens_it(t):
+    d = t.daemon()
+    for n, (root, mode, wanted) in enumerate((
+            (0o755, 0o775, (0o755, 5)), (0o750, 0o750, (0o750, 5)), (0o700, 0o700, (0o700, 5)),
+            (0o755, 0o750, (0o750, 0)), (0o750, 0o700, (0o700, 0)), (0o755, 0o1777, (0o1777, 0)))):
+        (t.dir / 'in.tar').write_bytes(
+            archive(member('./', type=tarfile.DIRTYPE, mode=root, uid=5)))
+        into = d.mnt / str(n)
+        into.mkdir()
+        into.chmod(mode)
+        d.coterie('load', t.dir / 'in.tar', '--into', into)
+        eq((stat.S_IMODE(into.stat().st_mode), into.stat().st_uid), wanted, into)

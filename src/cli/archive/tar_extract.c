@@ -491,22 +491,23 @@ static void take_member(struct extraction *x, const struct tar_member *from, con
                 commit_members(x);
 }
 
-/* The directory after --into keeps its attributes. An empty one takes those of the archive's root
- * if it has only what mkdir gave it, or if the files may have no other protection. */
+/* The directory after --into keeps its attributes. Unless that opens it, an empty one takes those
+ * of the archive's root if it is not shared, or if the files may have no other protection. */
 static bool skip_root(struct extraction *x, struct archive_entry *root) {
-        mode_t admitted = archive_entry_mode(root);
+        const mode_t mode = archive_entry_mode(root), search = S_IXGRP | S_IXOTH;
+        const char *key = NULL;
         struct stat st;
 
         if (!arg_given(&x->cli->args, "--into") || !is_directory(root) || stat(".", &st) < 0)
                 return false;
-        const char *key = NULL;
+        mode_t admitted = mode & S_IXOTH || st.st_gid == archive_entry_gid(root) ? mode : 0;
         (void)archive_entry_xattr_reset(root);
         while (archive_entry_xattr_next(root, &key, &(const void *){0}, &(size_t){0}) == 0)
-                if (strcmp(key, ACL_ACCESS) == 0) /* it may deny somebody */
-                        admitted &= ~(mode_t)S_IXOTH;
-        const bool exposes = st.st_mode & ~admitted & (S_IXGRP | S_IXOTH);
-        const bool plain = (st.st_mode & ALLPERMS) == 0755 && st.st_uid == geteuid();
-        if (x->was_empty && (exposes || plain))
+                if (strcmp(key, ACL_ACCESS) == 0) /* it may deny anybody */
+                        admitted = 0;
+        const bool exposes = st.st_mode & ~admitted & search, opens = mode & ~st.st_mode & search;
+        const bool own = st.st_uid == geteuid() && st.st_gid == getegid();
+        if (x->was_empty && !opens && (exposes || (own && !(st.st_mode & S_IWOTH))))
                 return false;
         if (exposes)
                 (void)cli_fail(x->cli, 0,
