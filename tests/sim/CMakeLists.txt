@@ -48,7 +48,9 @@ add_test(NAME sim.slow_writers_long COMMAND ${seeded} --slow-writers --plan mem:
 set_tests_properties(sim.slow_writers_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
 add_test(NAME sim.repeats COMMAND coterie-sim --repeats --plan mem:15,sqlite:2,script:10,cluster:30 --seed 1 --keep-going)
 add_test(NAME sim.repeats_local COMMAND coterie-sim --repeats --local --plan mem:8,sqlite:1,script:8,cluster:10,unheard:6 --seed 1 --keep-going)
-set_tests_properties(sim.repeats sim.repeats_local PROPERTIES LABELS full)
+# A daemon is killed after a takeover, before it can send an unanswered write again.
+add_test(NAME sim.killed_before_resending COMMAND coterie-sim --repeats --store mem --seed 942258456709)
+set_tests_properties(sim.repeats sim.repeats_local sim.killed_before_resending PROPERTIES LABELS full)
 add_test(NAME sim.repeats_long COMMAND ${seeded} --repeats --plan mem:1000,sqlite:100,script:400,cluster:2000 --jobs 2 --keep-going)
 add_test(NAME sim.repeats_local_long COMMAND ${seeded} --repeats --local --slow-writers --txn --plan mem:500,sqlite:50,script:300,cluster:1000,unheard:300 --jobs 2 --keep-going)
 set_tests_properties(sim.repeats_long sim.repeats_local_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)

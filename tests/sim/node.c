@@ -10,6 +10,7 @@
 #include "older_files.h"
 #include "nemesis.h"
 #include "simnet.h"
+#include "takeovers.h"
 #include "variant.h"
 
 #include <stdio.h>
@@ -243,6 +244,7 @@ void node_daemon_kill(struct node *x) {
         sim_trace(x->sim, "node %u daemon killed", x->i + 1);
         if (x->disk)
                 simdisk_kill(x->disk); /* what close() would still write never reaches it */
+        takeovers_crashing(x);
         forget_process(x);
         simnet_leave(x->sim, x->i);
 }
@@ -311,8 +313,10 @@ void node_power_cut(struct node *x) {
         sim_trace(s, "node %u loses power", x->i + 1);
         if (x->disk && x->up)
                 simdisk_kill(x->disk);
-        if (x->up)
+        if (x->up) {
+                takeovers_crashing(x);
                 forget_process(x);
+        }
         if (x->disk)
                 simdisk_crash(x->disk, &(struct simdisk_crash){.at = SIMDISK_NOW, .keep = SIMDISK_ANY, .seed = sim_draw(s)});
         else

@@ -316,6 +316,28 @@ void takeovers_check(const struct node *x, struct record *loser, struct record *
         check_paths(&t);
 }
 
+static gboolean is_request_of(void *token, void *request, void *debt) {
+        const struct op_origin *a = &((const struct request *)request)->origin;
+        const struct op_origin *b = &((const struct debt *)debt)->change->origin;
+
+        (void)token;
+        return a->incarnation == b->incarnation && a->number == b->number;
+}
+
+void takeovers_crashing(const struct node *x) {
+        GArray *debts = x->sim->takeovers->debts;
+
+        for (guint k = debts->len; k-- > 0;) {
+                struct debt *d = &g_array_index(debts, struct debt, k);
+                if (d->node == x->i + 1 && g_hash_table_find(x->requests, is_request_of, d)) {
+                        sim_trace(x->sim, "node %u loses its waiting change of %s", d->node,
+                                  d->path);
+                        free(d->path);
+                        g_array_remove_index(debts, k);
+                }
+        }
+}
+
 /* If that history was discarded too, its takeover was checked in turn. */
 static bool was_sent_again(const struct history *h, const struct record *change) {
         for (guint k = h->all->len - 1; h->all->pdata[k] != change; k--)

@@ -18,5 +18,7 @@ void takeovers_moved(const struct node *x); /* to another phase, which abandons 
 void takeovers_saving(const struct node *x, uint64_t tag, struct discarded *list); /* takes it */
 void takeovers_saved(const struct node *x, uint64_t tag);
 void takeovers_check(const struct node *x, struct record *loser, struct record *winner);
+/* A request that was never answered, and waits to be sent again, ends with its daemon. */
+void takeovers_crashing(const struct node *x);
 /* `surviving` has the request keys of the final history. */
 void takeovers_final(struct sim *s, GHashTable *surviving);
