@@ -107,9 +107,8 @@ void takeovers_saved(const struct node *x, uint64_t tag) {
         watched(x)->saved |= watched(x)->tag == tag;
 }
 
-static bool same_request(const struct record *a, const struct record *b) {
-        return a->origin.incarnation == b->origin.incarnation &&
-               a->origin.number == b->origin.number;
+static bool same_request(const struct op_origin *a, const struct op_origin *b) {
+        return a->incarnation == b->incarnation && a->number == b->number;
 }
 
 /* Only its own node knows of an early answer. */
@@ -120,7 +119,7 @@ static bool was_answered(const struct takeover *t, const struct record *r) {
 /* An acknowledged request must also have succeeded there. */
 static bool winner_has(const struct takeover *t, const struct record *change) {
         for (const struct record *r = t->winner; r && r != t->fork; r = r->parent)
-                if (same_request(r, change))
+                if (same_request(&r->origin, &change->origin))
                         return r->changed || !was_answered(t, change);
         return false;
 }
@@ -317,11 +316,11 @@ void takeovers_check(const struct node *x, struct record *loser, struct record *
 }
 
 static gboolean is_request_of(void *token, void *request, void *debt) {
-        const struct op_origin *a = &((const struct request *)request)->origin;
-        const struct op_origin *b = &((const struct debt *)debt)->change->origin;
+        const struct request *q = request;
+        const struct debt *d = debt;
 
         (void)token;
-        return a->incarnation == b->incarnation && a->number == b->number;
+        return same_request(&q->origin, &d->change->origin);
 }
 
 void takeovers_crashing(const struct node *x) {
@@ -341,7 +340,7 @@ void takeovers_crashing(const struct node *x) {
 /* If that history was discarded too, its takeover was checked in turn. */
 static bool was_sent_again(const struct history *h, const struct record *change) {
         for (guint k = h->all->len - 1; h->all->pdata[k] != change; k--)
-                if (same_request(h->all->pdata[k], change))
+                if (same_request(&((struct record *)h->all->pdata[k])->origin, &change->origin))
                         return true;
         return false;
 }
