@@ -172,8 +172,8 @@ def a_recovery_that_is_killed_can_be_repeated(t):
                 shutil.rmtree(directory)
                 run('cp', '-a', t.dir / mode / directory.name, directory)
             killed = subprocess.run([BIN / 'coterie', 'service', 'recover'], env={
-                **s.env, **preloading('libdieatstep.so'), 'DIE_AFTER_STEPS': str(steps),
-                'ASAN_OPTIONS': 'verify_asan_link_order=0'}).returncode
+                **s.env, **preloading('libdieatstep.so'),
+                'DIE_AFTER_STEPS': str(steps)}).returncode
             s.run('service', 'recover')
             eq((contents(s.target), os.listdir(s.etc), set(s.saved())), (found, ['app'], {'fix'}),
                f'{mode}, step {steps}')

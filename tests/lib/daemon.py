@@ -23,7 +23,8 @@ def confined(command, caps=''):
 def preloading(library):
     """The variables that preload a library in BIN. LD_PRELOAD cannot name a path with a space."""
     path = filter(None, (str(BIN), os.environ.get('LD_LIBRARY_PATH')))
-    return {'LD_PRELOAD': library, 'LD_LIBRARY_PATH': ':'.join(path)}
+    asan = filter(None, (os.environ.get('ASAN_OPTIONS'), 'verify_asan_link_order=0'))
+    return {'LD_PRELOAD': library, 'LD_LIBRARY_PATH': ':'.join(path), 'ASAN_OPTIONS': ':'.join(asan)}
 
 
 def process_state(pid, proc='/proc'):

@@ -9,7 +9,6 @@ def interrupted(d, at, steps):
     """Runs a revert that is killed as it begins step `steps` + 1. False: it needed no more."""
     done = subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'revert', d.mnt, '--to', at],
                           env={**os.environ, **preloading('libdieatstep.so'),
-                               'ASAN_OPTIONS': 'verify_asan_link_order=0',
                                'DIE_AFTER_STEPS': str(steps)},
                           stdin=subprocess.DEVNULL, capture_output=True, text=True)
     assert done.returncode in (0, -9), done
