@@ -60,3 +60,20 @@ def a_repository_names_its_trees_and_gives_a_database(t, version):
     d = t.daemon(db=db)
     same_as_archived(d.mnt, expected / 'portable')
     stop_and_check(d)
+
+
+def a_backup_and_a_repository_are_restored(t, version):
+    expected, repo = unpack(t.dir, version), t.dir / 'repo'
+    coterie('repo', 'verify', repo)
+    for name, command in (('from-backup', ['restore', t.dir / 'tree.backup']),
+                          ('from-repo', ['repo', 'restore', repo, 'latest'])):
+        d = t.daemon(name, start=False)
+        coterie(*command, '--db', d.db)
+        same_as_archived(d.start().mnt, expected / 'portable')
+        stop_and_check(d)
+    manifests = list(expected.glob('repo-*'))
+    eq(len(manifests), 2)
+    for manifest in manifests:
+        backup = manifest.name.removeprefix('repo-')
+        coterie('repo', 'restore', repo, backup, '--to', t.dir / backup)
+        same_as_archived(t.dir / backup, manifest)

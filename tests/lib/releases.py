@@ -20,6 +20,7 @@ COMMITS = {
     '0.4.0': '201e02e0',
     '0.5.0': '13c9ca07',
     '0.6.0': '2760ebe6',
+    '0.7.0': '8df750c7',
 }
 LAST = list(COMMITS)[-1]
 PRECOMPILE = ROOT / 'tests/lib/precompile_release.cmake'
@@ -54,11 +55,12 @@ def build(commit, directory):
     # Later releases precompile their headers themselves.
     own = (directory / 'cmake/CoteriePrecompile.cmake').exists()
     precompile = [] if own else [f'-DCMAKE_PROJECT_INCLUDE={PRECOMPILE}']
+    profile = ['coteried-pmxcfs'] if (directory / 'src/profile').exists() else []
     # Without optimization for speed, and without -Werror for compilers newer than the release.
     for command in (['cmake', '-B', 'build', '-G', 'Ninja', '-DBUILD_TESTING=OFF',
                      '-DCMAKE_BUILD_TYPE=Debug', '-DCMAKE_C_FLAGS_DEBUG=-w -pipe',
                      '-DCOTERIE_WERROR=OFF', *precompile],
-                    ['ninja', '-C', 'build', 'coteried', 'coterie']):
+                    ['ninja', '-C', 'build', 'coteried', 'coterie', *profile]):
         done = subprocess.run(command, cwd=directory, text=True, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT)
         assert done.returncode == 0, done.stdout[-3000:]
@@ -87,7 +89,7 @@ def cached(version):
 
 
 def programs(build_dir, version):
-    """The directory with coteried and coterie of `version`, below BUILD-DIR/releases.
+    """The directory with the programs of `version`, below BUILD-DIR/releases.
 
     It is a copy, because the tests' other users and machines cannot reach the cache."""
     return make_once(Path(build_dir, 'releases', version, 'bin'),
