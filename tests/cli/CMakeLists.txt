@@ -8,10 +8,10 @@ target_link_libraries(slowread PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(slowread PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 # Loaded before the command, to interrupt a revert between two steps.
-add_library(dieatstep MODULE dieatstep.c)
+add_library(dieatstep MODULE versions/dieatstep.c)
 set_target_properties(dieatstep PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 # Loaded before the daemon, to imitate a kernel with larger pages.
-add_library(largepages MODULE largepages.c)
+add_library(largepages MODULE processes/largepages.c)
 target_link_libraries(largepages PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(largepages PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})

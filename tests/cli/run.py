@@ -6,7 +6,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(HERE.parent / 'lib'))
+sys.path[:0] = [*(str(path) for path in sorted(HERE.iterdir()) if path.is_dir()), str(HERE.parent / 'lib')]
 os.environ['PYTHONPATH'] = str(HERE.parent / 'lib')
 
 import harness  # noqa: E402

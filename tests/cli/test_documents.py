@@ -158,7 +158,7 @@ TREE = r'/etc/cluster\.d'
 OURS = rf'(coterie|coteried|mount -t coterie)( |$)|(?:cat|grep -H \.) {TREE}/|echo .*> {TREE}/|(mkdir -p|getfattr .*) {TREE}/|ln -s \.coterie/'
 
 
-OTHER_LANGUAGES = {'text', 'ini', 'sql', 'json', 'yaml', 'console'}  # cli.tutorial runs the last
+OTHER_LANGUAGES = {'text', 'ini', 'sql', 'json', 'yaml', 'console'}  # cli.guides.tutorial runs the last
 
 
 def code(text):
@@ -206,9 +206,9 @@ def all_shown():
 # A cluster's; tests/cluster runs them.
 CLUSTER = [r'coterie cluster (?!init --db|join --db)', rf'coteried --db /var/lib/coterie/tree.db {TREE}$']
 # They want a terminal or never end: the command's own test runs them.
-OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.repo_pipes
-            r'coterie (edit|service wait) ',  # cli.service
-            r'coterie undo ',  # cli.undo
+OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.backups.repo_pipes
+            r'coterie (edit|service wait) ',  # cli.services.service
+            r'coterie undo ',  # cli.versions.undo
             r'coterie service adopt ',  # it changes the machine; cluster.services, package.guide
             r'coterie .* /var/lib/pve-cluster/',  # package.pmxcfs
             r'coterie top$', r'coterie watch', rf'cat {TREE}/\.coterie/events$', r'coterie trace --crash', r'coterie lock ', r'coterie conflicts (show|diff|apply|drop)( |$)', r'coterie nodes']
@@ -217,8 +217,8 @@ OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.repo_pipes
 OTHERS = (
     (r'tools/test\.sh', 'this very test is run by it'),
     (r'tools/install-packages\.sh', 'tools/test.sh begins with it'),
-    (r'tools/quickstart\.sh', 'cli.quickstart runs it'),
-    (r'tools/tutorial\.sh', 'cli.tutorial runs it'),
+    (r'tools/quickstart\.sh', 'cli.guides.quickstart runs it'),
+    (r'tools/tutorial\.sh', 'cli.guides.tutorial runs it'),
     (r'tools/cluster\.sh down$', 'tests/cluster runs it'),
     (r'tools/package\.sh$', 'package.build runs it'),
     (r'apt install ./build/package/', 'package.install installs the same packages by dpkg'),
@@ -237,7 +237,7 @@ OTHERS = (
     (r'tests/kernels/boot\.sh ', 'the entries kernel.* run it'),
     (r'coterie-sim ', 'the entries sim.* run it'),
     (rf'ln -s {TREE}/.coterie/metrics ', 'another program looks there'),
-    (r'(mkdir \S+ && )?(age|ssh|restic) .*\| coterie ', 'cli.repo_pipes runs it'),
+    (r'(mkdir \S+ && )?(age|ssh|restic) .*\| coterie ', 'cli.backups.repo_pipes runs it'),
     (r'ansible-playbook |systemctl enable --now corosync coterie$', 'package.ansible runs the playbook, which does that'),
     (r'deploy-app ', 'a_script_takes_back_its_changes runs it'),
     (r'bpftrace ', 'it wants a kernel with uprobes'),

@@ -9,7 +9,7 @@ for suite in notify pause create_race sizes; do
         CK_RUN_SUITE=$suite CK_TIMEOUT_MULTIPLIER=20 "$bin/unit_fuse" || status=1
 done
 tests/mount/run.py --bin "$bin" name_cache takeover || status=1
-tests/cli/run.py --bin "$bin" restart || status=1
+tests/cli/run.py --bin "$bin" processes.restart || status=1
 COTERIE_LOAD_NICE=19 tests/cluster/run.py --bin "$bin" --long restarts.mount_takeover || status=1
 tests/cluster/run.py --bin "$bin" caching.mounts_in_the_tree caching.file_sizes || status=1
 tests/cluster/run.py --bin "$bin" writes.open_files --only only_the_last_close_is_told \

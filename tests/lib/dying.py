@@ -1,4 +1,4 @@
-"""Interrupts a revert between two steps; see tests/cli/dieatstep.c."""
+"""Interrupts a revert between two steps; see tests/cli/versions/dieatstep.c."""
 import os
 import subprocess
 

@@ -6,7 +6,7 @@ GUIDE = Path(__file__).resolve().parents[2] / 'docs/guide'
 PAGES = ('install.md', 'cluster.md', 'upgrade.md', 'settings.md', 'recover.md', 'restore.md',
          'conflicts.md')
 BLOCK = re.compile(r'^ *```(\w*)\n(.*?)^ *```$', re.M | re.S)
-NOT_COMMANDS = {'text', 'ini', 'console'}  # cli.tutorial runs the last
+NOT_COMMANDS = {'text', 'ini', 'console'}  # cli.guides.tutorial runs the last
 DEVICE = {'Add a quorum device': 2, 'Remove the quorum device': 1}  # package.device runs them
 CLAIMS = {}  # heading: how many blocks of commands the tests expect there
 

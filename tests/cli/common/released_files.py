@@ -13,7 +13,7 @@ from daemon import BIN
 from harness import eq
 from machine import own_mounts, run
 
-DATA = Path(__file__).resolve().parent.parent / 'data' / 'released'
+DATA = Path(__file__).resolve().parents[2] / 'data' / 'released'
 FIXTURE = Path('/run/fixture')  # where the files were written, from 0.4.0 on
 
 

@@ -10,7 +10,7 @@ from machine import own_mounts, run
 
 group_options(__name__, tier='standard')
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 PAGE = 'docs/guide/install.md'
 
 

@@ -80,7 +80,7 @@ def add_list_replace_remove(t):
 @test
 def rules_need_feature_level_2(t):
     d = t.daemon(start=False)
-    released = Path(__file__).resolve().parents[1] / 'data/released/0.1.0/backup.tar.zst'
+    released = Path(__file__).resolve().parents[2] / 'data/released/0.1.0/backup.tar.zst'
     subprocess.run(['tar', '-C', t.dir, '-xf', released], check=True)
     d.coterie('restore', t.dir / 'tree.backup', '--db', d.db)
     eq(' cluster upgrade`' in refused(d.start(), 1, 'add', *UNIQUE), True)

@@ -8,7 +8,7 @@ from pathlib import Path
 from daemon import BIN, wait_until
 from harness import eq
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 
 
 class Stage:

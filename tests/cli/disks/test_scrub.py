@@ -19,7 +19,7 @@ group_options(__name__, labels=['asan-nightly'], long=True)
 ROUNDS = volume(5, 300)
 LONG = volume(False, True)
 SMALL_LOG = ['--log-size', '1M']
-DATA = Path(__file__).resolve().parents[1] / 'data'
+DATA = Path(__file__).resolve().parents[2] / 'data'
 
 
 def write(path, data):

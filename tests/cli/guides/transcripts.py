@@ -13,7 +13,7 @@ import termios
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 BLOCK = re.compile(r'(?<=^```console\n).*?(?=^```$)', re.M | re.S)
 PROMPT = re.compile(r'^(root@node(\d):~# |\$ sudo )(.*)\n', re.M)
 QUESTION = r'\[\w+(?:/\w+)+\] '

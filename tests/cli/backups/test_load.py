@@ -300,7 +300,7 @@ def a_dump_travels_in_transactions(t):
 
 @test
 def access_times_are_kept_at_feature_level_2(t):
-    fixtures = Path(__file__).resolve().parents[1] / 'data/released/0.2.0/fixtures.tar.zst'
+    fixtures = Path(__file__).resolve().parents[2] / 'data/released/0.2.0/fixtures.tar.zst'
     subprocess.run(['tar', '-C', t.dir, '-xf', fixtures], check=True)
     d = t.daemon(db=t.dir / 'db/tree.db')
     for name, operations in ('before', 11), ('after', 1):

@@ -305,6 +305,6 @@ def a_damaged_record_is_reported_and_never_installed(t):
 def the_golden_record_is_read(t):
     s = Site(t)
     s.records.mkdir(parents=True)
-    shutil.copy(Path(__file__).parents[1] / 'data/target-record-v1', s.records / 'installed')
+    shutil.copy(Path(__file__).parents[2] / 'data/target-record-v1', s.records / 'installed')
     eq(s.local_changes(), dict.fromkeys(('example', 'conf', 'link'), 'removed'))
     eq('-listen 80;\n' in s.run('service', 'diff', 'app'), True)

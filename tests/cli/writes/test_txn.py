@@ -20,7 +20,7 @@ from transactions import (CONDITION_FAILED, CONTENT_MAX, PATHS_MAX, assert_equal
 
 group_options(__name__, labels=['asan-nightly'])
 
-RELEASED = Path(__file__).resolve().parents[1] / 'data/released/0.1.0'
+RELEASED = Path(__file__).resolve().parents[2] / 'data/released/0.1.0'
 
 
 def sha256(data: bytes) -> str:

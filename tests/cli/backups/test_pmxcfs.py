@@ -19,7 +19,7 @@ from harness import eq, fails, group_options, test
 
 group_options(__name__, labels=['asan-nightly'])
 
-SAMPLES = Path(__file__).resolve().parents[1] / 'data/pmxcfs/databases.tar.xz'
+SAMPLES = Path(__file__).resolve().parents[2] / 'data/pmxcfs/databases.tar.xz'
 WWW_DATA = 33
 DIR, FILE = 4, 8
 ODD_NAMES = [b"it's", b'a\nb', b'c\rd\n\\n', b'\xff\xfe', b'123', b'\x01x\ty', b'q"\\;--',

@@ -20,7 +20,7 @@ from test_archive import attributes, make_tree, run, same_tree, set_acl
 
 group_options(__name__, labels=['asan-nightly'], long=True)
 
-DATA = Path(__file__).resolve().parents[1] / 'data/repo'
+DATA = Path(__file__).resolve().parents[2] / 'data/repo'
 BLOCK = 256 << 10
 FILES = volume(2000, 100000)
 

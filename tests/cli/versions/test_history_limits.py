@@ -18,7 +18,7 @@ from versions import changes, listing, refused, state
 from workload import Generator, carry_out, difference
 
 KIB, MIB = 1 << 10, 1 << 20
-GOLDEN = Path(__file__).resolve().parents[1] / 'data/history'
+GOLDEN = Path(__file__).resolve().parents[2] / 'data/history'
 
 
 def count(d, path):

@@ -160,7 +160,7 @@ def a_directory_closes_before_its_files_change_and_opens_after(t):
 @test(programs=['setfacl', 'dpkg'])
 def the_packages_warn_of_what_a_downgrade_breaks(t):
     s = site(t, {'key': '1'})
-    scripts = Path(__file__).resolve().parents[2] / 'cmake/package'
+    scripts = Path(__file__).resolve().parents[3] / 'cmake/package'
     (t.dir / 'var/lib').mkdir(parents=True)
     (t.dir / 'var/lib/coterie-service').symlink_to(s.records.parent)
 

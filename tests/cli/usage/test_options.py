@@ -188,7 +188,7 @@ def json_is_json_in_every_command(t):
     d = t.daemon()
     (t.dir / 'source').mkdir()
     (t.dir / 'source/file').write_text('text\n')
-    page = (Path(__file__).parents[2] / 'docs/man/coterie.1.in').read_text().replace('\\-', '-')
+    page = (Path(__file__).parents[3] / 'docs/man/coterie.1.in').read_text().replace('\\-', '-')
     promised = {name for names in re.findall(r'(?m)^\.It Ic (.*)', page.split('.Sh JSON')[1])
                 for name in names.split(' , ')}
     commands, walked = tables(t), set()
