@@ -3,13 +3,13 @@
 
 #include "config/corosync_conf.h"
 #include "daemon/daemon.h"
-#include "first_start.h"
-#include "join_backup.h"
-#include "local_mode.h"
-#include "placed.h"
 #include "profile.h"
-#include "runtime.h"
 #include "site.h"
+#include "start/first_start.h"
+#include "start/join_backup.h"
+#include "start/local_mode.h"
+#include "start/placed.h"
+#include "start/runtime.h"
 #include "store/whole.h"
 #include "stored.h"
 

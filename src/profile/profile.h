@@ -1,5 +1,5 @@
 /* profile.h: the pmxcfs profile as an extension of the daemon. It owns the other modules of this
- * folder and connects them. */
+ * layer and connects them. */
 #pragma once
 
 #include "daemon/extension.h"

@@ -3,7 +3,7 @@
  * Checked: what is taken from a bulletin can be saved and loaded again; a metric leads to a file
  * below the RRD directory, and to an update of one word. */
 #include "profile_rig.h"
-#include "rrd_schema.h"
+#include "pve2/rrd_schema.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,6 +1,6 @@
 /* fuzz_pve_local.c: any bytes as config.db-local. What is accepted is written the same way again,
  * and any numbers come back as they were written. */
-#include "local_record.h"
+#include "start/local_record.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* profile_rig.h: the service of the pmxcfs profile on a small tree, without a daemon. */
 #pragma once
 
-#include "service.h"
+#include "pve2/service.h"
 
 #include <glib.h>
 

@@ -15,7 +15,7 @@
  * old half is written before what follows). oplog_set_level, oplog_drop_pending and oplog_replay: while no other call runs. */
 #pragma once
 
-#include "pairing.h"
+#include "files/pairing.h"
 #include "store/store.h"
 
 #define OPLOG_RECORD_MAX (256 * KIB) /* of a whole record, its head, payload or extent list included */

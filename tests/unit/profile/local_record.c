@@ -1,5 +1,5 @@
 /* local_record.c: the line in config.db-local. */
-#include "local_record.h"
+#include "start/local_record.h"
 #include "unit.h"
 
 #include <glib.h>

@@ -2,9 +2,9 @@
  * share with them. Any thread. A struct service borrows its parts. */
 #pragma once
 
+#include "cluster/members.h"
 #include "counters.h"
 #include "guests.h"
-#include "members.h"
 
 struct service {
         const char *self;
