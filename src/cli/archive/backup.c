@@ -31,8 +31,9 @@ static void print_result(const struct cli *cli, const char *key, const char *pat
                 return;
         }
         cli_bytes(bytes, size, sizeof(size));
-        (void)printf(POSITION_FORMAT("%s: %s, position ", "(%" PRIu64 ", %" PRIu64 ")", ", digest %s, %s\n"),
-                     path, counted(told->inodes, "inode", "inodes").text, told->pos.epoch, told->pos.seq, digest, size);
+        char position[LISTED_POSITION_TEXT];
+        (void)printf("%s: %s, position %s, digest %s, %s\n", path, counted(told->inodes, "inode", "inodes").text,
+                     listed_position(told->pos, POSITION_AS_PAIR, position), digest, size);
 }
 
 static uint64_t size_of(const char *path) {

@@ -75,10 +75,11 @@ static void print_result(const struct cli *cli, const char *path, const struct s
                 json_decref(o);
                 return;
         }
-        (void)printf(POSITION_FORMAT("%s: %s, %s, %s of content, %s, position ", "(%" PRIu64 ", %" PRIu64 ")", ", digest %s: "),
+        char position[LISTED_POSITION_TEXT];
+        (void)printf("%s: %s, %s, %s of content, %s, position %s, digest %s: ",
                      path, counted(r->inodes, "inode", "inodes").text, counted(r->entries, "entry", "entries").text,
                      counted(r->content_bytes, "byte", "bytes").text, counted(r->log_records, "log record", "log records").text,
-                     r->pos.epoch, r->pos.seq, digest);
+                     listed_position(r->pos, POSITION_AS_PAIR, position), digest);
         if (r->faults == 0)
                 (void)printf("no errors\n");
         else

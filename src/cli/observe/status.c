@@ -117,8 +117,10 @@ static void print_status(const struct cli *cli, const json_t *s) {
         line(t, "members", "%zu", json_array_size(json_object_get(s, "members")));
         path_lines(t, s);
         progress_line(t, s);
-        line(t, "position", POSITION_FORMAT("", "epoch %" PRIu64 ", sequence %" PRIu64, ", committed: %" PRIu64 ", on disk: %" PRIu64),
-             cli_number(s, "epoch"), cli_number(s, "sequence"), cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));
+        const struct position pos = {.epoch = cli_number(s, "epoch"), .seq = cli_number(s, "sequence")};
+        char position[LISTED_POSITION_TEXT];
+        line(t, "position", "%s, committed: %" PRIu64 ", on disk: %" PRIu64, listed_position(pos, POSITION_IN_WORDS, position),
+             cli_number(s, "stable_sequence"), cli_number(store, "flushed_sequence"));
         g_autofree char *upgrade = cli_complete_commands(cli, "; `coterie cluster upgrade` raises it");
         if (cli_number(s, "feature_level") > 0) /* an older daemon has none */
                 line(t, "features", "level %" PRIu64 "%s", cli_number(s, "feature_level"),
