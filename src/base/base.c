@@ -31,6 +31,7 @@ void cleanup_fdp_(int *fd) {
         int saved = errno;
         if (*fd >= 0)
                 (void)close(*fd); /* whoever cares for a late write error calls fsync or close himself */
+        *fd = -1;
         errno = saved;
 }
 

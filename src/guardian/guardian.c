@@ -130,7 +130,6 @@ errint_t guardian_start(const struct guardian_config *config, struct guardian **
                 return error;
         }
         cleanup_fdp_(&g->theirs);
-        g->theirs = -1;
         (void)recv(g->fd, &ready, 1, 0); /* from here on no signal ends it; or it has ended already, which the first beat tells */
         crash_fd = g->fd;
         *ret = g;

@@ -330,7 +330,6 @@ void guardian_process(const struct guardian_config *config, int fd, int life, pi
                 if (fds[1].revents) {
                         died(&g, 0);
                         cleanup_fdp_(&g.life); /* heard */
-                        g.life = -1;
                 }
                 if (is_keeping(&g))
                         keep_mount(&g);

@@ -128,7 +128,6 @@ enum keeper_state keeper_step(struct keeper *k, enum keeper_daemon daemon) {
                 k->failures += k->progressed;
                 k->progressed = false;
                 cleanup_fdp_(&k->client);
-                k->client = -1;
         }
         return time_left_ms(k) == 0 ? KEEPER_TIMED_OUT : KEEPER_WAITING;
 }

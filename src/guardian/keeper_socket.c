@@ -162,7 +162,6 @@ bool keeper_commit(const struct keeper_offer *o) {
 
 void keeper_refuse(struct keeper_offer *o) {
         cleanup_fdp_(&o->connection); /* it would keep the connection alive */
-        o->connection = -1;
         if (send_message(o->socket, MESSAGE_REFUSE, 0, -1))
                 (void)expect_message(o->socket, MESSAGE_REFUSE, NULL); /* the guardian exits */
         keeper_offer_done(o);

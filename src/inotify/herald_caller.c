@@ -74,7 +74,6 @@ void herald_door_close(const char *run_dir, int *listener) {
         if (*listener >= 0 && door_address(run_dir, &address) == 0)
                 (void)unlink(address.sun_path); /* gone already if somebody emptied the directory */
         cleanup_fdp_(listener);
-        *listener = -1;
 }
 
 errint_t herald_door_take(int listener, const char *mountpoint, struct herald_caller *ret) {

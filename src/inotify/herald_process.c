@@ -144,7 +144,6 @@ static errint_t place_of(int fd, struct statx *st) {
 
 static void leave(struct caller *c) {
         cleanup_fdp_(&c->root);
-        c->root = -1;
 }
 
 static errint_t enter(struct caller *c, uint32_t device) {

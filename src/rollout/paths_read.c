@@ -125,7 +125,6 @@ static gboolean restart_entry(void *key, void *path, void *unused) {
 
 static void close_parent(struct reading *x) {
         cleanup_fdp_(&x->parent);
-        x->parent = -1;
         g_clear_pointer(&x->directory, g_free);
 }
 

@@ -36,7 +36,6 @@
 static void leave(struct lease *l) {
         l->leaving = true;
         cleanup_fdp_(&l->fd);
-        l->fd = -1;
 }
 
 /* Replies are so short that the socket takes them whole, unless nobody reads. */

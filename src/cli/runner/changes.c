@@ -11,7 +11,6 @@
 
 static void unsubscribe(struct changes *c) {
         cleanup_fdp_(&c->fd);
-        c->fd = -1;
         c->stirred = true;
 }
 

@@ -7,7 +7,6 @@
 
 void turn_release(int *fd) {
         cleanup_fdp_(fd);
-        *fd = -1;
 }
 
 /* Returns the daemon's answer; CTL_FAILED if there is none. */

@@ -86,7 +86,6 @@ void standby_stop(struct successor_link *link) {
         if (link->peer > 0 && kill(link->peer, SIGKILL) == 0)
                 (void)waitpid(link->peer, NULL, 0); /* its status says nothing */
         cleanup_fdp_(&link->socket);
-        link->socket = -1;
         link->peer = 0;
 }
 

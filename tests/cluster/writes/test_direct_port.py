@@ -1,4 +1,5 @@
 """direct_port on real nodes: its sockets, keys and paths. unit.repl counts the messages exactly."""
+import contextlib
 import os
 import re
 import sys
@@ -148,6 +149,32 @@ def a_new_key_needs_no_restart(c):
     write_some(c)
     start_with(c, 3, OPTION)  # this daemon has never seen the old key
     wait_direct(c)
+
+
+@test(timeout=300)
+def a_removed_link_closes_no_other_descriptor(c):
+    one_link = (c.dir / 'node1/etc/corosync.conf').read_text()
+    two_links = re.sub(r'ring0_addr: .*(\d)', r'\g<0>\nring1_addr: 10.79.0.\1', one_link)
+
+    def reload(text, links):
+        c.reconfigure(ALL, lambda _: text)
+        c.wait(lambda: all(len(sockets(c, n)) == links for n in ALL), 60, f'{links} sockets')
+
+    for n in ALL:
+        c.inside(n, 'ip', 'address', 'add', f'10.79.0.{n}/24', 'dev', 'eth0')
+    reload(two_links, 2)
+    reload(one_link, 1)
+    with contextlib.ExitStack() as stack:
+        # The connection of one of these leases gets the number of the closed socket.
+        jobs = [stack.enter_context(Process(c, 1, c.bin / 'coterie', 'lock', name, '--', 'cat'))
+                for name in 'abcd']
+        for job in jobs:
+            job.say('running')
+            eq(job.hear(), 'running')
+        reload(two_links, 2)
+        reload(one_link, 1)
+        write_some(c, 1, 2)
+    eq([job.process.returncode for job in jobs], [0] * len(jobs))
 
 
 @test(timeout=300)

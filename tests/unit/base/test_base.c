@@ -53,6 +53,15 @@ START_TEST(cleanup_fd_closes_and_keeps_errno) {
 }
 END_TEST
 
+START_TEST(a_closed_descriptor_is_forgotten) {
+        int fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
+
+        ck_assert_int_ge(fd, 0);
+        cleanup_fdp_(&fd);
+        ck_assert_int_eq(fd, -1);
+}
+END_TEST
+
 START_TEST(memory_of_no_bytes_is_not_null) {
         cleanup_free void *a = xmalloc(0);
         cleanup_free void *b = xcalloc(0, 8);
@@ -127,7 +136,7 @@ END_TEST
 
 static Suite *suite_base(void) {
         const TTest *const tests[] = {
-                cleanup_frees_once_and_steal_hands_on, cleanup_fd_closes_and_keeps_errno, memory_of_no_bytes_is_not_null,
+                cleanup_frees_once_and_steal_hands_on, cleanup_fd_closes_and_keeps_errno, a_closed_descriptor_is_forgotten, memory_of_no_bytes_is_not_null,
                 try_malloc_passes_the_failpoint,       assertions_say_what_and_abort,     memory_that_cannot_be_had_aborts,
         };
         return suite_of("base", tests, ARRAY_LEN(tests));

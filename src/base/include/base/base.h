@@ -31,7 +31,7 @@ extern void (*base_assert_hook)(const char *message);
 
 /* Cleanup attributes. `cleanup_free char *p = NULL;` frees at the end of the scope; steal_pointer hands it on. */
 static inline void cleanup_freep_(void *p) { free(*(void **)p); }
-void cleanup_fdp_(int *fd); /* closes when >= 0 */
+void cleanup_fdp_(int *fd); /* closes when >= 0, and sets it to -1 */
 #define CLEANUP(fn) __attribute__((cleanup(fn)))
 #define cleanup_free CLEANUP(cleanup_freep_)
 #define cleanup_fd CLEANUP(cleanup_fdp_)
