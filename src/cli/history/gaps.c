@@ -17,7 +17,8 @@ char *gaps_neighbors_text(const struct session *s, const char *path) {
         aside.quiet = true;
         (void)listing_fetch(&l, ""); /* the caller has a general message */
         cleanup_fdp_(&aside.socket);
-        FOR_LISTED (row, l.versions) {
+        for (guint i = 0; i < l.versions->len; i++) {
+                const struct row *row = &g_array_index(l.versions, struct row, i);
                 const struct history_version *v = &row->version;
                 if (strcmp(row->path, path) != 0)
                         continue;

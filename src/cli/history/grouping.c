@@ -92,7 +92,8 @@ static void find_passing(struct grouper *g, const GPtrArray *rows) {
         for (guint i = 0; i < rows->len; i++)
                 g_hash_table_insert(ends, (char *)((struct row *)rows->pdata[i])->path,
                                     rows->pdata[i]);
-        FOR_ITEMS (struct row, row, rows) {
+        for (guint i = 0; i < rows->len; i++) {
+                struct row *row = rows->pdata[i];
                 if (row->version.was.mode == 0 && strcmp(row->path, g->top) != 0)
                         g_hash_table_insert(lives, (char *)row->path, g_ptr_array_new());
                 GPtrArray *life = g_hash_table_lookup(lives, row->path);
@@ -166,8 +167,10 @@ static struct piece *piece_split(struct grouper *g, struct piece *p, struct posi
         g_hash_table_remove_all(p->first);
         g_hash_table_remove_all(p->last);
         g_hash_table_remove_all(p->saved);
-        FOR_ITEMS (struct row, row, rows)
+        for (guint i = 0; i < rows->len; i++) {
+                struct row *row = rows->pdata[i];
                 piece_add(g, position_cmp(row->version.at.pos, at) <= 0 ? p : rest, row);
+        }
         return rest;
 }
 
@@ -241,10 +244,12 @@ static bool is_result(const struct piece *p, const struct row *row) {
 }
 
 bool piece_has_result(const struct grouper *g, const struct piece *p) {
-        FOR_ITEMS (const struct row, row, p->rows)
+        for (guint i = 0; i < p->rows->len; i++) {
+                const struct row *row = p->rows->pdata[i];
                 if (is_result(p, row) &&
                     !g_str_has_suffix(unnamed_part(g, row->path), "/.git/index"))
                         return true;
+        }
         return false;
 }
 
@@ -274,7 +279,8 @@ static bool stands_alone(const struct piece *p) {
 static enum role role_of(const struct grouper *g, const struct piece *p) {
         enum role role = HELPER;
 
-        FOR_ITEMS (const struct row, row, p->rows) {
+        for (guint i = 0; i < p->rows->len; i++) {
+                const struct row *row = p->rows->pdata[i];
                 const bool may_be_link = row->version.was.mode == 0 && row->after.nlink > 1;
                 if (is_in_git(g, row->path))
                         continue;
@@ -296,7 +302,8 @@ static bool shares_backup_suffix(const struct piece *writer, const struct piece 
         }
         if (!source || !g_str_has_prefix(moved->path, source))
                 return false;
-        FOR_ITEMS (const struct row, row, writer->rows) {
+        for (guint i = 0; i < writer->rows->len; i++) {
+                const struct row *row = writer->rows->pdata[i];
                 g_autofree char *backup =
                         g_strconcat(row->path, moved->path + strlen(source), NULL);
                 if (is_save(row) && g_hash_table_contains(writer->last, backup))
@@ -323,7 +330,8 @@ static enum closeness closeness(const struct piece *writer, const struct piece *
         for (guint i = 0; i < writer->rows->len; i++)
                 g_hash_table_add(used,
                                  g_path_get_dirname(((struct row *)writer->rows->pdata[i])->path));
-        FOR_ITEMS (const struct row, row, helper->rows) {
+        for (guint i = 0; i < helper->rows->len; i++) {
+                const struct row *row = helper->rows->pdata[i];
                 g_autofree char *directory = g_path_get_dirname(row->path);
                 if (row->version.was.mode == 0 && g_hash_table_contains(used, row->path))
                         return USES_ITS_DIRECTORY;
@@ -404,7 +412,8 @@ static void assign(const struct grouper *g, struct grouping *ret, struct piece *
         if (!c->first || is_later(c->first, first_of(p)))
                 c->first = first_of(p);
         c->continues = c->continues || p->floor.seq != 0;
-        FOR_ITEMS (struct row, row, p->rows) {
+        for (guint i = 0; i < p->rows->len; i++) {
+                struct row *row = p->rows->pdata[i];
                 struct position before = version_before(&row->version);
                 if (g_hash_table_contains(g->passing, row) && position_cmp(before, p->floor) < 0)
                         before = p->floor; /* after separate_reuse, it is only a lower bound */
@@ -427,7 +436,8 @@ static void make_changes(const struct grouper *g, struct grouping *ret) {
                                                               (GDestroyNotify)g_ptr_array_unref);
 
         for (enum role role = WRITER; role <= HELPER; role++)
-                FOR_ITEMS (struct piece, p, g->pieces) {
+                for (guint i = 0; i < g->pieces->len; i++) {
+                        struct piece *p = g->pieces->pdata[i];
                         if (!piece_has_result(g, p))
                                 continue;
                         p->role = role_of(g, p);
@@ -484,7 +494,10 @@ bool change_may_be_part(const struct grouping *g, struct user_change *c) {
                                      ns_between(other->last, c->first) <= LONG_PAUSE_NS;
                 if (!adjoins && !same_process(other->last, c->last))
                         continue;
-                FOR_PATHS (path, row, other)
+                GHashTableIter paths;
+                void *path;
+                g_hash_table_iter_init(&paths, other->paths);
+                while (g_hash_table_iter_next(&paths, &path, NULL))
                         if (!g_hash_table_contains(c->paths, path))
                                 return true;
         }
@@ -524,7 +537,10 @@ void change_absorb(struct user_change *c, struct user_change *earlier) {
         c->processes += earlier->processes;
         if (position_cmp(earlier->before, c->before) < 0)
                 c->before = earlier->before;
-        FOR_PATHS (path, row, earlier)
+        GHashTableIter paths;
+        void *path, *row;
+        g_hash_table_iter_init(&paths, earlier->paths);
+        while (g_hash_table_iter_next(&paths, &path, &row))
                 if (!g_hash_table_contains(c->paths, path) ||
                     ((struct row *)row)->version.what & OF_NAME)
                         g_hash_table_insert(c->paths, path, row);

@@ -33,12 +33,6 @@ struct user_change {
         bool continues; /* its process had made an earlier change */
 };
 
-#define FOR_PATHS(path, row, change)                                                               \
-        for (GHashTableIter all_,                                                                  \
-             *once_ = (g_hash_table_iter_init(&all_, (change)->paths), &all_);                     \
-             once_; once_ = NULL)                                                                  \
-                for (void *(path), *(row); g_hash_table_iter_next(&all_, &(path), &(row));)
-
 struct grouping {
         GPtrArray *changes; /* struct user_change, by their last rows, oldest first */
         GHashTable *owners; /* struct row -> its change; other rows are in none */

@@ -22,7 +22,8 @@ static gint by_first_row(gconstpointer a, gconstpointer b) {
 
 /* `saves`: path -> the row of the command that last gave it a content. */
 static int64_t pause_allowed(GHashTable *saves, const struct piece *next) {
-        FOR_ITEMS (const struct row, row, next->rows) {
+        for (guint i = 0; i < next->rows->len; i++) {
+                const struct row *row = next->rows->pdata[i];
                 const struct row *save = g_hash_table_lookup(saves, row->path);
                 if (save && same_program(save, row))
                         return same_process(save, row) ? SHORT_PAUSE_NS : STEP_PAUSE_NS;
@@ -46,7 +47,8 @@ static guint join_command(struct grouper *g, const GPtrArray *job, guint begin) 
                 if (last && !bridged && ns_between(last, first_of(p)) > pause_allowed(saves, p))
                         break;
                 last = is_later(last_of(p), last) ? last_of(p) : last;
-                FOR_ITEMS (struct row, row, p->rows) {
+                for (guint i = 0; i < p->rows->len; i++) {
+                        struct row *row = p->rows->pdata[i];
                         g_ptr_array_add(rows, row);
                         g_hash_table_add(pids, &row->version.caller.pid);
                         if (g_hash_table_contains(p->saved, row->path))
@@ -70,7 +72,8 @@ void grouper_join_jobs(struct grouper *g) {
                                                            (GDestroyNotify)g_ptr_array_unref);
         GHashTableIter all;
 
-        FOR_ITEMS (struct piece, p, g->pieces) {
+        for (guint i = 0; i < g->pieces->len; i++) {
+                struct piece *p = g->pieces->pdata[i];
                 if (p->rows->len == 0 || !has_command(first_of(p)))
                         continue;
                 if (!g_hash_table_contains(jobs, first_of(p)))

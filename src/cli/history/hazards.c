@@ -111,7 +111,8 @@ static const char *opened_to(const GPtrArray *ancestors, const struct returning 
                 (void)getgrouplist(user->pw_name, user->pw_gid, groups, &n); /* as many as fit */
                 who.n_groups = (size_t)MIN_OF(n, GROUPS_MAX);
         }
-        FOR_ITEMS (const struct path_change, c, ancestors) {
+        for (guint i = 0; i < ancestors->len; i++) {
+                const struct path_change *c = ancestors->pdata[i];
                 if (!admits(rights_of(&c->to.state), &who, S_IXOTH))
                         return NULL;
                 if (!admits(rights_of(&c->from.state), &who, S_IXOTH))

@@ -87,7 +87,8 @@ static void print_damage(const struct listing *l) {
         g_autofree char *lost = session_lost_text(l->session);
         char mark[MARK_TEXT];
 
-        FOR_LISTED (row, l->damaged) {
+        for (guint i = 0; i < l->damaged->len; i++) {
+                const struct row *row = &g_array_index(l->damaged, struct row, i);
                 cleanup_free char *shown = session_shown(l->session, row->path);
                 (void)printf(row->only_content ? "The content of %s before %s is damaged.\n"
                                                : "A version of %s up to %s is damaged.\n",

@@ -10,7 +10,8 @@ static bool look_alike(const struct side *a, const struct side *b) {
 static GHashTable *differing_paths(GTree *range) {
         GHashTable *paths = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 
-        FOR_COMPARED (c, range) {
+        for (GTreeNode *at = g_tree_node_first(range); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 const bool known = c->from.known && c->to.known;
                 const struct row row = {
                         .version.what = known ? version_what(&c->from.state, &c->to.state) : 0};
@@ -24,9 +25,11 @@ static GHashTable *differing_paths(GTree *range) {
 static GHashTable *final_inodes(GTree *comparison, const struct user_change *change) {
         GHashTable *inodes = g_hash_table_new(g_int64_hash, g_int64_equal);
 
-        FOR_COMPARED (c, comparison)
+        for (GTreeNode *at = g_tree_node_first(comparison); at; at = g_tree_node_next(at)) {
+                struct path_change *c = g_tree_node_value(at);
                 if (c->to.state.mode != 0 && change_concerns(change, c->path))
                         g_hash_table_insert(inodes, &c->to.state.ino, &c->to);
+        }
         return inodes;
 }
 
@@ -37,7 +40,8 @@ static const char *find_later_change(GTree *range, GTree *later, const struct us
         g_autoptr(GHashTable) then = range ? final_inodes(range, change) : NULL;
         g_autoptr(GHashTable) now = range ? final_inodes(later, change) : NULL;
 
-        FOR_COMPARED (c, later) {
+        for (GTreeNode *at = g_tree_node_first(later); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 const struct path_change *goal = range ? g_tree_lookup(range, c->path) : NULL;
                 if (!change_concerns(change, c->path) || look_alike(&c->from, &c->to) ||
                     (goal && (!goal->from.known || look_alike(&goal->from, &c->to))))
@@ -85,13 +89,15 @@ int range_read(struct session *s, const char *from, const char *to, GHashTable *
 static void drop_restored(GTree *later, GTree *since) {
         g_autoptr(GHashTable) astray = g_hash_table_new(g_int64_hash, g_int64_equal);
 
-        FOR_COMPARED (c, since) {
+        for (GTreeNode *at = g_tree_node_first(since); at; at = g_tree_node_next(at)) {
+                struct path_change *c = g_tree_node_value(at);
                 if (!look_alike(&c->from, &c->to)) {
                         g_hash_table_add(astray, &c->from.state.ino);
                         g_hash_table_add(astray, &c->to.state.ino);
                 }
         }
-        FOR_COMPARED (c, since) {
+        for (GTreeNode *at = g_tree_node_first(since); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 const struct path_change *left = g_tree_lookup(later, c->path);
                 if (left && look_alike(&c->from, &c->to) &&
                     (c->to.state.mode != 0 ||
@@ -131,8 +137,10 @@ char *range_undo_line(const struct session *s, struct position from, struct posi
         cleanup_fdp_(&aside.socket);
         if (!range)
                 return session_revert_line(s, from);
-        FOR_COMPARED (c, range)
+        for (GTreeNode *at = g_tree_node_first(range); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 *ret_wider |= !look_alike(&c->from, &c->to) && !is_meant(ctx, c->path);
+        }
         last = POSITION_WORD(to.seq != 0 ? to : aside.span.end.pos);
         return cli_command_line(s->cli, "undo", whole, "--from", first, "--to", last, "--yes",
                                 arg_given(&s->cli->args, "--no-follow") ? "--no-follow" : NULL,

@@ -33,7 +33,11 @@ static void widen(struct session *s, const char *path) {
 }
 
 bool recent_widen(struct recent *r, const struct user_change *c) {
-        FOR_PATHS (path, row, c)
+        GHashTableIter paths;
+        void *path;
+
+        g_hash_table_iter_init(&paths, c->paths);
+        while (g_hash_table_iter_next(&paths, &path, NULL))
                 widen(r->listing.session, path);
         return strcmp(r->listing.session->path, r->path) != 0;
 }
@@ -86,11 +90,13 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
         forget_changes(r);
         r->rows = g_ptr_array_new();
         r->changes = g_ptr_array_new();
-        FOR_LISTED (row, r->listing.versions)
+        for (guint i = 0; i < r->listing.versions->len; i++) {
+                struct row *row = &g_array_index(r->listing.versions, struct row, i);
                 if (!history_excludes(r->listing.session->exclude, row->path) &&
                     !is_scratch(r, row) &&
                     (history_path_within(row->path, r->path) || is_within_any(row->path, others)))
                         g_ptr_array_add(r->rows, row);
+        }
         r->grouping = grouping_make(r->rows, r->path);
         for (guint i = 0; i < r->rows->len; i++)
                 if (is_wanted(r, r->rows->pdata[i]))
@@ -165,7 +171,8 @@ static bool add_other_names(struct recent *r, GHashTable *others) {
                         g_hash_table_add(renames, &row->version.at.pos.seq);
                 }
         }
-        FOR_LISTED (row, r->listing.versions) {
+        for (guint i = 0; i < r->listing.versions->len; i++) {
+                struct row *row = &g_array_index(r->listing.versions, struct row, i);
                 const struct row *link =
                         linked_inode(row) ? g_hash_table_lookup(links, linked_inode(row)) : NULL;
                 /* The rename may have been that of a directory above the path. */
@@ -219,7 +226,8 @@ static int fetch(struct recent *r, const struct window *w) {
         listing_done(&r->listing);
         r->listing = listing_of(s);
         int exit = listing_fetch(&r->listing, since) ?: listing_add_results(&r->listing);
-        FOR_LISTED (row, r->listing.versions) {
+        for (guint i = 0; i < r->listing.versions->len; i++) {
+                struct row *row = &g_array_index(r->listing.versions, struct row, i);
                 if (w->node != 0 && row->version.node != w->node)
                         continue;
                 r->self.version.node = row->version.node;
@@ -235,12 +243,14 @@ static bool has_read_enough(const struct recent *r, const struct window *w, unsi
                 return w->since.pos.seq == 0;
         g_autoptr(GHashTable) needed = needed_changes(r);
         g_autoptr(GHashTable) cut = unfinished_at(r->listing.session, w->since.pos);
-        FOR_ITEMS (const struct row, row, r->rows)
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
                 if (g_hash_table_contains(needed, g_hash_table_lookup(r->grouping.owners, row)) &&
                     (timeline_ns(row->version.at.time) - timeline_ns(w->since.time) <=
                              LONG_PAUSE_NS ||
                      g_hash_table_contains(cut, row->path) || history_follows_gap(&row->version)))
                         return false;
+        }
         return true;
 }
 
@@ -303,7 +313,8 @@ static const struct row *main_row(const struct recent *r, const struct user_chan
         const struct row *best = c->last;
         unsigned best_depth = UINT_MAX;
 
-        FOR_ITEMS (const struct row, row, r->rows) {
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
                 unsigned depth = 0;
                 if (g_hash_table_lookup(c->paths, row->path) != row ||
                     !history_path_within(row->path, r->path))
@@ -320,8 +331,11 @@ static const struct row *main_row(const struct recent *r, const struct user_chan
 
 unsigned recent_count_paths(const struct user_change *c) {
         unsigned n = 0;
+        GHashTableIter paths;
+        void *row;
 
-        FOR_PATHS (path, row, c) {
+        g_hash_table_iter_init(&paths, c->paths);
+        while (g_hash_table_iter_next(&paths, NULL, &row)) {
                 g_autofree char *source = row_source(row);
                 n += !source || !g_hash_table_contains(c->paths, source);
         }

@@ -105,7 +105,8 @@ void restoration_skip_locks(struct restoration *r) {
 
         if (!rule_shaper_has_locks(r->rules))
                 return;
-        FOR_COMPARED (c, r->changes) {
+        for (GTreeNode *at = g_tree_node_first(r->changes); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 if (!is_in_lock(r, c->path))
                         continue;
                 g_ptr_array_add(skipped, c->path);
@@ -130,7 +131,8 @@ static GHashTable *earlier_inodes(const struct restoration *r, uint64_t *ret_new
         GHashTable *inodes = new_inode_map();
 
         *ret_newest = 0;
-        FOR_COMPARED (c, r->changes) {
+        for (GTreeNode *at = g_tree_node_first(r->changes); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 if (!c->from.known || c->from.state.mode == 0)
                         continue;
                 g_hash_table_insert(inodes, inode_key(&c->from), c->path);
@@ -363,9 +365,11 @@ static void count_versions(struct restoration *r) {
                 const struct move *m = &g_array_index(r->moves.steps, struct move, i);
                 r->displaced_bytes += m->blocker && m->kind != MOVE_EXCHANGE ? m->blocker->size : 0;
         }
-        FOR_COMPARED (c, r->changes)
+        for (GTreeNode *at = g_tree_node_first(r->changes); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 if (!path_state_equal(&c->from.state, &c->to.state))
                         r->displaced_bytes += VERSION_BYTES + 2 * strlen(c->path);
+        }
 }
 
 /* The paths that a rename has brought about, and the directories above them. */
@@ -414,9 +418,11 @@ bool restoration_empties(const struct restoration *r) {
         CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = r->session->root};
         bool deletes = false;
 
-        FOR_COMPARED (c, r->changes)
+        for (GTreeNode *at = g_tree_node_first(r->changes); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 if (c->from.state.mode != 0 && !S_ISDIR(c->from.state.mode))
                         return false;
+        }
         (void)mounted_walk_enter(&walk, r->session->path); /* it may be no directory */
         for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
                 if (restoration_leaves_alone(r->session->exclude, r->rules, e->path,

@@ -77,8 +77,11 @@ static bool has_several_steps(const struct revert *r) {
 
 static GHashTable *directories_above(const struct user_change *c) {
         GHashTable *above = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        GHashTableIter paths;
+        void *path;
 
-        FOR_PATHS (path, row, c)
+        g_hash_table_iter_init(&paths, c->paths);
+        while (g_hash_table_iter_next(&paths, &path, NULL))
                 for (char *dir = g_path_get_dirname(path); g_hash_table_add(above, dir);)
                         dir = g_path_get_dirname(dir);
         return above;
@@ -129,10 +132,12 @@ static int check_unchanged(const struct revert *r) {
         r->session->aside = false;
         if (exit != 0)
                 return exit;
-        FOR_COMPARED (c, changes)
+        for (GTreeNode *at = g_tree_node_first(changes); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 if (!path_state_equal(&c->from.state, &c->to.state))
                         return submit_fail_path(r->cli, CTL_CONDITION, c->path,
                                                 "it was changed in the meantime");
+        }
         return 0;
 }
 
@@ -377,7 +382,9 @@ static bool gets_present_time(const struct revert *r, const struct path_change *
 
 /* For the contents that came back by a rename. */
 static void touch_renamed(const struct revert *r) {
-        FOR_COMPARED (c, r->restoration.changes) {
+        for (GTreeNode *at = g_tree_node_first(r->restoration.changes); at;
+             at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 cleanup_fd int parent = -1;
                 const char *name = NULL;
                 if (gets_present_time(r, c) &&

@@ -12,20 +12,6 @@
 
 #include <glib.h>
 
-/* Loops over a GPtrArray, the rows in a listing's GArray, and a result of session_compare. The
- * outer loop runs once, and only declares the cursor. */
-#define FOR_ITEMS(type, x, array)                                                                  \
-        for (guint x##_i = 0, x##_once = 1; x##_once; x##_once = 0)                                \
-                for (typeof(type) *(x) = NULL;                                                     \
-                     x##_i < (array)->len && ((x) = (array)->pdata[x##_i], true); x##_i++)
-#define FOR_LISTED(x, array)                                                                       \
-        for (struct row * (x) = (void *)(array)->data;                                             \
-             (x) && (x) < &g_array_index(array, struct row, (array)->len); (x)++)
-#define FOR_COMPARED(x, tree)                                                                      \
-        for (GTreeNode *x##_at = g_tree_node_first(tree); x##_at; x##_at = NULL)                   \
-                for (struct path_change * (x) = NULL; x##_at && ((x) = g_tree_node_value(x##_at)); \
-                     x##_at = g_tree_node_next(x##_at))
-
 /* As a word of a request or a command line. It lasts until the end of the enclosing block. */
 #define POSITION_WORD(pos) session_position_word(pos, (char[POSITION_TEXT]){0})
 const char *session_position_word(struct position pos, char buf[POSITION_TEXT]);

@@ -249,8 +249,10 @@ static int compare_change(struct session *s, const struct user_change *c, struct
 static bool is_brief(GTree *changes) {
         uint64_t bytes = 0;
 
-        FOR_COMPARED (c, changes)
+        for (GTreeNode *at = g_tree_node_first(changes); at; at = g_tree_node_next(at)) {
+                const struct path_change *c = g_tree_node_value(at);
                 bytes += c->from.state.size + c->to.state.size;
+        }
         return g_tree_nnodes(changes) <= BRIEF_PATHS && bytes <= BRIEF_BYTES;
 }
 

@@ -88,7 +88,8 @@ static const char *find_beside(const struct recent *r, const struct user_change 
                                const char **ret_above) {
         const char *above = r->path, *beside = NULL;
 
-        FOR_ITEMS (const struct row, row, r->rows) {
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
                 const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
                 if (!owner || (owner != c && owner->absorbed_by != c) ||
                     history_path_within(row->path, r->path))
@@ -138,32 +139,38 @@ static void add_missing(const struct recent *r, struct user_change *c, GArray *m
 
         for (guint i = 0; missing == r->listing.pruned && i < r->rows->len; i++)
                 g_hash_table_add(listed, (char *)((struct row *)r->rows->pdata[i])->path);
-        FOR_LISTED (row, missing)
+        for (guint i = 0; i < missing->len; i++) {
+                struct row *row = &g_array_index(missing, struct row, i);
                 if (position_cmp(row->version.at.pos, c->before) > 0 && !row->only_content &&
                     !is_afterwards(r, c, row) && history_path_within(row->path, r->path) &&
                     !g_hash_table_contains(listed, row->path) &&
                     !g_hash_table_contains(c->paths, row->path))
                         g_hash_table_insert(c->paths, (char *)row->path, row);
+        }
 }
 
 /* Whether the last version before the change is gone, and so may have been part of it. */
 static bool follows_pruned(const struct recent *r, const struct user_change *c) {
         const struct position previous = recent_previous(r, c);
 
-        FOR_LISTED (row, r->listing.pruned)
+        for (guint i = 0; i < r->listing.pruned->len; i++) {
+                const struct row *row = &g_array_index(r->listing.pruned, struct row, i);
                 if (position_cmp(row->version.at.pos, previous) > 0 &&
                     position_cmp(row->version.at.pos, c->before) <= 0 &&
                     history_path_within(row->path, r->path) &&
                     (!g_hash_table_contains(c->paths, row->path) || row_has_other_job(c->first)))
                         return true;
+        }
         return false;
 }
 
 static bool spans_gap(const struct recent *r, const struct user_change *c) {
-        FOR_ITEMS (const struct row, row, r->rows)
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
                 if (history_follows_gap(&row->version) && change_concerns(c, row->path) &&
                     position_cmp(row->version.at.pos, c->before) > 0 && !is_afterwards(r, c, row))
                         return true;
+        }
         return false;
 }
 
@@ -341,9 +348,11 @@ static void offer_runs(struct offers *o, const struct cli *cli, const struct pos
 static int refuse_foreign(const struct recent *r, const struct user_change *c) {
         const struct row *own = NULL;
 
-        FOR_ITEMS (const struct row, row, r->rows)
+        for (guint i = 0; i < r->rows->len; i++) {
+                const struct row *row = r->rows->pdata[i];
                 if (row->by_caller && facts_of(row)->job != 0 && !facts_of(row)->at_prompt)
                         own = row;
+        }
         if (chosen(r) || c->last->by_caller || !own || !row_changes_nothing(own) ||
             (is_later(c->last, own) &&
              (same_person(own, c->last) || ns_between(own, c->first) > LONG_PAUSE_NS)))
