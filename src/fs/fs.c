@@ -115,7 +115,10 @@ static void flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx) {
 }
 
 void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx) {
-        fs_is_patient(fs) ? done(ctx) : flush_all(fs, done, ctx);
+        if (fs_is_patient(fs))
+                done(ctx);
+        else
+                flush_all(fs, done, ctx);
 }
 
 void fs_shutdown(struct fs *fs, void (*done)(void *ctx), void *ctx) {

@@ -363,9 +363,14 @@ static errint_t restore_files(struct extraction *x) {
                 size_t i = g_array_index(order, size_t, k);
                 size_t first = path_at(x, last)->ino == path_at(x, i)->ino ? last : 0;
                 r = repo_check_interrupt(x->repo);
-                if (r == 0)
-                        r = (x->options->dry_run ? count_file : restore_file)(x, i, first);
-                last = x->marks[i] & CREATED ? i : last;
+                if (r != 0)
+                        break;
+                if (x->options->dry_run)
+                        r = count_file(x, i, first);
+                else
+                        r = restore_file(x, i, first);
+                if (x->marks[i] & CREATED)
+                        last = i;
         }
         return r;
 }
@@ -418,8 +423,11 @@ errint_t extract(struct repo *r, struct snapshot *s, const struct extract_option
                 error = make_directories(&x);
         if (error == 0)
                 error = restore_files(&x);
-        if (error == 0 && !options->dry_run)
-                error = finish_directories(&x) ?: flush(&x);
+        if (error == 0 && !options->dry_run) {
+                error = finish_directories(&x);
+                if (error == 0)
+                        error = flush(&x);
+        }
         if (error == -EINTR)
                 (void)repo_fail(r, error, "interrupted; the restore is incomplete");
         cleanup_fdp_(&x.dir);

@@ -72,10 +72,13 @@ static int cli_changes(struct cli *cli) {
 
         if (cli->json && arg_given(&cli->args, "-p"))
                 return cli_usage(cli, "-p has no JSON form; give only one of -p and --json");
-        int exit = session_when(cli, "--since", since) ?: session_open(&s, cli->args.words[0]);
+        int exit = session_when(cli, "--since", since);
+        if (exit == 0)
+                exit = session_open(&s, cli->args.words[0]);
         if (exit == 0 && since[0] && (exit = listing_fetch(&r.listing, since)) == 0)
                 r.since = s.from.pos;
-        exit = exit ?: recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
+        if (exit == 0)
+                exit = recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
         if (exit != 0)
                 return exit;
         exit = cli->json ? print_json(&r) : print_list(&r);

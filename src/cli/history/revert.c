@@ -478,7 +478,12 @@ static int carry_out(struct revert *r) {
         int exit = count_moves(r) > 0 ? check_unchanged(r) : 0;
         if (exit == 0 && announced)
                 say_how_to_finish(r);
-        exit = exit ?: make_moves(r) ?: fill_plan(r) ?: check_unchanged(r);
+        if (exit == 0)
+                exit = make_moves(r);
+        if (exit == 0)
+                exit = fill_plan(r);
+        if (exit == 0)
+                exit = check_unchanged(r);
         if (exit != 0)
                 return exit;
         if (plan_may_split(r->plan)) {
@@ -562,10 +567,17 @@ static int run(struct revert *r) {
         r->level = cli_number(status, "feature_level");
         r->plan = new_plan(r, false);
         plan_cover(r->plan, r->session->path, ignores);
-        int exit = prepare(r) ?: check_resumable(r) ?: check_whole_saves(r) ?: check_exposure(r);
+        int exit = prepare(r);
+        if (exit == 0)
+                exit = check_resumable(r);
+        if (exit == 0)
+                exit = check_whole_saves(r);
+        if (exit == 0)
+                exit = check_exposure(r);
         if (exit == 0)
                 warn_of_losses(r);
-        exit = exit ?: check_undoable(r);
+        if (exit == 0)
+                exit = check_undoable(r);
         if (exit != 0)
                 return exit;
         r->before = r->session->span.end.pos;
@@ -596,8 +608,11 @@ int revert_run(struct session *s, const struct revert_request *request) {
                            .request = request,
                            .above = request->only ? directories_above(request->only) : NULL};
 
-        int exit = list_check_links(s, request->when, CTL_USAGE)
-                           ?: refuse_foreign_links(s) ?: submit_load_rules(cli, rules);
+        int exit = list_check_links(s, request->when, CTL_USAGE);
+        if (exit == 0)
+                exit = refuse_foreign_links(s);
+        if (exit == 0)
+                exit = submit_load_rules(cli, rules);
         if (exit != 0)
                 return exit;
         exit = run(&r);
@@ -643,7 +658,11 @@ static int cli_revert(struct cli *cli) {
         int exit = session_when(cli, "--to", when);
         if (exit == 0 && !request.dry_run)
                 exit = submit_catch_up(cli);
-        return exit ?: session_open(&s, cli->args.words[0]) ?: revert_run(&s, &request);
+        if (exit == 0)
+                exit = session_open(&s, cli->args.words[0]);
+        if (exit != 0)
+                return exit;
+        return revert_run(&s, &request);
 }
 
 const struct cli_command command_revert = COMMAND(

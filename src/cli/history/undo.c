@@ -395,8 +395,10 @@ static int ask_and_revert(struct session *s, struct revert_request request,
         if (!isatty(STDIN_FILENO))
                 return cli_fail(cli, CTL_USAGE,
                                 "nothing was changed; without a terminal, give --yes to undo this");
-        if (count == 0 && n <= 1)
-                return cli_done(cli, "Nothing to undo.") ?: exit;
+        if (count == 0 && n <= 1) {
+                (void)cli_done(cli, "Nothing to undo."); /* returns 0 */
+                return exit;
+        }
         if (n > 1 || (o && strstr(o->text->str, "\n  - ")))
                 (void)printf("You can answer:\n%s", o->text->str);
         const char answer = cli_answer("Undo this change?");
@@ -406,7 +408,10 @@ static int ask_and_revert(struct session *s, struct revert_request request,
         if (answer != 'y')
                 return cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
         request.confirmed = request.listed = true;
-        return submit_catch_up(cli) ?: revert_run(s, &request);
+        exit = submit_catch_up(cli);
+        if (exit != 0)
+                return exit;
+        return revert_run(s, &request);
 }
 
 static int undo_range(struct session *s, struct revert_request request) {
@@ -421,7 +426,10 @@ static int undo_range(struct session *s, struct revert_request request) {
                 return cli_usage(cli,
                                  "--from takes a position such as 3.1042, and --to a later one");
         int exit = request.dry_run ? 0 : submit_catch_up(cli);
-        exit = exit ?: session_open(s, cli->args.words[0]) ?: range_read(s, from, to, &paths);
+        if (exit == 0)
+                exit = session_open(s, cli->args.words[0]);
+        if (exit == 0)
+                exit = range_read(s, from, to, &paths);
         if (exit != 0)
                 return exit;
         request.when = from;
@@ -504,11 +512,21 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         request.from = recent_beginning(r, c);
         add_missing(r, c, r->listing.pruned);
         add_missing(r, c, r->listing.damaged);
-        exit = chosen(r) && !answered ? refuse_changed_since(s, c, undone) : 0;
-        exit = exit ?: refuse_foreign(r, c) ?: refuse_entangled(r, c) ?: refuse_wider(r, c);
-        if (exit != 0 || answered)
-                return exit ?: revert_run(s, &request);
-        return offers ? ask_with_offers(r, request) : ask_and_revert(s, request, NULL);
+        if (chosen(r) && !answered)
+                exit = refuse_changed_since(s, c, undone);
+        if (exit == 0)
+                exit = refuse_foreign(r, c);
+        if (exit == 0)
+                exit = refuse_entangled(r, c);
+        if (exit == 0)
+                exit = refuse_wider(r, c);
+        if (exit != 0)
+                return exit;
+        if (answered)
+                return revert_run(s, &request);
+        if (offers)
+                return ask_with_offers(r, request);
+        return ask_and_revert(s, request, NULL);
 }
 
 /* `choice`: as --change takes it, or NULL for the last change. */
@@ -525,9 +543,14 @@ static int undo_choice(const struct cli *cli, const char *choice, struct revert_
         /* A script may run the command after "To undo all", so that keeps to the short pause. */
         r.adjoining_ns = first.seq != 0 ? LONG_PAUSE_NS : STEP_PAUSE_NS;
         int exit = request.dry_run ? 0 : submit_catch_up(cli);
-        exit = exit ?: session_open(&s, cli->args.words[0]) ?: recent_read(&r, 1);
-        if (exit != 0 || r.changes->len == 0)
-                return exit ?: refuse_no_change(&r, choice);
+        if (exit == 0)
+                exit = session_open(&s, cli->args.words[0]);
+        if (exit == 0)
+                exit = recent_read(&r, 1);
+        if (exit != 0)
+                return exit;
+        if (r.changes->len == 0)
+                return refuse_no_change(&r, choice);
         return undo_change(&r, choice, first, request);
 }
 

@@ -445,7 +445,10 @@ static int cli_lock(struct cli *cli) {
         progress_ask(tell_holder, &k);
         int exit = take(&k, wait_ms == 0 && arg_given(&cli->args, "--wait") ? NEVER : wait_ms);
         progress_end();
-        exit = exit ?: catch_signals(&k) ?: run_front(&k);
+        if (exit == 0)
+                exit = catch_signals(&k);
+        if (exit == 0)
+                exit = run_front(&k);
         descendants_done(&k.descendants);
         return exit;
 }

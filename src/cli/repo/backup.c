@@ -211,5 +211,7 @@ int repo_command_restore(struct repo_session *s) {
                 return session_fail(s);
         progress_step(s->cli, "restoring", b->info.bytes, PROGRESS_BYTES);
         const bool dry_run = arg_given(s->args, "--dry-run");
-        return (database ? restore_state : restore_files)(s, b, snapshot, dry_run);
+        if (database)
+                return restore_state(s, b, snapshot, dry_run);
+        return restore_files(s, b, snapshot, dry_run);
 }

@@ -333,8 +333,10 @@ void admit_call(struct fs *fs, const struct fs_call *call, struct fs_reply *r, a
 
         /* A read-only node refuses the call anyway, with the error that fits it. */
         if (!fs_can_lag(fs) || is_exempt(fs, call) || (!waits && fs_removable(fs) < 0)) {
-                (waits && call->set.set & FS_SET_SIZE) ? admit_later(fs, call, 0, r, run)
-                                                       : run(fs, call, r);
+                if (waits && call->set.set & FS_SET_SIZE)
+                        admit_later(fs, call, 0, r, run);
+                else
+                        run(fs, call, r);
                 return;
         }
         struct attempt t = {.fs = fs, .call = *call, .run = run, .arrived_ms = fs_now_ms(fs)};

@@ -146,7 +146,9 @@ errint_t ipc_start(struct service *service) {
                 r = dispatch_add(QB_LOOP_HIGH, ipc.thread.wake, POLLIN, NULL, on_stop);
         if (r == 0)
                 r = listen_for_clients();
-        return r ?: thread_loop_start(&ipc.thread, SITE_SERVICE, serve, NULL);
+        if (r != 0)
+                return r;
+        return thread_loop_start(&ipc.thread, SITE_SERVICE, serve, NULL);
 }
 
 void ipc_stop(void) {

@@ -31,7 +31,8 @@ static errint_t read_record(const struct store_loaded *loaded, struct local_reco
         if (cluster_id_is_none(loaded->cluster_id))
                 return -ENOENT;
         errint_t r = io_read_file(AT_FDCWD, RECORD, LOCAL_RECORD_MAX, &text, &len);
-        r = r ?: local_record_parse(text, len, &m);
+        if (r == 0)
+                r = local_record_parse(text, len, &m);
         if (r < 0)
                 return r == -EFBIG || r == -EBADMSG ? LOCAL_MODE_DAMAGED : r;
         /* Each standalone start adds one to the first half of the id, and at least one epoch. */
@@ -83,12 +84,18 @@ static errint_t restore(const struct local_record *m) {
                                                 .note = note,
                                                 .note_copied = note_was_copied(SITE_DATABASE)};
         note_read(SITE_DATABASE, note);
-        r = loaded.read_only ? -EBADMSG : s->ops->replace(s, &state, m->adopted, NULL, NULL);
+        if (loaded.read_only)
+                r = -EBADMSG;
+        else
+                r = s->ops->replace(s, &state, m->adopted, NULL, NULL);
         if (r == 0 && vouch_for_all(&evidence, note))
                 note_write(SITE_DATABASE, note, true);
-        r = r ?: s->ops->set_cluster_id(s, (const uint8_t *)id);
-        r = r ?: s->ops->checkpoint_prepare(s, &state, CHECKPOINT_CLEAN_STOP);
-        r = r ?: s->ops->checkpoint_run(s);
+        if (r == 0)
+                r = s->ops->set_cluster_id(s, (const uint8_t *)id);
+        if (r == 0)
+                r = s->ops->checkpoint_prepare(s, &state, CHECKPOINT_CLEAN_STOP);
+        if (r == 0)
+                r = s->ops->checkpoint_run(s);
         s->ops->close(s);
         return r;
 }

@@ -88,9 +88,12 @@ static errint_t stage_copy(const struct state *state, const struct store_loaded 
                 r = s->ops->set_promised(s, loaded->promised);
         if (r == 0 && member)
                 r = s->ops->set_cluster_id(s, loaded->cluster_id);
-        r = r ?: s->ops->replace(s, state, loaded->adopted, NULL, NULL);
-        r = r ?: s->ops->checkpoint_prepare(s, state, CHECKPOINT_CLEAN_STOP);
-        r = r ?: s->ops->checkpoint_run(s);
+        if (r == 0)
+                r = s->ops->replace(s, state, loaded->adopted, NULL, NULL);
+        if (r == 0)
+                r = s->ops->checkpoint_prepare(s, state, CHECKPOINT_CLEAN_STOP);
+        if (r == 0)
+                r = s->ops->checkpoint_run(s);
         s->ops->close(s);
         return r;
 }
@@ -143,9 +146,13 @@ static errint_t replace(int lock, int fd, struct store_loaded *loaded) {
                 return r;
         store_files_remove(STAGED, ~0u);
         (void)unlink(SITE_DATABASE BALLAST_SUFFIX); /* it holds no data, and the daemon renews it */
-        r = r == 0 ? stage_copy(&state, loaded) : stage_import(lock, &state, loaded);
+        if (r == 0)
+                r = stage_copy(&state, loaded);
+        else
+                r = stage_import(lock, &state, loaded);
         failpoint_kill("placed.kill");
-        r = r ?: keep_aside();
+        if (r == 0)
+                r = keep_aside();
         if (r < 0) {
                 store_files_remove(STAGED, ~0u);
                 aside[0] = '\0';

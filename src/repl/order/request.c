@@ -408,7 +408,10 @@ void request_refuse(struct repl *r, enum refusal which, const char *why) {
                         request_remove(r, q);
                 } else {
                         unknown++;
-                        (stalled && q->fate == FATE_SENT) ? abandon(r, q) : give_up(r, q);
+                        if (stalled && q->fate == FATE_SENT)
+                                abandon(r, q);
+                        else
+                                give_up(r, q);
                 }
         }
         if (unknown > 0)
