@@ -214,7 +214,7 @@ static void write_file(struct fs *fs, const struct fs_caller *c, struct handle *
 }
 
 static void write_after_wait(struct fs *fs, const struct fs_call *x, struct fs_reply *r) {
-        write_file(fs, &x->caller, handle_of(x->fh), x->set.size, x->value, x->len, x->flags, x->kill_suid, false, x->has_quorum, r);
+        write_file(fs, &x->caller, handle_of(x->fh), x->offset, x->value, x->len, x->flags, x->kill_suid, false, x->has_quorum, r);
 }
 
 /* The kernel may keep a page locked that catching up has to invalidate, so a write waits only until that begins. */
@@ -225,7 +225,7 @@ void fs_write(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         fs_count(fs, METRIC_FUSE_WRITE_CALLS, 1);
         fs_count(fs, METRIC_FUSE_WRITE_BYTES, n);
         metric_max(fs->config.metrics, METRIC_FUSE_WRITE_MAX, n);
-        const struct fs_call later = {.caller = *c, .fh = fh, .set.size = offset, .value = p, .len = n, .flags = flags, .kill_suid = kill_suid};
+        const struct fs_call later = {.caller = *c, .fh = fh, .offset = offset, .value = p, .len = n, .flags = flags, .kill_suid = kill_suid};
         if (h->kind == HANDLE_VIRTUAL)
                 virtual_write(fs, c, h, offset, p, n, flags, r);
         else if (!writeback && fs_is_patient(fs) && guard_applies(fs, h, c->pid))

@@ -33,8 +33,9 @@ struct fs_call {
         uint64_t other;     /* RENAME: the new directory; LINK: the inode that gets a name */
         const char *name;   /* in the directory, or of the extended attribute */
         const char *target; /* RENAME: the new name; SYMLINK: its content */
-        const void *value;  /* SETXATTR */
+        const void *value;  /* SETXATTR; a write that waits in admit_later */
         size_t len;
+        uint64_t offset; /* of that write */
         uint32_t mode, rdev;
         int flags;
         bool unchecked;            /* the kernel may have granted access by an old mode */
