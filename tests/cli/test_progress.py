@@ -14,11 +14,10 @@ import time
 
 from daemon import BIN, preloading, wait_until
 from harness import at_least, eq, group_options, test
-from machine import need_plain_build
 
 group_options(__name__, labels=['asan-nightly'])
 
-SLOW = preloading('libslowread.so')
+SLOW = 'libslowread.so'
 
 
 class Terminal:
@@ -28,7 +27,7 @@ class Terminal:
         self.master, slave = pty.openpty()
         fcntl.ioctl(self.master, termios.TIOCSWINSZ, struct.pack('HHHH', 24, columns, 0, 0))
         os.set_blocking(self.master, False)
-        env = {**os.environ, **SLOW, 'SLOWREAD_US': str(slow_us)} if slow_us else None
+        env = {**os.environ, **preloading(SLOW), 'SLOWREAD_US': str(slow_us)} if slow_us else None
         self.process = subprocess.Popen([str(BIN / 'coterie'), *map(str, argv)], stdin=stdin, stdout=subprocess.PIPE, stderr=slave, env=env)
         os.close(slave)
         self.seen = ''
@@ -61,7 +60,6 @@ def lines(seen):
 
 def database(t, files):
     d = t.daemon()
-    need_plain_build(d, 'a library is loaded before the sanitizer')
     for i in range(files):
         (d.mnt / str(i)).write_bytes(bytes([i % 256]) * 3000)
     d.coterie('sync', '--checkpoint')
@@ -94,7 +92,7 @@ def nothing_in_a_file_or_beside_json(t):
     d = database(t, 20)
     done = Terminal('check', d.db, '--json', slow_us=100000)
     eq((done.end(), done.seen), (0, ''))
-    env = {**os.environ, **SLOW, 'SLOWREAD_US': '100000'}
+    env = {**os.environ, **preloading(SLOW), 'SLOWREAD_US': '100000'}
     done = subprocess.run([str(BIN / 'coterie'), 'check', str(d.db)], capture_output=True, env=env)
     eq((done.returncode, done.stderr), (0, b''))
 
