@@ -12,6 +12,7 @@
 #include "setup.h"
 
 #include "base/env.h"
+#include "common/profile_host.h"
 #include "common/progress.h"
 #include "conf_apply.h"
 #include "config/conf_needs.h"
@@ -28,7 +29,7 @@
 #include <unistd.h>
 
 #define STALL_TIMEOUT_MS 60000u /* without any progress of the new node */
-#define CREATE_FIRST     "run `coterie cluster create NAME` first, or run this on a member"
+#define CREATE_FIRST     "run %s first, or run this on a member"
 
 struct adding {
         struct cli *cli;
@@ -86,10 +87,11 @@ static int check_cluster(struct adding *a) {
 
         if (access(COROSYNC_CONF, F_OK) < 0 && errno == ENOENT)
                 return cli_fail(a->cli, CTL_FAILED, "%s does not exist; " CREATE_FIRST,
-                                COROSYNC_CONF);
+                                COROSYNC_CONF, remedies_for(a->cli->run_dir)->create);
         if (conf_is_example_installed())
                 return cli_fail(a->cli, CTL_FAILED,
-                                "corosync still has Debian's example configuration; " CREATE_FIRST);
+                                "corosync still has Debian's example configuration; " CREATE_FIRST,
+                                remedies_for(a->cli->run_dir)->create);
         int exit = where_find(a->cli, &a->where);
         if (exit != 0)
                 return exit;

@@ -2,6 +2,7 @@
 #include "commands.h"
 #include "cluster_conf.h"
 #include "common/patience.h"
+#include "common/profile_host.h"
 #include "conf_files.h"
 #include "database.h"
 #include "init.h"
@@ -18,9 +19,9 @@ static int run_join(struct cli *cli) {
         g_autofree char *problem = database_inspect(db, &facts);
         if (facts.used)
                 return cli_fail(cli, CTL_FAILED,
-                                "%s holds a tree of its own. If it is this cluster's, just start coteried. Otherwise move %s* away: "
+                                "%s holds a tree of its own. If it is this cluster's, just start %s. Otherwise move %s* away: "
                                 "a node that joins must be empty",
-                                db, db);
+                                db, remedies_for(cli->run_dir)->daemon, db);
         if (problem || (problem = database_create(db)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
         return cli_done(cli, "%s is empty and ready to receive the cluster's tree", db);

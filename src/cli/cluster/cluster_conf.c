@@ -3,6 +3,7 @@
  */
 #include "cluster_conf.h"
 #include "commands.h"
+#include "common/profile_host.h"
 
 #include "conf_apply.h"
 #include "conf_keys.h"
@@ -82,8 +83,8 @@ static int install(const struct cli *cli, const struct where *w, struct conf_fil
 
         (void)snprintf(id, sizeof(id), "%u", w->node);
         if (!conf_node_by(&file->conf, id))
-                return cli_fail(cli, CTL_FAILED, "%s does not have node %u any more: stop coteried and corosync here instead", w->tree,
-                                w->node);
+                return cli_fail(cli, CTL_FAILED, "%s does not have node %u any more: stop %s and corosync here instead", w->tree,
+                                w->node, remedies_for(cli->run_dir)->daemon);
         CLEANUP(conf_file_freep) struct conf_file *now = conf_installed_read(reason);
         if (now && now->conf.version > file->conf.version)
                 return cli_fail(cli, CTL_FAILED,

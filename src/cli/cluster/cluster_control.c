@@ -1,5 +1,6 @@
 /* cluster_control.c: `coterie cluster upgrade` and `force-quorum`. */
 #include "cluster_conf.h"
+#include "common/profile_host.h"
 
 #include "base/env.h"
 #include "core/feature.h"
@@ -47,6 +48,17 @@ static void print_risks(const json_t *answer) {
         (void)fflush(stdout);
 }
 
+static int fail_read_only(const struct cli *cli, const json_t *answer) {
+        const char *reason = cli_text(answer, "reason");
+
+        if (!cli_flag(answer, "few_votes"))
+                return cli_fail(cli, CTL_NO_QUORUM, "the node is still read-only: %s", reason);
+        return cli_fail(cli, CTL_NO_QUORUM,
+                        "the node is still read-only: %s; on nodes that run only corosync, "
+                        "start %s or stop corosync",
+                        reason, remedies_for(cli->run_dir)->daemon);
+}
+
 static int report_writable(const struct cli *cli, const json_t *forced) {
         json_auto_t *o = json_pack("{s:b, s:s}", "forced", forced != NULL, "without",
                                    cli_text(forced, "absent"));
@@ -84,11 +96,6 @@ int cluster_force_quorum(struct cli *cli) {
                 if (cli_flag(answer, "primary"))
                         return report_writable(cli, forced);
                 if (env_monotonic_ms(env_system()) - began >= ring_timeout_ms(cli, before))
-                        return cli_fail(
-                                cli, CTL_NO_QUORUM, "the node is still read-only: %s%s",
-                                cli_text(answer, "reason"),
-                                cli_flag(answer, "few_votes")
-                                        ? "; on nodes that run only corosync, start coteried or stop corosync"
-                                        : "");
+                        return fail_read_only(cli, answer);
         }
 }

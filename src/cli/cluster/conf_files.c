@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "base/io.h"
 #include "base/program.h"
+#include "common/profile_host.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
 #include "config/options.h"
@@ -27,8 +28,8 @@ int where_find(const struct cli *cli, struct where *ret) {
                 return exit;
         if (!where_cluster(ret, "node"))
                 return cli_fail(cli, CTL_FAILED,
-                                "this node is standalone; `coterie cluster create NAME` makes a "
-                                "cluster of it");
+                                "this node is standalone; %s makes a cluster of it",
+                                remedies_for(cli->run_dir)->create);
         ret->node = (uint32_t)json_integer_value(where_cluster(ret, "node"));
         (void)snprintf(ret->tree, sizeof(ret->tree), "%s/corosync.conf",
                        cli_text(ret->status, "mountpoint"));

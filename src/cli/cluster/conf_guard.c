@@ -2,6 +2,7 @@
  * file may be the new one already, edited in place or left by `conf install`. */
 #include "conf_guard.h"
 
+#include "common/profile_host.h"
 #include "conf_keys.h"
 #include "config/conf_needs.h"
 #include "quorum.h"
@@ -48,8 +49,9 @@ static int check_quorum(const struct cli *cli, const struct where *w, const stru
                 return 0;
         return cli_fail(cli, CTL_FAILED,
                         "the members would have %" PRIu64 " of %s and lose their quorum; start the "
-                        "offline nodes, add new ones with `coterie cluster add`, or give --force",
-                        outlook.present, counted(outlook.expected, "vote", "votes").text);
+                        "offline nodes, add new ones %s, or give --force",
+                        outlook.present, counted(outlook.expected, "vote", "votes").text,
+                        remedies_for(cli->run_dir)->how_to_add);
 }
 
 static int check_two_node(const struct cli *cli, const struct where *w, const struct conf *c) {

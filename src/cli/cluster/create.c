@@ -3,6 +3,7 @@
 
 #include "addresses.h"
 #include "base/env.h"
+#include "common/profile_host.h"
 #include "common/progress.h"
 #include "conf_apply.h"
 #include "host.h"
@@ -129,11 +130,11 @@ static int replace_tree_copy(const struct host *h, const char *conf) {
 static int start(const struct host *h, const struct host_plan *plan, const char *cluster) {
         g_autofree char *problem = host_carry_out(h, plan) ?: await_founded(h, cluster);
 
-        return problem ? cli_fail(
-                                 h->cli, CTL_FAILED,
-                                 "%s; see `journalctl -u corosync -u coterie`, then run this again",
-                                 problem)
-                       : 0;
+        if (!problem)
+                return 0;
+        return cli_fail(h->cli, CTL_FAILED,
+                        "%s; see `journalctl -u corosync -u %s`, then run this again", problem,
+                        remedies_for(h->cli->run_dir)->unit);
 }
 
 static int found(const struct host *h, const char *cluster, const char *conf, bool dry_run) {
@@ -157,11 +158,9 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
                 exit = replace_tree_copy(h, conf);
         if (exit != 0)
                 return exit;
-        return cli_done(h->cli,
-                        "created the cluster %s; %s is writable%s. Add nodes with `coterie "
-                        "cluster add HOST`",
-                        cluster, h->options.mount_at.text,
-                        h->tree.files ? " and has kept its files" : "");
+        return cli_done(h->cli, "created the cluster %s; %s is writable%s. Add nodes %s", cluster,
+                        h->options.mount_at.text, h->tree.files ? " and has kept its files" : "",
+                        remedies_for(h->cli->run_dir)->how_to_add_host);
 }
 
 /* An earlier run has written the file. Only the same cluster of one node may be completed. */
@@ -213,8 +212,9 @@ static char *check_ring(const struct host *h, const json_t *running) {
         const char *cluster = cli_text(running, "totem.cluster_name");
 
         if (!h->corosync)
-                return g_strdup(
-                        "corosync is not configured for a cluster; run `coterie cluster create NAME` without --existing-ring");
+                return g_strdup_printf(
+                        "corosync is not configured for a cluster; run %s without --existing-ring",
+                        remedies_for(h->cli->run_dir)->create);
         if (running_own_node(running) == 0)
                 return g_strdup(
                         "corosync is not running, or lacks corosync_votequorum; start it first, for example with `pcs cluster start`");
@@ -251,9 +251,12 @@ int cluster_create_on_ring(struct cli *cli) {
                 return cli_done(
                         cli, "would %s the tree in %s, and restart and enable only coterie.service",
                         h.tree.used ? "keep" : "create", h.options.db.text);
-        return start(&h, &plan, cluster)
-                       ?: cli_done(
-                                  cli,
-                                  "founded the tree on the ring of %s. Add the other nodes with `coterie cluster add HOST`; %s is writable once a quorum of them runs Coterie",
-                                  cluster, h.options.mount_at.text);
+        const int exit = start(&h, &plan, cluster);
+        if (exit != 0)
+                return exit;
+        return cli_done(cli,
+                        "founded the tree on the ring of %s. Add the other nodes %s; %s is "
+                        "writable once a quorum of them runs Coterie",
+                        cluster, remedies_for(cli->run_dir)->how_to_add_host,
+                        h.options.mount_at.text);
 }

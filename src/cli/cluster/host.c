@@ -4,6 +4,7 @@
 #include "base/io.h"
 #include "base/keyfile.h"
 #include "base/program.h"
+#include "common/profile_host.h"
 #include "config/conf_needs.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
@@ -22,7 +23,15 @@ char *host_systemctl(const char *const *argv) {
         return g_strdup_printf("`%s` failed: %s", command, program_one_line(output));
 }
 
-static char *check_programs(void) {
+/* On a host of the profile, coterie.service is not meant to run. */
+static char *unit_problem(const struct cli *cli, const char *problem) {
+        if (profile_host_is_addressed(cli))
+                return g_strdup(
+                        "this host runs coterie-pmxcfs.service; manage its cluster with pvecm");
+        return g_strdup(problem);
+}
+
+static char *check_programs(const struct cli *cli) {
         g_autofree char *corosync = program_find("corosync");
 
         if (geteuid() != 0)
@@ -34,7 +43,9 @@ static char *check_programs(void) {
                 return g_strdup(
                         "systemd is not running; see \"Without systemd\" in guide/cluster.md");
         g_autofree char *unit = SYSTEMCTL("cat", "coterie.service");
-        return unit ? g_strdup("coterie.service is missing; install the package coteried") : NULL;
+        if (!unit)
+                return NULL;
+        return unit_problem(cli, "coterie.service is missing; install the package coteried");
 }
 
 static char *read_corosync_conf(struct host *h) {
@@ -66,12 +77,12 @@ static char *inspect_daemon(struct host *h) {
         g_autofree char *inactive = SYSTEMCTL("is-active", "coterie.service");
         /* The daemon also answers while its unit is activating or deactivating. */
         if (inactive && !g_str_has_suffix(inactive, "activating"))
-                return g_strdup("a coteried is running outside coterie.service; stop it with "
-                                "`coterie stop`");
+                return unit_problem(h->cli, "a coteried is running outside coterie.service; "
+                                            "stop it with `coterie stop`");
         if (strcmp(cli_text(h->status, "database"), h->options.db.text) != 0)
                 return g_strdup_printf("the running coteried uses another database than %s names; "
-                                       "run `systemctl restart coterie` first",
-                                       config_installed());
+                                       "run `systemctl restart %s` first",
+                                       config_installed(), remedies_for(h->cli->run_dir)->unit);
         return NULL;
 }
 
@@ -97,7 +108,7 @@ char *host_inspect_services(const struct cli *cli, struct host *ret) {
 
         *ret = (struct host){.cli = cli};
         options_init(&ret->options);
-        char *problem = check_programs();
+        char *problem = check_programs(cli);
         if (problem)
                 return problem;
         if (config_read(&ret->options, config_installed(), reason) < 0)

@@ -2,6 +2,7 @@
 #include "init.h"
 
 #include "common/patience.h"
+#include "common/profile_host.h"
 #include "conf_files.h"
 #include "config/options.h"
 #include "database.h"
@@ -19,11 +20,12 @@ static int init_offline(const struct cli *cli, const char *path) {
         if (facts.used)
                 return cli_fail(
                         cli, CTL_FAILED,
-                        "%s already belongs to a cluster and needs no init; start coteried with it",
-                        path);
+                        "%s already belongs to a cluster and needs no init; start %s with it", path,
+                        remedies_for(cli->run_dir)->daemon);
         if (problem || (problem = database_found(path)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
-        (void)cli_done(cli, "%s is ready to found a cluster; start coteried with it", path);
+        (void)cli_done(cli, "%s is ready to found a cluster; start %s with it", path,
+                       remedies_for(cli->run_dir)->daemon);
         return cli_changed(cli, true);
 }
 
@@ -136,7 +138,7 @@ int cluster_init(struct cli *cli) {
         if (exit == 0 && conf_is_example_installed())
                 (void)cli_fail(cli, 0,
                                "warning: corosync has Debian's example configuration, so no other "
-                               "node can join; `coterie cluster create NAME` replaces it and keeps "
-                               "the tree");
+                               "node can join; %s replaces it and keeps the tree",
+                               remedies_for(cli->run_dir)->create);
         return exit ?: report(cli, true);
 }

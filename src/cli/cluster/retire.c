@@ -3,6 +3,7 @@
 
 #include "addresses.h"
 #include "base/io.h"
+#include "common/profile_host.h"
 #include "config/conf_rollout.h"
 #include "host.h"
 #include "quorum.h"
@@ -143,8 +144,9 @@ int cluster_retire(struct cli *cli) {
                         "without this daemon the tree would be read-only on the other nodes; give --force to go on anyway");
         if (needed && !keep)
                 return cli_fail(cli, CTL_FAILED,
-                                "this node has a quorum; run `coterie cluster remove` on another "
-                                "member, or give --force if it was removed already");
+                                "this node has a quorum; run %s on another member, or give "
+                                "--force if it was removed already",
+                                remedies_for(cli->run_dir)->remove);
         if (!keep && ring_users_confirm(cli, h.status, h.options.group.text, RETIRE_HARM) != 0)
                 return CTL_FAILED;
         problem = retire(&h, keep, report);

@@ -1,6 +1,7 @@
 /* ring_users.c: see ring_users.h. */
 #include "ring_users.h"
 
+#include "common/profile_host.h"
 #include "running_conf.h"
 
 #include <glib.h>
@@ -71,8 +72,8 @@ int ring_users_check_reach(const struct cli *cli, const struct where *w, const s
                         return cli_fail(cli, CTL_FAILED,
                                         "node %u is in the ring without coteried and would keep "
                                         "its old corosync.conf, and other programs use corosync "
-                                        "(process groups: %s); start coteried there, or make the "
+                                        "(process groups: %s); start %s there, or make the "
                                         "change with their tool, such as pcs; nothing was changed",
-                                        c->nodes[i].id, users);
+                                        c->nodes[i].id, users, remedies_for(cli->run_dir)->daemon);
         return 0;
 }

@@ -1,5 +1,6 @@
 /* ask.c: talking to the daemon, and how failures look. */
 #include "command_line.h"
+#include "profile_host.h"
 #include "progress.h"
 
 #include "base/text.h"
@@ -81,7 +82,8 @@ struct cli_problem cli_asking_problem(const char *run_dir, uint64_t timeout_ms, 
         case -ENOTDIR:
         case -ENAMETOOLONG: /* longer than a daemon takes */
                 return cli_problem(CTL_NO_DAEMON,
-                                   "coteried is not running (run directory %s); start it, or use --run-dir", run_dir);
+                                   "coteried is not running (run directory %s); %s, or use --run-dir", run_dir,
+                                   remedies_for(run_dir)->start_it);
         case -EACCES:
                 return cli_problem(
                         CTL_FAILED,

@@ -1,8 +1,6 @@
 /* command_line.c: see command_line.h. */
 #include "command_line.h"
 
-#include "profile_host.h"
-
 #include <glib.h>
 #include <stdarg.h>
 
@@ -55,15 +53,14 @@ static void append_completed(const struct cli *cli, GString *out, char **words) 
 }
 
 char *cli_complete_commands(const struct cli *cli, const char *message) {
-        g_autofree char *text = profile_host_reword(cli, message);
         GString *out = g_string_new(NULL);
-        const char *rest = text;
+        const char *rest = message;
 
         for (const char *at, *end;
              (at = strstr(rest, "`coterie")) && (end = strchr(at + 1, '`'));) {
                 g_autofree char *command = g_strndup(at + 1, (size_t)(end - at - 1));
                 g_auto(GStrv) words = g_strsplit(command, " ", -1);
-                const bool is_named = (at == text || strchr(" (\n", at[-1])) &&
+                const bool is_named = (at == message || strchr(" (\n", at[-1])) &&
                                       strcmp(words[0], "coterie") == 0 &&
                                       g_strcmp0(words[1], "--run-dir") != 0;
                 g_string_append_len(out, rest, at + 1 - rest);

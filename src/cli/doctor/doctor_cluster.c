@@ -1,6 +1,7 @@
 /* doctor_cluster.c: corosync: its configuration, and what of it is in effect; the other nodes. */
 #include "base/proc.h"
 #include "cluster/quorum.h"
+#include "common/profile_host.h"
 #include "doctor.h"
 #include "base/io.h"
 #include "cluster/addresses.h"
@@ -47,9 +48,12 @@ void check_corosync(struct doctor *d) {
                 found(d, LEVEL_OK, "cluster", "", "standalone");
                 return;
         }
-        if (d->text && conf_is_debian_example(&d->conf))
-                found(d, LEVEL_FAULT, "corosync", "run `coterie cluster create NAME` on one node, and `coterie cluster add HOST` there",
+        if (d->text && conf_is_debian_example(&d->conf)) {
+                const struct remedies *remedies = remedies_for(d->cli->run_dir);
+                g_autofree char *remedy = g_strdup_printf("run %s on one node, and %s", remedies->create, remedies->add_others);
+                found(d, LEVEL_FAULT, "corosync", remedy,
                       "%s is Debian's example: this node is alone in a cluster named debian, on the loopback address", d->corosync);
+        }
         if (d->text)
                 check_conf_versions(d);
         if (!d->text && !d->corosync_is_faulty)
@@ -143,7 +147,10 @@ void check_quorum(struct doctor *d) {
         else if (cli_number(c, "votes") >= expected)
                 found(d, LEVEL_OK, "quorum", "", "all votes present (%" PRIu64 ")", expected);
         if (quorum_is_forced(d->status)) { /* a reload would end it */
-                found(d, LEVEL_ADVICE, "quorum", "bring the missing nodes back, replace them with `coterie cluster add`, or `coterie cluster remove` them",
+                const struct remedies *remedies = remedies_for(d->cli->run_dir);
+                g_autofree char *remedy =
+                        g_strdup_printf("bring the missing nodes back, replace them %s, or %s them", remedies->how_to_add, remedies->remove);
+                found(d, LEVEL_ADVICE, "quorum", remedy,
                       "in effect: %s; two halves may both be allowed to write", cli_text(c, "weak_quorum"));
                 return;
         }
@@ -300,7 +307,7 @@ void check_members(struct doctor *d) {
         const json_t *members = json_object_get(d->status, "members"), *m;
         size_t i, synced = 0, compared = 0;
         bool clocks = true;
-        g_autofree char *other_trees = overview_other_trees_remedy(d->status);
+        g_autofree char *other_trees = overview_other_trees_remedy(d->cli, d->status);
 
         if (!cli_flag(cluster_of(d), "connected"))
                 return; /* check_corosync reports that */

@@ -3,6 +3,7 @@
 #include "cluster/conf_files.h"
 #include "cluster/running_conf.h"
 #include "common/command_line.h"
+#include "common/profile_host.h"
 #include "config/options.h"
 #include "doctor.h"
 
@@ -11,7 +12,10 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-static const char apply[] = "run `coterie cluster conf apply` before corosync restarts";
+static char *urgent_remedy(const struct doctor *d) {
+        return g_strdup_printf("%s before corosync restarts",
+                               remedies_for(d->cli->run_dir)->apply_conf);
+}
 
 static bool has_installed(const char *copy, uint64_t node) {
         g_autofree char *mark = g_strdup_printf(CONF_MARK "%" PRIu64, node);
@@ -24,6 +28,7 @@ static bool check_copy(struct doctor *d, const char *path) {
         char reason[RESOLVE_WHY];
         const char *doubt = NULL;
         CLEANUP(conf_file_freep) struct conf_file *shared = conf_shared_read(path, &doubt, reason);
+        g_autofree char *apply = urgent_remedy(d);
 
         if (shared && strcmp(shared->text, d->text) == 0)
                 return true;
@@ -36,8 +41,7 @@ static bool check_copy(struct doctor *d, const char *path) {
                       "%s has version %" PRIu64 ", but the tree's copy has %" PRIu64, d->corosync,
                       d->conf.version, shared->conf.version);
         else if (shared && shared->conf.version == d->conf.version)
-                found(d, LEVEL_ADVICE, "corosync",
-                      "give the right one to `coterie cluster conf apply`",
+                found(d, LEVEL_ADVICE, "corosync", remedies_for(d->cli->run_dir)->choose_conf,
                       "%s differs from %s, but has the same config_version", d->corosync, path);
         return false;
 }
@@ -45,10 +49,11 @@ static bool check_copy(struct doctor *d, const char *path) {
 static void check_members_versions(struct doctor *d, const json_t *running) {
         const json_t *members = json_object_get(d->status, "members");
         const uint64_t own = running_conf_version(running);
+        g_autofree char *apply = urgent_remedy(d);
 
         if (own != d->conf.version)
                 found(d, LEVEL_ADVICE, "corosync",
-                      own > d->conf.version ? apply : "run `coterie cluster conf apply`",
+                      own > d->conf.version ? apply : remedies_for(d->cli->run_dir)->apply_conf,
                       "%s has config_version %" PRIu64 ", but corosync runs %" PRIu64, d->corosync,
                       d->conf.version, own);
         for (size_t i = 0; i < json_array_size(members); i++) {

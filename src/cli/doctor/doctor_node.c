@@ -1,4 +1,5 @@
 /* doctor_node.c: the daemon, its tree, and the machine. */
+#include "common/profile_host.h"
 #include "doctor.h"
 #include "common/times.h"
 #include "observe/overview.h"
@@ -28,8 +29,9 @@ void check_daemon(struct doctor *d) {
         errint_t e = ctl_connect(d->cli->run_dir, d->cli->timeout_ms, &fd);
         bool absent = e == -ENOENT || e == -ECONNREFUSED || e == -ENOTDIR;
         d->daemon_hangs = !absent && e != -EACCES;
+        g_autofree char *start = g_strdup_printf("start it (systemctl start %s), or use --run-dir", remedies_for(d->cli->run_dir)->unit);
         if (absent)
-                found(d, LEVEL_FAULT, "daemon", "start it (systemctl start coterie), or use --run-dir",
+                found(d, LEVEL_FAULT, "daemon", start,
                       "coteried is not running (run directory %s)", d->cli->run_dir);
         else if (e == -EACCES)
                 found(d, LEVEL_FAULT, "daemon", "run as root or as the daemon's user", "permission denied: %s/control.sock",
@@ -53,33 +55,38 @@ void check_crash(struct doctor *d) {
 
 void check_version(struct doctor *d) {
         const char *theirs = cli_text(d->status, "version");
+        g_autofree char *restart = g_strdup_printf("restart %s after an upgrade", remedies_for(d->cli->run_dir)->daemon);
 
         if (!d->status)
                 return;
         if (strcmp(theirs, COTERIE_VERSION) != 0)
-                found(d, LEVEL_ADVICE, "version", "restart coteried after an upgrade", "the daemon has version %s, this command %s", theirs,
+                found(d, LEVEL_ADVICE, "version", restart, "the daemon has version %s, this command %s", theirs,
                       COTERIE_VERSION);
         else
                 found(d, LEVEL_OK, "version", "", "%s", theirs);
 }
 
-static const char *read_only_remedy(const struct doctor *d) {
+static char *read_only_remedy(const struct doctor *d) {
         const json_t *c = cluster_of(d);
 
         if (cli_flag(c, "stepped_out"))
-                return "check the disk of the database and dmesg, or end the freeze with fsfreeze -u; the node rejoins by itself";
+                return g_strdup("check the disk of the database and dmesg, or end the freeze with fsfreeze -u; the node rejoins by itself");
         if (c && !cli_flag(c, "connected"))
-                return "see the corosync check below";
+                return g_strdup("see the corosync check below");
         if (cli_flag_or_text(d->status, "foreign_member", "reason", "*pmxcfs runs on *"))
-                return "follow \"Switch\" in guide/pmxcfs.md on that node";
+                return g_strdup("follow \"Switch\" in guide/pmxcfs.md on that node");
         if (c && !cli_flag(c, "quorate"))
-                return "see the members and quorum checks below";
-        return cli_text(d->status, "reason")[0] ? "look up the reason in reference/messages.md" : "start coteried without the option read_only";
+                return g_strdup("see the members and quorum checks below");
+        if (cli_text(d->status, "reason")[0])
+                return g_strdup("look up the reason in reference/messages.md");
+        return g_strdup_printf("start %s without the option read_only", remedies_for(d->cli->run_dir)->daemon);
 }
 
 void check_writable(struct doctor *d) {
         const json_t *store = json_object_get(d->status, "store");
         const char *reason = cli_text(d->status, "reason");
+        g_autofree char *restart = g_strdup_printf("free space or replace the disk, then restart %s", remedies_for(d->cli->run_dir)->daemon);
+        g_autofree char *if_read_only = read_only_remedy(d);
 
         if (!d->status)
                 return;
@@ -93,10 +100,10 @@ void check_writable(struct doctor *d) {
                 found(d, LEVEL_FAULT, "database", "check the disk, then see \"Damaged database\" in guide/recover.md",
                       "the database is damaged: %s", reason);
         else if (cli_flag(store, "failed"))
-                found(d, LEVEL_FAULT, "database", "free space or replace the disk, then restart coteried",
+                found(d, LEVEL_FAULT, "database", restart,
                       "the database has failed: %s", cli_text(store, "reason"));
         else if (!cli_flag(d->status, "writable"))
-                found(d, LEVEL_FAULT, "writable", read_only_remedy(d), "read-only%s%s", reason[0] ? ": " : "", reason);
+                found(d, LEVEL_FAULT, "writable", if_read_only, "read-only%s%s", reason[0] ? ": " : "", reason);
         else if (overview_disk_hangs(d->status))
                 found(d, LEVEL_FAULT, "writable", "see the check \"slow\" below", "this node has been waiting for its disk for %" PRIu64 " s, and may show old content",
                       cli_number(store, "disk_wait_ms") / 1000);
@@ -107,6 +114,7 @@ void check_writable(struct doctor *d) {
 }
 
 void check_mount(struct doctor *d) {
+        g_autofree char *restart = g_strdup_printf("restart %s", remedies_for(d->cli->run_dir)->daemon);
         struct statfs fs;
 
         if (!d->mountpoint[0]) {
@@ -115,7 +123,7 @@ void check_mount(struct doctor *d) {
                 return;
         }
         if (!d->daemon_hangs && statfs(d->mountpoint, &fs) < 0)
-                found(d, LEVEL_FAULT, "mount", errno == ENOENT ? "create it with mkdir -p" : "restart coteried", "%s is not responding: %s",
+                found(d, LEVEL_FAULT, "mount", errno == ENOENT ? "create it with mkdir -p" : restart, "%s is not responding: %s",
                       d->mountpoint, strerror(errno));
         else if (!d->status)
                 found(d, LEVEL_UNSEEN, "mount", "", "%s: not checked without the daemon", d->mountpoint);

@@ -1,4 +1,5 @@
 /* doctor_ring.c: does corosync's ring make progress, and if not, which link is to blame? */
+#include "common/profile_host.h"
 #include "doctor.h"
 #include "observe/overview.h"
 #include "ring_suspect.h"
@@ -56,6 +57,9 @@ static void report_offline(struct doctor *d, const struct ring_stats *stats) {
                 uint64_t id = cli_number(node, "node");
                 const char *cause = "";
                 const char *remedy = "run `coterie doctor` there";
+                g_autofree char *start =
+                        g_strdup_printf("start %s there, or run `coterie doctor` there",
+                                        remedies_for(d->cli->run_dir)->daemon);
                 if (cli_flag(node, "stepped_out")) /* the check "slow" names it */
                         continue;
                 for (size_t j = 0; stats && j < stats->n_peers; j++) {
@@ -63,7 +67,7 @@ static void report_offline(struct doctor *d, const struct ring_stats *stats) {
                                 continue;
                         if (stats->peers[j].connected) {
                                 cause = ": its corosync answers, but its coteried has not joined";
-                                remedy = "start coteried there, or run `coterie doctor` there";
+                                remedy = start;
                                 break;
                         }
                         cause = ": its corosync cannot be reached";

@@ -20,6 +20,7 @@
 struct offers {
         GPtrArray *ranges;
         GString *text;
+        bool any_blocked; /* the text names a range that cannot be chosen */
 };
 
 static int undo_choice(const struct cli *cli, const char *choice, struct revert_request request);
@@ -312,7 +313,9 @@ static bool offer(struct offers *o, const struct recent *r, const GPtrArray *adj
                 g_string_append_printf(o->text, "     %s %s\n",
                                        obstacle ? "blocked by other work on" : "from",
                                        shown ?: text);
-        if (key != '-')
+        if (key == '-')
+                o->any_blocked = true;
+        else
                 g_ptr_array_add(o->ranges, range_text(oldest, c));
         return true;
 }
@@ -399,7 +402,7 @@ static int ask_and_revert(struct session *s, struct revert_request request,
                 (void)cli_done(cli, "Nothing to undo."); /* returns 0 */
                 return exit;
         }
-        if (n > 1 || (o && strstr(o->text->str, "\n  - ")))
+        if (n > 1 || (o && o->any_blocked))
                 (void)printf("You can answer:\n%s", o->text->str);
         const char answer = cli_answer("Undo this change?");
         request.dry_run = false;
@@ -466,7 +469,7 @@ static bool absorb_back_to(GPtrArray *adjoining, struct position first) {
 static int ask_with_offers(const struct recent *r, struct revert_request request) {
         g_autoptr(GPtrArray) ranges = g_ptr_array_new_with_free_func(g_free);
         g_autoptr(GString) text = g_string_new(NULL);
-        struct offers o = {ranges, text};
+        struct offers o = {.ranges = ranges, .text = text};
 
         (void)offer(&o, r, r->changes, 1); /* `y` is always offered */
         offer_runs(&o, r->listing.session->cli, &request.to);

@@ -3,6 +3,7 @@
 
 #include "common/command_line.h"
 #include "common/nodes.h"
+#include "common/profile_host.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -79,7 +80,7 @@ const char *overview_obstacle(const json_t *status) {
                                            : "the tree is mounted read-only";
 }
 
-char *overview_other_trees_remedy(const json_t *status) {
+char *overview_other_trees_remedy(const struct cli *cli, const json_t *status) {
         const json_t *members = json_object_get(status, "members");
         bool any = false;
 
@@ -87,12 +88,13 @@ char *overview_other_trees_remedy(const json_t *status) {
                 any = any || cli_flag(json_array_get(members, i), "other_tree");
         if (!any)
                 return NULL;
+        const char *unit = remedies_for(cli->run_dir)->unit;
         return g_strdup_printf(
                 "more than one tree was founded, as by `coterie cluster init` on several nodes; "
-                "choose the one to keep, and run `systemctl stop coterie` on all nodes with "
-                "another; only then move %s* away on each, and run `systemctl start coterie`. In "
+                "choose the one to keep, and run `systemctl stop %s` on all nodes with "
+                "another; only then move %s* away on each, and run `systemctl start %s`. In "
                 "scripts, use `coterie cluster init --if-needed`",
-                cli_text(status, "database"));
+                unit, cli_text(status, "database"), unit);
 }
 
 static void state_row(const struct cli *cli, struct table *t, const json_t *s) {
@@ -229,7 +231,8 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
         const json_t *cluster = json_object_get(s, "cluster");
         bool offline = json_array_size(json_object_get(s, "offline")) > 0;
         bool writable = cli_flag(s, "writable") && cli_flag(s, "primary");
-        g_autofree char *other_trees = overview_other_trees_remedy(s);
+        const struct remedies *remedies = remedies_for(advice->cli->run_dir);
+        g_autofree char *other_trees = overview_other_trees_remedy(advice->cli, s);
         g_autofree char *without_device = overview_without_device(s);
 
         if (advise_on_new_nodes(advice, json_object_get(s, "offline")) && writable)
@@ -252,8 +255,8 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
                 add(advice, "bring the missing nodes back; `coterie doctor` says why they are "
                             "missing. If no node has the tree any more, restore a backup");
         else if (lacks_only_daemons(s))
-                add(advice,
-                    "start coteried on the missing nodes, or set it up there with `coterie cluster add HOST`");
+                add(advice, "start %s on the missing nodes, or set it up there %s",
+                    remedies->daemon, remedies->how_to_add_host);
         else if (offline && !writable && !cli_flag(s, "stalled"))
                 add(advice, "bring the missing nodes back; `coterie doctor` says why they are "
                             "missing. If they are gone for good, see \"The majority is gone\" in "
@@ -262,9 +265,10 @@ static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging
                  cli_flag(json_object_get(s, "store"), "waiting"))
                 add(advice, "run `coterie doctor` for the cause and its remedy");
         else if (offline)
-                add(advice, "bring the missing nodes back, or run `coterie cluster remove NODE` "
-                            "for one that is gone for good; `coterie doctor` says why they are "
-                            "missing");
+                add(advice,
+                    "bring the missing nodes back, or run %s for one that is gone for good; "
+                    "`coterie doctor` says why they are missing",
+                    remedies->remove_node);
         else if (lagging > 0)
                 add(advice, "if a node does not catch up, run `coterie doctor` on it");
         else if (without_device)

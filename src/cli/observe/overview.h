@@ -20,7 +20,7 @@ bool overview_is_local_mode(const json_t *status);
 bool overview_is_writable(const json_t *status);
 const char *overview_obstacle(const json_t *status);
 /* NULL unless the members have different trees. g_free it. */
-char *overview_other_trees_remedy(const json_t *status);
+char *overview_other_trees_remedy(const struct cli *cli, const json_t *status);
 
 #define NEW_NODE_FINDING "new and still runs pmxcfs"
 #define NEW_NODE_REMEDY                                                                            \

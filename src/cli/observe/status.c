@@ -4,6 +4,7 @@
 #include "common/command_line.h"
 #include "common/nodes.h"
 #include "common/patience.h"
+#include "common/profile_host.h"
 #include "common/times.h"
 #include "history/exclusions.h"
 #include "overview.h"
@@ -219,7 +220,7 @@ int cluster_status(struct cli *cli) {
         overview_print(cli, s);
         (void)putchar('\n');
         if (!json_object_get(s, "cluster"))
-                return cli_done(cli, "this node is standalone; `coterie cluster create NAME` makes a cluster of it");
+                return cli_done(cli, "this node is standalone; %s makes a cluster of it", remedies_for(cli->run_dir)->create);
         return list_members(cli, s, true);
 }
 
