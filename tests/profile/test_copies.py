@@ -200,6 +200,8 @@ def a_kill_or_a_full_disk_only_delays_it(t):
         eq((done.returncode, 'No space left on device; check the disk' in done.stderr), (1, True),
            done.stderr)
         eq(os.listdir(host.path(STATE)), ['config.db'])
+    done = host.coterie('import', 'pmxcfs', host.sample(), '--db', STATE + '/new.db', check=False)
+    eq((done.returncode, 'No space left on device' in done.stderr), (1, True), done.stderr)
     host.run('mount', '-o', 'remount,size=64m', STATE)
     serves(host, wanted)
 

@@ -153,7 +153,7 @@ static void fault_line(void *ctx, const char *line) {
 }
 
 /* A complete database at `path`, checked. */
-static int make_database(struct cli *cli, const char *path, struct state *state, uint64_t adopted) {
+static int make_database(struct cli *cli, const char *path, struct state *state, uint64_t adopted, errint_t *cause) {
         char reason[STORE_REASON];
         struct store_check_result check = {0};
 
@@ -163,6 +163,7 @@ static int make_database(struct cli *cli, const char *path, struct state *state,
         state_done(state); /* the check loads a second copy */
         state_init(state);
         (void)malloc_trim(0);
+        *cause = r;
         if (r < 0 && reason[0]) /* it names the file */
                 return cli_fail(cli, CTL_FAILED, "%s", reason);
         if (r < 0)
@@ -174,7 +175,7 @@ static int make_database(struct cli *cli, const char *path, struct state *state,
 }
 
 /* The database is made in a private directory. Then its files get their own names, the database itself last. */
-int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted) {
+int restore_database_with_cause(struct cli *cli, const char *db, struct state *state, uint64_t adopted, errint_t *cause) {
         g_autofree char *parent = g_path_get_dirname(db), *name = g_path_get_basename(db), *work = g_strconcat(name, RESTORING, NULL);
         char why[RESOLVE_WHY];
         cleanup_fd int dir = -1;
@@ -189,18 +190,27 @@ int restore_database(struct cli *cli, const char *db, struct state *state, uint6
                 remove_files(left, work);
         (void)unlinkat(dir, work, left >= 0 ? AT_REMOVEDIR : 0);
         errint_t r = scratch_enter(&scratch, dir, work);
+        *cause = r;
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "cannot create %s" RESTORING ": %s", db, inode_strerror(r));
-        int exit = make_database(cli, work, state, adopted);
+        int exit = make_database(cli, work, state, adopted, cause);
         if (exit == 0)
                 (void)close(open(MOVING, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)); /* only a rerun needs it */
         if (exit == 0 && (r = store_files_move_at(AT_FDCWD, work, dir, name)) < 0)
                 exit = cli_fail(cli, CTL_FAILED, "cannot rename %s to %s: %s", work, db, strerror(-r));
         if (exit == 0 && (r = io_flush_parent(dir, name)) < 0)
                 exit = cli_fail(cli, CTL_FAILED, "the directory of %s cannot be flushed: %s", db, strerror(-r));
+        if (r < 0)
+                *cause = r;
         progress_end();
         remove_files(AT_FDCWD, work);
         return exit;
+}
+
+int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted) {
+        errint_t cause = 0;
+
+        return restore_database_with_cause(cli, db, state, adopted, &cause);
 }
 
 int restore_tell_of_tokens(const struct cli *cli, const char *db) {

@@ -30,6 +30,8 @@ int image_get_state(const struct cli *cli, const char *from, struct state *ret);
 /* A new database from a state, which restore_database may leave empty. Both return 0, or the exit code after the line was printed. */
 int restore_check_absent(const struct cli *cli, const char *db);
 int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted);
+/* If writing fails, this also sets *cause. */
+int restore_database_with_cause(struct cli *cli, const char *db, struct state *state, uint64_t adopted, errint_t *cause);
 int restore_tell_of_tokens(const struct cli *cli, const char *db); /* on stderr; returns 0 */
 
 /* --- backup files (docs/internals/format.md) */

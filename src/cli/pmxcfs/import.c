@@ -2,9 +2,11 @@
 #include "archive/image.h"
 #include "commands.h"
 #include "convert.h"
+#include "ctl/import_status.h"
 #include "source.h"
 #include "summary.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static errint_t read_source(const struct cli *cli, const char *file, const char *db,
@@ -23,6 +25,12 @@ static errint_t read_source(const struct cli *cli, const char *file, const char 
         return r < 0 ? r : rows_read(source, problems, ret, fault);
 }
 
+static int failure_status(errint_t cause) {
+        if (cause == -ENOSPC && getenv(IMPORT_BY_PROFILE_VARIABLE))
+                return IMPORT_EXIT_DISK_FULL;
+        return CTL_FAILED;
+}
+
 static int cli_import(struct cli *cli) {
         const char *file = cli->args.words[0], *db = arg_text(&cli->args, "--db");
         struct problems problems = {.out = stderr};
@@ -33,8 +41,10 @@ static int cli_import(struct cli *cli) {
 
         if (restore_check_absent(cli, db) != 0)
                 return CTL_FAILED;
-        if (read_source(cli, file, db, &problems, &rows, fault) < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s; nothing was imported", file, fault);
+        errint_t cause = read_source(cli, file, db, &problems, &rows, fault);
+        if (cause < 0)
+                return cli_fail(cli, failure_status(cause), "%s: %s; nothing was imported", file,
+                                fault);
         if (problems.count == 0)
                 convert_rows(rows, !arg_given(&cli->args, "--no-rules"), &problems, &state);
         if (problems.count > 0)
@@ -48,10 +58,10 @@ static int cli_import(struct cli *cli) {
                 summary_add(&summary, r->is_dir, g_bytes_get_size(r->data));
         }
         g_clear_pointer(&rows, g_ptr_array_unref);
-        int exit = restore_database(cli, db, &state, state.pos.epoch);
-        if (exit == 0)
-                summary_print(cli, db, &summary);
-        return exit;
+        if (restore_database_with_cause(cli, db, &state, state.pos.epoch, &cause) != 0)
+                return failure_status(cause);
+        summary_print(cli, db, &summary);
+        return 0;
 }
 
 const struct cli_command command_import = COMMAND(

@@ -133,7 +133,7 @@ static errint_t load_copy(const char *copy, sqlite3 **ret, char fault[SQL_FAULT_
                          "PRAGMA trusted_schema = OFF; PRAGMA locking_mode = EXCLUSIVE;"
                          "PRAGMA synchronous = OFF; PRAGMA journal_mode = DELETE",
                          NULL, NULL, NULL) != SQLITE_OK)
-                return fail(-EBADMSG,
+                return fail(sqlite3_errcode(file) == SQLITE_FULL ? -ENOSPC : -EBADMSG,
                             "the database is damaged or truncated: ", sqlite3_errmsg(file), fault);
         uint8_t *bytes = sqlite3_serialize(file, "main", &size, 0);
         if (!bytes || sqlite3_open(":memory:", &memory) != SQLITE_OK) {

@@ -5,6 +5,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "core/cluster_id.h"
+#include "ctl/import_status.h"
 #include "engine/note.h"
 #include "first_start.h"
 #include "repl/vouch.h"
@@ -37,10 +38,13 @@ static errint_t stage_import(int lock, struct state *state, struct store_loaded 
         g_autofree char *self = g_file_read_link("/proc/self/exe", NULL);
         g_autofree char *directory = g_path_get_dirname(self ?: "/");
         g_autofree char *sibling = g_build_filename(directory, "coterie", NULL);
+        g_auto(GStrv) env =
+                g_environ_setenv(g_get_environ(), IMPORT_BY_PROFILE_VARIABLE, "1", true);
         char output[16 * KIB] = "";
         const struct child import = {.argv = CHILD_ARGV("coterie", "import", "pmxcfs",
                                                         (SITE_DATABASE), "--db", (STAGED)),
                                      .program = access(sibling, X_OK) == 0 ? sibling : NULL,
+                                     .env = env,
                                      .fds = {lock},
                                      .output = output,
                                      .output_size = sizeof(output),
@@ -50,7 +54,7 @@ static errint_t stage_import(int lock, struct state *state, struct store_loaded 
         errint_t r = child_run(&import, &status);
 
         (void)fputs(output, stderr);
-        if (status != 0 && (strstr(output, strerror(ENOSPC)) || strstr(output, "disk is full")))
+        if (WIFEXITED(status) && WEXITSTATUS(status) == IMPORT_EXIT_DISK_FULL)
                 return -ENOSPC;
         if (r < 0 || status != 0) {
                 (void)snprintf(loaded->reason, sizeof(loaded->reason), "coterie import pmxcfs: %s",
