@@ -20,6 +20,7 @@
 #include "base/table.h"
 #include "member/election_info.h"
 #include "member/founding.h"
+#include "order/quorum_wait.h"
 #include "variant.h"
 #include "wire.h"
 
@@ -93,7 +94,6 @@ struct request {
         struct op_result result;
         uint64_t since_ms;
 };
-enum refusal { REFUSE_NONE, REFUSE_IMPATIENT, REFUSE_ALL, REFUSE_STALLED /* all but unlocks */ }; /* of requests; see SUBMIT_PATIENT */
 
 struct barrier {
         uint64_t token, seq, since_ms;
@@ -446,10 +446,7 @@ bool request_is_fenced(const struct repl *r, const struct request *q); /* it mus
 void request_refuse_fenced(struct repl *r, struct request *q);
 void request_answer(struct repl *r); /* those that are stable, or early and acknowledged here */
 void request_moved(struct repl *r, enum phase to); /* decides whether requests wait in that phase */
-uint64_t request_grace_ms(const struct repl *r);
-void request_grace(struct repl *r); /* refuses what has waited long enough */
 void request_reply(struct repl *r, uint64_t token, int error);
-void request_refuse(struct repl *r, enum refusal which, const char *why);
 void request_free_all(struct repl *r);
 uint64_t request_lowest(const struct repl *r);
 bool request_waits(const struct repl *r, const struct op_origin *o); /* it is ours, and is sent again if it is lost */

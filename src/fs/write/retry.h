@@ -1,6 +1,6 @@
 /* retry.h: keeps accepted writes through a short absence from the cluster.
  *
- * Replication lets them wait for a quorum (SUBMIT_PATIENT). This is for what it refuses even so.
+ * Replication lets them wait for a quorum (repl/order/quorum_wait.h). This is for what it refuses.
  * The timer sends gathered writes although no call has asked for that. If they are refused with
  * EROFS, they have surely not happened, and nobody needs the answer yet. Their flight then goes
  * back into its queue, which stands still until the node is writable again. Its fence stays with

@@ -16,7 +16,7 @@ enum submit_flag {
         /* Its submitter waits for a suspended fence and submits it again. That refusal is therefore
          * ENOLCK even if it was sent before: it is not in this node's history. */
         SUBMIT_RESUMABLE = 1 << 5,
-        SUBMIT_PATIENT = 1 << 6, /* it waits through a short loss of quorum (rule 13) */
+        SUBMIT_PATIENT = 1 << 6, /* outlasts a short loss of quorum: repl/order/quorum_wait.h */
         SUBMIT_BRIEF = 1 << 7,   /* an echo that ends with a quorum, before this node catches up */
 };
 
