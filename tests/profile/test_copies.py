@@ -279,7 +279,7 @@ def sqlite3_copies_a_stopped_and_a_running_host(t):
 
 
 @test(timeout=900)
-def the_last_release_can_use_the_files_in_between(t):
+def version_0_6_0_can_use_the_files_in_between(t):
     old = releases.programs(daemon.BIN.parent, '0.6.0')
     host, wanted, _ = stopped_host(t)
     other = Host(t.dir, 2)
@@ -295,6 +295,17 @@ def the_last_release_can_use_the_files_in_between(t):
     put(other, copy(host))
     serves(other, wanted)
     host.stop()
+
+
+@test(timeout=900)
+def the_last_release_can_use_the_files_in_between(t):
+    old = releases.programs(daemon.BIN.parent, releases.LAST)
+    host, wanted, _ = stopped_host(t)
+    eq(PLACED in host.run(old / 'coteried-pmxcfs').stderr, False)
+    eq(files(host) == wanted, True)
+    wanted = fill(host, 5)
+    host.stop()
+    serves(host, wanted, placed=False)
 
 
 @test(timeout=600)

@@ -1,9 +1,10 @@
 """Checks of what releases have stored since 0.6.0 and its feature level 4, for test_released.py."""
 import json
+import re
 import shutil
 
 from harness import eq
-from released_files import (agree, as_member, coterie, revert_to_each, same_as_archived,
+from released_files import (agree, as_member, compare, coterie, revert_to_each, same_as_archived,
                             same_contents, stop_and_check, unpack)
 
 
@@ -121,4 +122,19 @@ def conflict_records_keep_their_login_users(t, version):
           'id', 'path', 'bytes', 'uid', 'login_uid')
     for name in '/single', '/converted':
         eq(d.coterie('conflicts', 'show', name, '--content').stdout.split()[-2:], ['old', 'unsent'])
+    stop_and_check(d)
+
+
+def a_history_keeps_more_versions_than_its_limit(t, version):
+    expected = unpack(t.dir, version)
+    d = checked_daemon(t, 'db')
+    compare(d, (expected / 'manifest').read_text())
+    same_gaps(d, expected / 'gaps')
+    got, wanted = ask(d, 'history'), json.loads((expected / 'history.json').read_text())
+    eq(got.get('damaged', []), wanted.get('damaged', []))
+    agree(got['versions'], wanted['versions'],
+          'position', 'before', 'path', 'change', 'uid', 'program', 'job')
+    oldest, text = re.search(r'(\S+) (version.*\n)', (expected / 'gaps').read_text()).groups()
+    d.coterie('revert', d.mnt / 'burst', '--to', oldest)
+    eq((d.mnt / 'burst').read_text(), text)
     stop_and_check(d)

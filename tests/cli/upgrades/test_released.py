@@ -54,7 +54,9 @@ CHECKS = {
               partial(backups.a_backup_and_a_dump_are_restored, level=4),
               partial(backups.repositories_and_a_stream_are_restored, in_repo=3),
               services.a_node_remembers_exclusions_acls_and_former_targets],
-    '0.7.0': [backups.a_backup_and_a_repository_are_restored],
+    # tests/profile/test_released.py has the files of the pmxcfs profile.
+    '0.7.0': [level_4.a_history_keeps_more_versions_than_its_limit,
+              backups.a_backup_and_a_repository_are_restored],
 }
 
 for version in COMMITS:  # so every release needs its row
