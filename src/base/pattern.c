@@ -6,11 +6,23 @@
 
 #define OR_PLAIN ", or write ? for that character of a name"
 
-/* Names may have spaces and the like: "my file.txt" is one, but "a.key b.key" are two. */
+/* Whether the text begins with a word that has no dot, slash or wildcard. */
+static gboolean is_plain_word(const char *text) {
+        const size_t length = strcspn(text, " ,");
+
+        return length > 0 && strcspn(text, "./*?[") >= length;
+}
+
+/* Names may have spaces and the like: "my file.txt" and "*.conf (copy)" are one each, but
+ * "a.key b.key" are two. */
 static gboolean joins_patterns(const char *name, const char *at) {
         const char *next = at + 1 + strspn(at + 1, " ");
 
-        return at == name || *next == '/' || (*next == '*' && (*name == '*' || *at != ' ')) ||
+        if (at == name)
+                return TRUE;
+        if (*at == ' ' && is_plain_word(next))
+                return FALSE;
+        return *next == '/' || (*next == '*' && (*name == '*' || *at != ' ')) ||
                (memchr(name, '.', (size_t)(at - name)) &&
                 (*name == '*' || memchr(next, '.', strcspn(next, ","))));
 }

@@ -1,4 +1,5 @@
 """coterie lock: one command at a time under a lease; what becomes of it when somebody dies."""
+import contextlib
 import json
 import os
 import pty
@@ -141,8 +142,21 @@ def tokens_grow_across_restores(t):
     eq(d.check().returncode, 0)
 
 
+def with_errors_on_a_terminal(*words):
+    """Returns standard output and standard error."""
+    screen, terminal = pty.openpty()
+    done = subprocess.run([BIN / 'coterie', *words], stdout=subprocess.PIPE, stderr=terminal)
+    os.close(terminal)
+    said = b''
+    with contextlib.suppress(OSError):  # it ends with EIO
+        while chunk := os.read(screen, 4096):
+            said += chunk
+    os.close(screen)
+    return done.stdout, said.decode()
+
+
 @test
-def each_restore_names_the_step_for_tokens(t):
+def each_restore_names_the_step_for_tokens_only_on_a_terminal(t):
     d = t.daemon()
     token = 'lock', 'a', '--', 'printenv', 'COTERIE_LOCK_TOKEN'
     (d.mnt / 'file').write_text('saved')
@@ -153,13 +167,14 @@ def each_restore_names_the_step_for_tokens(t):
         before = int(d.coterie(*token).stdout)
         d.stop()
         d.db = t.dir / f"{words[0]}'s new.db"
-        done = d.coterie(*words, '--db', d.db, '--json')
-        eq((json.loads(done.stdout)['database'], 'lease tokens' in done.stderr), (str(d.db), True))
-        subprocess.run(done.stderr.split('`')[1], shell=True, check=True, capture_output=True,
+        eq(d.coterie(*words, '--db', t.dir / f'{words[0]}-drill.db').stderr, '')
+        output, said = with_errors_on_a_terminal(*words, '--db', d.db, '--json')
+        eq((json.loads(output)['database'], 'lease tokens' in said), (str(d.db), True))
+        subprocess.run(said.split('`')[1], shell=True, check=True, capture_output=True,
                        env={**os.environ, 'PATH': str(BIN)})
         d.start()
         eq(int(d.coterie(*token).stdout) > before, True)
-        eq('lease tokens' in d.coterie(*words, '--db', d.db, check=False).stderr, False)
+        eq('lease tokens' in with_errors_on_a_terminal(*words, '--db', d.db)[1], False)
 
 
 @test

@@ -216,6 +216,8 @@ int restore_database(struct cli *cli, const char *db, struct state *state, uint6
 int restore_tell_of_tokens(const struct cli *cli, const char *db) {
         g_autofree char *word = shell_word(db);
 
+        if (!isatty(STDERR_FILENO)) /* cron would mail it */
+                return 0;
         return cli_fail(cli, 0, "to keep lease tokens from repeating, run `coterie cluster init --db %s` before you start the daemon, "
                                 "unless this node will join a cluster or you run `coterie cluster create`", word);
 }

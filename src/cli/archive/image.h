@@ -32,7 +32,7 @@ int restore_check_absent(const struct cli *cli, const char *db);
 int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted);
 /* If writing fails, this also sets *cause. */
 int restore_database_with_cause(struct cli *cli, const char *db, struct state *state, uint64_t adopted, errint_t *cause);
-int restore_tell_of_tokens(const struct cli *cli, const char *db); /* on stderr; returns 0 */
+int restore_tell_of_tokens(const struct cli *cli, const char *db); /* on a terminal; returns 0 */
 
 /* --- backup files (docs/internals/format.md) */
 struct backup_writer {

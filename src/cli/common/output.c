@@ -106,7 +106,9 @@ int cli_check_pattern(const struct cli *cli, const char *text, enum pattern_synt
         if (syntax == PATTERN_LIST && g_string_replace(meant, "**/", "*/", 0) > 0)
                 (void)cli_fail(cli, 0, "warning: %s: ** matches one name only, as * does", shown);
         const char *mistake = pattern_mistake(meant->str, syntax);
-        if (!mistake && matches(syntax == PATTERN_RULE ? "^[^{\\\\]*[ ,]" : "[^\\\\] ", text))
+        /* A word in parentheses, as in "*.conf (copy)", does not look like a second pattern. */
+        if (!mistake &&
+            matches(syntax == PATTERN_RULE ? "^[^{\\\\]*[ ,]([^(]|$)" : "[^\\\\] ([^(]|$)", text))
                 (void)cli_fail(cli, 0, "warning: %s: a space%s counts as part of the name", shown,
                                syntax == PATTERN_RULE ? " or comma" : "");
         return mistake ? cli_fail(cli, CTL_USAGE, "%s: %s", shown, mistake) : 0;

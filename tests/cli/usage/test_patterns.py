@@ -16,12 +16,14 @@ def settings_and_rules_refuse_what_would_match_nothing(t):
         for value in (*NOWHERE, SPACES, BRACES, '"*.key"', '/a /b', '/a/**/b /c'):
             eq(d.coterie('set', f'{name}={value}', check=False).returncode, 2, value)
         eq(d.coterie('get', name).stdout, COMMAS + '\n')
-        assert 'a space counts' in d.coterie('set', f'{name}=keys certs').stderr
+        for value in ('keys certs', '*.key certs'):
+            assert 'a space counts' in d.coterie('set', f'{name}={value}').stderr
+        eq(d.coterie('set', f'{name}=*.conf (copy),*.bak').stderr, '')
     for name in ('history_exclude', 'lazy_paths'):
         assert '** matches one name only' in d.coterie('set', f'{name}=/a/**/**/b').stderr
         eq(d.coterie('get', name).stdout, '/a/**/**/b\n')
     rule = ('rule', 'add', 'r', '--replace', 'plain')
-    for value in (BRACES, '/{a.b,c.d}', '*,v', '/dc=a,dc=b', '/my dir'):
+    for value in (BRACES, '/{a.b,c.d}', '*,v', '/dc=a,dc=b', '/my dir', '/*.conf (copy)'):
         d.coterie(*rule, value)
     for value in (*NOWHERE, COMMAS, SPACES, '"*.key"', '/a,/b', '*.{key, pem}'):
         eq(d.coterie(*rule, value, check=False).returncode, 2, value)
@@ -67,5 +69,7 @@ def a_first_adoption_copies_nothing_that_was_meant_to_be_excluded(t):
         s.run(*adopt, '--exclude', value, status=2)
     for value in ('my key', r'my\ key', 'my?key'):
         assert '(4 paths)' in s.run(*adopt, '--exclude', value)
+    write(s.target, {'a.conf (copy)': 'c'})
+    assert '(5 paths)' in s.run(*adopt, '--exclude', '*.conf (copy)')
     s.configure('exclude = ' + COMMAS)
     assert 'give each by itself' in s.run(*adopt, status=1)

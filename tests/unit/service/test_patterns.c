@@ -26,8 +26,25 @@ START_TEST(only_a_foreign_separator_is_a_mistake) {
 }
 END_TEST
 
+START_TEST(a_plain_word_after_a_space_is_part_of_the_name) {
+        static const char *const one[] = {"*.conf (copy)", "/a/*.conf - Copy (2)", "*.conf  old"};
+        static const char *const several[] = {"*.conf a.b",    "*.conf a/b",  "*.conf a*",
+                                              "*.conf a?",     "*.conf [ab]", "*.conf (copy) id_*",
+                                              "*.conf;(copy)", "*.conf "};
+
+        for (enum pattern_syntax syntax = 0; syntax < 3; syntax++) {
+                for (size_t i = 0; i < ARRAY_LEN(one); i++)
+                        ck_assert_msg(!pattern_mistake(one[i], syntax), "%s", one[i]);
+                for (size_t i = 0; i < ARRAY_LEN(several); i++)
+                        ck_assert_msg(pattern_mistake(several[i], syntax), "%s", several[i]);
+        }
+        ck_assert_pstr_eq(pattern_mistake("*.conf (copy),*.bak", PATTERN_LIST), NULL);
+}
+END_TEST
+
 static Suite *patterns_suite(void) {
-        const TTest *const tests[] = {only_a_foreign_separator_is_a_mistake};
+        const TTest *const tests[] = {only_a_foreign_separator_is_a_mistake,
+                                      a_plain_word_after_a_space_is_part_of_the_name};
 
         return suite_of("patterns", tests, ARRAY_LEN(tests));
 }
