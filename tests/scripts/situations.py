@@ -12,7 +12,8 @@ import releases
 
 HERE = Path(__file__).resolve().parent
 RELEASES = releases.since('0.5.0')
-PROGRAMS = ('jq', 'git', 'rsync', 'sudo', 'setfacl', 'getfattr', 'ps', 'start-stop-daemon', 'zstd')
+PROGRAMS = ('jq', 'git', 'rsync', 'sudo', 'setfacl', 'getfattr', 'ps', 'start-stop-daemon', 'zstd',
+            'corosync', 'ip', 'sqlite3')
 TIME_LIMIT = 240  # seconds; it only ends a script that hangs
 OPTIONS = {'sleeps', 'old-tree'}
 

@@ -1,5 +1,7 @@
 """The recordings are complete and genuine, and the comparer notices what breaks a script."""
+import re
 import shutil
+import subprocess
 
 import comparer
 import recordings
@@ -28,6 +30,29 @@ def every_script_has_a_group_and_one_result(t):
         comparer.expected(s.name, recordings.read(s), entries.get(s.name))
     eq(set(HERE.glob('recorded/*/*')) - set(map(recordings.path_of, every)), set(),
        'recordings without a script')
+
+
+def commands_below(command):
+    """Yields its subcommands at all depths, as the completion lists them."""
+    line = command.replace('coterie', 'coterie help', 1) + ' '
+    listed = subprocess.check_output([BIN / 'coterie', 'completion', 'candidates', line], text=True)
+    for name in re.findall(r'^(\S+)\t', listed, re.M):
+        yield f'{command} {name}'
+        yield from commands_below(f'{command} {name}')
+
+
+def missing_from(text, commands):
+    code = re.sub(r'(^| )#.*', '', text, flags=re.M)
+    return [command for command in commands if not re.search(rf'\b{command}(?![\w-])', code)]
+
+
+@test(needs_fuse=False)
+def every_command_has_a_script(t):
+    commands = list(commands_below('coterie'))
+    text = ''.join(s.script.read_text() for s in situations.find())
+    eq(missing_from(text, commands), [], 'commands without a script in tests/scripts/situations')
+    for command in 'coterie scrub', 'coterie cluster conf reload':
+        eq(missing_from(text.replace(command, f'{command}s # {command}'), commands), [command])
 
 
 @test(needs_fuse=False)
@@ -72,6 +97,8 @@ def broken_programs_are_caught(t):
     for message, put in (('+present: exit 1', 'real "$@" || exit 1'),
                          ('+./f f 600', 'real "$@" --mode 0600'),
                          ('+./f:B', 'tr b B | real "$@"'),
+                         ('+STDERR echo a | try absent', 'echo advice >&2; real "$@"'),
+                         ('+STDERR echo b | coterie put', 'echo advice >&2; real "$@"'),
                          ('missing: KEY put', '''real "$@" | sed 's/":/_renamed":/' ''')):
         refused(message, check_with, put)
 

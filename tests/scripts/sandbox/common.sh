@@ -10,6 +10,23 @@ give_up() {
 
 command_not_found_handle() { give_up "$1 is not installed"; }
 
+# noting_stderr COMMAND...: if it succeeds and writes to standard error, which cron would mail,
+# the current line of the script becomes part of the result.
+noting_stderr() {
+        local errors=/run/stderr/$SRANDOM status=0
+        "$@" 2>"$errors" || status=$?
+        [ -s "$errors" ] || return $status
+        cat "$errors" >&2
+        # What `await` repeats depends on timing.
+        if [[ $status = 0 && " ${FUNCNAME[*]} " != *' await '* ]]; then
+                sed -n "${BASH_LINENO[-2]}s/^ */STDERR /p" /run/script >>/run/stderr/lines
+        fi
+        return $status
+}
+
+# In the background, write `exec coterie ... &`, so that $! is the program and not a subshell.
+coterie() { noting_stderr command coterie "$@"; }
+
 # await COMMAND...: repeats it until it succeeds.
 await() {
         local end=$((SECONDS + TIME_LIMIT / 2))
@@ -21,7 +38,7 @@ await() {
 
 # try LABEL COMMAND...: prints its exit status, and not its output.
 try() {
-        "${@:2}" >&2
+        noting_stderr "${@:2}" >&2
         echo "$1: exit $?"
 }
 
@@ -77,7 +94,7 @@ check = ! grep -r BAD $TARGET
 reload = echo reloaded >>$PWD/reloads
 settle = 200ms
 END
-        coterie service run >&2 &
+        exec coterie service run >&2 &
         await coterie service wait web
         : >reloads
         sleep 0.2 # so that later changes have other times than the installation

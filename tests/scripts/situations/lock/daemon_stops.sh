@@ -5,11 +5,11 @@
 
 both_are_listed() { coterie locks --json | jq -e 'length == 2'; }
 
-coterie lock a -- sh -c ': >ready; exec sleep 1000' &
+exec coterie lock a -- sh -c ': >ready; exec sleep 1000' &
 holder=$!
 await test -e ready
 began=$SECONDS
-coterie lock a --wait=30s -- true &
+exec coterie lock a --wait=30s -- true &
 waiter=$!
 await both_are_listed
 coterie stop >&2

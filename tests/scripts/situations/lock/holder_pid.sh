@@ -2,7 +2,7 @@
 # A script finds the holder's process in `coterie locks`, and stops it.
 . /run/sandbox/common.sh || exit
 
-coterie lock a -- sh -c ': >ready; exec sleep 1000' &
+exec coterie lock a -- sh -c ': >ready; exec sleep 1000' &
 await test -e ready
 coterie locks --json >listed
 jq -c --argjson lock $! '.[] | {is_lock: (.pid == $lock), command}' listed

@@ -2,7 +2,7 @@
 # Signals for `lock` reach the job once each.
 . /run/sandbox/common.sh || exit
 
-coterie lock a -- python3 -IS /run/sandbox/log_signals.py &
+exec coterie lock a -- python3 -IS /run/sandbox/log_signals.py &
 await test -e signals
 for signal in HUP USR1; do
         kill -"$signal" $!

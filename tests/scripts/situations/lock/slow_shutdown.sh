@@ -9,7 +9,7 @@ sh -c 'echo $PPID >pid; exec sleep 1000' &
 wait
 END
 echo unsaved >state
-coterie lock a -- sh -c './server >log 2>&1; echo ended' &
+exec coterie lock a -- sh -c './server >log 2>&1; echo ended' &
 await test -s pid
 kill $!
 try lock wait $!

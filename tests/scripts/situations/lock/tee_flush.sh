@@ -8,7 +8,7 @@ trap 'echo bye; exit 0' TERM
 exec > >(trap '' TERM; echo $BASHPID >pid; read -r line; sleep 2; echo "$line" >log)
 while :; do sleep 0.2; done
 END
-coterie lock a -- ./job &
+exec coterie lock a -- ./job &
 await test -s pid
 kill $!
 try lock wait $!

@@ -7,7 +7,7 @@ program job <<'END'
 trap 'start-stop-daemon -S -b -m -p "$PWD/pid" -a /bin/sleep -- 1000; sleep 0.5' EXIT
 sh -c ': >ready; exec sleep 1000'
 END
-coterie lock a -- ./job &
+exec coterie lock a -- ./job &
 await test -e ready
 kill $!
 try lock wait $!

@@ -4,9 +4,9 @@
 
 both_are_listed() { coterie locks --json | jq -e 'length == 2'; }
 
-coterie lock a -- sh -c ': >ready; until [ -e finish ]; do sleep 0.2; done' &
+exec coterie lock a -- sh -c ': >ready; until [ -e finish ]; do sleep 0.2; done' &
 await test -e ready
-coterie lock a --ttl 1h --wait -- sh -c 'sleep 1; coterie locks --json >locks' &
+exec coterie lock a --ttl 1h --wait -- sh -c 'sleep 1; coterie locks --json >locks' &
 await both_are_listed
 touch finish
 wait

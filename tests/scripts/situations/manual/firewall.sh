@@ -9,7 +9,7 @@ check = grep -q accept /etc/nftables.conf
 reload = cp /etc/nftables.conf $PWD/loaded
 END
 try adopt coterie service adopt nftables /etc/nftables.conf --all --yes
-coterie service run >&2 &
+exec coterie service run >&2 &
 await coterie service wait nftables
 for edit in s/22/443/ s/accept/typo/; do
         EDITOR="sed -i $edit" try "edit $edit" coterie edit /etc/cluster.d/nftables.conf

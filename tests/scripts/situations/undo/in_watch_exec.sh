@@ -13,7 +13,7 @@ if grep -rq bad "$APP"; then
 fi
 touch checked
 END
-coterie watch "$APP" --exec ./hook >&2 &
+exec coterie watch "$APP" --exec ./hook >&2 &
 await hook_has_run
 setsid -w sh -c 'echo 1 | coterie put "$APP/a"; sleep 1; echo bad | coterie put "$APP/c"'
 await test -s undone

@@ -1,0 +1,4 @@
+"""Scripts that use the pmxcfs profile."""
+import comparer
+
+comparer.add_tests(__name__)
