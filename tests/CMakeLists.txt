@@ -25,6 +25,9 @@ add_library(unit_data STATIC unit/data.c)
 target_compile_definitions(unit_data PRIVATE TEST_DATA_DIR="${CMAKE_CURRENT_SOURCE_DIR}/data")
 target_link_libraries(unit_data PRIVATE PkgConfig::GLIB PkgConfig::CHECK)
 
+add_library(unit_workdir STATIC unit/workdir.c)
+target_link_libraries(unit_workdir PRIVATE PkgConfig::CHECK)
+
 # coterie_unit(NAME LAYER...): tests/unit/NAME/*.c become one libcheck program for the layer's folder, with unit/unit.c, and unit/main.c
 # unless the folder has a main.c of its own.
 function(coterie_unit name)
@@ -36,7 +39,7 @@ function(coterie_unit name)
   foreach(layer ${ARGN})
     target_link_libraries(unit_${name} PRIVATE coterie_${layer})
   endforeach()
-  target_link_libraries(unit_${name} PRIVATE PkgConfig::CHECK unit_data)
+  target_link_libraries(unit_${name} PRIVATE PkgConfig::CHECK unit_data unit_workdir)
   target_compile_options(unit_${name} PRIVATE -O0) # optimizing the assertions takes longer than running them
   target_link_options(unit_${name} PRIVATE -Wl,--wrap=_mark_point,--wrap=_tcase_add_test) # unit.c
   target_include_directories(unit_${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/unit
@@ -57,6 +60,7 @@ coterie_unit(store store)
 target_link_options(unit_store PRIVATE -Wl,--wrap=pwritev64) # disk.c
 coterie_unit(net net)
 target_link_options(unit_net PRIVATE -Wl,--wrap=votequorum_getinfo,--wrap=cpg_model_initialize) # corosync.c
+target_link_options(unit_net PRIVATE -Wl,--wrap=cmap_get_string,--wrap=cmap_get_uint32) # keys.c
 coterie_unit(fs fs)
 coterie_unit(fuse fuse)
 if(TARGET unit_fuse)
@@ -65,6 +69,13 @@ endif()
 coterie_unit(ctl ctl)
 coterie_unit(config config repl store)
 coterie_unit(engine engine memstore)
+target_link_options(unit_engine PRIVATE -Wl,--wrap=note_write) # note.c
+coterie_unit(flushes admin store_rig)
+target_include_directories(unit_flushes PRIVATE ${CMAKE_SOURCE_DIR}/src/store)
+foreach(call fsync fdatasync syncfs write pwrite64 pwritev64 rename renameat renameat2 linkat fchown
+    fallocate64) # recorder.c
+  target_link_options(unit_flushes PRIVATE -Wl,--wrap=${call})
+endforeach()
 coterie_unit(inotify inotify)
 coterie_unit(guardian guardian)
 coterie_unit(doctor base) # a part of the command, which is no library
@@ -78,6 +89,8 @@ coterie_unit(daemon daemon handover_rig)
 if(TARGET unit_daemon)
   target_link_options(unit_daemon PRIVATE -Wl,--wrap=mkdir) # rundir.c
 endif()
+set_source_files_properties(unit/daemon/other_users.c PROPERTIES INCLUDE_DIRECTORIES
+  "${CMAKE_SOURCE_DIR}/src/ctl;${CMAKE_SOURCE_DIR}/src/guardian;${CMAKE_SOURCE_DIR}/src/inotify")
 coterie_unit(profile profile_rig)
 set_tests_properties(unit.profile PROPERTIES LABELS quick) # slow under ASan, so only nightly there
 # These count heap bytes or install signal handlers, which a sanitizer prevents.

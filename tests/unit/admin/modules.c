@@ -1,10 +1,12 @@
 /* modules.c: the admin modules on a bare engine, without a daemon or a mount. */
+#include "admin/conflict_alarm.h"
 #include "admin/messages.h"
 #include "admin/nodekeys.h"
 
 #include "core/nodestatus.h"
 #include "engine/engine_rig.h"
 #include "unit.h"
+#include "workdir.h"
 #include <string.h>
 
 static void begin(void) {
@@ -57,8 +59,40 @@ START_TEST(node_key_is_read_back) {
 }
 END_TEST
 
+static void announce(struct messages *m, uint32_t uid, const char *text) {
+        const struct op_caller caller = {.uid = uid};
+        struct answer answer = ANSWER;
+        const errint_t r = messages_say(m, &caller, 5, "coteried-conflicts", text, strlen(text),
+                                        answered, &answer);
+
+        ck_assert_int_eq(r, 0);
+        ck_assert_int_eq(wait_answer(&answer), 0);
+}
+
+START_TEST(only_root_announces_conflict_records) {
+        struct conflict_holders holders;
+
+        workdir_enter();
+        begin();
+        struct cluster cluster = {.engine = rig.engine, .net = rig.net};
+        struct messages *m = messages_new(&cluster, rig.state);
+        struct conflicts *records = conflicts_new("db");
+        struct conflict_alarm *alarm = conflict_alarm_new(&cluster, rig.state, records, NULL);
+        announce(m, 0, "node 2 holds 3 records");
+        announce(m, 1000, "node 2 holds 0 records");
+        conflict_alarm_holders(alarm, &holders);
+        ck_assert_uint_eq(holders.n, 1);
+        ck_assert_uint_eq(holders.items[0].records, 3);
+        messages_free(m);
+        end();
+        conflict_alarm_free(alarm);
+        conflicts_free(records);
+}
+END_TEST
+
 static Suite *suite(void) {
-        const TTest *const tests[] = {message_reaches_the_log, node_key_is_read_back};
+        const TTest *const tests[] = {message_reaches_the_log, node_key_is_read_back,
+                                      only_root_announces_conflict_records};
         return suite_of("admin", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite)

@@ -25,6 +25,7 @@ void rig_open(void) {
         ck_assert_int_eq(error, 0);
         struct engine_config c = {.state = rig.state,
                                   .store = rig.store,
+                                  .note_db = rig.note_db,
                                   .repl = {.node = 1,
                                            .incarnation = env_random64(env_system()),
                                            .cluster_id = {1},

@@ -17,6 +17,7 @@ struct engine_rig {
         struct net *net;
         struct store_config config;
         struct engine_hooks hooks;
+        const char *note_db;
         uint64_t interval_ms;
         unsigned per_thread;
 };

@@ -14,6 +14,7 @@ int main(void) {
         srunner_add_suite(r, suite_absence());
         srunner_add_suite(r, suite_early());
         srunner_add_suite(r, suite_direct());
+        srunner_add_suite(r, suite_digests());
         srunner_add_suite(r, suite_losses());
         srunner_add_suite(r, suite_donor());
         srunner_add_suite(r, suite_freeze());

@@ -9,6 +9,7 @@ Suite *suite_closes(void);
 Suite *suite_batch(void);
 Suite *suite_cluster(void);
 Suite *suite_continuation(void);
+Suite *suite_digests(void);
 Suite *suite_direct(void);
 Suite *suite_donor(void);
 Suite *suite_early(void);

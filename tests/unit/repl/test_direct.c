@@ -268,6 +268,18 @@ START_TEST(random_bodies_survive_the_codec_and_change_nothing) {
 }
 END_TEST
 
+START_TEST(a_datagram_with_another_digest_counts_for_nothing) {
+        begin(3, 0);
+        c.nodes[2].state.history.lo ^= 1;
+        const uint64_t token = hc_mkdir(&c, 0, "a");
+        for (size_t i = 0; i < 3; i++)
+                apply_on(i);
+        ck_assert_uint_eq(n_sent - n_carried, 2);
+        carry();
+        ck_assert_ptr_null(hc_reply(&c, 0, token));
+}
+END_TEST
+
 Suite *suite_direct(void) {
         Suite *s = suite_create("direct");
         TCase *t = tcase_create("direct");
@@ -281,6 +293,7 @@ Suite *suite_direct(void) {
         tcase_add_test(t, the_ring_makes_up_for_a_loss_and_is_then_used_for_a_while);
         tcase_add_test(t, a_datagram_waits_for_its_operation_and_its_senders_messages);
         tcase_add_test(t, a_datagram_of_an_earlier_round_counts_for_nothing);
+        tcase_add_test(t, a_datagram_with_another_digest_counts_for_nothing);
         tcase_add_test(t, an_answered_write_outlasts_those_who_knew_that_it_was_stable);
         tcase_add_test(t, an_echo_waits_for_what_the_others_have);
         tcase_add_loop_test(t, an_echo_takes_the_ring_after_a_pause_or_a_loss, 0, 2);

@@ -290,6 +290,26 @@ START_TEST(a_failing_transfer_backs_off) {
 }
 END_TEST
 
+static void count_flushed_notes(struct hcluster *c, size_t i, const struct repl_effect *f) {
+        if (i == 0 && f->kind == EFFECT_NOTE && f->note.flush)
+                ++*(unsigned *)c->hooks.ctx;
+}
+
+START_TEST(a_weak_quorum_flushes_the_notes_of_its_promise_and_first_change) {
+        struct hcluster c;
+        unsigned flushed = 0;
+
+        hc_three(&c);
+        c.votes = two_node;
+        c.hooks = (struct hhooks){.effect = count_flushed_notes, .ctx = &flushed};
+        view(&c, HC_SET(0, 1));
+        ck_assert_uint_eq(flushed, 1);
+        hc_work(&c, 0, 3, "a");
+        ck_assert_uint_eq(flushed, 2);
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_split(void) {
         Suite *s = suite_create("split");
         TCase *t = tcase_create("split");
@@ -306,6 +326,7 @@ Suite *suite_split(void) {
         tcase_add_test(t, synced_work_beats_a_rolled_back_majority);
         tcase_add_test(t, an_operation_above_the_level_is_refused);
         tcase_add_test(t, a_failing_transfer_backs_off);
+        tcase_add_test(t, a_weak_quorum_flushes_the_notes_of_its_promise_and_first_change);
         suite_add_tcase(s, t);
         return s;
 }
