@@ -86,7 +86,7 @@ static void barrier_done(void *ctx, const struct op_result *result) {
         else if (fs_take_loss(targets_of(c)->fs, FS_WHOLE_TREE))
                 ctl_call_fail(c, CTL_FAILED, "changes that were acknowledged locally are lost; see `coterie conflicts`");
         else if (ctl_call_count(c) > 0)
-                engine_checkpoint(targets_of(c)->cluster->engine, checkpoint_done, c);
+                engine_checkpoint_and_prune(targets_of(c)->cluster->engine, checkpoint_done, c);
         else
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
 }

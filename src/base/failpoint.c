@@ -1,10 +1,14 @@
 /* failpoint.c: rules ("fail passage n of this name") and a count of passages per name. One lock; it is taken only while any rule
  * is set, which is in tests. */
 #include "base/failpoint.h"
+#include "base/log.h"
+#include <limits.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define NAME_MAX_BYTES 63u
 #define RULES_MAX      64u
@@ -148,4 +152,20 @@ uint64_t failpoint_passed(const char *name) {
 void failpoint_kill(const char *name) {
         if (failpoint(name) < 0)
                 (void)raise(SIGKILL);
+}
+
+void failpoint_pause(const char *name) {
+        char path[PATH_MAX];
+
+        if (failpoint(name) == 0)
+                return;
+        const char *directory = getenv("COTERIE_PAUSE_DIR");
+        if (!directory)
+                return;
+        (void)snprintf(path, sizeof(path), "%s/%s", directory, name); /* cut, it names no file */
+        if (access(path, F_OK) < 0)
+                return;
+        log_notice("paused at the failpoint %s", name);
+        while (access(path, F_OK) == 0)
+                (void)usleep(10000);
 }

@@ -7,6 +7,7 @@
 #include "disk_watch.h"
 #include "engine/engine.h"
 #include "lazy_paths.h"
+#include "maintenance.h"
 #include "request_table.h"
 
 #include <glib.h>
@@ -85,11 +86,19 @@ struct message { /* refused by the transport; sent again in order */
         uint8_t data[];
 };
 
+/* The store's thread takes all jobs in their order. */
+enum job_place {
+        JOB_BETWEEN_FLUSHES, /* it runs the job itself */
+        JOB_BESIDE_FLUSHES,  /* it hands the job to the database's thread, and goes on */
+        JOB_ALONE,           /* it runs the job itself, once the database's thread is idle */
+};
+
 /* Work for the store's thread: exclusive, while the runner steps nothing, or a checkpoint beside it. */
 struct store_job {
         struct store_job *next;
-        errint_t (*run)(struct engine *e, struct store_job *job);              /* on the store's thread */
+        errint_t (*run)(struct engine *e, struct store_job *job);              /* as `place` says */
         void (*done)(struct engine *e, struct store_job *job, errint_t error); /* as the runner; frees the job. NULL: it is just freed */
+        enum job_place place;
         bool exclusive;
         unsigned tries;
         errint_t error;
@@ -155,6 +164,7 @@ struct engine {
         char store_reason[480];
 
         pthread_t engine_thread, store_thread;
+        struct work_queue *database_jobs; /* the store's thread's own; NULL when that has ended */
         bool started;
         uint32_t told_node; /* the transport thread's own: as net told it; 0: not yet */
 
@@ -168,7 +178,7 @@ struct engine {
         struct enc head;
         bool opened; /* REPL_START was stepped */
         _Atomic uint64_t appended_seq, written_seq; /* written by the runner, shown in status */
-        bool checkpoint_running, full /* both halves of the log */;
+        bool checkpoint_running /* or a step of maintenance */, full /* both halves of the log */;
         bool no_room; /* a rescue found the disk full: the next one comes with retry_at */
         bool no_room_told;
         bool pauses; /* a checkpoint found the disk full: the next one that nobody waits for comes with retry_at */
@@ -177,6 +187,7 @@ struct engine {
         struct store_job *replacing; /* another history is stored, the kernel's caches are not clear of the old one yet */
         uint64_t all_serial, all_cleared;
         struct waiter *checkpoint_waiters;
+        struct maintenance maintenance;
         uint64_t asked_seq;        /* write-out asked of the store's thread */
         uint64_t checkpoint_seq;   /* what the home has, UINT64_MAX: not known */
         struct message *unsent, **unsent_tail;

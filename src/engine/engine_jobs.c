@@ -276,6 +276,7 @@ void engine_replace(struct engine *e, const struct repl_effect *f) {
         struct store_job *job = NEW(struct store_job);
 
         *job = (struct store_job){.run = replace_run, .done = replace_done, .adopted = f->replace.adopted, .tag = invalidate_all(e)};
+        job->place = JOB_ALONE;
         if (f->replace.cluster_id) {
                 job->run = rebuild_run;
                 job->done = rebuild_done;
@@ -379,7 +380,7 @@ static void level_call(struct engine *e, void *ctx) {
 
 void engine_set_level(struct engine *e, const struct engine_level *level, void (*done)(void *ctx, errint_t error), void *ctx) {
         struct store_job *job = NEW(struct store_job);
-        *job = (struct store_job){.run = level_run, .done = level_done, .level = *level, .waiters = waiter_new(done, ctx)};
+        *job = (struct store_job){.run = level_run, .done = level_done, .place = JOB_ALONE, .level = *level, .waiters = waiter_new(done, ctx)};
         engine_post_queued_call(e, level_call, job);
 }
 

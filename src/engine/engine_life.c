@@ -247,6 +247,7 @@ static void refuse_leftovers(struct engine *e) {
                 free(ev);
         }
         waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
+        maintenance_abandon(e);
         for (struct request *q; (q = request_table_take_early(e->requests, false));)
                 engine_finish(e, q, &result);
 }

@@ -189,6 +189,7 @@ static void become_unrepaired(struct engine *e) {
         engine_suspend_net(e, true); /* the others would wait for a node that cannot answer */
         engine_refuse_waiting(e, -EROFS);
         waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
+        maintenance_abandon(e);
         fail_begun_requests(e);
         if (e->hooks.role)
                 e->hooks.role(e->hooks.ctx, false, reason);
@@ -333,7 +334,8 @@ errint_t engine_close_store(struct engine *e) {
         if (!e->repair)
                 return r;
         if (r == 0 && !e->repair->skips_last_scrub) {
-                (void)store_verify(e->config.store, &(struct scrub_request){.exclusive = true},
+                (void)store_verify(e->config.store,
+                                   &(struct scrub_request){.exclusive = true, .quick = true},
                                    &findings); /* the store remembers any damage */
                 (void)check_note_run(e, NULL);
         }

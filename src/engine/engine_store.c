@@ -5,6 +5,9 @@
  * after commit_bytes. For lazy operations (lazy_paths.h), lazy_interval counts instead, at level none too.
  * Nothing is written while nothing changes.
  *
+ * An ordinary checkpoint runs on the database's thread. It may take long, or wait for a reader of the history or for a scrub; flushes,
+ * epochs and catching up need only the log, and go on meanwhile.
+ *
  * Trouble: the first failed call stops stepping (the machine's deadlines show it to the others); a rescue checkpoint brings all home from
  * memory. If that fails for want of room, it is tried again until there is some. If it fails otherwise, the store is damaged, and a repair
  * follows (engine/scrub.h). A store that cannot be repaired has failed: the machine is told, and the node is read-only from there on. */
@@ -12,6 +15,7 @@
 
 #include "base/log.h"
 #include "base/usdt.h"
+#include "base/work_queue.h"
 #include <malloc.h>
 #include <stdio.h>
 #include <string.h>
@@ -123,6 +127,7 @@ void engine_failed(struct engine *e, errint_t error) {
                 free(job);
         }
         waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
+        maintenance_abandon(e);
         engine_abandon_repair(e);
         ev = event_new(EVENT_REPL, 0);
         ev->repl.kind = REPL_STORE_FAILED;
@@ -215,7 +220,8 @@ void engine_checkpointed(struct engine *e, uint64_t seq) {
         engine_lock(e);
         e->waits_for_room = false;
         engine_mark_written(e, seq);
-        engine_mark_flushed(e, seq);
+        if (seq >= e->flushed_seq) /* else a barrier has passed it, and the next one is due as before */
+                engine_mark_flushed(e, seq);
         engine_unlock(e);
 }
 
@@ -270,6 +276,7 @@ static void checkpoint_start(struct engine *e, enum store_checkpoint_kind kind) 
         shared_state_done_read(e->config.state);
         job->kind = kind;
         job->exclusive = kind == CHECKPOINT_RESCUE;
+        job->place = job->exclusive ? JOB_ALONE : JOB_BESIDE_FLUSHES;
         job->run = checkpoint_job_run;
         job->done = checkpoint_job_done;
         job->waiters = steal_pointer(&e->checkpoint_waiters);
@@ -407,6 +414,8 @@ void engine_settle(struct engine *e) {
         bool news = !e->pauses && e->checkpoint_seq != atomic_load(&e->appended_seq);
         if (e->checkpoint_waiters || (news && store->ops->wants_checkpoint(store)))
                 checkpoint_start(e, CHECKPOINT_NORMAL);
+        else
+                maintenance_continue(e);
 }
 
 /* --- the thread */
@@ -502,17 +511,30 @@ static void thread_barrier(struct engine *e) {
                 flushed(e, seq, took);
 }
 
-static void thread_job(struct engine *e) {
-        struct store_job *job = e->jobs;
+static void run_job(void *engine, void *item) {
+        struct engine *e = engine;
+        struct store_job *job = item;
 
-        if (!(e->jobs = job->next))
-                e->jobs_tail = &e->jobs;
-        engine_unlock(e);
         job->error = job->run(e, job);
         if (job->done)
                 engine_post_call(e, job_call, job);
         else
                 free(job);
+}
+
+static void thread_job(struct engine *e) {
+        struct store_job *job = e->jobs;
+        bool handed_over = false;
+
+        if (!(e->jobs = job->next))
+                e->jobs_tail = &e->jobs;
+        engine_unlock(e);
+        if (e->database_jobs && job->place == JOB_ALONE)
+                work_queue_wait(e->database_jobs);
+        else if (e->database_jobs && job->place == JOB_BESIDE_FLUSHES)
+                handed_over = work_queue_add(e->database_jobs, job) == 0;
+        if (!handed_over)
+                run_job(e, job);
         engine_lock(e);
 }
 
@@ -547,6 +569,7 @@ static bool thread_work(struct engine *e) {
 void *engine_store_main(void *arg) {
         struct engine *e = arg;
 
+        e->database_jobs = work_queue_new("store-db", run_job, e, -1);
         engine_lock(e);
         for (;;) {
                 if (thread_work(e)) {
@@ -569,6 +592,7 @@ void *engine_store_main(void *arg) {
                 }
         }
         engine_unlock(e);
+        work_queue_free(steal_pointer(&e->database_jobs));
         return NULL;
 }
 

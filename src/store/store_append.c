@@ -2,6 +2,7 @@
 #include "store_private.h"
 
 #include "base/env.h"
+#include "base/hold.h"
 
 uint64_t store_random(void) {
         return env_random64(env_system());
@@ -164,7 +165,7 @@ bool store_must_wait(const struct store *base) {
         struct sqlite_store *s = STORE_OF(base);
         (void)pthread_mutex_lock(&s->lock);
         bool wait = !s->read_only && !s->other_free && oplog_used(s->log) + 2 * s->record_max > oplog_half_size(s->log);
-        wait |= s->capture.active && !s->no_space && history_backlog(s->history).full;
+        wait |= !s->no_space && history_outgrows_log(s->history, oplog_used(s->log), s->capture.active && !s->capture.waits);
         (void)pthread_mutex_unlock(&s->lock);
         return wait;
 }
@@ -185,16 +186,21 @@ void store_stamp(struct sqlite_store *s, uint64_t seq) {
  * that is no harm, as nobody was told that it is durable, and replay ends at a record whose content is not there.
  * After one that failed the next would succeed and bring nothing to the medium, as the kernel takes what it has lost for written: the error
  * stays until a checkpoint has set out to write those contents anew. */
-errint_t store_flush_content(struct sqlite_store *s) {
+static errint_t flush_content(struct sqlite_store *s, bool for_checkpoint) {
+        HOLD(&s->flushing_content);
         (void)pthread_mutex_lock(&s->lock);
         uint64_t seq = s->pos.seq;
         errint_t r = s->content_lost;
-        bool needed = r == 0 && s->content_new;
+        bool needed = r == 0 && (s->content_new || (for_checkpoint && s->checkpoint_wrote));
+        s->content_flushing = s->content_new;
         s->content_new = false;
+        if (needed)
+                s->checkpoint_wrote = false;
         (void)pthread_mutex_unlock(&s->lock);
         if (needed)
                 r = content_flush(s->content);
         (void)pthread_mutex_lock(&s->lock);
+        s->content_flushing = false;
         if (r == 0) {
                 s->content_ok_seq = MAX_OF(s->content_ok_seq, seq);
         } else {
@@ -205,7 +211,17 @@ errint_t store_flush_content(struct sqlite_store *s) {
         return r;
 }
 
-errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq) {
+/* Does not wait for a flush that has only a checkpoint's contents. */
+errint_t store_flush_content(struct sqlite_store *s) {
+        (void)pthread_mutex_lock(&s->lock);
+        bool done = !s->content_new && !s->content_flushing && s->content_lost == 0;
+        if (done)
+                s->content_ok_seq = MAX_OF(s->content_ok_seq, s->pos.seq);
+        (void)pthread_mutex_unlock(&s->lock);
+        return done ? 0 : flush_content(s, false);
+}
+
+static errint_t flush_all(struct sqlite_store *s, bool for_checkpoint, uint64_t *ret_seq) {
         uint64_t seq = 0;
         (void)pthread_mutex_lock(&s->lock);
         uint64_t since = s->since_barrier;
@@ -213,7 +229,7 @@ errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq) {
         burst_barrier(&s->burst);
         (void)pthread_mutex_unlock(&s->lock);
         (void)pthread_rwlock_rdlock(&s->log_use);
-        errint_t r = store_flush_content(s);
+        errint_t r = for_checkpoint ? flush_content(s, true) : store_flush_content(s);
         if (r == 0)
                 r = oplog_flush(s->log, &seq);
         (void)pthread_rwlock_unlock(&s->log_use);
@@ -226,6 +242,15 @@ errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq) {
         }
         (void)pthread_mutex_unlock(&s->lock);
         return r;
+}
+
+errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq) {
+        return flush_all(s, false, ret_seq);
+}
+
+errint_t store_flush_for_checkpoint(struct sqlite_store *s, bool with_log) {
+        uint64_t seq = 0;
+        return with_log ? flush_all(s, true, &seq) : flush_content(s, true);
 }
 
 errint_t store_write_out(struct store *base, uint64_t *ret_seq) {

@@ -250,6 +250,13 @@ static void mark_everything(struct sqlite_store *s, const struct tree *tree) {
         s->dirty.log = s->dirty.other = true;
 }
 
+static bool home_is_in_use(struct sqlite_store *s) {
+        if (pthread_mutex_trylock(&s->home_lock) != 0)
+                return true;
+        (void)pthread_mutex_unlock(&s->home_lock);
+        return false;
+}
+
 errint_t store_prepare_locked(struct sqlite_store *s, const struct state *state, enum store_checkpoint_kind kind) {
         struct capture *c = &s->capture;
         if (s->failed[0] || s->read_only || s->stopped)
@@ -274,6 +281,7 @@ errint_t store_prepare_locked(struct sqlite_store *s, const struct state *state,
                 distrust_contents(s);
         content_seal(s->content, CONTENT_STREAM_LOG); /* replay writes its contents again: not in a unit that the home names */
         s->diverted = 0;
+        c->waits = home_is_in_use(s);
         c->later = s->later;
         c->whole = s->whole.wanted;
         c->compacts = s->compaction.reserved > 0 && !c->everything;

@@ -44,18 +44,23 @@ static errint_t write_optional(struct sqlite_store *s, const struct content_requ
 errint_t store_write_content(struct sqlite_store *s, const struct content_request *q,
                              struct oplog_extent **ret_extents, size_t *ret_n) {
         const struct method m = choose(s, q);
+        struct history_need need = {.bytes = q->len, .in_content_file = true};
         *ret_n = 0;
         errint_t r = q->optional ? write_optional(s, q, m, ret_extents, ret_n)
                                  : write_once(s, q, m, ret_extents, ret_n);
-        while (disk_is_full(r) && (q->stream == CONTENT_STREAM_LOG ? store_shed_history(s)
-                                                                   : store_shed_history_locked(s)))
+        while (disk_is_full(r) &&
+               (q->stream == CONTENT_STREAM_LOG ? store_shed_history(s, &need)
+                                                : store_shed_history_locked(s, &need)))
                 r = write_once(s, q, m, ret_extents, ret_n);
         if (disk_is_full(r) && store_make_room(s))
                 r = write_once(s, q, m, ret_extents, ret_n);
         if (r < 0 || *ret_n == 0)
                 return r;
         (void)pthread_mutex_lock(&s->lock);
-        s->content_new = true;
+        if (q->stream == CONTENT_STREAM_CHECKPOINT)
+                s->checkpoint_wrote = true;
+        else
+                s->content_new = true;
         (void)pthread_mutex_unlock(&s->lock);
         return 0;
 }

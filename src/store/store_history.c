@@ -1,6 +1,9 @@
 /* store_history.c: connects the store with its history (history/history_store.h). */
 #include "base/hold.h"
+#include "base/log.h"
 #include "store_private.h"
+
+#define SHED_MIN (64 * KIB) /* less is not worth a transaction */
 
 /* An old version takes no units that are reserved for others, and none of the ballast's room: on a
  * filesystem that copies on write, deletions and pruning need that room themselves. */
@@ -34,15 +37,19 @@ errint_t store_open_history(struct sqlite_store *s, const struct state *state) {
         return history_open(&config, state, &s->history);
 }
 
+static struct history_place place_of(const struct file_piece *p) {
+        return (struct history_place){.kind = CONTENT_PLAIN,
+                                      .form = (enum content_form)p->form,
+                                      .raw_len = p->raw_len,
+                                      .stored_len = p->stored_len,
+                                      .crc = p->crc,
+                                      .extents = p->extents,
+                                      .n_extents = p->n_extents};
+}
+
 void store_history_keep(struct sqlite_store *s, struct file *f) {
         struct file_piece *p = &f->pieces[0];
-        const struct history_place place = {.kind = CONTENT_PLAIN,
-                                            .form = (enum content_form)p->form,
-                                            .raw_len = p->raw_len,
-                                            .stored_len = p->stored_len,
-                                            .crc = p->crc,
-                                            .extents = p->extents,
-                                            .n_extents = p->n_extents};
+        const struct history_place place = place_of(p);
         bool whole = f->n == 1 && p->base && !p->pending && p->edit_len == 0 && p->n_extents > 0;
         bool trusted = p->in_home || s->content_lost == 0;
 
@@ -51,6 +58,17 @@ void store_history_keep(struct sqlite_store *s, struct file *f) {
                 return;
         p->extents = NULL;
         p->n_extents = 0;
+}
+
+void store_history_keep_late(struct sqlite_store *s, const struct captured_inode *in,
+                             struct file_piece *made) {
+        const struct history_place place = place_of(made);
+
+        if (made->edit_len > 0 || made->n_extents == 0 ||
+            !history_offer_late(s->history, in->ino, in->blob, &place))
+                return;
+        made->extents = NULL;
+        made->n_extents = 0;
 }
 
 /* The store is the only reader of the list, and empties it. */
@@ -70,28 +88,31 @@ void store_history_end(struct sqlite_store *s, const struct store_record *r) {
 }
 
 /* A transaction that changes only the history. */
-static errint_t transact(struct sqlite_store *s, errint_t (*change)(struct history *h)) {
+static errint_t begin(struct sqlite_store *s) {
         errint_t r = store_fresh_home(s);
 
-        if (r == 0)
-                r = home_begin(s->home);
-        if (r == 0)
-                r = change(s->history);
+        return r < 0 ? r : home_begin(s->home);
+}
+
+/* Commits it, unless `r` is an error. */
+static errint_t finish(struct sqlite_store *s, errint_t r) {
         if (r == 0)
                 r = home_commit(s->home, &s->meta);
         if (r < 0) {
                 home_rollback(s->home);
                 s->home_doubtful = true;
+                return r;
         }
-        return r;
+        store_history_committed(s, 0); /* no record of the log names the freed extents */
+        return 0;
 }
 
-static errint_t shed_some(struct history *h) {
-        return history_shed(h, false);
-}
+static errint_t transact(struct sqlite_store *s, errint_t (*change)(struct history *h)) {
+        errint_t r = begin(s);
 
-static errint_t shed_all(struct history *h) {
-        return history_shed(h, true);
+        if (r == 0)
+                r = change(s->history);
+        return finish(s, r);
 }
 
 void store_history_committed(struct sqlite_store *s, uint64_t tick) {
@@ -113,28 +134,74 @@ errint_t store_repair_history_locked(struct sqlite_store *s, bool suspect) {
                 r = history_examine(s->history, suspect);
         if (r < 0 || !history_needs_rewrite(s->history))
                 return r;
-        r = writable ? transact(s, history_rewrite) : -EBADMSG;
+        return writable ? transact(s, history_rewrite) : -EBADMSG;
+}
+
+/* --- maintenance */
+
+static bool is_healthy(struct sqlite_store *s) {
+        HOLD(&s->lock);
+        return store_usable(s) == 0 && !s->deferred && !s->no_space;
+}
+
+enum store_maintenance store_wants_maintenance(const struct store *base) {
+        struct sqlite_store *s = STORE_OF(base);
+        const enum store_maintenance wanted = history_maintenance(s->history);
+
+        return wanted != MAINTENANCE_NONE && is_healthy(s) ? wanted : MAINTENANCE_NONE;
+}
+
+errint_t store_maintain(struct store *base) {
+        struct sqlite_store *s = STORE_OF(base);
+
+        if (store_check_files(s) < 0 || !is_healthy(s))
+                return 0; /* the repair or the rescue comes first */
+        HOLD(&s->home_lock);
+        errint_t r = transact(s, history_maintain);
+        if (r == -EBADMSG && store_repair_history_locked(s, true) == 0)
+                r = transact(s, history_maintain);
         if (r == 0)
-                store_history_committed(s, 0); /* no record of the log names the freed extents */
+                return 0;
+        history_suspend_maintenance(s->history);
+        log_warning("store: %s: cannot prune the history: %s; the next checkpoint tries again",
+                    s->path, strerror(-r));
         return r;
 }
 
-bool store_shed_history_locked(struct sqlite_store *s) {
+/* --- a full disk */
+
+static errint_t shed(struct sqlite_store *s, const struct history_need *need) {
+        errint_t r = begin(s);
+
+        if (r == 0)
+                r = history_shed(s->history, need);
+        return finish(s, r);
+}
+
+/* How much pruning frees on the disk is not known, so the caller tries again after each call. The
+ * journal needs room too, except for dropping everything. */
+bool store_shed_history_locked(struct sqlite_store *s, struct history_need *need) {
         if (!history_has_stored(s->history))
                 return false;
-        errint_t r = transact(s, shed_some);
+        need->bytes = CLAMP(need->bytes, SHED_MIN, LIMIT_FILE_SIZE_MAX);
+        errint_t r = shed(s, need);
+        if (disk_is_full(r) && !need->short_step) {
+                need->short_step = true;
+                r = shed(s, need);
+        }
+        if (disk_is_full(r) && store_make_room(s)) {
+                need->short_step = false;
+                r = shed(s, need);
+        }
         if (r < 0)
-                r = transact(s, shed_all);
-        if (disk_is_full(r) && store_make_room(s))
-                r = transact(s, shed_all);
-        if (r == 0)
-                history_committed(s->history, 0); /* no record of the log names those extents */
+                r = transact(s, history_shed_all);
+        need->bytes += need->bytes / 8;
         return r == 0;
 }
 
-bool store_shed_history(struct sqlite_store *s) {
+bool store_shed_history(struct sqlite_store *s, struct history_need *need) {
         if (!history_has_stored(s->history))
                 return false;
         HOLD(&s->home_lock);
-        return store_shed_history_locked(s);
+        return store_shed_history_locked(s, need);
 }

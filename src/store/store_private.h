@@ -21,7 +21,7 @@
  * the home lacks has nothing but the place of its record in the log, in struct dirty. Where there is neither, no list of pieces is worth
  * keeping: the next checkpoint writes the content anew from memory.
  *
- * --- locks: home_lock, then log_use, then lock. No I/O under `lock`. Who writes out or flushes the log holds log_use for reading; a change
+ * --- locks: home_lock, then log_use, then flushing_content, then lock. No I/O under `lock`. Who writes out or flushes the log holds log_use for reading; a change
  * of level, which exchanges its descriptor, for writing. */
 #pragma once
 
@@ -117,6 +117,7 @@ struct captured_content {
 struct capture {
         enum store_checkpoint_kind kind;
         bool active, nothing;
+        bool waits;      /* for the database, which a reader or a scrub had at the capture */
         bool everything; /* the home is emptied first */
         bool first_replace; /* by store->replace: if it fails, the rescue tries again */
         uint64_t tick;   /* what is superseded up to here is not named by this home */
@@ -197,6 +198,7 @@ struct sqlite_store {
         struct reuse reuse;     /* while replacing; protected like `capture` */
 
         pthread_rwlock_t log_use;
+        pthread_mutex_t flushing_content; /* so that a barrier does not pass the flush of a checkpoint, which it relies on */
         struct oplog *log;
         struct content *content; /* serialised inside */
         struct ballast *ballast; /* likewise */
@@ -226,7 +228,9 @@ struct sqlite_store {
         uint64_t later;    /* bytes reserved in the content file for contents that are only in the log: PLACE_LATER */
         enum sync_level level;
         bool direct;
-        bool content_new;         /* content was written since the last content flush began */
+        bool content_new;         /* content of records was written since the last content flush began */
+        bool content_flushing;    /* that flush is still running, and has such content */
+        bool checkpoint_wrote;    /* likewise content of a checkpoint, which no barrier needs */
         uint64_t content_ok_seq;  /* contents of records up to here are on the medium */
         errint_t content_lost;    /* of a flush that failed: extents of pieces above content_ok_seq cannot be trusted; 0: none */
         uint64_t since_barrier;   /* bytes appended */
@@ -293,6 +297,7 @@ void store_move_half(struct sqlite_store *s);  /* under lock: appending goes on 
 void store_stamp(struct sqlite_store *s, uint64_t seq); /* under lock: operations up to seq are durable, and so are the epochs */
 errint_t store_flush_content(struct sqlite_store *s);
 errint_t store_flush_all(struct sqlite_store *s, uint64_t *ret_seq); /* content, then log */
+errint_t store_flush_for_checkpoint(struct sqlite_store *s, bool with_log); /* also its own contents */
 uint64_t store_random(void);
 uint64_t store_next_salt(uint64_t salt); /* of a half of the log */
 
@@ -334,11 +339,16 @@ errint_t store_open_history(struct sqlite_store *s, const struct state *state);
 void store_history_begin(struct sqlite_store *s, const struct store_record *r); /* under lock, around tracking a record */
 void store_history_end(struct sqlite_store *s, const struct store_record *r);
 void store_history_keep(struct sqlite_store *s, struct file *f);  /* under lock; may take the extents of f's only piece */
-bool store_shed_history(struct sqlite_store *s);                  /* on a full disk; true: some was pruned, try again */
+/* Likewise, of what a checkpoint has made of a content that was superseded meanwhile. */
+void store_history_keep_late(struct sqlite_store *s, const struct captured_inode *in, struct file_piece *made);
+enum store_maintenance store_wants_maintenance(const struct store *base);
+errint_t store_maintain(struct store *base);
+/* On a full disk; true: some was pruned, try again. `need` grows a little from call to call. */
+bool store_shed_history(struct sqlite_store *s, struct history_need *need);
 /* Under home_lock. Scans the history's tables and, if they have faults or are `suspect`, writes them again with all that is sound. */
 errint_t store_repair_history_locked(struct sqlite_store *s, bool suspect);
 void store_history_committed(struct sqlite_store *s, uint64_t tick); /* under home_lock, after a commit with the history's rows */
-bool store_shed_history_locked(struct sqlite_store *s);           /* under home_lock */
+bool store_shed_history_locked(struct sqlite_store *s, struct history_need *need); /* under home_lock */
 
 /* store_space.c */
 bool store_try_reserve(struct store *base, uint64_t bytes, bool frees);

@@ -51,11 +51,11 @@ static errint_t find_room(struct sqlite_store *s, uint64_t bytes, bool frees) {
 }
 
 /* Old versions go before a write is refused. */
-static bool prune_history(struct sqlite_store *s) {
+static bool prune_history(struct sqlite_store *s, struct history_need *need) {
         if (!history_has_stored(s->history))
                 return false;
         HOLD(&s->home_lock);
-        if (!store_shed_history_locked(s))
+        if (!store_shed_history_locked(s, need))
                 return false;
         if (home_shrink(s->home, UINT64_MAX) < 0) /* small versions were in its pages */
                 s->home_doubtful = true;
@@ -79,12 +79,13 @@ bool store_try_reserve(struct store *base, uint64_t bytes, bool frees) {
 
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
         struct sqlite_store *s = STORE_OF(base);
+        struct history_need need = {.bytes = bytes, .in_content_file = true};
         errint_t r = begin_reserving(s, frees);
         if (r < 0)
                 return r;
         do
                 r = find_room(s, bytes, frees);
-        while (disk_is_full(r) && prune_history(s));
+        while (disk_is_full(r) && prune_history(s, &need));
         if (disk_is_full(r)) {
                 (void)pthread_mutex_lock(&s->lock);
                 s->want_dead_freed = true;

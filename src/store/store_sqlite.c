@@ -50,6 +50,8 @@ static const struct store_ops sqlite_ops = {
         .must_wait = store_must_wait,
         .checkpoint_prepare = store_prepare,
         .checkpoint_run = store_checkpoint_run,
+        .wants_maintenance = store_wants_maintenance,
+        .maintain = store_maintain,
         .set_promised = store_set_promised,
         .set_adopted = store_set_adopted,
         .set_cluster_id = store_set_cluster_id,
@@ -83,6 +85,7 @@ struct sqlite_store *sqlite_store_new(const struct store_config *config) {
         enc_init(&s->faults, STORE_FAULTS_BYTES);
         (void)pthread_mutex_init(&s->home_lock, NULL);
         (void)pthread_rwlock_init(&s->log_use, NULL);
+        (void)pthread_mutex_init(&s->flushing_content, NULL);
         (void)pthread_mutex_init(&s->lock, NULL);
         s->files = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, file_free);
         return s;
@@ -109,6 +112,7 @@ void sqlite_store_free(struct sqlite_store *s) {
         index_clear(s, 0);
         index_clear(s, 1);
         (void)pthread_mutex_destroy(&s->lock);
+        (void)pthread_mutex_destroy(&s->flushing_content);
         (void)pthread_rwlock_destroy(&s->log_use);
         (void)pthread_mutex_destroy(&s->home_lock);
         free(s->path);

@@ -5,6 +5,7 @@
  * halves gives the first from the second; a flipped bit in a block is corrected. */
 #include "history/history_format.h"
 #include "history/history_patches.h"
+#include "history/history_usage.h"
 
 /* A joined patch does what its two parts do. */
 static void check_join(const uint8_t *data, size_t size) {
@@ -96,6 +97,36 @@ static void check_values(const uint8_t *data, size_t size) {
                 history_block_done(&block);
 }
 
+static void check_usage(const uint8_t *data, size_t size) {
+        CLEANUP(history_usage_done) struct history_usage usage = {0};
+        CLEANUP(enc_done) struct enc e;
+        uint32_t meta_crc = 0;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        sealed(&e, 0, data, size);
+        if (history_usage_decode(e.data, e.len, &usage, &meta_crc) < 0)
+                return;
+        const struct history_queue *largest = history_usage_largest(&usage, false);
+        POST(!largest || history_usage_find(&usage, largest->key) == largest);
+        history_usage_note_busy(&usage, "/a", size);
+        enc_reset(&e);
+        history_usage_encode(&usage, meta_crc, &e);
+        POST(history_usage_decode(e.data, e.len, &usage, &meta_crc) == 0);
+}
+
+static void check_labels(const uint8_t *data, size_t size) {
+        CLEANUP(history_block_done) struct history_block block = {0};
+        CLEANUP(enc_done) struct enc e;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        for (uint64_t id = 1; id <= 3; id++)
+                history_block_add(&block, id, "r", 1, NULL, 0);
+        if (history_labels_decode(data, size, &block) < 0)
+                return;
+        history_labels_encode(&block, &e);
+        POST(e.len == 0 || history_labels_decode(e.data, e.len, &block) == 0);
+}
+
 /* Whatever was stored, the timeline goes on, and can be stored again. */
 static void check_timeline(const uint8_t *data, size_t size) {
         CLEANUP(timeline_freep) struct timeline *t = NULL, *again = NULL;
@@ -141,6 +172,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
                 return -1;
         check_values(data, size);
         check_timeline(data, size);
+        check_usage(data, size);
+        check_labels(data, size);
         check_patches(data, size);
         check_join(data, size);
         g_autofree char *text = g_strndup((const char *)data, size);

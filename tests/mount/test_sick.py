@@ -153,7 +153,8 @@ def takeover_in_a_freeze(t, blocked):
     with disk.frozen():
         if blocked:
             command(d, 'sync', '--checkpoint')
-            wait_until(lambda: process_state(threads(d, 'store')[0]) == 'D', 30, 'a blocked thread')
+            wait_until(lambda: 'D' in map(process_state, threads(d, 'store-db')), 30,
+                       'a blocked thread')
         d.signal(signal.SIGKILL)
         successor = subprocess.Popen(d.command())
         time.sleep(3)

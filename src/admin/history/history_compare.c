@@ -15,7 +15,8 @@ static errint_t find_top(struct query *q, struct history_path *ret) {
         return r == -ENOENT ? 0 : r;
 }
 
-/* The top may have had a row that was merged, unless its own goes back to FROM. */
+/* The top may have had a row that was merged, unless its own goes back to FROM. Even then, the
+ * paths below it may. */
 static bool find_merged(struct query *q) {
         struct history_merged above;
         struct history_path p;
@@ -28,8 +29,11 @@ static bool find_merged(struct query *q) {
                 return query_fail(q->call, r);
         const struct history_version *oldest =
                 r == 0 && p.n > 0 && strcmp(p.path, q->top) == 0 ? p.versions : NULL;
-        if (oldest && position_cmp(oldest->at.pos, q->from.at.pos) <= 0)
+        if (oldest && position_cmp(oldest->at.pos, q->from.at.pos) <= 0) {
+                if (S_ISDIR(q->live.mode) || S_ISDIR(p.versions[p.n - 1].was.mode))
+                        q->merged = above.any;
                 return true;
+        }
         const bool existed = (oldest ? oldest->was.mode : q->live.mode) != 0;
         q->merged = existed || position_cmp(above.any.pos, above.deleted.pos) > 0 ? above.any
                                                                                   : above.deleted;

@@ -132,18 +132,30 @@ bool query_resolve_last_change(struct query *q) {
         return r == 0 || query_fail(q->call, r);
 }
 
-bool query_unfold_if_absent(struct query *q) {
+static errint_t unfold_if_it_was_absent(struct query *q) {
         struct history_path p;
-
-        if (q->live.mode == 0 || S_ISDIR(q->live.mode))
-                return true; /* query_top_is_known has done it; temporary files are no directories
-                              */
         errint_t r = history_view_next(q->view, "", q->from.at.pos, &p);
-        bool absent = r == 0 && p.n > 0 && p.versions[0].was.mode == 0;
-        for (size_t i = 1; r == 0 && !q->to.present && i < p.n; i++)
+
+        if (r < 0)
+                return r == -ENOENT ? 0 : r;
+        bool absent = p.n > 0 && p.versions[0].was.mode == 0;
+        for (size_t i = 1; !q->to.present && i < p.n; i++)
                 absent = absent || p.versions[i].was.mode == 0;
-        r = absent ? history_view_unfold(q->view) : r;
-        return r == 0 || r == -ENOENT || query_fail(q->call, r);
+        return absent ? history_view_unfold(q->view) : 0;
+}
+
+bool query_unfold_if_absent(struct query *q) {
+        errint_t r = 0;
+
+        if (S_ISDIR(q->live.mode))
+                return true;   /* temporary files are no directories */
+        if (q->live.mode != 0) /* else query_top_is_known has done it */
+                r = unfold_if_it_was_absent(q);
+        if (r == 0)
+                r = history_view_unfold_at(q->view, q->from.at.pos);
+        if (r == 0 && !q->to.present)
+                r = history_view_unfold_at(q->view, q->to.at.pos);
+        return r == 0 || query_fail(q->call, r);
 }
 
 /* --- pages */

@@ -25,6 +25,7 @@ struct last_scrub {
 };
 
 struct request {
+        bool quick;
         void (*done)(void *ctx);
         void *ctx;
 };
@@ -96,14 +97,14 @@ static bool pace(void *ctx, uint64_t bytes) {
 }
 
 /* Checkpoints void a scrub. On a busy node it first hurries, and then makes them wait. */
-static errint_t scrub(struct scrubber *s, bool background, struct scrub_result *ret) {
+static errint_t scrub(struct scrubber *s, bool background, bool quick, struct scrub_result *ret) {
         enum { SLOW, FAST, EXCLUSIVE };
         errint_t r = -EAGAIN;
 
         for (int how = background ? SLOW : FAST; r == -EAGAIN && how <= EXCLUSIVE; how++) {
                 struct pacing p = {s, background, how == SLOW, env_now_ms(), 0};
                 r = engine_scrub(s->config.engine,
-                                 &(struct scrub_request){pace, &p, how == EXCLUSIVE}, ret);
+                                 &(struct scrub_request){pace, &p, how == EXCLUSIVE, quick}, ret);
         }
         return r;
 }
@@ -115,13 +116,25 @@ static void schedule_retry(struct scrubber *s) {
         (void)pthread_cond_signal(&s->changed);
 }
 
-static void scrub_and_record(struct scrubber *s, bool background) {
+static bool all_are_quick(const GArray *requests) {
+        for (guint i = 0; i < requests->len; i++)
+                if (!g_array_index(requests, struct request, i).quick)
+                        return false;
+        return requests->len > 0;
+}
+
+static void scrub_and_record(struct scrubber *s, const GArray *requests) {
+        const bool background = requests->len == 0;
+        const bool quick = all_are_quick(requests) && !scrubber_gauges(s).failed;
         struct last_scrub last = {0};
         const uint64_t began_ms = env_now_ms();
-        errint_t r = scrub(s, background, &last.result);
+        errint_t r = scrub(s, background, quick, &last.result);
 
         if (r == -ECANCELED && background)
                 return;
+        if (last.result.findings.partial && !last.result.findings.damage[0] &&
+            !last.result.failure[0])
+                return; /* it does not put off the next whole scrub */
         if (r < 0)
                 (void)g_strlcpy(last.result.failure,
                                 r == -ECANCELED ? "the daemon is stopping" : strerror(-r),
@@ -169,7 +182,7 @@ static void *scrubber_main(void *arg) {
                 s->requests = g_array_new(FALSE, FALSE, sizeof(struct request));
                 s->running = true;
                 unlock(s);
-                scrub_and_record(s, requests->len == 0);
+                scrub_and_record(s, requests);
                 lock(s);
                 s->running = false;
                 unlock(s);
@@ -267,8 +280,8 @@ void scrubber_free(struct scrubber *s) {
         free(s);
 }
 
-void scrubber_request(struct scrubber *s, void (*done)(void *ctx), void *ctx) {
-        const struct request q = {done, ctx};
+void scrubber_request(struct scrubber *s, bool quick, void (*done)(void *ctx), void *ctx) {
+        const struct request q = {quick, done, ctx};
 
         lock(s);
         PRE(!s->stopping && !s->config.read_only);
@@ -336,7 +349,7 @@ void scrubber_command(struct scrubber *s, struct ctl_call *c) {
         }
         struct command *command = NEW(struct command);
         *command = (struct command){s, c};
-        scrubber_request(s, command_done, command);
+        scrubber_request(s, false, command_done, command);
 }
 
 struct scrubber_gauges scrubber_gauges(struct scrubber *s) {

@@ -32,8 +32,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define VERSIONS_PER_PATH 3u  /* that the steps may add: a rename away, one back, and the rest */
-#define SMALL_SHARE       64u /* of history_bytes_max */
+#define VERSIONS_PER_PATH 3u /* that the steps may add: a rename away, one back, and the rest */
+#define SMALL_SHARE       8u /* of history_bytes_max */
 
 struct revert {
         const struct cli *cli;
@@ -211,8 +211,8 @@ static int get_setting(const struct cli *cli, const char *name, uint64_t *ret) {
         return exit;
 }
 
-/* Pruning goes down to seven eighths of the limit. A history that is full of other versions keeps
- * small additions, as large ones go first. What the revert restores is no loss. */
+/* An eighth of the limit is a margin for the versions' records. A history that is full of other
+ * versions keeps small additions, as the oldest go first. What the revert restores is no loss. */
 static bool fits_history(const struct revert *r, uint64_t limit) {
         const uint64_t needed = r->restoration.displaced_bytes;
 

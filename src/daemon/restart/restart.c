@@ -132,7 +132,7 @@ static errint_t scrub(struct daemon *d, struct fault *f) {
         uint64_t deadline_ms = env_now_ms() + d->restart.timeout_ms;
         char reason[sizeof(f->text)];
 
-        scrubber_request(d->admin.scrubber, completion_signal, done);
+        scrubber_request(d->admin.scrubber, true, completion_signal, done);
         while (!completion_wait(done, HEARTBEAT_MS)) {
                 if (env_now_ms() >= deadline_ms)
                         return fault_set(f, 1, -ETIMEDOUT,

@@ -327,6 +327,7 @@ errint_t content_flush(struct content *c) {
         (void)pthread_mutex_unlock(&c->lock);
         if (!dirty)
                 return 0;
+        failpoint_pause("store.content.sync");
         errint_t r = failpoint("store.content.flush");
         if (r == 0)
                 r = disk_sync(c->file, SYNC_FDATASYNC);

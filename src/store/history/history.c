@@ -13,18 +13,19 @@
  *    history_saves.h tells which of these steps make one version for the user.
  * 3. A checkpoint closes the batch. history_commit.c writes its contents, then its rows within the
  *    checkpoint's transaction, so the tables always end at the database's position.
- * 4. In that transaction, history_prune.c removes the versions beyond the limits. For the size,
- *    history_space.c chooses them.
+ * 4. history_maintain.c removes the versions beyond the limits: in that transaction, and if there
+ *    are many, in further ones. For the size, history_space.c chooses them.
  * 5. history_read.c presents the tables and the pending batches as one history.
  *
  * What can fail:
  * - After a crash, replay of the log rebuilds the pending versions.
  * - A checkpoint that fails keeps its batches for the next one. Batches are numbered, so none is
  *   written twice if the commit took effect after all.
- * - Above MEMORY_FULL, operations wait for the running checkpoint. If a full disk prevents
- *   checkpoints, the history starts anew instead.
+ * - Operations wait for a checkpoint only if their versions take far more memory than
+ *   they take of the log, as when large directories are renamed again and again.
+ * - If a full disk prevents checkpoints, the history starts anew above MEMORY_FULL.
  * - On a full disk, a content that does not fit is left out. If the commit does not fit, stored
- *   versions are pruned a quarter at a time, and at last all versions are dropped.
+ *   versions are pruned until it does, and at last all versions are dropped.
  * - Tables that end at another position are dropped by the next checkpoint.
  * - Damaged tables are replaced by what history_scan.c can save of them. A start, a checkpoint and
  *   a reader may each find the damage. If that fails, the next checkpoint drops them.
@@ -39,6 +40,13 @@
 
 #define MEMORY_DUE  (2 * MIB)
 #define MEMORY_FULL (4 * MIB)
+
+/* What new versions may take before operations wait. A writer that outruns the checkpoints is
+ * slowed down early. While other work delays them, it gets the larger allowance. */
+#define MEMORY_WHILE_STORING (3 * MIB / 2)
+#define MEMORY_WHILE_DELAYED (16 * MIB)
+#define MEMORY_PER_LOG_BYTE  4u         /* besides */
+#define MEMORY_OF_CONTENTS   (16 * MIB) /* likewise; these were in the tree's memory before */
 
 struct timestamp history_now(void) {
         struct timestamp t;
@@ -129,6 +137,26 @@ struct history_backlog history_backlog(struct history *h) {
                 return (struct history_backlog){0};
         HOLD(&h->lock);
         return history_backlog_locked(h);
+}
+
+bool history_outgrows_log(struct history *h, uint64_t log_bytes, bool storing) {
+        uint64_t allowed = storing ? MEMORY_WHILE_STORING : MEMORY_WHILE_DELAYED;
+        uint64_t memory = 0, contents = 0;
+
+        if (!h)
+                return false;
+        HOLD(&h->lock);
+        for (guint i = 0; i < h->batches->len; i++) {
+                const struct batch *b = h->batches->pdata[i];
+                if (i >= h->captured->len) {
+                        memory += b->memory;
+                        contents += b->content_memory;
+                } else if (b->forget[0]) {
+                        allowed = MEMORY_WHILE_DELAYED;
+                }
+        }
+        allowed += MEMORY_PER_LOG_BYTE * log_bytes + MIN_OF(contents, MEMORY_OF_CONTENTS);
+        return memory > allowed;
 }
 
 void history_capture(struct history *h, struct position pos) {
@@ -222,11 +250,12 @@ errint_t history_open(const struct history_config *config, const struct state *s
         enc_init(&h->version, HISTORY_VALUE_MAX);
         enc_init(&h->temp_states, HISTORY_VALUE_MAX);
         (void)pthread_mutex_init(&h->lock, NULL);
-        h->settings = *tree_settings(state->tree);
+        h->settings = h->captured_settings = *tree_settings(state->tree);
         h->batches = g_ptr_array_new_with_free_func(batch_free);
         h->captured = g_ptr_array_new();
         h->timeline = timeline_new();
         h->saves = saves_new();
+        h->skew_reports = skew_reports_new();
         h->unneeded = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         struct batch *first = batch_add(h, 0);
@@ -244,8 +273,8 @@ errint_t history_open(const struct history_config *config, const struct state *s
         atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
         if (r < 0)
                 history_reset(h);
-        else
-                history_load_timeline(h, &meta.span);
+        if (!h->unowned)
+                history_load_timeline(h, r == 0 ? &meta.span : NULL);
         *ret = h;
         return 0;
 }
@@ -253,7 +282,9 @@ errint_t history_open(const struct history_config *config, const struct state *s
 void history_replayed(struct history *h) {
         if (!h)
                 return;
+        history_resume_maintenance(h);
         HOLD(&h->lock);
+        timeline_free(steal_pointer(&h->later_skews));
         history_observe_clock(h);
 }
 
@@ -263,7 +294,9 @@ void history_close(struct history *h) {
         g_ptr_array_unref(h->captured);
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);
-        g_clear_pointer(&h->recent, g_tree_unref);
+        survey_free(h->survey);
+        skew_reports_free(h->skew_reports);
+        timeline_free(h->later_skews);
         saves_free(h->saves);
         g_hash_table_destroy(h->unneeded);
         history_scan_free(h->salvage);

@@ -1,19 +1,20 @@
 /* history_clock.c: connects the history with its timeline (store/timeline.h): reads the clocks,
- * logs steps and skews, and loads and stores the timeline.
+ * logs steps, and loads and stores the timeline.
  *
- * The timeline is stored only by checkpoints, and replay depends on it. So a step or a skew asks
- * for a checkpoint. Versions that the stored timeline does not cover were written by version 0.2.0,
- * or it was damaged; their times are then borrowed like those of replayed operations. */
+ * Checkpoints store the timeline, and replay depends on it. So a step of this node's clock asks for
+ * a checkpoint. A skew must not, since it may be only a delay, and two checkpoints empty the log
+ * from which other nodes catch up. Maintenance adds it to the stored timeline instead.
+ *
+ * Versions that the stored timeline does not cover were written by version 0.2.0, or it was
+ * damaged; their times are then borrowed like those of replayed operations. */
 #include "history_private.h"
 
 #include "base/log.h"
 
-#include <stdio.h>
 #include <time.h>
 
 #define READING_NS    10000000 /* the most that reading both clocks may take */
 #define READING_TRIES 8u
-#define DURATION_TEXT 32
 
 static int64_t clock_ns(clockid_t clock) {
         struct timespec now = {0};
@@ -35,18 +36,6 @@ static struct clock_reading read_clocks(const struct history *h) {
         return now;
 }
 
-static const char *duration_text(int64_t ns, char buf[DURATION_TEXT]) {
-        const double s = (double)llabs(ns) / 1e9;
-
-        if (s >= 2 * 86400)
-                (void)snprintf(buf, DURATION_TEXT, "%.0f days", s / 86400);
-        else if (s >= 120)
-                (void)snprintf(buf, DURATION_TEXT, "%.0f minutes", s / 60);
-        else
-                (void)snprintf(buf, DURATION_TEXT, "%.1f s", s);
-        return buf;
-}
-
 void history_observe_clock(struct history *h) {
         const int64_t step = timeline_observe(h->timeline, h->end.pos, read_clocks(h));
         char text[DURATION_TEXT];
@@ -55,7 +44,7 @@ void history_observe_clock(struct history *h) {
                 return;
         h->urgent |= versions_enabled(&h->settings);
         log_warning("store: this node's clock jumped %s by %s; the history is not affected",
-                    step > 0 ? "forward" : "back", duration_text(step, text));
+                    step > 0 ? "forward" : "back", skew_duration_text(step, text));
 }
 
 struct timestamp history_stamp_now(struct history *h) {
@@ -64,26 +53,23 @@ struct timestamp history_stamp_now(struct history *h) {
 }
 
 static void compare_clocks(struct history *h, uint32_t node, int64_t written) {
-        char text[DURATION_TEXT];
         int64_t skew = 0;
 
-        if (!timeline_compare(h->timeline, h->end.pos, node, written, &skew))
+        if (written == 0)
                 return;
-        h->urgent |= versions_enabled(&h->settings);
-        if (skew == 0)
-                log_notice("store: the clock of node %u agrees with this node's again", node);
-        else
-                log_warning("store: clock skew: the clock of node %u is %s %s; synchronize the "
-                            "clocks",
-                            node, duration_text(skew, text),
-                            skew > 0 ? "ahead of this node's"
-                                     : "behind this node's, or its change was delayed");
+        if (timeline_compare(h->timeline, h->end.pos, node, written, &skew) &&
+            versions_enabled(&h->settings))
+                atomic_store(&h->skews_changed, true);
+        skew_reports_see(h->skew_reports, node, written, timeline_ns(timeline_now(h->timeline)));
 }
 
 struct timestamp history_stamp(struct history *h, const struct store_record *r) {
         const int64_t written = timeline_ns(r->op->time);
         const uint32_t node = r->op->origin.node;
 
+        if (r->arrival == ARRIVAL_REPLAYED && h->later_skews)
+                timeline_replay_skews(h->timeline, h->later_skews, h->end.pos, written,
+                                      read_clocks(h));
         if (r->arrival == ARRIVAL_REPLAYED)
                 return timeline_timestamp(timeline_stamp_replayed(h->timeline, h->end.pos, node,
                                                                   written, read_clocks(h)));
@@ -96,7 +82,7 @@ struct timestamp history_stamp(struct history *h, const struct store_record *r) 
         return timeline_timestamp(timeline_stamp(h->timeline, written));
 }
 
-/* --- loading */
+/* --- loading and storing */
 
 /* Adds the stored versions after `end`. A time that it has begins the timeline. */
 static void borrow_times(struct history *h, struct history_mark end) {
@@ -126,8 +112,11 @@ void history_load_timeline(struct history *h, const struct history_span *span) {
         CLEANUP(timeline_freep) struct timeline *stored = NULL;
         struct position end = {0};
 
-        if (history_db_get_timeline(h->config.home, &end, &stored) < 0 ||
-            position_cmp(end, span->end.pos) > 0) {
+        if (history_db_get_timeline(h->config.home, &end, &stored) == 0)
+                h->later_skews = timeline_split_skews(stored, h->end.pos);
+        if (!span)
+                return;
+        if (!stored || position_cmp(end, span->end.pos) > 0) {
                 borrow_times(h, span->begin);
         } else {
                 timeline_free(h->timeline);
@@ -136,6 +125,19 @@ void history_load_timeline(struct history *h, const struct history_span *span) {
                         borrow_times(h, (struct history_mark){.pos = end});
         }
         h->stored_timeline = timeline_copy(h->timeline);
+}
+
+/* Before the first checkpoint there is no timeline yet, and a start reads only the skews. */
+errint_t history_put_skews(struct history *h, struct position end) {
+        if (!atomic_exchange(&h->skews_changed, false))
+                return 0;
+        {
+                HOLD(&h->lock);
+                if (!h->stored_timeline)
+                        h->stored_timeline = timeline_copy(h->timeline);
+                timeline_copy_skews(h->stored_timeline, h->timeline);
+        }
+        return history_db_put_timeline(h->config.home, end, h->stored_timeline);
 }
 
 /* --- age */

@@ -3,10 +3,12 @@
 #include "history_gaps.h"
 
 #include "base/env.h"
+#include "base/failpoint.h"
 
-#define FLUSH_EVERY 16384u /* versions of a move; bounds the list of those that they push out */
-#define MANY_MOVED  2048u  /* files; each may touch another page of the index of contents */
-#define INLINE_MAX  511u   /* larger contents go to the content file */
+#define FLUSH_EVERY   16384u /* versions of a move; bounds the list of those that they push out */
+#define MANY_MOVED    2048u  /* files; each may touch another page of the index of contents */
+#define MANY_VERSIONS 32768u /* likewise of the paths; only a delayed checkpoint has so many */
+#define INLINE_MAX    511u   /* larger contents go to the content file */
 
 void history_span_begin_at(struct history_span *span, struct history_mark begin) {
         size_t kept = 0;
@@ -177,6 +179,7 @@ static errint_t put_version(struct pruning *p, struct pending *v) {
         struct history_new_row row = {.id = p->meta.next_id++,
                                       .ino = v->ino,
                                       .version = pending_encoded(v),
+                                      .label = {v->queue, v->path},
                                       .place.borrows = v->borrows && v->fate == THIN_KEPT};
         CLEANUP(enc_done) struct enc e;
 
@@ -208,8 +211,10 @@ struct move_writer {
 static errint_t put_moved(void *ctx, struct pending *v) {
         struct move_writer *w = ctx;
         struct pruning *p = w->pruning;
-        errint_t r = put_version(p, v);
+        errint_t r = prune_choose_queues(p, &v, 1);
 
+        if (r == 0)
+                r = put_version(p, v);
         if (r == 0)
                 r = prune_add(p, v->path, &v, 1, w->versions_max);
         return r == 0 && ++w->count % FLUSH_EVERY == 0 ? contents_flush(p) : r;
@@ -227,6 +232,10 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
         struct pending *const *all = (struct pending *const *)sorted->pdata;
         errint_t r = 0;
 
+        for (guint from = 0, to = 0; r == 0 && from < sorted->len; from = to) {
+                to = end_of_path(sorted, from);
+                r = prune_choose_queues(p, all + from, to - from);
+        }
         for (guint i = 0; r == 0 && i < b->versions->len; i++) {
                 struct pending *v = b->versions->pdata[i];
                 if (v->ref.id != 0 || v->held)
@@ -244,11 +253,15 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
         if (r == 0 && b->move)
                 r = put_move(p, b->move, versions_max);
         history_span_add(&p->meta.span, b);
-        return r == 0 && b->forget[0] ? contents_forget(p, b->forget) ?: prune_forget(p, b->forget)
-                                      : r;
+        if (r < 0 || !b->forget[0])
+                return r;
+        failpoint_pause("history.forget");
+        r = contents_forget(p, b->forget);
+        return r < 0 ? r : prune_forget(p, b->forget);
 }
 
 errint_t history_drop_tables(struct history *h) {
+        survey_free(steal_pointer(&h->survey));
         h->abandons = h->pages_damaged;
         return h->abandons ? history_db_abandon(h->config.home) : history_db_drop(h->config.home);
 }
@@ -261,7 +274,9 @@ static errint_t clear(struct history *h, struct pruning *p, bool exists, bool cr
         if (r == 0 && exists)
                 r = history_drop_tables(h);
         p->meta.lost = (struct history_mark){0};
-        p->early->by_size += h->shedding || h->drops_all ? p->meta.count : 0;
+        if (h->purpose == PURPOSE_FULL_DISK || h->drops_all)
+                p->early->by_size += p->meta.count;
+        history_usage_reset(&p->usage, true);
         p->meta.count = p->meta.bytes = 0;
         p->meta.next_id = MAX_OF(p->meta.next_id, UINT64_C(1));
         p->meta.span.begin = p->meta.span.end;
@@ -269,14 +284,31 @@ static errint_t clear(struct history *h, struct pruning *p, bool exists, bool cr
         return r == 0 && create ? history_db_create(p->home) : r;
 }
 
-struct pruning *pruning_new(struct history *h) {
+/* A lower limit counts once a checkpoint has it. A higher one counts at once, as does a hold. */
+static void take_limits(struct history *h, struct pruning *p) {
+        HOLD(&h->lock);
+        const struct settings *captured = &h->captured_settings;
+        const struct settings now = history_holds_limits(h->holds, h->settings);
+
+        p->limits.bytes = MAX_OF(captured->history_bytes_max, now.history_bytes_max);
+        p->limits.versions = MAX_OF(captured->history_versions_max, now.history_versions_max);
+}
+
+struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose) {
         struct pruning *p = NEW(struct pruning);
 
         p->home = p->rows.home = h->config.home;
         p->freed = g_array_set_size(h->freed, 0);
         p->content = h->config.content;
         p->unneeded = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-        p->recent = &h->recent;
+        p->evicted = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        p->lost = g_hash_table_new(NULL, NULL);
+        p->rows.usage = &p->usage;
+        history_usage_reset(&p->usage, true);
+        take_limits(h, p);
+        h->purpose = purpose;
+        h->stored_after = 0;
+        h->maintenance_after = MAINTENANCE_NONE;
         h->abandons = false;
         p->early = memset(&h->early, 0, sizeof(h->early));
         return p;
@@ -285,16 +317,31 @@ struct pruning *pruning_new(struct history *h) {
 void pruning_free(struct pruning *p) {
         history_rows_done(&p->rows);
         g_array_unref(p->unneeded);
+        g_array_unref(p->evicted);
+        g_hash_table_unref(p->lost);
+        history_usage_done(&p->usage);
         free(p);
 }
 
 /* The meta row is read each time, as a commit that failed may have happened. Damaged tables are not
  * read at all, since SQLite may refuse all writes of a transaction that has met damage. */
-static errint_t begin(struct history *h, struct pruning *p) {
+errint_t pruning_begin(struct history *h, struct pruning *p) {
         errint_t r =
                 h->salvage || h->pages_damaged ? -EBADMSG : history_db_get_meta(p->home, &p->meta);
+        if (r == 0)
+                r = history_db_get_usage(p->home, &p->meta, &p->usage);
         if (r < 0)
                 p->meta = (struct history_meta){0};
+        return r;
+}
+
+errint_t pruning_end(struct history *h, struct pruning *p) {
+        errint_t r = history_db_put_usage(p->home, &p->meta, &p->usage);
+
+        if (r == 0)
+                r = history_db_put_meta(p->home, &p->meta);
+        h->stored_after = p->meta.count;
+        h->maintenance_after = maintain_what_is_left(p);
         return r;
 }
 
@@ -303,7 +350,7 @@ bool history_has_large_move(const struct history *h) {
 
         for (guint i = 0; h && !h->drops_all && i < h->captured->len; i++) {
                 const struct batch *b = h->captured->pdata[i];
-                if (b->move)
+                if (b->move || b->versions->len > MANY_VERSIONS)
                         return true;
                 for (guint k = 0; k < b->versions->len; k++)
                         renamed += ((const struct pending *)b->versions->pdata[k])->borrows;
@@ -321,15 +368,32 @@ errint_t history_prepare(struct history *h) {
         return 0;
 }
 
+/* It may prune more than the checkpoint has added. A second try leaves all that for later, as the
+ * disk may be full. */
+static errint_t apply_limits(struct history *h, struct pruning *p, uint64_t added) {
+        const struct settings *settings = &h->captured_settings;
+        const uint64_t effort = MAX_OF(EFFORT_STEP, 2 * EFFORT_REMOVAL * added);
+        errint_t r = prune_move_beginning(p, settings->history_age_max, h->captured_timeline);
+
+        if (p->meta.versions_max == 0)
+                p->meta.versions_max = settings->history_versions_max;
+        /* A revert lifts the limit for a while. Unless a path makes use of that, no sweep follows.
+         */
+        p->meta.versions_max = MAX_OF(p->meta.versions_max, p->most_saves);
+        if (r < 0)
+                return r;
+        return maintain_step(h, p, h->has_tried ? 0 : effort);
+}
+
 static errint_t put(struct history *h) {
-        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h);
+        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_CHECKPOINT);
         const struct settings *settings = &h->captured_settings;
         const guint first = first_valid(h), n = h->captured->len;
         const struct batch *last = h->captured->pdata[n - 1];
         const bool on = versions_enabled(settings);
-        errint_t found = begin(h, p), r = found == -ENOENT || found == -EBADMSG ? 0 : found;
+        errint_t found = pruning_begin(h, p), r = found == -ENOENT || found == -EBADMSG ? 0 : found;
 
-        h->shedding = false;
+        const uint64_t first_id = p->meta.next_id;
         const struct batch *valid = first < n ? h->captured->pdata[first] : NULL;
         if (r == 0 && (found < 0 || !valid || (valid->reset && valid->serial > p->meta.serial))) {
                 p->meta.span.end = valid ? valid->begin : last->end;
@@ -349,17 +413,17 @@ static errint_t put(struct history *h) {
         p->meta.serial = last->serial;
         p->meta.span.end = last->end;
         if (r == 0 && on)
-                r = prune_to_settings(p, settings, h->captured_timeline);
+                r = apply_limits(h, p, p->meta.next_id - first_id);
         if (r == 0 && on)
                 r = history_db_put_timeline(p->home, last->end.pos, h->captured_timeline);
-        h->stored_after = p->meta.count;
-        return r == 0 && on ? history_db_put_meta(p->home, &p->meta) : r;
+        return r == 0 && on ? pruning_end(h, p) : r;
 }
 
 errint_t history_put(struct history *h) {
         if (!h)
                 return 0;
         errint_t r = put(h);
+        h->has_tried = true;
         h->at_fault = r == -EBADMSG || r == -EIO;
         return r;
 }
@@ -375,18 +439,15 @@ bool history_has_stored(struct history *h) {
         return h && atomic_load(&h->stored) > 0;
 }
 
-errint_t history_shed(struct history *h, bool all) {
-        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h);
-        errint_t r = begin(h, p);
+errint_t history_shed_all(struct history *h) {
+        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_FULL_DISK);
+        errint_t r = h->unowned ? -EBADMSG : pruning_begin(h, p);
 
-        h->shedding = true;
-        if (r < 0 || h->unowned)
-                return r < 0 ? r : -EBADMSG;
-        r = all ? clear(h, p, true, true) : prune_to_bytes(p, p->meta.bytes / 4 * 3);
-        if (r == 0 && all && h->stored_timeline)
+        if (r == 0)
+                r = clear(h, p, true, true);
+        if (r == 0 && h->stored_timeline)
                 r = history_db_put_timeline(p->home, p->meta.span.end.pos, h->stored_timeline);
-        h->stored_after = p->meta.count;
-        return r < 0 ? r : history_db_put_meta(p->home, &p->meta);
+        return r < 0 ? r : pruning_end(h, p);
 }
 
 void history_committed(struct history *h, uint64_t tick) {
@@ -396,14 +457,15 @@ void history_committed(struct history *h, uint64_t tick) {
         g_array_unref(h->freed);
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         atomic_store(&h->stored, h->stored_after);
+        atomic_store(&h->maintenance, h->maintenance_after);
         prune_report(h);
         g_clear_pointer(&h->salvage, history_scan_free);
         h->abandoned = h->abandoned || h->abandons;
         h->pages_damaged = false;
-        if (h->shedding)
+        if (h->purpose != PURPOSE_CHECKPOINT)
                 return;
         history_holds_expire(h->holds, env_now_ms());
-        h->unowned = h->drops_all = false;
+        h->unowned = h->drops_all = h->has_tried = false;
         timeline_free(h->stored_timeline);
         h->stored_timeline = steal_pointer(&h->captured_timeline);
         HOLD(&h->lock);

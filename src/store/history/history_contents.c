@@ -1,5 +1,6 @@
 /* history_contents.c: see history_contents.h. */
 #include "history_contents.h"
+#include "history_evict.h"
 #include "history_gaps.h"
 #include "history_patches.h"
 
@@ -8,13 +9,8 @@
 
 #define HELD_PATH 24u
 
-static gint by_number(gconstpointer a, gconstpointer b) {
-        const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-        return x < y ? -1 : x > y;
-}
-
 static bool has_number(const GArray *sorted, uint64_t n) {
-        return sorted->len > 0 && bsearch(&n, sorted->data, sorted->len, sizeof(n), by_number);
+        return sorted->len > 0 && bsearch(&n, sorted->data, sorted->len, sizeof(n), history_by_id);
 }
 
 /* A table of numbers by inode. */
@@ -132,12 +128,28 @@ struct settling {
         GArray *ids;        /* of the rows that leave their entries */
         GHashTable *floors; /* by inode: the sequence up to which a limit took held contents */
         GArray *held;       /* struct held */
-        GArray *stranded;   /* ids of the rows that needed such a content */
+        struct eviction *stranded; /* the rows that needed such a content, or an evicted one */
 };
 
 static const char *held_path(uint64_t ino, char buf[HELD_PATH]) {
         (void)snprintf(buf, HELD_PATH, HELD_PREFIX "%" PRIu64, ino);
         return buf;
+}
+
+errint_t contents_held_bytes(struct pruning *p, uint64_t ino, struct queue_key queue,
+                             uint64_t *ret) {
+        cleanup_free struct history_entry *x = xmalloc(sizeof(*x));
+        CLEANUP(history_row_done) struct history_row newest = {0};
+        char path[HELD_PATH];
+        errint_t r = history_db_get_entry(p->home, held_path(ino, path), x);
+
+        *ret = 0;
+        if (r < 0 || x->n == 0)
+                return r == -ENOENT ? 0 : r;
+        r = history_rows_get(&p->rows, x->refs[x->n - 1].id, &newest);
+        for (size_t i = 0; r == 0 && queue_key_equal(newest.label.queue, queue) && i < x->n; i++)
+                *ret += x->refs[i].bytes;
+        return r;
 }
 
 /* Dissolves the held entry of the inode. What is still needed gets a new one. */
@@ -168,7 +180,7 @@ static errint_t release_all(struct settling *s) {
                 r = release(s, g_array_index(s->pruning->unneeded, uint64_t, i));
         g_autoptr(GArray) more = g_steal_pointer(&s->pruning->rows.released);
         if (more)
-                g_array_sort(g_array_append_vals(s->ids, more->data, more->len), by_number);
+                g_array_sort(g_array_append_vals(s->ids, more->data, more->len), history_by_id);
         return r;
 }
 
@@ -179,7 +191,7 @@ static errint_t strand_dependents(struct settling *s, uint64_t ino, uint64_t id)
                 if (r < 0)
                         return r == -ENOENT ? 0 : r;
                 id = row.id;
-                g_array_append_val(s->stranded, id);
+                eviction_add(s->stranded, &row);
         }
 }
 
@@ -229,12 +241,12 @@ static errint_t settle(struct settling *s, uint64_t id) {
         r = row.place.kind == CONTENT_NONE ? -ENOENT
                                            : contents_get_dependent(&p->rows, ino, id, &dependent);
         const struct by_inode *floor = g_hash_table_lookup(s->floors, &ino);
-        if (r == 0 && (!floor || row.version.at.pos.seq > floor->value)) {
+        if (r == 0 && !has_number(p->evicted, id) &&
+            (!floor || row.version.at.pos.seq > floor->value)) {
                 if (join_stored(s, &dependent, &row))
                         return history_rows_remove(&p->rows, &row, p->freed);
                 const struct held held = {ino, history_row_ref(&row), NULL, row.place.raw_len};
                 g_array_append_val(s->held, held);
-                p->held++;
                 return 0;
         }
         if (r == 0)
@@ -250,7 +262,7 @@ static errint_t put_held(struct pruning *p, GArray *held) {
         for (guint i = 0; r == 0 && i < held->len; i++)
                 if (g_array_index(held, struct held, i).patch)
                         r = put_joined(p, &g_array_index(held, struct held, i));
-        g_array_sort(held, by_number); /* stable */
+        g_array_sort(held, history_by_id); /* stable */
         for (guint i = 0, end = 0; r == 0 && i < held->len;) {
                 const struct held *all = (const void *)held->data;
                 const uint64_t ino = all[i].ino;
@@ -269,29 +281,13 @@ static errint_t put_held(struct pruning *p, GArray *held) {
         return r;
 }
 
-/* Each path loses its versions up to the last stranded one. */
-static errint_t prune_stranded(struct pruning *p, GArray *stranded) {
-        char path[LIMIT_PATH + 1] = "";
-        errint_t r = 0;
-
-        g_array_sort(stranded, by_number);
-        while (r == 0 && (r = history_db_next_entry(p->home, path, path, &p->entry)) == 0) {
-                size_t count = p->entry.n;
-                while (count > 0 && !has_number(stranded, p->entry.refs[count - 1].id))
-                        count--;
-                if (count > 0)
-                        r = prune_oldest(p, path, count);
-        }
-        return r == -ENOENT ? 0 : r;
-}
-
 static errint_t settle_all(struct pruning *p, GArray *ids) {
         g_autoptr(GHashTable) floors = by_inode_new();
         g_autoptr(GArray) held = g_array_new(FALSE, FALSE, sizeof(struct held));
-        g_autoptr(GArray) stranded = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        CLEANUP(eviction_freep) struct eviction *stranded = eviction_new();
         struct settling s = {p, ids, floors, held, stranded};
 
-        g_array_sort(ids, by_number);
+        g_array_sort(ids, history_by_id);
         g_array_set_clear_func(held, held_clear);
         errint_t r = release_all(&s);
         g_array_set_size(p->unneeded, 0);
@@ -299,8 +295,8 @@ static errint_t settle_all(struct pruning *p, GArray *ids) {
                 r = settle(&s, g_array_index(ids, uint64_t, i));
         if (r == 0)
                 r = put_held(p, held);
-        if (r == 0 && stranded->len > 0)
-                r = prune_stranded(p, stranded);
+        if (r == 0)
+                r = eviction_detach(stranded, p);
         return r == -ENOENT ? -EBADMSG : r;
 }
 
@@ -442,9 +438,9 @@ errint_t contents_forget(struct pruning *p, const char *request) {
         g_autoptr(GHashTable) last = by_inode_new();
         g_autoptr(GHashTable) names =
                 g_hash_table_new_full(g_str_hash, g_str_equal, free, later_name_free);
-        errint_t r = history_rows_each(&p->rows, NULL, UINT64_MAX, find_forgotten,
+        errint_t r = history_rows_each(&p->rows, NULL, UINT64_MAX, UINT64_MAX, find_forgotten,
                                        &(struct forgetting){p, request, last, names});
-        GList *inodes = g_list_sort(g_hash_table_get_keys(last), by_number);
+        GList *inodes = g_list_sort(g_hash_table_get_keys(last), history_by_id);
 
         for (const GList *x = inodes; r == 0 && x; x = x->next)
                 r = strip_inode(p, x->data);

@@ -30,5 +30,8 @@ errint_t contents_flush(struct pruning *p);
 /* The row before `id` in the inode's index, if it depends on what follows. -ENOENT: none does. */
 errint_t contents_get_dependent(struct history_rows *rows, uint64_t ino, uint64_t id,
                                 struct history_row *ret);
+/* What the held contents of an inode take, if the newest of them is in that queue; else 0. */
+errint_t contents_held_bytes(struct pruning *p, uint64_t ino, struct queue_key queue,
+                             uint64_t *ret);
 /* Before prune_forget: removes the contents of the forgotten versions under all names. */
 errint_t contents_forget(struct pruning *p, const char *request);

@@ -10,10 +10,14 @@ enum statement {
         HAS_TIMELINE,
         GET_TIMELINE,
         PUT_TIMELINE,
+        HAS_USAGE,
+        GET_USAGE,
+        PUT_USAGE,
         GET_META,
         PUT_META,
         GET_ENTRY,
         NEXT_ENTRY,
+        PREVIOUS_ENTRY,
         PUT_ENTRY,
         DELETE_ENTRY,
         NEXT_VERSIONS,
@@ -35,11 +39,16 @@ static const char *const sql[STATEMENTS] = {
         [HAS_TIMELINE] = "SELECT 1 FROM sqlite_master WHERE name = 'history_timeline'",
         [GET_TIMELINE] = "SELECT data FROM history_timeline",
         [PUT_TIMELINE] = "INSERT OR REPLACE INTO history_timeline VALUES(0, ?1)",
+        [HAS_USAGE] = "SELECT 1 FROM sqlite_master WHERE name = 'history_usage'",
+        [GET_USAGE] = "SELECT id, data FROM history_usage",
+        [PUT_USAGE] = "INSERT OR REPLACE INTO history_usage VALUES(0, ?1)",
         [GET_META] = "SELECT data FROM history_paths WHERE path = x''",
         [PUT_META] =
                 "INSERT INTO history_paths VALUES(x'', ?1) ON CONFLICT DO UPDATE SET data = ?1",
         [GET_ENTRY] = "SELECT path, data FROM history_paths WHERE path = ?1",
-        [NEXT_ENTRY] = "SELECT path, data FROM history_paths WHERE path > ?1 ORDER BY path LIMIT 1",
+        [NEXT_ENTRY] = "SELECT path, data FROM history_paths WHERE path > ?1 ORDER BY path",
+        [PREVIOUS_ENTRY] =
+                "SELECT path, data FROM history_paths WHERE path < ?1 AND path > x'' ORDER BY 1 DESC",
         [PUT_ENTRY] =
                 "INSERT INTO history_paths VALUES(?1, ?2) ON CONFLICT DO UPDATE SET data = ?2",
         [DELETE_ENTRY] = "DELETE FROM history_paths WHERE path = ?1",
@@ -132,6 +141,7 @@ errint_t history_db_create(struct home *h) {
 errint_t history_db_drop(struct home *h) {
         return home_exec(h, "DROP TABLE IF EXISTS history_paths;"
                             "DROP TABLE IF EXISTS history_timeline;"
+                            "DROP TABLE IF EXISTS history_usage;"
                             "DROP TABLE IF EXISTS history_versions;"
                             "DROP TABLE IF EXISTS history_contents;"
                             "DROP TABLE IF EXISTS history_extents");
@@ -224,6 +234,49 @@ errint_t history_db_put_meta(struct home *h, const struct history_meta *m) {
         return run(&q);
 }
 
+/* --- the usage */
+
+bool history_db_has_usage(struct home *h) {
+        QUERY(has, h, HAS_USAGE);
+        return fetch(&has) != -ENOENT;
+}
+
+errint_t history_db_get_usage(struct home *h, const struct history_meta *m,
+                              struct history_usage *usage) {
+        uint32_t meta_crc = 0;
+        size_t n = 0;
+
+        history_usage_reset(usage, false);
+        if (!history_db_has_usage(h))
+                return 0;
+        QUERY(q, h, GET_USAGE);
+        errint_t r = fetch(&q);
+        if (r < 0)
+                return r == -ENOENT ? 0 : r;
+        if (sqlite3_column_int64(q.st, 0) != 0)
+                return -EBADMSG; /* it would hide the row that is written next */
+        const void *p = column(&q, 1, &n);
+        if (history_usage_decode(p, n, usage, &meta_crc) == 0 && meta_crc != history_meta_crc(m))
+                history_usage_reset(usage, false);
+        return 0;
+}
+
+errint_t history_db_put_usage(struct home *h, const struct history_meta *m,
+                              const struct history_usage *usage) {
+        CLEANUP(enc_done) struct enc e = {0};
+        errint_t r = 0;
+
+        if (!history_db_has_usage(h))
+                r = home_exec(h, "CREATE TABLE history_usage(id INTEGER PRIMARY KEY, data BLOB)");
+        if (r < 0)
+                return r;
+        QUERY(q, h, PUT_USAGE);
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_usage_encode(usage, history_meta_crc(m), &e);
+        bind_value(&q, &e);
+        return run(&q);
+}
+
 /* --- the timeline */
 
 bool history_db_has_timeline(struct home *h) {
@@ -264,22 +317,30 @@ errint_t history_db_put_timeline(struct home *h, struct position end, const stru
 
 /* --- paths */
 
-static errint_t fetch_entry(struct home *h, enum statement which, const char *key,
-                            char ret_path[LIMIT_PATH + 1], struct history_entry *ret) {
-        QUERY(q, h, which);
+static errint_t read_entry(struct query *q, char ret_path[LIMIT_PATH + 1],
+                           struct history_entry *ret) {
         size_t n = 0;
+        errint_t r = fetch(q);
 
-        bind_bytes(&q, key, strlen(key));
-        errint_t r = fetch(&q);
         if (r < 0)
                 return r;
-        const char *p = column(&q, 0, &n);
+        if (sqlite3_column_type(q->st, 0) != SQLITE_BLOB)
+                return -EBADMSG;
+        const char *p = column(q, 0, &n);
         if (n > LIMIT_PATH || p[0] != '/' || memchr(p, '\0', n))
                 return -EBADMSG;
         memcpy(ret_path, p, n);
         ret_path[n] = '\0';
-        p = column(&q, 1, &n);
+        p = column(q, 1, &n);
         return history_entry_decode(ret_path, p, n, ret);
+}
+
+static errint_t fetch_entry(struct home *h, enum statement which, const char *key,
+                            char ret_path[LIMIT_PATH + 1], struct history_entry *ret) {
+        QUERY(q, h, which);
+
+        bind_bytes(&q, key, strlen(key));
+        return read_entry(&q, ret_path, ret);
 }
 
 errint_t history_db_get_entry(struct home *h, const char *path, struct history_entry *ret) {
@@ -290,6 +351,27 @@ errint_t history_db_get_entry(struct home *h, const char *path, struct history_e
 errint_t history_db_next_entry(struct home *h, const char *after, char ret_path[LIMIT_PATH + 1],
                                struct history_entry *ret) {
         return fetch_entry(h, NEXT_ENTRY, after, ret_path, ret);
+}
+
+errint_t history_db_each_entry(struct home *h, char cursor[LIMIT_PATH + 1],
+                               struct history_entry *scratch, history_entry_fn fn, void *ctx) {
+        QUERY(q, h, NEXT_ENTRY);
+
+        bind_bytes(&q, cursor, strlen(cursor));
+        for (;;) {
+                errint_t r = read_entry(&q, cursor, scratch);
+                if (r < 0 || !fn(ctx, cursor, scratch))
+                        return r;
+        }
+}
+
+errint_t history_db_check_absent(struct home *h, const char *path, struct history_entry *scratch) {
+        char found[LIMIT_PATH + 1];
+        errint_t r = fetch_entry(h, PREVIOUS_ENTRY, path, found, scratch);
+
+        if (r == 0 || r == -ENOENT)
+                r = fetch_entry(h, NEXT_ENTRY, path, found, scratch);
+        return r == -ENOENT ? 0 : r;
 }
 
 errint_t history_db_put_entry(struct home *h, const char *path, const struct history_entry *x) {

@@ -2,7 +2,7 @@
  * home_lock, and has begun a transaction for whatever writes. */
 #pragma once
 
-#include "history_format.h"
+#include "history_usage.h"
 #include "home/home.h"
 
 errint_t history_db_create(struct home *h);
@@ -30,6 +30,13 @@ errint_t history_db_each(struct home *h, const char *table, bool backwards,
 errint_t history_db_get_meta(struct home *h, struct history_meta *ret); /* -ENOENT: no tables */
 errint_t history_db_put_meta(struct home *h, const struct history_meta *m);
 
+/* The usage's table is optional. If it has no sound row for this meta row, `usage` is reset. */
+bool history_db_has_usage(struct home *h);
+errint_t history_db_get_usage(struct home *h, const struct history_meta *m,
+                              struct history_usage *usage);
+errint_t history_db_put_usage(struct home *h, const struct history_meta *m,
+                              const struct history_usage *usage);
+
 /* The timeline's table is optional. A flipped bit in its row is corrected. */
 bool history_db_has_timeline(struct home *h);
 errint_t history_db_get_timeline(struct home *h, struct position *ret_end, struct timeline **ret);
@@ -40,6 +47,14 @@ errint_t history_db_get_entry(struct home *h, const char *path, struct history_e
 /* The first path above `after`. ret_path may be `after`. */
 errint_t history_db_next_entry(struct home *h, const char *after, char ret_path[LIMIT_PATH + 1],
                                struct history_entry *ret);
+/* Calls `fn`, which must not write, for the rows above `cursor` while it returns true, and advances
+ * the cursor. -ENOENT: it has seen the last row. */
+typedef bool (*history_entry_fn)(void *ctx, const char *path, const struct history_entry *x);
+errint_t history_db_each_entry(struct home *h, char cursor[LIMIT_PATH + 1],
+                               struct history_entry *scratch, history_entry_fn fn, void *ctx);
+/* After a path was not found. A search that a damaged key has misled ends beside that key, so this
+ * checks the rows on both sides. */
+errint_t history_db_check_absent(struct home *h, const char *path, struct history_entry *scratch);
 errint_t history_db_put_entry(struct home *h, const char *path, const struct history_entry *x);
 errint_t history_db_delete_entry(struct home *h, const char *path);
 

@@ -189,12 +189,12 @@ static uint32_t id_crc(uint64_t id) {
         return crc32c(0, key, sizeof(key));
 }
 
-static void seal(struct enc *e, uint32_t key_crc) {
+void history_value_seal(struct enc *e, uint32_t key_crc) {
         if (e->err == 0)
                 enc_patch_u32(e, 0, crc32c(key_crc, e->data + 4, e->len - 4));
 }
 
-static struct dec unseal(const void *p, size_t n, uint32_t key_crc) {
+struct dec history_value_unseal(const void *p, size_t n, uint32_t key_crc) {
         struct dec d;
 
         dec_init(&d, p, n);
@@ -244,11 +244,11 @@ void history_meta_encode(const struct history_meta *m, struct enc *e) {
         history_span_encode(&m->span, e);
         if (position_cmp(m->lost.pos, m->span.begin.pos) > 0)
                 history_mark_encode(m->lost, e);
-        seal(e, 0);
+        history_value_seal(e, 0);
 }
 
 errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret) {
-        struct dec d = unseal(p, n, 0);
+        struct dec d = history_value_unseal(p, n, 0);
 
         const uint8_t version = dec_u8(&d);
         if (version < 1 || version > FORMAT_VERSION)
@@ -263,17 +263,27 @@ errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret) 
         return dec_finish(&d);
 }
 
+uint32_t history_meta_crc(const struct history_meta *m) {
+        CLEANUP(enc_done) struct enc e;
+        struct dec d;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_meta_encode(m, &e);
+        dec_init(&d, e.data, e.len);
+        return dec_u32(&d);
+}
+
 void history_timeline_encode(struct position end, const struct timeline *t, struct enc *e) {
         enc_u32(e, 0);
         enc_varint(e, end.epoch);
         enc_varint(e, end.seq);
         timeline_encode(t, e);
-        seal(e, 0);
+        history_value_seal(e, 0);
 }
 
 errint_t history_timeline_decode(const void *p, size_t n, struct position *ret_end,
                                  struct timeline **ret) {
-        struct dec d = unseal(p, n, 0);
+        struct dec d = history_value_unseal(p, n, 0);
 
         ret_end->epoch = dec_varint(&d);
         ret_end->seq = dec_varint(&d);
@@ -304,17 +314,18 @@ void history_entry_encode(const char *path, const struct history_entry *x, struc
                 enc_varint(e, x->refs[i].bytes);
         }
         encode_continues(x, e);
-        seal(e, crc32c(0, path, strlen(path)));
+        history_value_seal(e, crc32c(0, path, strlen(path)));
 }
 
 errint_t history_entry_decode(const char *path, const void *p, size_t n,
                               struct history_entry *ret) {
-        struct dec d = unseal(p, n, crc32c(0, path, strlen(path)));
+        struct dec d = history_value_unseal(p, n, crc32c(0, path, strlen(path)));
         uint64_t id = 0;
 
         const uint64_t head = dec_at_most(&d, HISTORY_STEPS_MAX << 2 | 3);
         ret->n = (size_t)(head >> 2);
         ret->deleted = head & 1;
+        ret->was_bare = ret->n == 0;
         ret->floor = head & 2 ? history_mark_decode(&d) : (struct history_mark){0};
         for (size_t i = 0; i < ret->n; i++) {
                 id += dec_at_most(&d, INT64_MAX - id);
@@ -415,6 +426,7 @@ void history_block_done(struct history_block *b) {
         free(b->items);
         enc_done(&b->records);
         enc_done(&b->contents);
+        enc_done(&b->paths);
         *b = (struct history_block){0};
 }
 
@@ -432,8 +444,11 @@ void history_block_add(struct history_block *b, uint64_t id, const void *record,
         enc_varint(&b->records, id - (b->n > 0 ? b->items[b->n - 1].id : 0));
         enc_varint(&b->records, inlined_len);
         enc_varint(&b->records, record_len);
-        push_item(b, (struct history_item){id, b->records.len, record_len, b->contents.len,
-                                           inlined_len, false});
+        push_item(b, (struct history_item){.id = id,
+                                           .record_at = b->records.len,
+                                           .record_len = record_len,
+                                           .inlined_at = b->contents.len,
+                                           .inlined_len = inlined_len});
         enc_raw(&b->records, record, record_len);
         if (inlined_len > 0)
                 enc_raw(&b->contents, inlined, inlined_len);
@@ -499,14 +514,15 @@ void history_block_encode(const struct history_block *b, struct enc *e) {
 
         enc_init(&contents, HISTORY_VALUE_MAX);
         contents.err = b->contents.err < 0 ? b->contents.err : b->records.err;
-        if (contents.err == 0 && last->inlined_at + last->inlined_len > 0) {
+        if (contents.err == 0 && last->inlined_at + last->inlined_len > 0)
                 enc_raw(&contents, b->contents.data, last->inlined_at + last->inlined_len);
+        history_labels_encode(b, &contents);
+        if (contents.err == 0)
                 append_checks(b, &contents);
-        }
         enc_u32(e, 0);
         enc_compressed(e, &b->records);
         enc_compressed(e, &contents);
-        seal(e, id_crc(history_block_key(b)));
+        history_value_seal(e, id_crc(history_block_key(b)));
 }
 
 /* Lists the items of b->records, whose inline contents have at most so many bytes. */
@@ -543,12 +559,27 @@ static bool find_checks(uint64_t key, const struct history_block *b, struct dec 
         return dec_u32(&d) == checks_crc(key, &b->records, tail - len, len + CHECKS_TAIL - 4);
 }
 
+/* They lie between the inline contents and the checks. */
+static errint_t find_labels(uint64_t key, struct history_block *b) {
+        const struct history_item *last = &b->items[b->n - 1];
+        const size_t begin = last->inlined_at + last->inlined_len;
+        size_t end = b->contents.len;
+        struct dec checks;
+
+        if (begin > 0 && b->n > 1 && find_checks(key, b, &checks))
+                end -= dec_left(&checks) + CHECKS_TAIL;
+        if (end <= begin)
+                return 0;
+        return history_labels_decode(b->contents.data + begin, end - begin, b);
+}
+
 errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret) {
         CLEANUP(history_block_done) struct history_block b = {0};
-        struct dec d = unseal(p, n, id_crc(key));
+        struct dec d = history_value_unseal(p, n, id_crc(key));
 
         if (!dec_compressed(&d, &b.records) || !dec_compressed(&d, &b.contents) ||
-            dec_finish(&d) < 0 || find_items(&b, key, b.contents.len) < 0)
+            dec_finish(&d) < 0 || find_items(&b, key, b.contents.len) < 0 ||
+            find_labels(key, &b) < 0)
                 return -EBADMSG;
         *ret = b;
         memset(&b, 0, sizeof(b)); /* moved */

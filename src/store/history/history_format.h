@@ -3,6 +3,7 @@
  * key. */
 #pragma once
 
+#include "history_labels.h"
 #include "oplog/oplog.h"
 #include "store/history.h"
 #include "store/timeline.h"
@@ -50,17 +51,23 @@ struct history_ref {
 /* The row of a path. */
 struct history_entry {
         struct history_mark floor;
-        bool deleted; /* by its last version */
+        bool deleted;  /* by its last version */
+        bool was_bare; /* not encoded: the stored row has no versions */
         size_t n;
         struct history_ref refs[2 * HISTORY_STEPS_MAX]; /* oldest first; half is for new ones */
 };
 
+/* The first fills in the CRC, for which `e` begins with four bytes. The second checks and skips it.
+ */
+void history_value_seal(struct enc *e, uint32_t key_crc);
+struct dec history_value_unseal(const void *p, size_t n, uint32_t key_crc);
 /* If one flipped bit in the key or the value explains a wrong CRC, flips it back: true. */
 bool history_value_correct(void *key, size_t key_len, uint8_t *value, size_t len);
 
 /* Encoders fill an empty `e`. Decoders return -EBADMSG, or -ENOTSUP for a newer format. */
 void history_meta_encode(const struct history_meta *m, struct enc *e);
 errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret);
+uint32_t history_meta_crc(const struct history_meta *m); /* that its row has */
 /* `end` is the position up to which the timeline covers the history. */
 void history_timeline_encode(struct position end, const struct timeline *t, struct enc *e);
 errint_t history_timeline_decode(const void *p, size_t n, struct position *ret_end,
@@ -82,10 +89,12 @@ struct history_block {
         struct history_item {
                 uint64_t id;
                 size_t record_at, record_len, inlined_at, inlined_len;
+                struct queue_key queue; /* with path_at: its label */
+                size_t path_at;
                 bool damaged; /* its inline content; only after history_block_salvage */
         } *items;
         size_t n, cap;
-        struct enc records, contents;
+        struct enc records, contents, paths;
 };
 void history_block_done(struct history_block *b);
 static inline uint64_t history_block_key(const struct history_block *b) {
@@ -95,7 +104,8 @@ void history_block_add(struct history_block *b, uint64_t id, const void *record,
                        const void *inlined, size_t inlined_len);
 void history_block_encode(const struct history_block *b, struct enc *e); /* it is not empty */
 errint_t history_block_decode(uint64_t key, const void *p, size_t n, struct history_block *ret);
-/* Of a block with a wrong CRC. -EBADMSG: it has no checks, or they or its records are damaged. */
+/* Of a block with a wrong CRC. -EBADMSG: it has no checks, or they or its records are damaged.
+ * Its labels are left out. */
 errint_t history_block_salvage(uint64_t key, const void *p, size_t n, struct history_block *ret);
 /* history_record_decode for an item. The results point into the block. */
 errint_t history_item_decode(const struct history_block *b, const struct history_item *x,

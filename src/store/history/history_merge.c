@@ -4,21 +4,33 @@
  * would fill the history with them. So they are replaced by one row per directory, that of the name
  * HISTORY_MERGED_NAME, with the latest of their floors. A comparison of the directory meets it like
  * any pruned path; a query of a path below it asks history_merged_above. A directory whose own row
- * is merged passes on all that is below it. */
+ * is merged passes on all that is below it.
+ *
+ * Each level merges more, and so says less exactly what is lost:
+ *   1          the rows of deleted paths
+ *   2          those of existing paths too
+ *   3 and up   into a directory that is further up by one with each level
+ *   the last   all of them, into the root */
 #include "history_private.h"
 
 #define ROWS_MIN 16u /* fewer keep their rows, which say exactly what is lost */
 
 struct merged_row {
         struct history_merged floors;
-        uint64_t count; /* of the rows that it can replace */
+        GPtrArray *paths; /* of the rows that it can replace */
 };
 
 struct merging {
+        unsigned level;
         GHashTable *rows; /* path -> struct merged_row */
         char last[LIMIT_PATH + 1];
         bool merged[LIMIT_PATH + 1]; /* by length: that beginning of `last` was a path to merge */
 };
+
+static void merged_row_free(void *row) {
+        g_ptr_array_unref(((struct merged_row *)row)->paths);
+        free(row);
+}
 
 static void raise_floor(struct history_mark *floor, struct history_mark mark) {
         if (position_cmp(mark.pos, floor->pos) > 0)
@@ -41,66 +53,78 @@ static struct merged_row *row_for(struct merging *m, const char *path) {
         m->merged[len] = true;
         for (size_t i = 1; i < len && !(path[i] == '/' && m->merged[i]); i++)
                 directory_len = path[i] == '/' ? i : directory_len;
+        for (unsigned level = 2; level < m->level && directory_len > 0; level++)
+                directory_len = (size_t)((const char *)memrchr(path, '/', directory_len) - path);
+        if (m->level == MERGE_LEVEL_MAX)
+                directory_len = 0;
 
         g_autofree char *target = merged_path(path, directory_len);
         struct merged_row *row = g_hash_table_lookup(m->rows, target);
         if (!row) {
                 row = NEW(struct merged_row);
+                row->paths = g_ptr_array_new();
                 g_hash_table_insert(m->rows, g_steal_pointer(&target), row);
         }
         return row;
 }
 
-/* The first pass counts, and the second removes. */
-static errint_t visit_rows(struct pruning *p, GHashTable *rows, bool existing, bool removes) {
-        cleanup_free struct merging *m = NEW(struct merging);
-        const struct history_entry *x = &p->entry;
-        char path[LIMIT_PATH + 1] = "/";
-        errint_t r = 0;
+static void add_row(struct merging *m, const struct bare_row *bare) {
+        if (!bare->path[1] ||
+            (m->level == 1 && !bare->deleted && !history_path_is_merged(bare->path)))
+                return;
+        struct merged_row *row = row_for(m, bare->path);
 
-        m->rows = rows;
-        while (r == 0 && (r = history_db_next_entry(p->home, path, path, &p->entry)) == 0) {
-                if (x->n > 0 || path[1] == '/' ||
-                    !(x->deleted || existing || history_path_is_merged(path)))
-                        continue;
-                struct merged_row *row = row_for(m, path);
-                row->count += !removes;
-                if (!removes || row->count < ROWS_MIN)
-                        continue;
-                raise_floor(x->deleted ? &row->floors.deleted : &row->floors.any, x->floor);
-                p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
-                r = history_db_delete_entry(p->home, path);
-        }
-        return r == -ENOENT ? 0 : r;
+        g_ptr_array_add(row->paths, bare->path);
+        /* Further up, the row also stands for the directories in between, which may exist. */
+        raise_floor(bare->deleted && m->level <= 2 ? &row->floors.deleted : &row->floors.any,
+                    bare->floor);
 }
 
-static errint_t put_rows(struct pruning *p, GHashTable *rows) {
+/* An earlier call may have made the row already. */
+static errint_t put_row(struct pruning *p, const char *path, struct merged_row *row) {
         struct history_entry *x = &p->entry;
-        GHashTableIter all;
-        gpointer path = NULL, value = NULL;
-        errint_t r = 0;
+        errint_t r = history_db_get_entry(p->home, path, x);
 
-        g_hash_table_iter_init(&all, rows);
-        while (r == 0 && g_hash_table_iter_next(&all, &path, &value)) {
-                const struct merged_row *row = value;
-                if (row->count < ROWS_MIN)
-                        continue;
-                x->n = 0;
-                x->deleted = row->floors.any.pos.seq == 0;
-                x->floor = row->floors.deleted;
-                raise_floor(&x->floor, row->floors.any);
-                r = prune_restore(p, path);
+        if (r == 0) {
+                raise_floor(x->deleted ? &row->floors.deleted : &row->floors.any, x->floor);
+                r = prune_remove(p, path);
         }
-        return r;
+        if (r < 0 && r != -ENOENT)
+                return r;
+        x->n = 0;
+        x->deleted = row->floors.any.pos.seq == 0;
+        x->floor = row->floors.deleted;
+        raise_floor(&x->floor, row->floors.any);
+        return prune_restore(p, path);
 }
 
-errint_t prune_merge_rows(struct pruning *p, bool existing) {
-        g_autoptr(GHashTable) rows = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free);
-        errint_t r = visit_rows(p, rows, existing, false);
+errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level) {
+        g_autoptr(GHashTable) rows =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, merged_row_free);
+        cleanup_free struct merging *m = NEW(struct merging);
+        gpointer path = NULL, value = NULL;
+        GHashTableIter all;
+        errint_t r = 0;
 
-        if (r == 0)
-                r = visit_rows(p, rows, existing, true);
-        return r < 0 ? r : put_rows(p, rows);
+        m->level = level;
+        m->rows = rows;
+        for (guint i = 0; i < bare->len; i++)
+                add_row(m, &g_array_index(bare, struct bare_row, i));
+        /* All go before any is written, as one directory's new row may replace a merged one. */
+        g_hash_table_iter_init(&all, rows);
+        while (r == 0 && g_hash_table_iter_next(&all, NULL, &value)) {
+                const GPtrArray *paths = ((const struct merged_row *)value)->paths;
+                if (paths->len < ROWS_MIN && level < MERGE_LEVEL_MAX) {
+                        g_hash_table_iter_remove(&all);
+                        continue;
+                }
+                for (guint i = 0; r == 0 && i < paths->len; i++)
+                        r = prune_remove_bare(p, paths->pdata[i]);
+        }
+        g_hash_table_iter_init(&all, rows);
+        while (r == 0 && g_hash_table_iter_next(&all, &path, &value))
+                r = put_row(p, path, value);
+        return r;
 }
 
 bool history_path_is_merged(const char *path) {

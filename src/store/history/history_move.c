@@ -67,6 +67,7 @@ void history_moved(struct history *h, const struct history_copy *copied) {
         h->unowned = h->drops_all = h->pages_damaged = h->abandoned = false;
         g_clear_pointer(&h->salvage, history_scan_free);
         atomic_store(&h->stored, copied->tables ? h->stored_after : 0);
+        survey_free(steal_pointer(&h->survey));
         if (copied->tables)
                 return;
         HOLD(&h->lock);

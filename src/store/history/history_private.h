@@ -7,14 +7,16 @@
 #include "history_rows.h"
 #include "history_saves.h"
 #include "history_scan.h"
+#include "history_skew.h"
 #include "history_store.h"
+#include "history_survey.h"
 
 #include "core/moved_paths.h"
 #include "store/timeline.h"
 
 #include <stdatomic.h>
 
-#define RECENT_VERSIONS 1280 /* that history.recent begins with; a command first reads fewer */
+#define TEMP_LOOKBACK 256u /* versions of other paths that may lie within a replace */
 
 /* An old content that no checkpoint has written yet. Once its operation has ended, home_lock
  * protects it. */
@@ -32,6 +34,7 @@ struct pending {
         uint64_t ino;
         struct pending_content *content; /* NULL: none */
         struct history_ref ref;          /* the checkpoint's own; id 0: in no entry */
+        struct queue_key queue;          /* likewise */
         uint32_t len;                    /* of the encoded version, which follows the path */
         uint16_t what, path_len;
         bool continues;     /* a save */
@@ -68,6 +71,7 @@ struct batch {
         GHashTable *contents;      /* ino -> the last struct pending with a content */
         struct pending_move *move; /* of its last operation; NULL: none */
         uint64_t memory, kept;
+        uint64_t content_memory; /* a part of `memory` */
         /* Once it is closed: */
         struct history_mark end;
         char forget[HISTORY_FORGET_TEXT]; /* the request that closed it; else empty */
@@ -83,9 +87,13 @@ struct early_pruning {
         uint32_t uid;
 };
 
+enum transaction_purpose { PURPOSE_CHECKPOINT, PURPOSE_MAINTENANCE, PURPOSE_FULL_DISK };
+
 struct history {
         struct history_config config;
         struct history_holds *holds;
+        _Atomic enum store_maintenance maintenance; /* that the last transaction has left */
+        _Atomic bool skews_changed;                 /* since they were stored */
 
         pthread_mutex_t lock;
         /* protected by lock: */
@@ -93,12 +101,14 @@ struct history {
         struct history_mark end;
         struct timestamp stamp; /* of the operation that is being recorded */
         struct timeline *timeline;
+        struct timeline *later_skews; /* until replay reaches them; NULL: none */
+        struct skew_reports *skew_reports;
         GPtrArray *batches;              /* oldest first; the last one is open */
         struct enc version, temp_states; /* buffers, kept between operations */
         struct saves *saves;
         GHashTable *unneeded;  /* inodes with excluded names whose contents no version borrows */
         uint64_t patched[251]; /* by a hash of the inode: bytes since its last whole content */
-        bool urgent;           /* a setting or a clock changed */
+        bool urgent;           /* a setting changed, or this node's clock was set */
         bool fresh;            /* nothing was recorded or stored yet */
         /* Written by capture, then the checkpoint's: */
         GPtrArray *captured; /* the first of `batches` */
@@ -106,25 +116,25 @@ struct history {
         struct timeline *captured_timeline;
 
         /* protected by home_lock: */
-        bool unowned;          /* the tables' extents are not marked as used */
-        bool drops_all;        /* see history_drop_all */
-        bool shedding;         /* the transaction is that of history_shed or history_rewrite */
-        GArray *freed;         /* by the transaction: struct oplog_extent */
-        uint64_t stored_after; /* versions, if it commits */
+        bool unowned;   /* the tables' extents are not marked as used */
+        bool drops_all; /* see history_drop_all */
+        bool has_tried; /* to put the captured batches */
+        enum transaction_purpose purpose;
+        GArray *freed;                            /* by the transaction: struct oplog_extent */
+        uint64_t stored_after;                    /* versions, if it commits */
+        enum store_maintenance maintenance_after; /* likewise */
         _Atomic uint64_t stored;
         struct early_pruning early;
         uint64_t size_log_due_ms, count_log_due_ms;
         struct timeline *stored_timeline; /* as in the tables; NULL: none */
-        /* At least the paths whose rows have a version or a floor after that position. A reader
-         * makes this set, and prune_put keeps it up; NULL: there is none. */
-        GTree *recent;
-        struct position recent_after;
+        struct survey *survey;
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
         bool pages_damaged;           /* the tables must be abandoned, not dropped */
         bool abandons, abandoned;     /* the transaction does that; one has done it */
         bool at_fault;                /* the tables made the last history_put fail */
-        uint64_t check_due_ms;        /* when a reader scans the tables again */
+        uint64_t check_due_ms;        /* when a reader scans a small history again */
+        bool met_damage;              /* a reader has, so the next one scans the tables */
 };
 
 /* history.c. Those that take the history need its lock. */
@@ -139,7 +149,9 @@ struct history_backlog history_backlog_locked(const struct history *h);
 void history_observe_clock(struct history *h);
 struct timestamp history_stamp(struct history *h, const struct store_record *r); /* once for each */
 struct timestamp history_stamp_now(struct history *h);
-void history_load_timeline(struct history *h, const struct history_span *span);
+void history_load_timeline(struct history *h,
+                           const struct history_span *span);        /* NULL: no tables */
+errint_t history_put_skews(struct history *h, struct position end); /* if they have changed */
 /* Moves the beginning of the span past what is older than the age. `find` raises *pos to the last
  * version that a moment includes. */
 typedef errint_t (*history_find_fn)(void *ctx, const struct history_moment *m,
@@ -181,29 +193,49 @@ gint pending_by_path(gconstpointer a, gconstpointer b); /* for g_ptr_array_sort 
  */
 errint_t history_put_scan(struct history *h, const struct history_scan *scan, struct home *home);
 
-/* history_prune.c: one transaction on the tables. */
+/* One transaction on the tables. */
 struct pruning {
         struct home *home;
         struct history_rows rows;
         struct history_meta meta;
+        struct history_usage usage;
+        struct {
+                uint64_t bytes, versions;
+        } limits;
+        uint64_t effort_max; /* of `rows` */
         struct content *content;
         GArray *unneeded; /* inodes whose held contents may have lost their last borrower */
         GArray *freed;
-        GTree **recent; /* of the history */
+        GArray *evicted;  /* ascending ids, whose contents must not be held */
+        GHashTable *lost; /* uid -> versions, by size */
         struct early_pruning *early;
-        uint64_t removed, held;     /* so far: saves, and contents that were held in their place */
+        uint64_t removed;           /* saves, so far */
         uint64_t most_saves;        /* of a path that has got a version */
         struct history_entry entry; /* scratch */
 };
-struct pruning *pruning_new(struct history *h); /* history_commit.c, as the next two */
+static inline bool prune_may_go_on(const struct pruning *p) {
+        return p->rows.effort < p->effort_max;
+}
+
+/* history_commit.c */
+struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose);
 void pruning_free(struct pruning *p);
 DEFINE_FREEP(pruning_free, struct pruning)
+errint_t pruning_begin(struct history *h,
+                       struct pruning *p); /* reads meta and usage; -ENOENT: no tables */
+errint_t pruning_end(struct history *h, struct pruning *p); /* writes them */
 errint_t history_drop_tables(struct history *h);
-errint_t prune_put(struct pruning *p, const char *path);     /* writes p->entry */
-errint_t prune_restore(struct pruning *p, const char *path); /* adds p->entry as a new row */
-errint_t prune_remove(struct pruning *p, const char *path);  /* the reverse */
+
+/* history_prune.c */
+errint_t prune_put(struct pruning *p, const char *path);         /* writes p->entry */
+errint_t prune_restore(struct pruning *p, const char *path);     /* adds p->entry as a new row */
+errint_t prune_remove(struct pruning *p, const char *path);      /* the reverse */
+errint_t prune_remove_bare(struct pruning *p, const char *path); /* without reading it first */
+void prune_count_entry(struct pruning *p, const char *path, const struct history_entry *x);
 void prune_refs(struct pruning *p, struct history_entry *x, size_t at, size_t count);
 errint_t prune_oldest(struct pruning *p, const char *path, size_t count); /* of p->entry */
+bool prune_exceeds(const struct history_entry *x, uint64_t versions_max);
+errint_t prune_to_count(struct pruning *p, const char *path, uint64_t versions_max); /* p->entry */
 /* Adds the stored ones of these versions, oldest first, to a path, and removes those beyond its
  * limit. */
 errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
@@ -211,15 +243,33 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
 /* Whether the request covers the path, or the file whose swap file it is. */
 bool prune_forgets(const char *request, const char *path);
 errint_t prune_forget(struct pruning *p, const char *request);
-errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t);
-/* Of each path that has versions, removes as many of the oldest as `count` says. */
-typedef size_t (*prune_count_fn)(void *ctx, const char *path, const struct history_entry *x);
-errint_t prune_each(struct pruning *p, prune_count_fn count, void *ctx);
-errint_t prune_all(struct pruning *p); /* the history begins at its end */
-void prune_report(struct history *h);  /* logs and counts h->early, after the commit */
-errint_t prune_to_bytes(struct pruning *p, uint64_t target); /* history_space.c */
-/* history_merge.c. Merges the rows of deleted paths without versions, or of `existing` ones too. */
-errint_t prune_merge_rows(struct pruning *p, bool existing);
+/* Past what is older than the age. Maintenance then removes those versions. */
+errint_t prune_move_beginning(struct pruning *p, uint64_t age, const struct timeline *t);
+void prune_report(struct history *h); /* logs and counts h->early, after the commit */
+
+/* history_maintain.c */
+errint_t maintain_step(struct history *h, struct pruning *p, uint64_t effort);
+enum store_maintenance maintain_what_is_left(struct pruning *p);
+void history_resume_maintenance(struct history *h); /* at a start */
+
+/* history_space.c. The first sets `queue` in the new versions of one path. The second frees some of
+ * `excess` bytes, or at least comes closer to the queue's oldest version. */
+errint_t prune_choose_queues(struct pruning *p, struct pending *const *versions, size_t n);
+errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess);
+
+/* history_sweep.c */
+uint64_t sweep_bare_allowance(const struct pruning *p); /* in bytes */
+bool sweep_is_due(const struct pruning *p);
+void sweep_note_limit(struct pruning *p); /* in each transaction that may add versions */
+errint_t sweep_continue(struct pruning *p);
+
+/* history_merge.c. Merges what that level can of these rows, which are in the order of paths. */
+struct bare_row {
+        char *path;
+        struct history_mark floor;
+        bool deleted;
+};
+errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level);
 
 /* What a path's row counts towards the size of the history, besides its versions. */
 static inline uint64_t history_entry_bytes(const char *path) {

@@ -7,6 +7,8 @@
 
 struct probe {
         bool (*is_sound)(struct probe *p, const struct history_raw_row *row);
+        history_place_fn see_place;
+        void *ctx;
         bool failed;
         uint64_t refs;
         /* The versions add to each balance, and one other table subtracts the same. */
@@ -67,7 +69,10 @@ static bool places_are_sound(struct probe *p, const struct history_raw_row *row)
                 struct history_place place = {0};
                 if (history_place_decode(b.records.data + x->record_at, x->record_len, &place) < 0)
                         return false;
+                const bool goes_on = !p->see_place || p->see_place(p->ctx, &place);
                 free(place.extents);
+                if (!goes_on)
+                        return false;
                 p->placed -= weight(x->id, 0);
         }
         return true;
@@ -84,7 +89,20 @@ static bool timeline_is_sound(struct probe *p, const struct history_raw_row *row
         struct position end;
 
         (void)p;
-        return row->number == 0 && history_timeline_decode(row->value, row->len, &end, &t) == 0;
+        return row->number == 0 &&
+               history_timeline_decode(row->value, row->len, &end, &t) != -EBADMSG;
+}
+
+bool history_usage_is_sound(uint64_t key, const void *value, size_t len) {
+        CLEANUP(history_usage_done) struct history_usage usage = {0};
+        uint32_t meta_crc = 0;
+
+        return key == 0 && history_usage_decode(value, len, &usage, &meta_crc) != -EBADMSG;
+}
+
+static bool usage_is_sound(struct probe *p, const struct history_raw_row *row) {
+        (void)p;
+        return history_usage_is_sound(row->number, row->value, row->len);
 }
 
 static void see_row(void *probe, const struct history_raw_row *row) {
@@ -100,10 +118,12 @@ static bool table_is_sound(struct probe *p, struct home *home, const char *table
                history_db_check(home, table) == 0;
 }
 
-bool history_probe(struct home *home) {
+bool history_probe(struct home *home, history_place_fn see_place, void *ctx) {
         cleanup_free struct probe *p = NEW(struct probe);
         struct history_meta meta;
 
+        p->see_place = see_place;
+        p->ctx = ctx;
         return history_db_get_meta(home, &meta) == 0 &&
                table_is_sound(p, home, "history_paths", path_is_sound) &&
                table_is_sound(p, home, "history_versions", versions_are_sound) &&
@@ -111,5 +131,7 @@ bool history_probe(struct home *home) {
                table_is_sound(p, home, "history_contents", index_is_sound) &&
                (!history_db_has_timeline(home) ||
                 table_is_sound(p, home, "history_timeline", timeline_is_sound)) &&
+               (!history_db_has_usage(home) ||
+                table_is_sound(p, home, "history_usage", usage_is_sound)) &&
                p->refs >= meta.count && p->named == 0 && p->placed == 0 && p->indexed == 0;
 }

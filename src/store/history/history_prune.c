@@ -1,4 +1,4 @@
-/* history_prune.c: adds versions to their paths and keeps the tables within the limits.
+/* history_prune.c: adds versions to their paths, and removes them.
  *
  * A path above its limit is thinned (history_gaps.h). Otherwise it loses its oldest versions, and
  * its row remembers the mark of what it lost. The row goes when the whole history begins after
@@ -12,15 +12,6 @@
 
 #define SIZE_LOG_MS  (60 * 1000u)
 #define COUNT_LOG_MS (3600 * 1000u) /* one busy file reaches that limit at every checkpoint */
-
-/* What a sweep removes. Zeros remove nothing. */
-struct criteria {
-        uint64_t versions_max;
-        uint64_t up_to_id;
-        const char *forget;
-        prune_count_fn count;
-        void *ctx;
-};
 
 void prune_refs(struct pruning *p, struct history_entry *x, size_t at, size_t count) {
         for (size_t i = at; i < at + count; i++) {
@@ -46,12 +37,55 @@ static errint_t remove_oldest(struct pruning *p, struct history_entry *x, size_t
         return 0;
 }
 
+/* --- the usage */
+
+/* A sweep may still have to count the row. */
+static bool is_counted(const struct pruning *p, const char *path) {
+        return !p->usage.sweep.counts || strcmp(path, p->usage.sweep.cursor) <= 0;
+}
+
+static void count_bare(struct pruning *p, const char *path, struct position floor) {
+        if (is_counted(p, path))
+                p->usage.bare_bytes += history_entry_bytes(path);
+        if (position_cmp(floor, p->usage.bare_floor) > 0)
+                p->usage.bare_floor = floor;
+}
+
+static void uncount_bare(struct pruning *p, const char *path) {
+        if (is_counted(p, path))
+                p->usage.bare_bytes -= MIN_OF(p->usage.bare_bytes, history_entry_bytes(path));
+}
+
+/* `borrowed`: what each save may need besides, of contents under other names. */
+static void note_if_busy(struct pruning *p, const char *path, const struct history_entry *x,
+                         uint64_t borrowed) {
+        uint64_t saves = 0, bytes = 0;
+
+        for (size_t i = 0; i < x->n; i++) {
+                saves += !x->refs[i].continues;
+                bytes += x->refs[i].bytes;
+        }
+        if (saves > 2)
+                history_usage_note_busy(&p->usage, path, bytes + saves * borrowed);
+}
+
+void prune_count_entry(struct pruning *p, const char *path, const struct history_entry *x) {
+        if (x->n == 0)
+                count_bare(p, path, x->floor.pos);
+        note_if_busy(p, path, x, 0);
+}
+
+/* --- the row of a path */
+
 errint_t prune_put(struct pruning *p, const char *path) {
-        if (*p->recent && g_tree_nnodes(*p->recent) > 4 * RECENT_VERSIONS)
-                g_clear_pointer(p->recent, g_tree_unref);
-        if (*p->recent && !history_path_is_held(path))
-                g_tree_insert(*p->recent, g_strdup(path), NULL);
-        return history_db_put_entry(p->home, path, &p->entry);
+        struct history_entry *x = &p->entry;
+
+        if (x->was_bare)
+                uncount_bare(p, path);
+        x->was_bare = x->n == 0;
+        if (x->was_bare)
+                count_bare(p, path, x->floor.pos);
+        return history_db_put_entry(p->home, path, x);
 }
 
 errint_t prune_oldest(struct pruning *p, const char *path, size_t count) {
@@ -67,11 +101,15 @@ static size_t count_excess(const struct history_entry *x, uint64_t versions_max)
         return MAX_OF(count, x->n - MIN_OF(x->n, (size_t)HISTORY_STEPS_MAX));
 }
 
-static errint_t prune_to_count(struct pruning *p, const char *path, uint64_t versions_max) {
+bool prune_exceeds(const struct history_entry *x, uint64_t versions_max) {
+        return count_excess(x, thin_capacity(versions_max)) > 0;
+}
+
+errint_t prune_to_count(struct pruning *p, const char *path, uint64_t versions_max) {
         const uint64_t capacity = thin_capacity(versions_max);
         errint_t r = 0;
 
-        if (versions_max >= THIN_VERSIONS_MIN && count_excess(&p->entry, capacity) > 0)
+        if (versions_max >= THIN_VERSIONS_MIN && prune_exceeds(&p->entry, versions_max))
                 r = gaps_thin(p, (struct thin_goal){.versions = versions_max}, NULL);
         return r ?: prune_oldest(p, path, count_excess(&p->entry, capacity));
 }
@@ -93,11 +131,13 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
                    uint64_t versions_max) {
         struct history_entry *x = &p->entry;
         const uint64_t removed = p->removed;
+        uint64_t borrowed = 0;
         errint_t r = history_db_get_entry(p->home, path, x);
 
         if (r == -ENOENT) {
                 x->floor = p->meta.lost; /* it may have had a row before */
                 x->n = 0;
+                x->was_bare = false;
                 p->meta.bytes += history_entry_bytes(path);
         } else if (r < 0) {
                 return r;
@@ -112,8 +152,11 @@ errint_t prune_add(struct pruning *p, const char *path, struct pending *const *v
                 p->removed += !versions[i]->continues &&
                               (versions[i]->too_old || versions[i]->fate != THIN_KEPT);
                 x->deleted = (versions[i]->what & VERSION_DELETED) != 0;
+                if (versions[i]->borrows)
+                        borrowed = pending_version(versions[i]).was.size;
         }
         r = prune_to_count(p, path, versions_max);
+        note_if_busy(p, path, x, borrowed);
         while (count_excess(x, p->most_saves) > 0 && p->most_saves < versions_max)
                 p->most_saves++;
         p->early->by_count += p->removed - removed;
@@ -124,6 +167,8 @@ errint_t prune_restore(struct pruning *p, const char *path) {
         struct history_entry *x = &p->entry;
 
         p->meta.bytes += history_entry_bytes(path);
+        x->was_bare = false;
+        note_if_busy(p, path, x, 0);
         p->meta.count += x->n;
         for (size_t i = 0; i < x->n; i++)
                 p->meta.bytes += x->refs[i].bytes;
@@ -131,10 +176,20 @@ errint_t prune_restore(struct pruning *p, const char *path) {
 }
 
 errint_t prune_remove(struct pruning *p, const char *path) {
+        if (p->entry.was_bare)
+                uncount_bare(p, path);
         prune_refs(p, &p->entry, 0, p->entry.n);
         p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
         return history_db_delete_entry(p->home, path);
 }
+
+errint_t prune_remove_bare(struct pruning *p, const char *path) {
+        p->entry.n = 0;
+        p->entry.was_bare = true;
+        return prune_remove(p, path);
+}
+
+/* --- forgetting */
 
 bool prune_forgets(const char *request, const char *path) {
         const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
@@ -151,102 +206,50 @@ bool prune_forgets(const char *request, const char *path) {
                history_forget_covers(request, hidden);
 }
 
-static size_t count_to_remove(const struct pruning *p, const char *path,
-                              const struct criteria *criteria) {
-        const struct history_entry *x = &p->entry;
-        size_t count = 0;
-
-        if (criteria->count && x->n > 0)
-                return criteria->count(criteria->ctx, path, x);
-        if (criteria->forget && prune_forgets(criteria->forget, path))
-                return x->n;
-        while (count < x->n && x->refs[count].id <= criteria->up_to_id)
-                count++;
-        return count;
+static bool is_not_forgotten(void *request, const char *path, const struct history_entry *x) {
+        return x->n == 0 || !prune_forgets(*(const char **)request, path);
 }
 
-static errint_t sweep(struct pruning *p, const struct criteria *criteria) {
-        struct history_entry *x = &p->entry;
+/* The request has only a hash of its path, so every row is read. */
+errint_t prune_forget(struct pruning *p, const char *request) {
         char path[LIMIT_PATH + 1] = "";
         errint_t r = 0;
 
-        while (r == 0 && (r = history_db_next_entry(p->home, path, path, x)) == 0) {
-                size_t count = count_to_remove(p, path, criteria);
-                const uint64_t most = criteria->versions_max;
-                r = most > 0 && count_excess(x, most) > 0 ? prune_to_count(p, path, most)
-                                                          : remove_oldest(p, x, count);
-                if (r < 0)
-                        return r;
-                /* The floor of a held entry tells contents_flush not to hold its rows again. */
-                if (x->n == 0 && position_cmp(x->floor.pos, p->meta.span.begin.pos) <= 0 &&
-                    !(count > 0 && history_path_is_held(path))) {
-                        r = prune_remove(p, path);
-                } else if (count > 0) {
-                        r = prune_put(p, path);
-                }
+        while (r == 0) {
+                r = history_db_each_entry(p->home, path, &p->entry, is_not_forgotten,
+                                          (void *)&request);
+                if (r == 0)
+                        r = prune_oldest(p, path, p->entry.n);
         }
         return r == -ENOENT ? contents_flush(p) : r;
 }
 
-errint_t prune_forget(struct pruning *p, const char *request) {
-        return sweep(p, &(struct criteria){.forget = request});
-}
+/* --- age */
 
-errint_t prune_each(struct pruning *p, prune_count_fn count, void *ctx) {
-        return sweep(p, &(struct criteria){.count = count, .ctx = ctx});
-}
-
-errint_t prune_all(struct pruning *p) {
-        history_span_begin_at(&p->meta.span, p->meta.span.end);
-        return sweep(p, &(struct criteria){.up_to_id = UINT64_MAX});
-}
-
-struct expiry {
-        struct pruning *pruning;
-        uint64_t id; /* of the last version that has expired */
-};
-
-static errint_t find_expired(void *ctx, const struct history_moment *m, struct position *pos) {
-        struct expiry *x = ctx;
+static errint_t find_expired(void *pruning, const struct history_moment *m, struct position *pos) {
+        struct pruning *p = pruning;
         struct history_mark found = {0};
-        errint_t r = history_rows_find_time(&x->pruning->rows, x->pruning->meta.next_id, m, &x->id,
-                                            &found);
+        uint64_t id = 0;
+        errint_t r = history_rows_find_time(&p->rows, p->meta.next_id, m, &id, &found);
 
         if (position_cmp(found.pos, *pos) > 0)
                 *pos = found.pos;
         return r;
 }
 
-/* A sweep reads every path, so it waits until a sixteenth of the age has piled up. Readers leave
- * out what is too old in the meantime. */
-static errint_t prune_by_age(struct pruning *p, uint64_t age, const struct timeline *t) {
+/* Bare rows expire only in a sweep, so this waits until a sixteenth of the age has piled up.
+ * Readers leave out what is too old in the meantime. */
+errint_t prune_move_beginning(struct pruning *p, uint64_t age, const struct timeline *t) {
         const struct history_mark begin = p->meta.span.begin;
         struct history_span overdue = p->meta.span;
-        struct expiry x = {.pruning = p};
-        errint_t r = history_expire(t, age + age / 16, find_expired, &x, &overdue);
+        errint_t r = history_expire(t, age + age / 16, find_expired, p, &overdue);
 
         if (r < 0 || (position_cmp(overdue.begin.pos, begin.pos) == 0 &&
                       timestamp_cmp(overdue.begin.time, begin.time) <= 0))
                 return r;
-        r = history_expire(t, age, find_expired, &x, &p->meta.span);
-        return r < 0 ? r : sweep(p, &(struct criteria){.up_to_id = x.id});
-}
-
-errint_t prune_to_settings(struct pruning *p, const struct settings *s, const struct timeline *t) {
-        errint_t r = prune_by_age(p, s->history_age_max, t);
-        const uint64_t removed = p->removed;
-
-        if (r == 0 && s->history_versions_max < p->meta.versions_max)
-                r = sweep(p, &(struct criteria){.versions_max = s->history_versions_max});
-        p->early->by_count += p->removed - removed;
-        /* A revert lifts the limit for a while. Unless a path makes use of that, no sweep follows.
-         */
-        p->meta.versions_max =
-                MIN_OF(s->history_versions_max,
-                       MAX_OF(p->meta.versions_max ?: s->history_versions_max, p->most_saves));
-        if (r == 0 && p->meta.bytes > s->history_bytes_max)
-                r = prune_to_bytes(p, s->history_bytes_max - s->history_bytes_max / 8);
-        return r;
+        if (p->usage.bare_bytes > 0)
+                p->usage.sweep.active = true;
+        return history_expire(t, age, find_expired, p, &p->meta.span);
 }
 
 /* --- reporting */
@@ -262,7 +265,7 @@ static bool is_time_to_log(uint64_t *due_ms, uint64_t pause_ms) {
 
 void prune_report(struct history *h) {
         const struct early_pruning *e = &h->early;
-        const bool full = h->shedding || h->drops_all;
+        const bool full = h->purpose == PURPOSE_FULL_DISK || h->drops_all;
         char user[48] = "";
 
         metric_add(h->config.metrics, METRIC_HISTORY_PRUNED_BY_SIZE, e->by_size);

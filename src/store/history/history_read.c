@@ -1,13 +1,17 @@
 /* history_read.c: views of the history. Holds home_lock for one path at a time. */
 #include "history_contents.h"
 #include "history_gaps.h"
+#include "history_probe.h"
 
 #include "base/env.h"
+#include "base/failpoint.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define RECORD_WAIT_MS 5000u
+#define NEIGHBORS_MAX  512u   /* rows and versions; see history_view_unfold */
+#define RECENT_MAX     16384u /* versions whose paths a narrowed view lists */
 
 struct forget {
         char request[HISTORY_FORGET_TEXT];
@@ -21,7 +25,13 @@ struct history_view {
         struct history_mark lost;
         struct timeline *timeline;
         bool verifies; /* contents */
+        bool is_small; /* the stored history; see history_is_small */
+        bool unfolds_by_position;
+        uint64_t unfolded_to; /* then: the id up to which that is done */
+        /* Of a narrowed view: */
         struct position only_after;
+        uint64_t only_after_id; /* 0: it is not narrowed */
+        GPtrArray *recent; /* the stored paths that it shows, sorted; NULL: they must be searched */
         uint64_t versions_max;
         uint64_t end_id;    /* stored versions from here on are in `pending`, or came later */
         GPtrArray *pending; /* copies of struct pending, by path */
@@ -70,15 +80,26 @@ guint history_first_pending(const struct history *h, uint64_t serial, bool *ret_
         return first;
 }
 
-/* A lookup cannot tell a row that damage hides from one that never was, so readers scan the tables
- * as often as that costs little. */
-errint_t history_read_meta(struct history *h, struct history_meta *meta) {
-        errint_t r = 0;
+static errint_t get_meta(struct history *h, struct history_meta *meta) {
+        if (h->unowned)
+                return -ENOENT;
+        if (h->salvage || h->met_damage)
+                return -EBADMSG;
+        return history_db_get_meta(h->config.home, meta);
+}
 
-        if (h->salvage || env_now_ms() >= h->check_due_ms)
+/* A lookup cannot always tell a row that damage hides from one that never was, so readers scan a
+ * small history as often as that costs little. A large one is left to the scrubs. */
+errint_t history_read_meta(struct history *h, struct history_meta *meta) {
+        errint_t r = get_meta(h, meta);
+
+        if ((r < 0 && r != -ENOENT) ||
+            (r == 0 && history_is_small(meta) && env_now_ms() >= h->check_due_ms)) {
+                h->met_damage = false;
                 r = h->config.repair(h->config.ctx);
-        if (r == 0)
-                r = h->unowned ? -ENOENT : history_db_get_meta(h->config.home, meta);
+                if (r == 0)
+                        r = get_meta(h, meta);
+        }
         if (r != 0)
                 *meta = (struct history_meta){0};
         return r == -ENOENT ? 0 : r;
@@ -87,7 +108,7 @@ errint_t history_read_meta(struct history *h, struct history_meta *meta) {
 /* After a read has met damage, the next view begins with a scan. Under home_lock. */
 errint_t noting_damage(struct history *h, errint_t r) {
         if (r == -EBADMSG || r == -EIO)
-                h->check_due_ms = 0;
+                h->met_damage = true;
         return r;
 }
 
@@ -143,6 +164,7 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
         bool tables_count = false;
 
         HOLD_AS(home, h->config.home_lock);
+        failpoint_pause("history.read");
         errint_t r = history_read_meta(h, &meta);
         if (r < 0)
                 return noting_damage(h, r);
@@ -150,6 +172,7 @@ static errint_t take_snapshot(struct history_view *v, uint64_t *ret_age) {
         history_observe_clock(h);
         v->timeline = timeline_copy(h->timeline);
         v->span = meta.span;
+        v->is_small = history_is_small(&meta);
         for (guint i = history_first_pending(h, meta.serial, &tables_count); i < h->batches->len;
              i++)
                 copy_batch(v, h->batches->pdata[i]);
@@ -186,6 +209,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         v->top = xstrdup(top);
         v->pending = g_ptr_array_new_with_free_func(free);
         v->unfolded = g_ptr_array_new_with_free_func(free);
+        v->gap_ends = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
         v->marks = g_array_new(FALSE, FALSE, sizeof(struct history_mark));
         v->forgets = g_array_new(FALSE, FALSE, sizeof(struct forget));
         v->rows = g_array_new(FALSE, FALSE, sizeof(struct history_row));
@@ -206,6 +230,8 @@ void history_view_close(struct history_view *v) {
                 return;
         g_ptr_array_unref(v->pending);
         g_ptr_array_unref(v->unfolded);
+        g_clear_pointer(&v->recent, g_ptr_array_unref);
+        g_hash_table_unref(v->gap_ends);
         g_array_unref(v->marks);
         g_array_unref(v->forgets);
         g_array_unref(v->rows);
@@ -255,11 +281,43 @@ errint_t history_view_unfold(struct history_view *v) {
         if (v->end_id == 0 || !v->top[1])
                 return 0;
         HOLD(v->history->config.home_lock);
-        v->gap_ends = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-        errint_t r = history_rows_each(&v->stored, directory, v->end_id, unfold_row, v);
-        g_clear_pointer(&v->gap_ends, g_hash_table_unref);
+        const bool is_known =
+                v->pending->len > 0 || history_db_get_entry(v->stored.home, v->top, &v->entry) == 0;
+        const uint64_t most = is_known && !v->is_small ? NEIGHBORS_MAX : UINT64_MAX;
+        errint_t r = history_rows_each(&v->stored, directory, v->end_id, most, unfold_row, v);
         g_ptr_array_sort(v->unfolded, pending_by_position);
-        return noting_damage(v->history, r);
+        v->unfolds_by_position = r == -E2BIG;
+        return r == -E2BIG ? 0 : noting_damage(v->history, r);
+}
+
+/* The id of the last stored version up to that position; 0 if there is none. Under home_lock. */
+static errint_t find_id(struct history_view *v, struct position pos, uint64_t *ret) {
+        const struct history_moment m = {.after = pos};
+        struct history_mark mark;
+
+        return history_rows_find_time(&v->stored, v->end_id, &m, ret, &mark);
+}
+
+/* A temporary file is folded into one of the next few versions. Positions must ascend. */
+errint_t history_view_unfold_at(struct history_view *v, struct position pos) {
+        uint64_t id = 0;
+
+        if (!v->unfolds_by_position)
+                return 0;
+        HOLD(v->history->config.home_lock);
+        errint_t r = find_id(v, pos, &id);
+        v->unfolded_to = MAX_OF(v->unfolded_to, id);
+        for (unsigned i = 0; r == 0 && i <= TEMP_LOOKBACK; i++) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                r = history_rows_next(&v->stored, v->unfolded_to, &row);
+                if (r < 0 || row.id >= v->end_id)
+                        break;
+                if (row.label.path[0])
+                        unfold_row(v, row.label.path, &row);
+                v->unfolded_to = row.id;
+        }
+        g_ptr_array_sort(v->unfolded, pending_by_position);
+        return r == -ENOENT ? 0 : noting_damage(v->history, r);
 }
 
 const struct timeline *history_view_timeline(const struct history_view *v) {
@@ -371,46 +429,90 @@ errint_t history_view_check(struct history_view *v, struct position pos) {
         return before.seq <= pos.seq && pos.seq <= after.seq ? 0 : -ENOENT;
 }
 
-static gint by_bytes(gconstpointer a, gconstpointer b, G_GNUC_UNUSED gpointer ctx) {
-        return strcmp(a, b);
+static gint by_text(gconstpointer a, gconstpointer b) {
+        return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* Versions do not name their paths, so finding the recent ones takes one pass over all paths. After
- * an error the view does without them, and meets that error itself. */
+/* No version leads to a bare row, so none of those may have a later floor. */
+static bool labels_tell_all(struct home *home, struct position after) {
+        CLEANUP(history_usage_done) struct history_usage usage = {0};
+        struct history_meta meta;
+
+        return history_db_get_meta(home, &meta) == 0 &&
+               history_db_get_usage(home, &meta, &usage) == 0 && !usage.sweep.counts &&
+               position_cmp(usage.bare_floor, after) <= 0;
+}
+
+/* After an error the view goes through all paths, and meets that error itself. */
 void history_view_narrow(struct history_view *v, struct position after) {
-        CLEANUP(history_row_done) struct history_row base = {0};
-        struct history *h = v->history;
-        char path[LIMIT_PATH + 1] = "";
+        g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(free);
+        struct history_label label;
+        uint64_t id = 0;
         errint_t r = 0;
 
-        v->only_after = position_cmp(after, v->only_after) > 0 ? after : v->only_after;
-        HOLD(h->config.home_lock);
-        if (h->recent || v->end_id <= RECENT_VERSIONS ||
-            history_rows_next(&v->stored, v->end_id - RECENT_VERSIONS, &base) < 0 ||
-            position_cmp(base.version.at.pos, after) > 0)
+        HOLD(v->history->config.home_lock);
+        if (v->only_after_id != 0 || find_id(v, after, &id) < 0 || id == 0)
                 return;
-        h->recent = g_tree_new_full(by_bytes, NULL, g_free, NULL);
-        h->recent_after = base.version.at.pos;
-        while ((r = history_db_next_entry(h->config.home, path, path, &v->entry)) == 0)
-                if (!history_path_is_held(path) &&
-                    ((v->entry.n > 0 && v->entry.refs[v->entry.n - 1].id > base.id) ||
-                     position_cmp(v->entry.floor.pos, h->recent_after) > 0))
-                        g_tree_insert(h->recent, g_strdup(path), NULL);
+        v->only_after = after;
+        v->only_after_id = id;
+        if (id + RECENT_MAX < v->end_id || !labels_tell_all(v->stored.home, after))
+                return;
+        while ((r = history_rows_next_label(&v->stored, id, &id, &label)) == 0) {
+                if (label.queue.kind == QUEUE_NONE)
+                        return;
+                if (label.path[0] && history_path_within(label.path, v->top))
+                        g_ptr_array_add(paths, xstrdup(label.path));
+        }
         if (r != -ENOENT)
-                g_clear_pointer(&h->recent, g_tree_unref);
+                return;
+        g_ptr_array_sort(paths, by_text);
+        v->recent = g_steal_pointer(&paths);
+}
+
+/* The index of the first of these sorted items whose path, at that offset, is above the cursor. */
+static guint first_above(const GPtrArray *items, size_t offset, const char *cursor) {
+        guint low = 0, high = items->len;
+
+        while (low < high) {
+                guint middle = low + (high - low) / 2;
+                if (strcmp((const char *)items->pdata[middle] + offset, cursor) <= 0)
+                        low = middle + 1;
+                else
+                        high = middle;
+        }
+        return low;
+}
+
+/* Into v->path and v->entry. */
+static errint_t get_entry(struct history_view *v, const char *path) {
+        errint_t r = history_db_get_entry(v->stored.home, path, &v->entry);
+
+        (void)g_strlcpy(v->path, path, sizeof(v->path));
+        if (r != -ENOENT)
+                return r;
+        r = history_db_check_absent(v->stored.home, path, &v->entry);
+        return r < 0 ? r : -ENOENT;
+}
+
+static bool is_skipped(void *view, const char *path, const struct history_entry *x) {
+        const struct history_view *v = view;
+
+        if (v->only_after_id == 0 || !history_path_within(path, v->top))
+                return false;
+        return (x->n == 0 || x->refs[x->n - 1].id <= v->only_after_id) &&
+               position_cmp(x->floor.pos, v->only_after) <= 0;
 }
 
 static errint_t next_entry(struct history_view *v, const char *cursor) {
-        const struct history *h = v->history;
         errint_t r = -ENOENT;
 
-        if (!h->recent || position_cmp(v->only_after, h->recent_after) < 0)
-                return history_db_next_entry(h->config.home, cursor, v->path, &v->entry);
-        for (GTreeNode *n = g_tree_upper_bound(h->recent, cursor); n && r == -ENOENT;
-             n = g_tree_node_next(n)) {
-                (void)g_strlcpy(v->path, g_tree_node_key(n), sizeof(v->path));
-                r = history_db_get_entry(h->config.home, v->path, &v->entry);
+        if (!v->recent) {
+                if (g_strlcpy(v->path, cursor, sizeof(v->path)) >= sizeof(v->path))
+                        return -ENOENT;
+                return history_db_each_entry(v->stored.home, v->path, &v->entry, is_skipped, v);
         }
+        for (guint i = first_above(v->recent, 0, cursor); r == -ENOENT && i < v->recent->len; i++)
+                r = get_entry(v, v->recent->pdata[i]);
         return r;
 }
 
@@ -422,8 +524,7 @@ static errint_t next_stored(struct history_view *v, const char *cursor) {
         if (v->end_id == 0)
                 return -ENOENT;
         if (strcmp(cursor, v->top) < 0) {
-                errint_t r = history_db_get_entry(home, v->top, &v->entry);
-                (void)g_strlcpy(v->path, v->top, sizeof(v->path));
+                errint_t r = get_entry(v, v->top);
                 if (r != -ENOENT)
                         return r;
         }
@@ -434,16 +535,7 @@ static errint_t next_stored(struct history_view *v, const char *cursor) {
 }
 
 static guint pending_above(const struct history_view *v, const char *cursor) {
-        guint low = 0, high = v->pending->len;
-
-        while (low < high) {
-                guint middle = low + (high - low) / 2;
-                if (strcmp(((struct pending *)v->pending->pdata[middle])->path, cursor) <= 0)
-                        low = middle + 1;
-                else
-                        high = middle;
-        }
-        return low;
+        return first_above(v->pending, offsetof(struct pending, path), cursor);
 }
 
 /* Takes the versions of v->path from the newest backwards. */
@@ -567,7 +659,7 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                 (void)g_strlcpy(v->path, pending->path, sizeof(v->path));
                 v->entry.floor = v->lost;
                 v->entry.n = 0;
-                r = v->only_after.seq != 0 && v->end_id != 0 /* its row may have been skipped */
+                r = v->only_after_id != 0 /* its row may have been skipped */
                             ? history_db_get_entry(v->stored.home, v->path, &v->entry)
                             : 0;
                 if (r < 0 && r != -ENOENT)

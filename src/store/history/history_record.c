@@ -203,8 +203,10 @@ static void finish_contents(struct history *h, const struct version_list *l, str
                 c->finished = true;
                 if (!c->blob || !n->after || leaves(p->what) ||
                     make_patch(c, n->after, &h->patched[p->ino % ARRAY_LEN(h->patched)])) {
-                        b->memory += sizeof(*c) + 3 * ALLOCATION + blob_allocated(c->blob) +
-                                     (c->data ? c->place.stored_len : 0);
+                        const uint64_t bytes =
+                                blob_allocated(c->blob) + (c->data ? c->place.stored_len : 0);
+                        b->memory += sizeof(*c) + 3 * ALLOCATION + bytes;
+                        b->content_memory += bytes;
                         continue;
                 }
                 if (c->earlier)
@@ -213,6 +215,14 @@ static void finish_contents(struct history *h, const struct version_list *l, str
                         g_hash_table_remove(b->contents, &p->ino);
                 pending_content_free(steal_pointer(&p->content));
         }
+}
+
+static void keep_extents(struct batch *b, struct pending_content *c,
+                         const struct history_place *place) {
+        blob_unref(steal_pointer(&c->blob));
+        c->place = *place;
+        c->written = true;
+        b->kept += place->stored_len;
 }
 
 bool history_offer(struct history *h, uint64_t ino, const struct history_place *place) {
@@ -224,11 +234,28 @@ bool history_offer(struct history *h, uint64_t ino, const struct history_place *
         if (!p || position_cmp(p->at.pos, h->end.pos) <= 0 || !p->content->blob ||
             blob_size(p->content->blob) != place->raw_len)
                 return false;
-        blob_unref(steal_pointer(&p->content->blob));
-        p->content->place = *place;
-        p->content->written = true;
-        b->kept += place->stored_len;
+        keep_extents(b, p->content, place);
         return true;
+}
+
+bool history_offer_late(struct history *h, uint64_t ino, const struct blob *content,
+                        const struct history_place *place) {
+        if (!h)
+                return false;
+        HOLD(&h->lock);
+        for (guint i = h->captured->len; i < h->batches->len; i++) {
+                struct batch *b = h->batches->pdata[i];
+                struct pending *p = g_hash_table_lookup(b->contents, &ino);
+                while (p && p->content->blob != content)
+                        p = p->content->earlier;
+                if (!p)
+                        continue;
+                b->memory -= blob_allocated(content);
+                b->content_memory -= blob_allocated(content);
+                keep_extents(b, p->content, place);
+                return true;
+        }
+        return false;
 }
 
 /* --- settings */

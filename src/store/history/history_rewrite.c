@@ -56,6 +56,11 @@ static errint_t put_version(struct rewriting *w, const struct scanned_version *v
                 row.place = extents->place;
         else if (item->inlined_len > 0)
                 row.inlined = w->block.contents.data + item->inlined_at;
+        if (item)
+                row.label = history_item_label(&w->block, item);
+        if (row.label.queue.kind == QUEUE_NONE)
+                row.label.queue = queue_key_of(&version, row.place.stored_len);
+        row.label.path = history_path_is_held(v->path) ? "" : v->path;
         enc_reset(&w->version);
         history_version_encode(&version, &w->version);
         dec_init(&row.version, w->version.data, w->version.len);
@@ -110,7 +115,7 @@ static errint_t put_all(struct pruning *p, const struct history_scan *scan) {
 }
 
 errint_t history_put_scan(struct history *h, const struct history_scan *scan, struct home *home) {
-        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h);
+        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_MAINTENANCE);
 
         p->home = p->rows.home = home;
         p->meta = scan->meta;
@@ -121,14 +126,12 @@ errint_t history_put_scan(struct history *h, const struct history_scan *scan, st
         if (r == 0 && h->stored_timeline)
                 r = history_db_put_timeline(home, p->meta.span.end.pos, h->stored_timeline);
         free_unused_extents(scan, p->freed);
-        h->stored_after = p->meta.count;
-        return r < 0 ? r : history_db_put_meta(p->home, &p->meta);
+        return r < 0 ? r : pruning_end(h, p);
 }
 
 errint_t history_rewrite(struct history *h) {
         errint_t r = history_drop_tables(h);
 
-        h->shedding = true;
         if (r == 0)
                 r = history_put_scan(h, h->salvage, h->config.home);
         h->abandons = h->pages_damaged; /* a new pruning has cleared it */
@@ -160,7 +163,7 @@ errint_t history_examine(struct history *h, bool suspect) {
                 return 0;
         const uint64_t began_ms = env_now_ms();
         const struct history_scan_ops ops = {.fault = keep_first, .ctx = &first};
-        const bool sound = !suspect && history_probe(h->config.home);
+        const bool sound = !suspect && history_probe(h->config.home, NULL, NULL);
         errint_t r = sound ? 0 : history_scan(h->config.home, &ops, &scan);
         h->check_due_ms = began_ms + CHECK_SHARE * (env_now_ms() - began_ms);
         if (sound || r < 0 || (scan->faults == 0 && !suspect))

@@ -21,8 +21,17 @@ struct history_ref history_row_ref(const struct history_row *row) {
                                     .bytes = version_bytes(&row->place, row->record_len)};
 }
 
-/* Of ids, and of structs that begin with one. */
-static gint by_id(gconstpointer a, gconstpointer b) {
+/* The path stands for its row and for the label. */
+struct history_queue history_row_usage(const struct history_row *row) {
+        struct history_queue one = {.key = row->label.queue, .oldest = row->id};
+
+        one.bytes = version_bytes(&row->place, row->record_len) + strlen(row->label.path);
+        if (row->place.n_extents > 0)
+                one.extent_bytes = row->place.stored_len;
+        return one;
+}
+
+gint history_by_id(gconstpointer a, gconstpointer b) {
         uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
         return x < y ? -1 : x > y;
 }
@@ -72,10 +81,12 @@ static errint_t find(struct history_rows *r, enum history_table table, uint64_t 
                      const struct history_item **ret) {
         struct history_block *b = &r->tables[table].read;
 
+        r->effort += EFFORT_ROW;
         if (!covers(b, id))
                 recall(&r->tables[table], id);
         if (!covers(b, id)) {
                 history_block_done(b);
+                r->effort += EFFORT_BLOCK;
                 errint_t error = history_db_next_block(r->home, table, id, b);
                 if (error < 0)
                         return error;
@@ -110,7 +121,11 @@ errint_t history_rows_next(struct history_rows *r, uint64_t after, struct histor
 
         if (error < 0)
                 return error;
-        uint8_t *memory = xmalloc(item->record_len + item->inlined_len + 1);
+        row.label = history_item_label(b, item);
+        const size_t path_at = item->record_len + item->inlined_len;
+        const size_t path_size = strlen(row.label.path) + 1;
+        uint8_t *memory = xmalloc(path_at + path_size);
+        row.label.path = memcpy(memory + path_at, row.label.path, path_size);
         memcpy(memory, b->records.data + item->record_at, item->record_len);
         if (item->inlined_len > 0)
                 row.inlined = memcpy(memory + item->record_len, b->contents.data + item->inlined_at,
@@ -136,6 +151,18 @@ errint_t history_rows_get(struct history_rows *r, uint64_t id, struct history_ro
                 return error;
         history_row_done(ret);
         return -ENOENT;
+}
+
+errint_t history_rows_next_label(struct history_rows *r, uint64_t after, uint64_t *ret_id,
+                                 struct history_label *ret) {
+        const struct history_item *item = NULL;
+        errint_t error = find(r, HISTORY_VERSIONS, after + 1, &item);
+
+        if (error < 0)
+                return error;
+        *ret_id = item->id;
+        *ret = history_item_label(&r->tables[HISTORY_VERSIONS].read, item);
+        return 0;
 }
 
 /* The rest of the block is likely to belong to the next paths. */
@@ -182,22 +209,20 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
         return 0;
 }
 
-struct named_id {
-        uint64_t id;
-        const char *path;
-};
-
-static errint_t list_ids(struct home *home, const char *directory, GStringChunk *paths,
-                         GArray *ids) {
+static errint_t list_ids(struct home *home, const char *directory, uint64_t most,
+                         GStringChunk *paths, GArray *ids) {
         cleanup_free struct history_entry *x = xmalloc(sizeof(*x));
         g_autofree char *prefix = g_strconcat(directory ?: "", directory ? "/" : "", NULL);
         const size_t len = strlen(prefix);
         char path[LIMIT_PATH + 1];
+        uint64_t rows = 0;
         errint_t r = 0;
 
         (void)g_strlcpy(path, prefix, sizeof(path));
         while ((r = history_db_next_entry(home, path, path, x)) == 0 &&
                strncmp(path, prefix, len) == 0) {
+                if (++rows + ids->len > most)
+                        return -E2BIG;
                 char *slash = directory ? strchr(path + len, '/') : NULL;
                 if (slash && slash[1] != '\0' && slash[1] != '\xff')
                         memcpy(slash, "/\xff", 3); /* skips most of the subdirectory */
@@ -214,12 +239,12 @@ static errint_t list_ids(struct home *home, const char *directory, GStringChunk 
 
 /* In the order of ids, each block is decoded once. */
 errint_t history_rows_each(struct history_rows *r, const char *directory, uint64_t end_id,
-                           history_row_fn fn, void *ctx) {
+                           uint64_t most, history_row_fn fn, void *ctx) {
         g_autoptr(GStringChunk) paths = g_string_chunk_new(64 * KIB);
         g_autoptr(GArray) ids = g_array_new(FALSE, FALSE, sizeof(struct named_id));
-        errint_t error = list_ids(r->home, directory, paths, ids);
+        errint_t error = list_ids(r->home, directory, most, paths, ids);
 
-        g_array_sort(ids, by_id);
+        g_array_sort(ids, history_by_id);
         for (guint i = 0; error == 0 && i < ids->len; i++) {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 const struct named_id *named = &g_array_index(ids, struct named_id, i);
@@ -239,6 +264,8 @@ static errint_t write_block(struct history_rows *r, enum history_table table,
                             struct history_block *block) {
         errint_t error = block->n > 0 ? history_db_put_block(r->home, table, block) : 0;
 
+        if (block->n > 0)
+                r->effort += EFFORT_BLOCK;
         history_block_done(block);
         return error;
 }
@@ -249,13 +276,18 @@ static struct enc *begin_record(struct history_rows *r) {
         return &r->scratch;
 }
 
+static void label_last(struct history_block *b, struct history_label label) {
+        history_item_set_label(b, &b->items[b->n - 1], label);
+}
+
 static errint_t add_record(struct history_rows *r, enum history_table table, uint64_t id,
-                           const void *inlined, size_t inlined_len) {
+                           struct history_label label, const void *inlined, size_t inlined_len) {
         struct history_block *b = &r->tables[table].added;
 
         if (r->scratch.err < 0)
                 return r->scratch.err;
         history_block_add(b, id, r->scratch.data, r->scratch.len, inlined, inlined_len);
+        label_last(b, label);
         return b->records.len + b->contents.len >= block_bytes[table] ? write_block(r, table, b)
                                                                       : 0;
 }
@@ -271,7 +303,7 @@ static errint_t write_index(struct history_rows *r) {
 
         if (!keys)
                 return 0;
-        g_array_sort(keys, by_id); /* stable */
+        g_array_sort(keys, history_by_id); /* stable */
         for (guint i = 0; error == 0 && i < keys->len; i++) {
                 const struct index_key *key = &g_array_index(keys, struct index_key, i);
                 error = history_db_put_content(r->home, key->ino, key->id);
@@ -285,11 +317,14 @@ errint_t history_rows_add(struct history_rows *r, const struct history_new_row *
 
         history_record_encode(row->version, place, begin_record(r));
         *ret_bytes = version_bytes(place, r->scratch.len);
-        errint_t error = add_record(r, HISTORY_VERSIONS, row->id, row->inlined,
+        const struct history_row added = {
+                .id = row->id, .place = *place, .label = row->label, .record_len = r->scratch.len};
+        history_usage_add(r->usage, history_row_usage(&added));
+        errint_t error = add_record(r, HISTORY_VERSIONS, row->id, row->label, row->inlined,
                                     row->inlined ? place->stored_len : 0);
         if (error == 0 && place->n_extents > 0) {
                 history_place_encode(place, begin_record(r));
-                error = add_record(r, HISTORY_PLACES, row->id, NULL, 0);
+                error = add_record(r, HISTORY_PLACES, row->id, (struct history_label){0}, NULL, 0);
         }
         if (error < 0 || !history_place_is_indexed(place))
                 return error;
@@ -321,40 +356,63 @@ static errint_t delete_content(struct history_rows *r, const struct history_row 
 
 errint_t history_rows_remove(struct history_rows *r, const struct history_row *row, GArray *freed) {
         add_id(&r->tables[HISTORY_VERSIONS].deleted, row->id);
+        history_usage_subtract(r->usage, history_row_usage(row));
         return delete_content(r, row, freed);
 }
 
 struct replacement {
         uint64_t id;
         size_t record_len, inlined_len;
-        uint8_t bytes[]; /* both */
+        struct queue_key queue;
+        uint8_t bytes[]; /* both, and the path */
 };
 
-errint_t history_rows_replace(struct history_rows *r, const struct history_row *row,
-                              struct history_row *next, GArray *freed) {
-        const size_t inlined_len = next->inlined ? next->place.stored_len : 0;
-        CLEANUP(enc_done) struct enc e;
-        struct dec d;
+/* r->scratch has the row's record. */
+static errint_t add_replacement(struct history_rows *r, const struct history_row *row) {
+        const size_t inlined_len = row->inlined ? row->place.stored_len : 0;
 
-        enc_init(&e, HISTORY_VALUE_MAX);
-        history_version_encode(&next->version, &e);
-        dec_init(&d, e.data, e.len);
-        history_record_encode(d, &next->place, begin_record(r));
-        next->record_len = r->scratch.len;
-        if (next->inlined)
-                enc_raw(&r->scratch, next->inlined, inlined_len);
-        if (e.err < 0 || r->scratch.err < 0)
-                return e.err ?: r->scratch.err;
+        if (row->inlined)
+                enc_raw(&r->scratch, row->inlined, inlined_len);
+        enc_raw(&r->scratch, row->label.path, strlen(row->label.path) + 1);
+        if (r->scratch.err < 0)
+                return r->scratch.err;
         struct replacement *x = xmalloc(sizeof(*x) + r->scratch.len);
-        *x = (struct replacement){row->id, next->record_len, inlined_len};
+        *x = (struct replacement){row->id, row->record_len, inlined_len, row->label.queue};
         memcpy(x->bytes, r->scratch.data, r->scratch.len);
         if (!r->replacements)
                 r->replacements = g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);
         (void)g_hash_table_add(r->replacements, x);
         add_id(&r->rewritten, row->id);
+        return 0;
+}
+
+errint_t history_rows_set_label(struct history_rows *r, const struct history_row *row) {
+        enc_raw(begin_record(r), row->memory, row->record_len);
+        return add_replacement(r, row);
+}
+
+errint_t history_rows_replace(struct history_rows *r, const struct history_row *row,
+                              struct history_row *next, GArray *freed) {
+        CLEANUP(enc_done) struct enc e;
+        struct dec d;
+
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_version_encode(&next->version, &e);
+        if (e.err < 0)
+                return e.err;
+        dec_init(&d, e.data, e.len);
+        history_record_encode(d, &next->place, begin_record(r));
+        next->id = row->id;
+        next->label = row->label;
+        next->record_len = r->scratch.len;
+        errint_t error = add_replacement(r, next);
+        if (error < 0)
+                return error;
+        history_usage_add(r->usage, history_row_usage(next));
+        history_usage_subtract(r->usage, history_row_usage(row));
         if (next->place.n_extents > 0)
                 return 0;
-        errint_t error = delete_content(r, row, freed);
+        error = delete_content(r, row, freed);
         if (error < 0 || !history_place_is_indexed(&next->place))
                 return error;
         return history_db_put_content(r->home, row->version.was.ino, row->id);
@@ -386,6 +444,7 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
                                           x->record_len,
                                           x->inlined_len ? b->contents.data + x->inlined_at : NULL,
                                           x->inlined_len);
+                        label_last(&rest, history_item_label(b, x));
                         continue;
                 }
                 ++*at;
@@ -394,6 +453,8 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
                 const struct replacement *next = g_hash_table_lookup(r->replacements, &x->id);
                 history_block_add(&rest, x->id, next->bytes, next->record_len,
                                   next->bytes + next->record_len, next->inlined_len);
+                const char *path = (const char *)next->bytes + next->record_len + next->inlined_len;
+                label_last(&rest, (struct history_label){next->queue, path});
                 (void)g_hash_table_remove(r->replacements, &x->id);
         }
         error = history_db_delete_block(r->home, table, history_block_key(b));
@@ -407,7 +468,7 @@ static errint_t delete_all(struct history_rows *r, enum history_table table, boo
         errint_t error = 0;
 
         if (ids)
-                g_array_sort(ids, by_id);
+                g_array_sort(ids, history_by_id);
         for (guint at = 0; error == 0 && ids && at < ids->len;)
                 error = delete_from_block(r, table, ids, &at, replace);
         return error;

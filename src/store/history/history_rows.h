@@ -5,17 +5,33 @@
 #include "history_db.h"
 #include "history_thin.h"
 
+/* The costs by which maintenance bounds its steps. */
+#define EFFORT_ROW     UINT64_C(1)  /* reading a row */
+#define EFFORT_LABEL   UINT64_C(8)  /* adding a label to a version */
+#define EFFORT_REMOVAL UINT64_C(32) /* removing a version or a row */
+#define EFFORT_BLOCK   UINT64_C(64) /* reading or writing a block */
+#define EFFORT_STEP    (8192 * EFFORT_REMOVAL)
+
+struct named_id {
+        uint64_t id;
+        const char *path;
+};
+/* Orders ids, and structs that begin with one. */
+gint history_by_id(gconstpointer a, gconstpointer b);
+
 /* One version. It owns what it points to; all zeros is an empty one. */
 struct history_row {
         uint64_t id;
         struct history_version version;
         struct history_place place; /* kind 0: the version has no content of its own */
         const uint8_t *inlined;     /* the content, if it is not in extents */
+        struct history_label label;
         size_t record_len;
         void *memory;
 };
 void history_row_done(struct history_row *row);
 struct history_ref history_row_ref(const struct history_row *row);
+struct history_queue history_row_usage(const struct history_row *row); /* for history_usage_add */
 
 /* What thinning needs to know of every version of a path. */
 struct history_outline {
@@ -42,6 +58,8 @@ static inline struct thin_author history_author(const struct history_version *v)
  * but the first two fields. */
 struct history_rows {
         struct home *home;
+        struct history_usage *usage; /* follows the changes; NULL for reading */
+        uint64_t effort;             /* so far */
         struct history_pending_table {
                 struct history_block read, added;
                 struct history_block recent[HISTORY_RECENT_BLOCKS]; /* what `read` was before */
@@ -60,6 +78,9 @@ void history_rows_done(struct history_rows *r);
 /* -ENOENT: there is no such version. Changes are seen after history_rows_flush. */
 errint_t history_rows_get(struct history_rows *r, uint64_t id, struct history_row *ret);
 errint_t history_rows_next(struct history_rows *r, uint64_t after, struct history_row *ret);
+/* Cheaper. The path is valid until the next call. */
+errint_t history_rows_next_label(struct history_rows *r, uint64_t after, uint64_t *ret_id,
+                                 struct history_label *ret);
 errint_t history_rows_outline(struct history_rows *r, uint64_t id, struct history_outline *ret);
 /* The newest version that the moment includes, by bisection below end_id. ret_id is 0 and `ret` is
  * untouched if there is none. */
@@ -68,14 +89,15 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
                                 struct history_mark *ret);
 
 /* Calls `fn` for the versions below `end_id`, oldest first: those of the entries of `directory`, or
- * with NULL all. */
+ * with NULL all. -E2BIG, without a call: there are more than `most` rows and versions. */
 typedef void (*history_row_fn)(void *ctx, const char *path, const struct history_row *row);
 errint_t history_rows_each(struct history_rows *r, const char *directory, uint64_t end_id,
-                           history_row_fn fn, void *ctx);
+                           uint64_t most, history_row_fn fn, void *ctx);
 
 struct history_new_row {
         uint64_t id, ino;
         struct dec version; /* encoded */
+        struct history_label label;
         struct history_place place;
         const uint8_t *inlined;
 };
@@ -91,4 +113,6 @@ errint_t history_rows_strip(struct history_rows *r, const struct history_row *ro
  * that place has extents, they are the row's own. */
 errint_t history_rows_replace(struct history_rows *r, const struct history_row *row,
                               struct history_row *next, GArray *freed);
+/* Stores row->label, likewise. The usage must not have counted the version yet. */
+errint_t history_rows_set_label(struct history_rows *r, const struct history_row *row);
 errint_t history_rows_flush(struct history_rows *r);

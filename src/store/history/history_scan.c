@@ -1,5 +1,6 @@
 /* history_scan.c: see history_scan.h. */
 #include "history_scan.h"
+#include "history_probe.h"
 
 #include "base/log.h"
 #include "core/feed.h"
@@ -211,6 +212,11 @@ static void see_timeline(struct scanner *s, const struct history_raw_row *row) {
                 FAULT(s, "the record of this node's clock is damaged, but can be rebuilt");
 }
 
+static void see_usage(struct scanner *s, const struct history_raw_row *row) {
+        if (!history_usage_is_sound(row->number, row->value, row->len))
+                FAULT(s, "the record of its usage is damaged, but can be rebuilt");
+}
+
 /* --- tables */
 
 struct pass {
@@ -356,6 +362,8 @@ errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
                 read_table(s, home, "history_contents", see_index);
                 if (history_db_has_timeline(home))
                         read_table(s, home, "history_timeline", see_timeline);
+                if (history_db_has_usage(home))
+                        read_table(s, home, "history_usage", see_usage);
         }
         if (s->error < 0)
                 return s->error;
@@ -395,15 +403,11 @@ errint_t history_verify_place(struct content *content, const struct history_plac
                        : -EBADMSG;
 }
 
-errint_t history_verify(struct home *home, struct content *content, struct position pos,
-                        const struct history_scan_ops *ops, struct history_faults *ret) {
+static errint_t name_faults(struct home *home, struct content *content,
+                            const struct history_scan_ops *ops, struct history_faults *ret) {
         CLEANUP(history_scan_freep) struct history_scan *scan = NULL;
         char quoted[QUOTED_PATH], position[POSITION_TEXT];
-        struct history_meta meta;
 
-        *ret = (struct history_faults){0};
-        if (history_db_get_meta(home, &meta) == 0 && position_cmp(meta.span.end.pos, pos) != 0)
-                return 0;
         errint_t r = history_scan(home, ops, &scan);
         if (r < 0)
                 return r == -ENOENT ? 0 : r;
@@ -413,8 +417,6 @@ errint_t history_verify(struct home *home, struct content *content, struct posit
                 const struct scanned_place *p = g_hash_table_lookup(scan->places, &v->id);
                 if (!p || v->lost)
                         continue;
-                if (ops->reading && !ops->reading(ops->ctx, p->place.stored_len))
-                        return -ECANCELED;
                 r = history_verify_place(content, &p->place);
                 if (r == 0)
                         continue;
@@ -427,5 +429,42 @@ errint_t history_verify(struct home *home, struct content *content, struct posit
                       quote(v->path, quoted), position);
                 ret->contents++;
         }
+        return 0;
+}
+
+struct content_check {
+        struct content *content;
+        uint64_t damaged;
+        errint_t error;
+};
+
+static bool check_content(void *check, const struct history_place *place) {
+        struct content_check *c = check;
+        errint_t r = history_verify_place(c->content, place);
+
+        if (r == -EBADMSG)
+                c->damaged++;
+        else
+                c->error = r;
+        return c->error == 0;
+}
+
+errint_t history_verify(struct home *home, struct content *content, struct position pos,
+                        const struct history_scan_ops *ops, struct history_faults *ret) {
+        struct content_check c = {.content = content};
+        struct history_meta meta;
+        errint_t r = history_db_get_meta(home, &meta);
+
+        *ret = (struct history_faults){0};
+        if (r == -ENOENT || (r == 0 && position_cmp(meta.span.end.pos, pos) != 0))
+                return 0;
+        if (r == -ENOTSUP)
+                return r;
+        const bool sound = history_probe(home, check_content, &c);
+        if (c.error < 0 || (sound && c.damaged == 0))
+                return c.error;
+        if (ops->fault)
+                return name_faults(home, content, ops, ret);
+        *ret = (struct history_faults){.rows = !sound, .contents = c.damaged};
         return 0;
 }

@@ -11,6 +11,7 @@
  *   in an inline content       that content; in a block without checks, the whole block
  *   in a block of extents      the contents that it names
  *   in history_contents        nothing: it is an index
+ *   in history_usage           nothing: it is counted again
  *   in history_timeline        how old the versions are, and what is known about clocks
  *
  * Nothing may write to the database during a call: hold home_lock, or use a connection of your own
@@ -59,9 +60,6 @@ struct history_scan {
 
 struct history_scan_ops {
         void (*fault)(void *ctx, const char *line); /* may be NULL */
-        /* Before history_verify reads so many bytes of the content file. False cancels it. May be
-         * NULL. */
-        bool (*reading)(void *ctx, uint64_t bytes);
         void *ctx;
 };
 
@@ -81,7 +79,7 @@ struct history_faults {
 /* Checks the rows, the index and every old content, and calls ops->fault once per fault. Writes
  * nothing. `pos` is the database's position; tables that end elsewhere are void and have no faults.
  * `content` may be NULL if that file is missing. What an earlier repair has recorded as lost is no
- * fault. -ECANCELED: by ops->reading. */
+ * fault. Only naming the faults takes a scan's memory; without ops->fault, `rows` is at most 1. */
 errint_t history_verify(struct home *home, struct content *content, struct position pos,
                         const struct history_scan_ops *ops, struct history_faults *ret);
 /* -EBADMSG: the content in these extents is damaged or cannot be read. */

@@ -1,372 +1,211 @@
 /* history_space.c: chooses the versions that go when the history is too large.
  *
- * Between users: those who hold most lose, down to a common level. So nobody who holds less than an
- * equal share loses anything. A path counts for the author of its largest version, or for the
- * file's owner if that author is root.
+ * Each user's versions stand in four queues: those of temporary files, and small, medium and large
+ * ones. The largest queue of the user who holds the most loses its oldest versions. But first, a
+ * path whose older versions in that queue take more than 1/BUSY_PARTS of the limit is thinned.
  *
- * Within a user, each version has a rank, and the highest go first:
- * 1. Versions of busy paths, which hold more than 1/512 of the space without the last version of a
- *    deleted path. That version is not among them.
- * 2. All others.
- * In each group, the rank grows with the bytes that the path holds from that version on, in powers
- * of two, and then with age. A path that would lose some of its versions in this way first frees as
- * many bytes by thinning (history_gaps.h).
+ * So a flood pushes out only its own kind, unless another queue holds more than it does. The queue
+ * that loses has at least a quarter of its user's share, and a round takes only a small part of it.
+ * Therefore the newest fifth of a share is safe; a fifth queue would end that.
  *
- * A held content (history_contents.h) gets the lowest rank that a version which needs it would have
- * if the bytes were its own. If its file was replaced or overwritten under a later name, it is an
- * old version of that name, and so not the last version of a deleted path.
- *
- * One pass sums the bytes of each user by rank, and a second one removes. The memory that this
- * takes depends on the number of held contents, but not on the number of paths. */
+ * A queue is not stored as a list. Its versions are those with its key in their labels, from the id
+ * `oldest` on. That id only rises, so a queue passes each version of the others once. */
 #include "history_contents.h"
+#include "history_evict.h"
 #include "history_gaps.h"
 
-#define BUSY_PARTS  512u
-#define THIN_PASSES 8u /* each reads all rows */
-#define AGE_SLICES  1024u
-#define RANK_BUSY   (UINT32_C(1) << 31)
+#define BUSY_PARTS        16u
+#define ROUND_PARTS       32u /* of a queue; then the largest one is chosen again */
+#define TEMPORARY_SECONDS 60
 
-/* From this id on, the versions count for this user. */
-struct run {
-        uint64_t id;
-        uint32_t uid;
-};
+/* --- new versions */
 
-struct bucket {
-        uint64_t key; /* the uid, then the rank */
-        uint64_t bytes;
-};
+/* Whether these versions of a path are the whole life of a file that was soon removed. A backup
+ * that an editor makes by renaming or linking is none, as it has the edited file's old content. */
+static bool is_short_lived(struct pending *const *versions, size_t n) {
+        const int64_t since = versions[n - 1]->at.time.sec - TEMPORARY_SECONDS;
 
-struct user {
-        uint64_t bytes;
-        uint32_t rank;   /* higher ones go */
-        uint64_t excess; /* bytes of that rank that go, too */
-        uint64_t lost;   /* versions */
-};
-
-/* The held contents of one inode. Reference-counted. */
-struct loan {
-        uint64_t bytes;
-        uint32_t rank; /* UINT32_MAX until a version that needs them is ranked */
-        uint32_t borrowers;
-        bool deleted; /* the newest ended with the file's deletion */
-};
-
-struct survey {
-        struct pruning *pruning;
-        uint64_t busy_bytes, total;
-        GArray *runs;
-        GHashTable *buckets; /* key -> struct bucket */
-        GHashTable *users;   /* uid -> struct user */
-        GHashTable *loans;   /* id of a held row, or of one that needs it -> struct loan */
-        /* Of the versions of the current path: */
-        uint32_t ranks[2 * HISTORY_STEPS_MAX];
-        uint64_t bytes[2 * HISTORY_STEPS_MAX]; /* with their shares of loans */
-        errint_t error;
-};
-
-static void survey_free(struct survey *s) {
-        g_array_unref(s->runs);
-        g_hash_table_destroy(s->buckets);
-        g_hash_table_destroy(s->users);
-        g_hash_table_destroy(s->loans);
-        free(s);
-}
-DEFINE_FREEP(survey_free, struct survey)
-
-static errint_t find_runs(struct survey *s) {
-        for (struct run last = {0};;) {
-                CLEANUP(history_row_done) struct history_row row = {0};
-                errint_t r = history_rows_next(&s->pruning->rows, last.id, &row);
-                if (r < 0)
-                        return r == -ENOENT ? 0 : r;
-                const struct run run = {row.id, row.version.caller.uid ?: row.version.was.uid};
-                if (run.uid != last.uid)
-                        g_array_append_val(s->runs, run);
-                last = run;
+        if (!(versions[0]->what & VERSION_CREATED) || !(versions[n - 1]->what & VERSION_DELETED) ||
+            versions[0]->at.time.sec < since)
+                return false;
+        for (size_t i = 0; i < n; i++) {
+                if (versions[i]->what & VERSION_MOVED_IN)
+                        return false;
+                if (versions[i]->content && pending_version(versions[i]).was.mtime.sec < since)
+                        return false;
         }
-}
-
-/* Enters the held row `id`, and the rows before it that depend on it. */
-static errint_t add_to_loan(struct survey *s, struct loan *loan, uint64_t id) {
-        CLEANUP(history_row_done) struct history_row held = {0};
-        errint_t r = history_rows_get(&s->pruning->rows, id, &held);
-
-        loan->deleted = held.version.what & VERSION_DELETED && !gaps_is_placeholder(&held.version);
-        while (r == 0 &&
-               g_hash_table_insert(s->loans, g_memdup2(&id, sizeof(id)), g_rc_box_acquire(loan))) {
-                CLEANUP(history_row_done) struct history_row row = {0};
-                r = contents_get_dependent(&s->pruning->rows, held.version.was.ino, id, &row);
-                id = row.id;
-        }
-        return r == -ENOENT ? 0 : r;
-}
-
-static errint_t find_loans(struct survey *s) {
-        struct history_entry *x = &s->pruning->entry;
-        char path[LIMIT_PATH + 1] = HELD_PREFIX;
-        errint_t r = 0;
-
-        while (r == 0 && (r = history_db_next_entry(s->pruning->home, path, path, x)) == 0 &&
-               history_path_is_held(path)) {
-                struct loan *loan = g_rc_box_new0(struct loan);
-                loan->rank = UINT32_MAX;
-                for (size_t i = 0; r == 0 && i < x->n; i++) {
-                        loan->bytes += x->refs[i].bytes;
-                        r = add_to_loan(s, loan, x->refs[i].id);
-                }
-                g_rc_box_release(loan);
-        }
-        return r == -ENOENT ? 0 : r;
-}
-
-static uint32_t uid_of(const struct survey *s, const struct history_entry *x) {
-        const struct history_ref *largest = &x->refs[0];
-        guint low = 0, high = s->runs->len;
-
-        for (size_t i = 1; i < x->n; i++)
-                largest = x->refs[i].bytes >= largest->bytes ? &x->refs[i] : largest;
-        while (low < high) {
-                const guint middle = low + (high - low) / 2;
-                if (g_array_index(s->runs, struct run, middle).id <= largest->id)
-                        low = middle + 1;
-                else
-                        high = middle;
-        }
-        return low > 0 ? g_array_index(s->runs, struct run, low - 1).uid : 0;
-}
-
-/* The path's row counts with its last version. */
-static uint64_t bytes_of(const char *path, const struct history_entry *x, size_t i) {
-        return x->refs[i].bytes + (i + 1 == x->n ? history_entry_bytes(path) : 0);
-}
-
-/* The path holds `held` bytes from version `id` on; `last` of them are a deleted path's last. */
-static uint32_t rank_of(const struct survey *s, uint64_t id, uint64_t held, uint64_t last) {
-        const uint64_t next_id = s->pruning->meta.next_id;
-        const uint64_t slice = MAX_OF(s->pruning->meta.count / AGE_SLICES, UINT64_C(1));
-        const uint64_t age = (next_id - MIN_OF(id, next_id)) / slice;
-        const bool busy = held - last > s->busy_bytes;
-
-        return (busy ? RANK_BUSY : 0) | g_bit_storage(busy ? held - last : held) << 16 |
-               (uint32_t)(age < AGE_SLICES ? age : AGE_SLICES + g_bit_storage(age));
-}
-
-static size_t rank_loans(void *survey, const char *path, const struct history_entry *x) {
-        const struct survey *s = survey;
-        const struct loan *counted = NULL;
-        uint64_t held = 0, last = 0;
-
-        if (history_path_is_held(path))
-                return 0;
-        for (size_t i = x->n; i-- > 0;) {
-                struct loan *loan = g_hash_table_lookup(s->loans, &x->refs[i].id);
-                held += bytes_of(path, x, i) + (loan && loan != counted ? loan->bytes : 0);
-                if (i + 1 == x->n && x->deleted && (!loan || loan->deleted))
-                        last = held;
-                if (loan) {
-                        const uint32_t rank = rank_of(s, x->refs[i].id, held, last);
-                        loan->rank = MIN_OF(loan->rank, rank);
-                        counted = loan;
-                        loan->borrowers++;
-                }
-        }
-        return 0;
-}
-
-static void rank_versions(struct survey *s, const char *path, const struct history_entry *x) {
-        const uint64_t last = x->deleted ? bytes_of(path, x, x->n - 1) : 0;
-        const struct loan *loan =
-                history_path_is_held(path) ? g_hash_table_lookup(s->loans, &x->refs[0].id) : NULL;
-        uint64_t held = 0;
-
-        for (size_t i = x->n; i-- > 0;) {
-                held += bytes_of(path, x, i);
-                s->ranks[i] = loan && loan->rank != UINT32_MAX
-                                      ? loan->rank
-                                      : rank_of(s, x->refs[i].id, held, last);
-        }
-}
-
-static size_t add_up(void *survey, const char *path, const struct history_entry *x) {
-        struct survey *s = survey;
-        const uint32_t uid = uid_of(s, x);
-        struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(uid));
-
-        if (!user) {
-                user = NEW(struct user);
-                user->rank = UINT32_MAX;
-                g_hash_table_insert(s->users, GUINT_TO_POINTER(uid), user);
-        }
-        rank_versions(s, path, x);
-        for (size_t i = 0; i < x->n; i++) {
-                const uint64_t key = (uint64_t)uid << 32 | s->ranks[i];
-                struct bucket *b = g_hash_table_lookup(s->buckets, &key);
-                if (!b) {
-                        b = NEW(struct bucket);
-                        b->key = key;
-                        g_hash_table_insert(s->buckets, &b->key, b);
-                }
-                b->bytes += bytes_of(path, x, i);
-                user->bytes += bytes_of(path, x, i);
-                s->total += bytes_of(path, x, i);
-        }
-        return 0;
-}
-
-/* The most that each user can keep if all together keep at most `target`. */
-static uint64_t common_level(const struct survey *s, uint64_t target) {
-        g_autoptr(GList) users = g_hash_table_get_values(s->users);
-        uint64_t low = 0, high = target;
-
-        while (low < high) {
-                const uint64_t level = high - (high - low) / 2;
-                uint64_t kept = 0;
-                for (const GList *u = users; u; u = u->next)
-                        kept += MIN_OF(((const struct user *)u->data)->bytes, level);
-                if (kept <= target)
-                        low = level;
-                else
-                        high = level - 1;
-        }
-        return low;
-}
-
-static gint by_key_descending(gconstpointer a, gconstpointer b) {
-        const uint64_t x = ((const struct bucket *)a)->key, y = ((const struct bucket *)b)->key;
-        return x > y ? -1 : x < y;
-}
-
-static void find_limits(struct survey *s, uint64_t level) {
-        g_autoptr(GList) buckets =
-                g_list_sort(g_hash_table_get_values(s->buckets), by_key_descending);
-
-        for (const GList *item = buckets; item; item = item->next) {
-                const struct bucket *b = item->data;
-                struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(b->key >> 32));
-                if (user->bytes <= level)
-                        continue;
-                user->rank = (uint32_t)b->key;
-                user->excess = user->bytes - level;
-                user->bytes -= b->bytes;
-        }
-}
-
-static bool goes(struct user *user, uint32_t rank, uint64_t bytes) {
-        if (rank != user->rank || user->excess == 0)
-                return rank > user->rank;
-        user->excess -= MIN_OF(user->excess, bytes);
         return true;
 }
 
-static void count_lost(struct early_pruning *early, struct user *user, uint32_t uid, uint64_t n) {
-        user->lost += n;
-        if (user->lost > early->most) {
-                early->most = user->lost;
-                early->uid = uid;
+errint_t prune_choose_queues(struct pruning *p, struct pending *const *versions, size_t n) {
+        bool temporary = is_short_lived(versions, n);
+
+        /* The earlier versions of the path would go together with these. */
+        if (temporary) {
+                errint_t r = history_db_get_entry(p->home, versions[0]->path, &p->entry);
+                if (r < 0 && r != -ENOENT)
+                        return r;
+                temporary = r == -ENOENT || p->entry.n == 0;
         }
-}
-
-static size_t count_to_go(void *survey, const char *path, const struct history_entry *x) {
-        struct survey *s = survey;
-        const uint32_t uid = uid_of(s, x);
-        struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(uid));
-        size_t count = 0;
-
-        if (!user)
-                return 0;
-        rank_versions(s, path, x);
-        while (count < x->n && goes(user, s->ranks[count], bytes_of(path, x, count)))
-                count++;
-        count_lost(s->pruning->early, user, uid, count);
-        return count;
-}
-
-static size_t thin_instead(void *survey, const char *path, const struct history_entry *x) {
-        struct survey *s = survey;
-        struct pruning *p = s->pruning;
-        const uint32_t uid = uid_of(s, x);
-        const uint64_t removed = p->removed;
-        struct user *user = g_hash_table_lookup(s->users, GUINT_TO_POINTER(uid));
-        struct thin_goal goal = {.versions = p->meta.versions_max};
-
-        if (!user || s->error < 0 || history_path_is_held(path))
-                return 0;
-        rank_versions(s, path, x);
-        for (size_t i = 0; i < x->n; i++) {
-                const struct loan *loan = g_hash_table_lookup(s->loans, &x->refs[i].id);
-                const uint64_t own = bytes_of(path, x, i),
-                               lent = loan ? loan->bytes / loan->borrowers : 0;
-                const uint64_t going = (goes(user, s->ranks[i], own) ? own : 0) +
-                                       (loan && goes(user, loan->rank, lent) ? lent : 0);
-                s->bytes[i] = own + lent;
-                goal.bytes += going;
-                goal.fitting += going == 0 && !x->refs[i].continues;
+        for (size_t i = 0; i < n; i++) {
+                struct pending *v = versions[i];
+                if (i > 0 && v->continues && !v->content) {
+                        v->queue = versions[i - 1]->queue;
+                        continue;
+                }
+                const struct history_version version = pending_version(v);
+                v->queue = queue_key_of(&version, v->content ? v->content->place.stored_len : 0);
+                if (temporary && v->queue.kind == QUEUE_SMALL)
+                        v->queue.kind = QUEUE_TEMPORARY;
         }
-        if (goal.bytes > 0 && goal.fitting > 0)
-                s->error = gaps_thin(p, goal, s->bytes) ?: prune_put(p, path);
-        count_lost(p->early, user, uid, p->removed - removed);
         return 0;
 }
 
-/* Until the paths that have versions take at most `target` bytes. */
-static errint_t remove_by(struct pruning *p, uint64_t target, prune_count_fn how) {
-        CLEANUP(survey_freep) struct survey *s = NEW(struct survey);
+/* --- busy paths */
 
-        s->pruning = p;
-        s->busy_bytes = target / BUSY_PARTS;
-        s->runs = g_array_new(FALSE, FALSE, sizeof(struct run));
-        s->buckets = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, free);
-        s->users = g_hash_table_new_full(NULL, NULL, NULL, free);
-        s->loans = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, g_rc_box_release);
-        errint_t r = find_runs(s);
-        if (r == 0)
-                r = find_loans(s);
-        if (r == 0 && g_hash_table_size(s->loans) > 0)
-                r = prune_each(p, rank_loans, s);
-        if (r == 0)
-                r = prune_each(p, add_up, s);
-        if (r < 0 || s->total <= target)
-                return r;
-        find_limits(s, common_level(s, target));
-        return prune_each(p, how, s) ?: s->error;
-}
+/* What the versions of p->entry take in one queue. */
+struct path_weights {
+        uint64_t bytes[2 * HISTORY_STEPS_MAX]; /* with the held contents that they need */
+        bool is_save[2 * HISTORY_STEPS_MAX];   /* it begins one, and ends no gap */
+        size_t last;                           /* the newest one with a content, which stays */
+        uint64_t older;                        /* the sum of those before it */
+};
 
-static errint_t remove_versions(struct pruning *p, uint64_t target) {
-        uint64_t removed = UINT64_MAX;
-        errint_t r = 0;
+/* Reads the path into p->entry, and updates its estimate. */
+static errint_t weigh(struct pruning *p, struct busy_path *busy, struct queue_key queue,
+                      struct path_weights *w) {
+        const struct history_entry *x = &p->entry;
+        uint64_t sum = 0, borrowed_ino = 0;
+        errint_t r = history_db_get_entry(p->home, busy->path, &p->entry);
 
-        for (unsigned i = 0;
-             r == 0 && i < THIN_PASSES && removed != p->removed && p->meta.bytes > target; i++) {
-                removed = p->removed;
-                r = remove_by(p, target, thin_instead);
-        }
-        /* What is left by less than the margin is not worth a path's oldest version. */
-        return r < 0 || p->meta.bytes <= target + target / 16 ? r
-                                                              : remove_by(p, target, count_to_go);
-}
-
-/* The rows of paths without versions get a sixteenth more. If even their merged rows need more than
- * that, the versions make room for them. */
-errint_t prune_to_bytes(struct pruning *p, uint64_t target) {
-        const uint64_t bound = target + target / 16, removed = p->removed;
-        errint_t r = 0;
-
-        for (uint64_t room = target; r == 0; room /= 2) {
-                /* A content that is held now still takes its space. */
-                for (uint64_t held = UINT64_MAX; r == 0 && held != p->held;) {
-                        held = p->held;
-                        r = remove_versions(p, room);
+        busy->bytes = w->older = w->last = 0;
+        if (r < 0)
+                return r == -ENOENT ? 0 : r;
+        for (size_t i = 0; i < x->n; i++) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                uint64_t held = 0;
+                r = history_rows_get(&p->rows, x->refs[i].id, &row);
+                if (r == 0 && row.place.borrows && row.version.was.ino != borrowed_ino) {
+                        borrowed_ino = row.version.was.ino;
+                        busy->bytes += row.version.was.size;
+                        r = contents_held_bytes(p, borrowed_ino, queue, &held);
                 }
-                if (r == 0 && p->meta.bytes > bound)
-                        r = prune_merge_rows(p, false);
-                if (r == 0 && p->meta.bytes > bound)
-                        r = prune_merge_rows(p, true);
-                if (p->meta.bytes <= bound || room == 0)
-                        break;
+                if (r < 0)
+                        return r == -ENOENT ? -EBADMSG : r;
+                const uint64_t own = queue_key_equal(row.label.queue, queue) ? x->refs[i].bytes : 0;
+                if (held > 0 || (own > 0 && row.place.kind != CONTENT_NONE)) {
+                        w->last = i;
+                        w->older = sum;
+                }
+                w->bytes[i] = own + held;
+                w->is_save[i] = !x->refs[i].continues && !gaps_is_placeholder(&row.version);
+                sum += own + held;
+                busy->bytes += x->refs[i].bytes;
         }
-        if (r == 0 && p->meta.bytes > bound)
-                r = prune_all(p);
-        p->early->by_size += p->removed - removed;
+        return 0;
+}
+
+static uint64_t count_saves(const struct path_weights *w, size_t from, size_t to) {
+        uint64_t saves = 0;
+
+        for (size_t i = from; i < to; i++)
+                saves += w->is_save[i];
+        return saves;
+}
+
+/* Frees about so many bytes of p->entry: from its middle, or else from its old end. */
+static errint_t thin(struct pruning *p, const char *path, const struct path_weights *w,
+                     uint64_t bytes) {
+        const uint64_t removed = p->removed;
+        const size_t n = p->entry.n;
+        size_t count = 0;
+
+        for (uint64_t sum = 0; sum < bytes && count < w->last; count++)
+                sum += w->bytes[count];
+        /* Thinning spares at least the newer half of the saves that fit. */
+        const uint64_t spared = 2 * count_saves(w, w->last, n);
+        const struct thin_goal goal = {.versions = p->limits.versions,
+                                       .bytes = bytes,
+                                       .fitting = MAX_OF(count_saves(w, count, n), spared)};
+        errint_t r = gaps_thin(p, goal, w->bytes);
+        if (r == 0)
+                r = prune_oldest(p, path, p->removed == removed && p->entry.n == n ? count : 0);
+        if (r == 0)
+                r = contents_flush(p);
+        return r;
+}
+
+/* -ENOENT: the queue has no busy path. */
+static errint_t thin_busiest(struct pruning *p, struct queue_key queue, uint64_t excess) {
+        const uint64_t allowed = p->limits.bytes / BUSY_PARTS;
+        cleanup_free struct path_weights *w = xmalloc(sizeof(*w));
+        struct busy_path *busiest = NULL;
+        uint64_t most = allowed;
+
+        for (struct busy_path *b = p->usage.busy; b < p->usage.busy + USAGE_BUSY_PATHS; b++) {
+                if (b->bytes <= most)
+                        continue;
+                errint_t r = weigh(p, b, queue, w);
+                if (r < 0)
+                        return r;
+                if (w->older > most) {
+                        most = w->older;
+                        busiest = b;
+                }
+        }
+        if (!busiest)
+                return -ENOENT;
+        errint_t r = weigh(p, busiest, queue, w);
+        if (r < 0)
+                return r;
+        return thin(p, busiest->path, w, MIN_OF(excess, most - allowed));
+}
+
+/* --- queues */
+
+static errint_t evict_oldest(struct pruning *p, struct history_queue *q, uint64_t bytes) {
+        CLEANUP(eviction_freep) struct eviction *e = eviction_new();
+        uint64_t found = 0;
+
+        do {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                struct history_label label;
+                uint64_t id = 0;
+                errint_t r = history_rows_next_label(&p->rows, q->oldest - 1, &id, &label);
+                if (r == 0 && queue_key_equal(label.queue, q->key))
+                        r = history_rows_get(&p->rows, id, &row);
+                if (r < 0)
+                        return r == -ENOENT ? -EBADMSG : r; /* the queue has more bytes */
+                q->oldest = id + 1;
+                if (row.id == 0)
+                        continue;
+                eviction_add(e, &row);
+                found += history_row_usage(&row).bytes;
+                p->rows.effort += EFFORT_REMOVAL;
+        } while (found < bytes && prune_may_go_on(p));
+        return eviction_run(e, p);
+}
+
+static void count_lost(struct pruning *p, uint32_t uid, uint64_t n) {
+        const size_t lost =
+                GPOINTER_TO_SIZE(g_hash_table_lookup(p->lost, GUINT_TO_POINTER(uid))) + n;
+
+        g_hash_table_insert(p->lost, GUINT_TO_POINTER(uid), GSIZE_TO_POINTER(lost));
+        p->early->by_size += n;
+        if (lost > p->early->most) {
+                p->early->most = lost;
+                p->early->uid = uid;
+        }
+}
+
+errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess) {
+        const uint64_t removed = p->removed;
+        const struct queue_key key = q->key;
+        errint_t r = thin_busiest(p, key, excess);
+
+        if (r == -ENOENT)
+                r = evict_oldest(p, q, MIN_OF(excess, q->bytes / ROUND_PARTS + 1));
+        p->rows.effort += EFFORT_REMOVAL + p->usage.queues->len / 16;
+        count_lost(p, key.uid, p->removed - removed);
         return r;
 }

@@ -6,6 +6,7 @@
 #include "home/home.h"
 
 #include "base/metrics.h"
+#include "store/store.h"
 
 struct history_config {
         const char *db; /* its path */
@@ -39,10 +40,14 @@ void history_record_end(struct history *h, const struct store_record *r);
 /* --- any thread */
 struct history_backlog {
         bool due;      /* for a checkpoint */
-        bool full;     /* operations should wait for it */
+        bool full;     /* if checkpoints fail, the history starts anew */
         uint64_t kept; /* bytes in extents that only a checkpoint can make prunable */
 };
 struct history_backlog history_backlog(struct history *h);
+/* Whether operations must wait for a checkpoint, because the versions since the last capture take
+ * far more memory than the `log_bytes` of their operations. `storing`: a checkpoint is at work. */
+bool history_outgrows_log(struct history *h, uint64_t log_bytes, bool storing);
+enum store_maintenance history_maintenance(struct history *h);
 
 /* --- a checkpoint: capture, then under home_lock write_contents, put and committed */
 void history_capture(struct history *h, struct position pos);
@@ -53,13 +58,27 @@ errint_t history_prepare(struct history *h); /* first in the transaction */
 errint_t history_put(struct history *h);     /* in the transaction; may be repeated */
 /* From now on `put` drops all versions. False: that would gain nothing. */
 bool history_drop_all(struct history *h);
-/* After the commit of `put`, `shed` or `rewrite`. What they freed is superseded at `tick`. */
+/* It has written `content`, which an operation has superseded meanwhile. Otherwise as
+ * history_offer; no operation may be under way. */
+bool history_offer_late(struct history *h, uint64_t ino, const struct blob *content,
+                        const struct history_place *place);
+/* After the commit of any transaction. What it freed is superseded at `tick`. */
 void history_committed(struct history *h, uint64_t tick);
+
+/* --- maintenance; under home_lock */
+errint_t history_maintain(struct history *h);        /* one step, in a transaction of its own */
+void history_suspend_maintenance(struct history *h); /* until the next commit */
 
 /* --- a full disk; under home_lock */
 bool history_has_stored(struct history *h); /* also without the lock */
-/* In a transaction of its own: prunes a quarter of the stored versions, or all. */
-errint_t history_shed(struct history *h, bool all);
+struct history_need {
+        uint64_t bytes;
+        bool in_content_file; /* else in the database */
+        bool short_step;      /* the journal has had no room for an ordinary one */
+};
+/* Each in a transaction of its own. The first is one step, so it may free less than is needed. */
+errint_t history_shed(struct history *h, const struct history_need *need);
+errint_t history_shed_all(struct history *h);
 
 /* --- damage; under home_lock */
 /* Scans the tables, outside of a transaction. If they have faults or are `suspect`, logs it and

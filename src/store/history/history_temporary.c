@@ -7,10 +7,9 @@
 
 #include <sys/stat.h>
 
-#define TEMP_LOOKBACK 256u /* versions of other paths that may lie within a replace */
-#define TEMP_SECONDS  60
-#define TEMP_REST_NS  INT64_C(1000000000) /* between the commands of a script that saves a file */
-#define TEMP_BYTES    (16 * KIB)          /* of a temporary file's versions */
+#define TEMP_SECONDS 60
+#define TEMP_REST_NS INT64_C(1000000000) /* between the commands of a script that saves a file */
+#define TEMP_BYTES   (16 * KIB)          /* of a temporary file's versions */
 
 static bool same_directory(const char *a, const char *b) {
         size_t n = (size_t)(strrchr(a, '/') - a);

@@ -92,6 +92,7 @@ int64_t timeline_observe(struct timeline *t, struct position end, struct clock_r
         }
         const bool goes_on = same_boot && e && (e->kind == ERA_MEASURED || t->doubt_until != 0);
 
+        t->replay_doubt_until = 0;
         t->boots += !same_boot;
         t->running = add_clamped(t->running, elapsed);
         t->last = now;
@@ -193,6 +194,12 @@ static void doubt_delay(struct timeline *t, struct position end, int64_t time) {
         t->doubt_until = add_clamped(t->last.uptime, SLACK_NS);
 }
 
+static void add_skew(struct timeline *t, struct skew next) {
+        if (t->skews->len == TIMELINE_SKEWS_MAX)
+                g_array_remove_index(t->skews, 0);
+        g_array_append_val(t->skews, next);
+}
+
 bool timeline_compare(struct timeline *t, struct position end, uint32_t node, int64_t written,
                       int64_t *ret_skew) {
         if (written == 0)
@@ -207,9 +214,7 @@ bool timeline_compare(struct timeline *t, struct position end, uint32_t node, in
                 return false;
         if (next.ahead != 0)
                 doubt_delay(t, end, time_plus(written, -present_skew(t, node)));
-        if (t->skews->len == TIMELINE_SKEWS_MAX)
-                g_array_remove_index(t->skews, 0);
-        g_array_append_val(t->skews, next);
+        add_skew(t, next);
         *ret_skew = next.ahead;
         return true;
 }
@@ -251,6 +256,7 @@ static int64_t stamp_late(struct timeline *t, struct position end, uint32_t node
         /* An era without times lasts until the next operation that has one. */
         const bool untimed = t->eras->len > 0 && last_era(t)->kind == ERA_UNTIMED;
         const bool fits = t->latest - time <= SLACK_NS && time - most <= SLACK_NS &&
+                          time >= t->replay_doubt_until &&
                           (!untimed || (written != 0 && time > t->latest));
         const int64_t stamp = fits ? CLAMP(time, t->latest, most) : t->latest ?: now;
         const bool apart = (fits && untimed) || t->latest == 0 || stamp - t->latest > PAUSE_NS;
@@ -281,6 +287,50 @@ int64_t timeline_stamp_replayed(struct timeline *t, struct position end, uint32_
                           is_same_boot(t, now)
                                   ? time_plus(t->last.wall, now.uptime - t->last.uptime)
                                   : now.wall);
+}
+
+void timeline_copy_skews(struct timeline *t, const struct timeline *newer) {
+        g_array_unref(t->skews);
+        t->skews = g_array_copy(newer->skews);
+}
+
+struct timeline *timeline_split_skews(struct timeline *t, struct position end) {
+        struct timeline *later = timeline_new();
+
+        while (t->skews->len > 0) {
+                const struct skew last = g_array_index(t->skews, struct skew, t->skews->len - 1);
+                if (last.after.seq < end.seq)
+                        break;
+                g_array_prepend_val(later->skews, last);
+                g_array_set_size(t->skews, t->skews->len - 1);
+        }
+        return later;
+}
+
+/* What doubt_delay has concluded when the operation arrived. */
+static void doubt_replayed(struct timeline *t, struct skew next, int64_t written,
+                           struct clock_reading now) {
+        const int64_t time = time_plus(written, -present_skew(t, next.node));
+        const int64_t arrival = time_plus(written, -next.ahead);
+
+        if (next.ahead == 0 || time >= arrival || t->latest - time > TRANSIT_NS)
+                return;
+        (void)timeline_stamp_replayed(t, next.after, next.node, written,
+                                      now); /* known until then */
+        t->replay_doubt_until = add_clamped(arrival, SLACK_NS);
+}
+
+void timeline_replay_skews(struct timeline *t, struct timeline *later, struct position end,
+                           int64_t written, struct clock_reading now) {
+        while (later->skews->len > 0) {
+                struct skew next = g_array_index(later->skews, struct skew, 0);
+                if (next.after.seq > end.seq)
+                        return;
+                next.after = end;
+                doubt_replayed(t, next, written, now);
+                add_skew(t, next);
+                g_array_remove_index(later->skews, 0);
+        }
 }
 
 void timeline_lose_times(struct timeline *t, struct position end) {

@@ -33,13 +33,14 @@ struct skew {
 };
 
 struct timeline {
-        GArray *eras, *skews;      /* oldest first */
-        struct clock_reading last; /* the last reading */
-        uint64_t boots;            /* that were seen; 0: there was no reading yet */
-        int64_t running;           /* uptime between readings, summed over all boots */
-        int64_t latest;            /* the last stamp, adjusted for later steps; 0: none */
-        uint64_t unconfirmed;      /* of all eras */
-        int64_t doubt_until;       /* the uptime up to which an era of doubt_delay goes on, or 0 */
+        GArray *eras, *skews;       /* oldest first */
+        struct clock_reading last;  /* the last reading */
+        uint64_t boots;             /* that were seen; 0: there was no reading yet */
+        int64_t running;            /* uptime between readings, summed over all boots */
+        int64_t latest;             /* the last stamp, adjusted for later steps; 0: none */
+        uint64_t unconfirmed;       /* of all eras */
+        int64_t doubt_until;        /* the uptime up to which an era of doubt_delay goes on, or 0 */
+        int64_t replay_doubt_until; /* likewise during replay, as a stamp */
 };
 
 static inline struct era *era_at(const struct timeline *t, guint i) {

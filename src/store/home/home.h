@@ -79,6 +79,8 @@ errint_t home_load(struct home *h, const struct home_meta *meta, struct content 
 errint_t home_has_extents(struct home *h, bool *ret);
 /* SQLite's own check. progress: may be NULL. */
 errint_t home_integrity(struct home *h, void (*fault)(void *ctx, const char *line), void *ctx, const struct store_progress *progress, uint64_t *ret_faults);
+/* The same for the free pages and for each table that is not the history's. */
+errint_t home_integrity_of_tree(struct home *h, void (*fault)(void *ctx, const char *line), void *ctx);
 
 /* --- one checkpoint = one transaction: begin, puts and deletes, commit. commit returns only when the home is flushed. Any error: the
  * transaction is rolled back and the home is as before, or, after a failed commit, as before or as after: home_reopen tells.

@@ -404,3 +404,18 @@ errint_t home_integrity(struct home *h, void (*fault)(void *ctx, const char *lin
         *ret_faults = l.counts.faults;
         return r == -EBADMSG ? 0 : r;
 }
+
+static errint_t integrity_of_table(struct home_loader *l, sqlite3_stmt *st, void *ctx) {
+        const char *sql = (const char *)sqlite3_column_text(st, 0);
+        return sql ? loader_each(l, "(all)", sql, integrity_row, ctx) : -ENOMEM;
+}
+
+errint_t home_integrity_of_tree(struct home *h, void (*fault)(void *ctx, const char *line), void *ctx) {
+        static const char sql[] = "SELECT 'PRAGMA integrity_check(sqlite_master)' UNION ALL"
+                                  " SELECT 'PRAGMA integrity_check(' || quote(name) || ')' FROM sqlite_master"
+                                  " WHERE type = 'table' AND name NOT GLOB 'history_*'";
+        struct home_load_ops ops = {.fault = fault, .ctx = ctx};
+        struct home_loader l = {.h = h, .ops = &ops};
+        errint_t r = loader_each(&l, "(all)", sql, integrity_of_table, NULL);
+        return r == -EBADMSG ? 0 : r;
+}

@@ -4,11 +4,14 @@
 
 #include "store/scrub.h"
 
+#include <pthread.h>
+
 struct sqlite_store;
 
 struct scrub_state {
         struct store_memory_access memory;
         struct file_watch *watch; /* NULL: none */
+        pthread_mutex_t checking; /* held by store_check_files, before home_lock */
         bool repairing; /* of the thread that flushes: the files are not at their names yet */
         bool committed; /* likewise: the new database may be at its name, and the watch is old */
         bool staged; /* likewise: the store has the new files, and the disk was full after that */
@@ -20,7 +23,7 @@ void scrub_state_free(struct scrub_state *x);
 void store_set_damaged(struct sqlite_store *s, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 /* -ESTALE: the store is damaged. Cheap unless another process has touched a file. Call it without
- * locks, on the thread that flushes. */
+ * locks, and not during a repair by another thread. */
 errint_t store_check_files(struct sqlite_store *s);
 /* The store has closed a file itself, which is no reason to verify it. */
 void store_ignore_close(struct sqlite_store *s);

@@ -4,9 +4,11 @@
  * contents of the first, so it costs only the memory of the metadata. Operations are appended
  * meanwhile, which does no harm: replay has to reach those that were written at the beginning. A
  * write to the database voids the result, as it frees log and extents for reuse. */
+#include "base/failpoint.h"
 #include "base/hold.h"
 #include "content/content_move.h"
 #include "file_watch.h"
+#include "history/history_probe.h"
 #include "history/history_scan.h"
 #include "home/home_move.h"
 #include "oplog/oplog_move.h"
@@ -23,13 +25,16 @@ void store_enable_repair(struct store *base, const struct store_memory_access *m
 
         PRE(!s->scrub && !s->read_only);
         s->scrub = NEW(struct scrub_state);
+        (void)pthread_mutex_init(&s->scrub->checking, NULL);
         s->scrub->memory = *memory;
         s->scrub->watch = watch ? file_watch_new(s->path) : NULL;
 }
 
 void scrub_state_free(struct scrub_state *x) {
-        if (x)
-                file_watch_free(x->watch);
+        if (!x)
+                return;
+        file_watch_free(x->watch);
+        (void)pthread_mutex_destroy(&x->checking);
         free(x);
 }
 
@@ -88,11 +93,13 @@ errint_t store_check_files(struct sqlite_store *s) {
 
         if (!s->scrub || s->scrub->repairing)
                 return 0;
+        HOLD(&s->scrub->checking); /* a suspicion that one thread has taken concerns both */
         bool suspect = check_names(s);
         if (s->scrub->watch && file_watch_take_closed(s->scrub->watch))
                 suspect = true;
         if (suspect) {
-                errint_t r = store_verify(&s->base, &(struct scrub_request){.exclusive = true},
+                errint_t r = store_verify(&s->base,
+                                          &(struct scrub_request){.exclusive = true, .quick = true},
                                           &findings);
                 if (r < 0)
                         store_set_damaged(s, "%s: was changed, and cannot be verified: %s", s->path,
@@ -194,6 +201,8 @@ static void compare(struct verification *v, const struct sqlite_store *copy, uin
 /* A repair mends rows, but no old content. */
 static errint_t verify_history(struct verification *v, const struct sqlite_store *copy) {
         struct history_faults faults = {0};
+
+        failpoint_pause("history.scrub");
         errint_t r = history_verify(copy->home, copy->content, copy->meta.pos,
                                     &(struct history_scan_ops){0}, &faults);
 
@@ -203,11 +212,25 @@ static errint_t verify_history(struct verification *v, const struct sqlite_store
         return r == -ENOTSUP ? 0 : r; /* of a newer program; they are void once this one writes */
 }
 
+static errint_t verify_tables(struct verification *v, const struct sqlite_store *copy) {
+        struct history_meta meta;
+        uint64_t faults = 0;
+
+        v->findings.partial = v->request && v->request->quick &&
+                              history_db_get_meta(copy->home, &meta) == 0 &&
+                              !history_is_small(&meta);
+        if (v->findings.partial)
+                return home_integrity_of_tree(copy->home, found_by_sqlite, v);
+        errint_t r = home_integrity(copy->home, found_by_sqlite, v, NULL, &faults);
+        if (r == 0 && !v->findings.damage[0])
+                r = verify_history(v, copy);
+        return r;
+}
+
 static errint_t load_and_compare(struct verification *v) {
         struct store_loaded loaded = {0};
         struct scrub_disk disk;
         struct state state;
-        uint64_t faults = 0;
 
         scrub_disk_init(&disk, v->disk, after_read, v);
         const struct store_config config = {.path = v->path,
@@ -228,11 +251,10 @@ static errint_t load_and_compare(struct verification *v) {
                         compare(v, copy, state.pos.seq);
                 else if (!hash128_equal(state_digest(&state), v->expected.digest))
                         found(v, "%s: holds another state than was written", v->path);
-                r = home_integrity(copy->home, found_by_sqlite, v, NULL, &faults);
         }
         state_done(&state);
         if (r == 0 && !v->findings.damage[0])
-                r = verify_history(v, copy);
+                r = verify_tables(v, copy);
         if (disk.error < 0 || r == -ENOMEM)
                 return disk.error < 0 ? disk.error : r;
         if (r < 0)

@@ -77,7 +77,7 @@ def versions_per_path(t):
 
 
 @test
-def bytes_go_from_the_largest_path_and_deleted_files_last(t):
+def bytes_go_from_a_busy_path_and_then_from_the_largest_queue(t):
     d = t.daemon(options=['--log-size', '1M'])
     d.coterie('set', 'history_bytes_max=2M')
     r = random.Random(1)
@@ -97,10 +97,12 @@ def bytes_go_from_the_largest_path_and_deleted_files_last(t):
     at_most(on_disk(d), 12 * MIB, 'bytes on disk after 40 MB of versions')
     eq(shown(d, gone, before) == lost, True)
 
+    d.coterie('set', 'history_bytes_max=1100K')  # with room for two contents of the busy file
+    d.sync(checkpoint=True)
+    eq((count(d, calm), shown(d, gone, before) == lost), (30, True))
     d.coterie('set', 'history_bytes_max=690K')
     d.sync(checkpoint=True)
-    at_most(count(d, calm), 2, 'versions of a file that exists')
-    eq(shown(d, gone, before) == lost, True)
+    eq((count(d, calm), count(d, gone)), (30, 0))
     d.coterie('set', 'history_bytes_max=64K')
     d.sync(checkpoint=True)
     refused(d.coterie('show', gone, '--at', before, check=False), 1, 'pruned')
@@ -274,6 +276,26 @@ def a_full_disk_prunes_before_it_refuses(t):
         eq([(d.mnt / ('new%d' % i)).read_bytes() for i in range(len(wanted))] == wanted, True)
         d.stop()
         eq(d.check().returncode, 0)
+
+
+@test(timeout=280)
+def a_full_disk_takes_only_the_room_that_is_needed(t):
+    image = t.image(size=48 * MIB, mkfs_options=('-m', '0'))
+    d = t.daemon(db=image.directory + '/tree.db', options=['--log-size', '1M'])
+    old = {d.mnt / str(i): os.urandom(100 * KIB if i else 100) for i in range(200)}
+    for path, data in old.items():
+        path.write_bytes(data)
+    at = now(d)
+    for path in old:
+        path.unlink()
+    d.sync(checkpoint=True)
+    leave_free(image.directory)
+    written = 0
+    while d.counters()['history_pruned_by_size'] == 0:
+        written += 1
+        (d.mnt / ('new%d' % written)).write_bytes(os.urandom(256 * KIB))
+    at_most(len(listing(history(d))['pruned']), 6, 'files of 100 KiB that went for 256 KiB')
+    eq(shown(d, d.mnt / '0', at), old[d.mnt / '0'])
 
 
 @test(timeout=280)

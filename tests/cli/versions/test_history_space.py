@@ -1,6 +1,7 @@
 """Nobody pushes out the others' history."""
 import os
 import random
+import shutil
 
 from harness import at_least, at_most, eq, test
 from history_queries import history, now, shown
@@ -24,7 +25,7 @@ def setup(t, limit, old=b'good\n', name='d'):
     return d, before
 
 
-def scratch(d, uid, names, size, remove=True):
+def scratch(d, uid, names, size, remove=True, checkpoint=True):
     r, top = random.Random(1), os.open(d.mnt / 'scratch', os.O_RDONLY)
     os.seteuid(uid)
     try:
@@ -41,7 +42,7 @@ def scratch(d, uid, names, size, remove=True):
     finally:
         os.seteuid(0)
         os.close(top)
-    d.sync(checkpoint=True)
+    d.sync(checkpoint=checkpoint)
 
 
 def kept(d, before):
@@ -75,7 +76,7 @@ def many_names_push_out_nothing_and_count_as_pruned(t):
     for i, (form, remove) in enumerate(kinds):
         d, before = setup(t, '64K', name='d%d' % i)
         names = ['x' * 200 + form % k for k in range(300)]
-        scratch(d, USER, names[:1], 10, remove=False)
+        scratch(d, USER, names[:1], 10, remove=False, checkpoint=False)  # one of the many
         existed, first = now(d), d.mnt / 'scratch' / names[0]
         first.unlink() if remove else first.chmod(0o600)
         scratch(d, USER, names[1:], 10, remove)
@@ -88,6 +89,77 @@ def many_names_push_out_nothing_and_count_as_pruned(t):
         d.coterie('revert', d.mnt / 'conf', '--to', before)
         d.stop()
         eq(d.check().returncode, 0)
+
+
+def names_of(prefix, count):
+    return ['%s.%d' % (prefix, i) for i in range(count)]
+
+
+@test
+def what_was_just_deleted_comes_back(t):
+    """It takes a fifth of the limit, and all four queues are full."""
+    for size in (3 * KIB, 20 * KIB, 100 * KIB):
+        d, _ = setup(t, '1M', name='d%d' % size)
+        (d.mnt / 'certs').mkdir()
+        wanted = {d.mnt / 'certs' / str(i): os.urandom(size) for i in range(204 * KIB // size)}
+        for path, data in wanted.items():
+            path.write_bytes(data)
+        scratch(d, 0, names_of('kept', 100), 3 * KIB, remove=False)
+        for prefix, each in ('kept', 3), ('temporary', 3), ('medium', 10), ('large', 70):
+            scratch(d, 0, names_of(prefix, 300 // each), each * KIB)
+        at_least(d.counters()['history_pruned_by_size'], 1, 'pruned versions')
+        before = now(d)
+        shutil.rmtree(d.mnt / 'certs')
+        d.sync(checkpoint=True)
+        d.coterie('revert', d.mnt / 'certs', '--to', before)
+        eq({path: path.read_bytes() for path in wanted} == wanted, True, size)
+
+
+@test
+def health_checks_push_out_no_edit(t):
+    """Not even one that is as small as their files, or whose backup was soon removed."""
+    d, _ = setup(t, '128K')
+    conf, states = d.mnt / 'conf', {}
+    for i in range(12):
+        states[now(d)] = conf.read_bytes()
+        backup = conf.rename(d.mnt / ('backup%d' % i))
+        conf.write_text(str(i))
+        backup.unlink()
+        scratch(d, 0, names_of(i, 150), 3)
+    at_least(d.counters()['history_pruned_by_size'], 2000, 'pruned versions')
+    eq({at: shown(d, conf, at) for at in states}, states)
+
+
+@test
+def a_busy_path_pushes_out_no_version_of_its_size(t):
+    """Also when the history becomes full only later, after a restart."""
+    old = random.Random(2).randbytes(3 * KIB)
+    d, before = setup(t, '192K', old)
+    for _ in range(55):
+        (d.mnt / 'busy').write_bytes(os.urandom(3 * KIB))
+    d.stop()
+    d.start()
+    scratch(d, 0, names_of('later', 20), 3 * KIB)
+    at_least(d.counters()['history_pruned_by_size'], 10, 'pruned versions')
+    eq(kept(d, before) == [old, old], True)
+
+
+@test
+def rows_that_are_merged_far_up_still_refuse_a_revert(t):
+    """No directory has enough pruned names for a row of its own."""
+    d, _ = setup(t, '64K')
+    directories = [d.mnt / 'scratch' / str(i) for i in range(20)]
+    files = [top / name for top in directories for name in names_of('x' * 100, 5)]
+    for path in files:
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(os.urandom(5 * KIB))
+    before = now(d)
+    for path in files:
+        path.unlink()
+    d.sync(checkpoint=True)
+    at_most(len(listing(history(d))['pruned']), 30, 'rows of pruned paths')
+    refused(d.coterie('revert', directories[0], '--to', before, check=False), 1, 'pruned')
+    eq(len(shown(d, files[-1], before)), 5 * KIB)
 
 
 @test

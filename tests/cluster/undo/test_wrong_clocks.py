@@ -36,6 +36,11 @@ def save(c, node, name, text):
     return then
 
 
+def reactions_to_clocks(c, node):
+    log = (c.mnt(node).parent / 'run/coterie/coteried.log').read_text()
+    return c.status(node)['counters']['checkpoints'], log.count('the clock of node')
+
+
 def crash(c, node):
     c.inside(node, 'sh', '-c', 'kill -9 $(cat /run/coterie/*.pid)')
     c.shutdown(node)
@@ -47,6 +52,7 @@ def crash(c, node):
 def a_skewed_writer_changes_no_time(c):
     start(c)
     times = {'first': save(c, 1, 'conf', 'first')}
+    checkpoints, _ = reactions_to_clocks(c, 1)
     for skew in (-YEAR, -900, YEAR):
         set_clock(c, 2, skew)
         times[str(skew)] = save(c, 2, 'conf', str(skew))
@@ -58,6 +64,7 @@ def a_skewed_writer_changes_no_time(c):
     last = listing(c.coterie(1, 'history', '--json', '/mnt/conf'))['versions'][-1]
     written, kept = (datetime.datetime.fromisoformat(last[key]) for key in ('writer_time', 'time'))
     eq(round((written - kept).total_seconds() / 86400), 365)
+    eq(reactions_to_clocks(c, 1), (checkpoints, 3))
     crash(c, 1)
     c.coterie(3, 'sync', '--checkpoint')
     for n in ALL:
@@ -69,6 +76,7 @@ def a_skewed_writer_changes_no_time(c):
 def a_paused_node_does_not_guess_when_a_change_was_made(c):
     start(c)
     before = save(c, 1, 'paused', 'before')
+    reactions = reactions_to_clocks(c, 2)
     c.script('stop', 2, 'daemon')
     writer = threading.Thread(target=c.write, args=(1, 'paused', 'during'))
     writer.start()
@@ -79,6 +87,7 @@ def a_paused_node_does_not_guess_when_a_change_was_made(c):
     time.sleep(6)
     after = save(c, 1, 'paused', 'after')
     c.write(1, 'paused', 'last')
+    eq(reactions_to_clocks(c, 2), reactions)
     for _ in 'in memory', 'after a crash':
         refused(c.coterie(2, 'show', '/mnt/paused', '--at', during, check=False), 1, 'ambiguous')
         for text, at in ('before', before), ('after', after):

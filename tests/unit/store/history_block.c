@@ -138,6 +138,76 @@ START_TEST(a_gap_has_the_bytes_of_the_golden_file) {
 }
 END_TEST
 
+START_TEST(labels_have_the_bytes_of_the_golden_file) {
+        const struct history_label labels[] = {{{0, QUEUE_SMALL}, "/app/conf"},
+                                               {{1000, QUEUE_LARGE}, "/app/data"},
+                                               {{1000, QUEUE_TEMPORARY}, "/app/data"}};
+        CLEANUP(history_block_done) struct history_block b = {0};
+        CLEANUP(enc_done) struct enc e;
+
+        for (size_t i = 0; i < ARRAY_LEN(labels); i++) {
+                history_block_add(&b, i + 1, "r", 1, "old", i);
+                history_item_set_label(&b, &b.items[i], labels[i]);
+        }
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_block_encode(&b, &e);
+        assert_golden(&e, unit_data("history/labels-1.hex"));
+}
+END_TEST
+
+START_TEST(random_labels_come_back) {
+        const char *const paths[] = {"", "/", "/a", "/a/b", "/a/\xff\n", "/ab"};
+
+        for (uint64_t round = 1, seed = 1; round <= 500; round++) {
+                CLEANUP(history_block_done) struct history_block b = {0}, decoded = {0};
+                CLEANUP(enc_done) struct enc e;
+                for (uint64_t id = 1; id <= 1 + round % 7; id++) {
+                        struct history_label label = {.path = paths[next_random(&seed) % 6]};
+                        label.queue.uid = UINT32_MAX * (uint32_t)(next_random(&seed) % 2);
+                        label.queue.kind = (enum queue_kind)(next_random(&seed) % 5);
+                        history_block_add(&b, id, "r", 1, "old", next_random(&seed) % 2);
+                        history_item_set_label(&b, &b.items[id - 1], label);
+                }
+                enc_init(&e, HISTORY_VALUE_MAX);
+                history_block_encode(&b, &e);
+                ck_assert_int_eq(history_block_decode(b.n, e.data, e.len, &decoded), 0);
+                for (size_t i = 0; i < b.n; i++) {
+                        ck_assert(queue_key_equal(decoded.items[i].queue, b.items[i].queue));
+                        ck_assert_str_eq(history_item_label(&decoded, &decoded.items[i]).path,
+                                         history_item_label(&b, &b.items[i]).path);
+                }
+        }
+}
+END_TEST
+
+START_TEST(the_usage_has_the_bytes_of_the_golden_file_and_a_checksum) {
+        CLEANUP(history_usage_done) struct history_usage u = {0};
+        CLEANUP(enc_done) struct enc e;
+        uint32_t meta_crc = 0x01020304;
+
+        history_usage_reset(&u, true);
+        history_usage_add(&u, (struct history_queue){{1000, QUEUE_LARGE}, 70100, 70000, 9});
+        history_usage_add(&u, (struct history_queue){{0, QUEUE_SMALL}, 80, 0, 7});
+        history_usage_note_busy(&u, "/busy", 5000);
+        u.bare_bytes = 45;
+        u.bare_floor = (struct position){3, 1042};
+        u.sweep = (struct history_sweep){true, false, 2, 64, 44, "/app"};
+        enc_init(&e, HISTORY_VALUE_MAX);
+        for (int round = 0; round < 2; round++) {
+                enc_reset(&e);
+                history_usage_encode(&u, meta_crc, &e);
+                assert_golden(&e, unit_data("history/usage-1.hex"));
+                ck_assert_int_eq(history_usage_decode(e.data, e.len, &u, &meta_crc), 0);
+        }
+        for (size_t at = 0; at < e.len; at++) {
+                e.data[at] ^= 1;
+                ck_assert_int_eq(history_usage_decode(e.data, e.len, &u, &meta_crc), -EBADMSG);
+                ck_assert(u.queues->len == 0 && u.counted_to == 1 && u.sweep.counts);
+                e.data[at] ^= 1;
+        }
+}
+END_TEST
+
 START_TEST(a_damaged_byte_costs_one_content_or_is_refused) {
         CLEANUP(enc_done) struct enc e;
         unsigned confined = 0;
@@ -161,10 +231,14 @@ START_TEST(a_damaged_byte_costs_one_content_or_is_refused) {
 END_TEST
 
 static Suite *history_block_suite(void) {
-        const TTest *const tests[] = {
-                authors_have_the_bytes_of_the_golden_file, the_bytes_are_those_of_the_golden_file,
-                saves_have_the_bytes_of_the_golden_file, a_gap_has_the_bytes_of_the_golden_file,
-                a_damaged_byte_costs_one_content_or_is_refused};
+        const TTest *const tests[] = {authors_have_the_bytes_of_the_golden_file,
+                                      the_bytes_are_those_of_the_golden_file,
+                                      saves_have_the_bytes_of_the_golden_file,
+                                      a_gap_has_the_bytes_of_the_golden_file,
+                                      labels_have_the_bytes_of_the_golden_file,
+                                      random_labels_come_back,
+                                      the_usage_has_the_bytes_of_the_golden_file_and_a_checksum,
+                                      a_damaged_byte_costs_one_content_or_is_refused};
 
         return suite_of("history_block", tests, ARRAY_LEN(tests));
 }

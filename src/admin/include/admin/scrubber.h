@@ -27,8 +27,9 @@ errint_t scrubber_start_healed(struct scrubber *s); /* once the store is a sound
 void scrubber_stop(struct scrubber *s);             /* before it; fails the requests that wait */
 void scrubber_free(struct scrubber *s);             /* after engine_stop */
 
-/* `done` is called once, from any thread, when a scrub that began after this call has ended. */
-void scrubber_request(struct scrubber *s, void (*done)(void *ctx), void *ctx);
+/* `done` is called once, from any thread, when a scrub that began after this call has ended.
+ * For `quick`, see struct scrub_request. */
+void scrubber_request(struct scrubber *s, bool quick, void (*done)(void *ctx), void *ctx);
 /* False, with the reason: the last scrub has failed. */
 bool scrubber_succeeded(struct scrubber *s, char *ret_reason, size_t size);
 void scrubber_command(struct scrubber *s, struct ctl_call *c);

@@ -14,3 +14,6 @@ extern _Atomic int failpoint_active_;
 /* Passages seen since the last failpoint_set of a spec that was not empty; clearing stops the count and keeps it. */
 uint64_t failpoint_passed(const char *name);
 void failpoint_kill(const char *name); /* raises SIGKILL instead of failing */
+/* Instead of failing, logs that it has come here, and waits for as long as the directory
+ * COTERIE_PAUSE_DIR has a file of that name. */
+void failpoint_pause(const char *name);

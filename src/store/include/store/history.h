@@ -140,8 +140,11 @@ bool history_view_has_several(struct history_view *v, struct position pos);
 errint_t history_view_position(struct history_view *v, const struct history_moment *m,
                                struct position *ret);
 /* If `top` was a temporary name that was folded into the versions of its neighbors, the view shows
- * them as its own from now on. Reads all versions of the neighbors. */
+ * them as its own from now on. Reads all versions of the neighbors, unless those are many, the
+ * history is large, and `top` has versions of its own. */
 errint_t history_view_unfold(struct history_view *v);
+/* Makes up for that exception, as far as the state of `top` at this position goes. */
+errint_t history_view_unfold_at(struct history_view *v, struct position pos);
 /* -ENOENT: the versions around this position show that its epoch never had this sequence. */
 errint_t history_view_check(struct history_view *v, struct position pos);
 /* The first path above `cursor` ("" to begin) in byte order, with its versions after `after`.

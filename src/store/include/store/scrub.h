@@ -26,8 +26,12 @@ struct scrub_request {
         bool (*pace)(void *ctx, uint64_t bytes);
         void *ctx;
         bool exclusive; /* checkpoints wait, instead of making it fail with -EAGAIN */
+        /* It leaves out a large history. Memory has no better copy of that, so nothing is lost by
+         * finding its damage later. */
+        bool quick;
 };
 struct scrub_findings {
+        bool partial;                  /* the history was left out */
         uint64_t bytes;                /* read */
         uint64_t damaged_versions;     /* of the history; no repair can restore them */
         char damage[STORE_DAMAGE_MAX]; /* the first that a repair would mend; empty: none */

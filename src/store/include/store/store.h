@@ -102,6 +102,9 @@ struct store_record {
 enum store_checkpoint_kind { CHECKPOINT_NORMAL, CHECKPOINT_RESCUE, CHECKPOINT_CLEAN_STOP /* log empty and marked clean afterwards */ };
 
 struct store;
+/* Work on the history that a checkpoint has left over. */
+enum store_maintenance { MAINTENANCE_NONE, MAINTENANCE_WANTED, MAINTENANCE_OVER_LIMIT };
+
 struct store_ops {
         errint_t (*append)(struct store *s, const struct store_record *r);
         errint_t (*write_out)(struct store *s, uint64_t *ret_seq); /* all records up to seq have reached the log as the level says */
@@ -114,6 +117,10 @@ struct store_ops {
          * goes on while it has room (must_wait), operations that only free something are let in (reserve), and wants_checkpoint says when
          * trying again makes sense. After any other error: RESCUE. */
         errint_t (*checkpoint_run)(struct store *s);
+        /* One bounded step of maintenance; not between the prepare and the end of a checkpoint. Like a NORMAL checkpoint, it may run beside
+         * appends, flushes, epochs and read_log. A failure is no trouble: the work resumes with the next checkpoint. Both may be NULL. */
+        enum store_maintenance (*wants_maintenance)(const struct store *s);
+        errint_t (*maintain)(struct store *s);
         errint_t (*set_promised)(struct store *s, uint64_t promised); /* durable at return, at every level */
         errint_t (*set_adopted)(struct store *s, uint64_t epoch);     /* a record behind the operations; durable at return, they with it */
         errint_t (*set_cluster_id)(struct store *s, const uint8_t id[CLUSTER_ID_SIZE]);

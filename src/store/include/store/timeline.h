@@ -51,6 +51,14 @@ int64_t timeline_stamp_fetched(struct timeline *t, struct position end, uint32_t
 /* The stamp of an operation of an earlier run, before the first timeline_observe. */
 int64_t timeline_stamp_replayed(struct timeline *t, struct position end, uint32_t node,
                                 int64_t written, struct clock_reading now);
+/* Skews are stored sooner than the rest of a timeline, so that replay knows them. The first
+ * function gives `t` those of `newer`. The second takes those from `end` on out again, into a new
+ * timeline. The third moves one back when replay comes to its operation, before that gets its
+ * stamp. */
+void timeline_copy_skews(struct timeline *t, const struct timeline *newer);
+struct timeline *timeline_split_skews(struct timeline *t, struct position end);
+void timeline_replay_skews(struct timeline *t, struct timeline *later, struct position end,
+                           int64_t written, struct clock_reading now);
 void timeline_lose_times(struct timeline *t, struct position end); /* of what follows, until now */
 /* The mark of a position that was reached from `end` without an operation. */
 struct history_mark timeline_advance(const struct timeline *t, struct history_mark end,

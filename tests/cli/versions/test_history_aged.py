@@ -1,0 +1,153 @@
+"""A large history costs a command no more than a small one, also after an upgrade."""
+import contextlib
+import os
+import re
+import sqlite3
+from pathlib import Path
+
+import releases
+from daemon import BIN
+from harness import at_least, at_most, eq, test
+from history_queries import history, now, replace, shown
+from machine import need_plain_build
+from versions import listing, refused
+
+KIB, MIB = 1 << 10, 1 << 20
+FILES = 1000
+
+
+def age(t, d, renames, name='release'):
+    """Each rename makes two versions per file."""
+    source, top = t.dir / 'source', d.mnt / name
+    source.mkdir(exist_ok=True)
+    for i in range(FILES):
+        (source / str(i)).touch()
+    top.mkdir()
+    d.coterie('apply', source, '--to', top)
+    for i in range(renames):
+        top = top.rename(d.mnt / f'{name}{i}')
+    d.sync(checkpoint=True)
+    return top
+
+
+def figure(d, file, key):
+    return int(re.search(key + r':\s+(\d+)', Path(f'/proc/{d.pid}/{file}').read_text())[1])
+
+
+def bytes_read(d, *words):
+    before = figure(d, 'io', 'rchar')
+    d.coterie(*words)
+    return figure(d, 'io', 'rchar') - before
+
+
+def sql(d, statement, *values):
+    with contextlib.closing(sqlite3.connect(d.db)) as db, db:
+        return db.execute(statement, values).fetchall()
+
+
+@test
+def commands_read_little_of_it(t):
+    d = t.daemon()
+    need_plain_build(d, 'memory is measured')
+    top = age(t, d, 60)
+    (d.mnt / 'motd').write_text('hello')
+    (top / '5').unlink()
+    d.stop()
+    at_least(d.db.stat().st_size, 2 * MIB, 'bytes of the database')
+    d.start()
+    for words in (['history', d.mnt / 'motd'], ['history', top / '5'],
+                  ['undo', '--yes', d.mnt / 'motd'], ['diff', d.mnt, '--from', now(d)]):
+        at_most(bytes_read(d, *words), 512 * KIB, words[0])
+    Path(f'/proc/{d.pid}/clear_refs').write_text('5')
+    before = figure(d, 'status', 'VmRSS')
+    at_least(bytes_read(d, 'scrub'), 2 * MIB, 'bytes that a scrub reads')
+    at_most(figure(d, 'status', 'VmHWM') - before, 8 * KIB, 'KiB of memory for a scrub')
+
+
+@test
+def pruning_reads_what_it_removes(t):
+    d = t.daemon()
+    d.coterie('set', 'history_bytes_max=8M')
+    age(t, d, 60)
+    d.stop()
+    d.start()
+    (d.mnt / 'file').write_bytes(os.urandom(20 * KIB))
+    (d.mnt / 'file').unlink()
+    at_most(bytes_read(d, 'sync', '--checkpoint'), 256 * KIB, 'bytes that a checkpoint reads')
+    at_least(d.counters()['history_pruned_by_size'], 50, 'pruned versions')
+    d.coterie('set', 'history_bytes_max=64K')
+    d.sync(checkpoint=True)  # which waits for all the steps
+    d.coterie('set', 'history_bytes_max=')
+    at_most(len(listing(history(d))['versions']), 1000, 'versions')
+
+
+@test
+def only_a_scrub_looks_for_damage_in_it(t):
+    d = t.daemon()
+    age(t, d, 10)
+    d.stop()
+    sql(d, 'DELETE FROM history_paths WHERE path = ?', b'/release3/7')
+    d.start()
+    d.coterie('restart')
+    d.pid = d.read_pid()
+    eq(d.status()['scrub']['last'], None, 'the last whole scrub')
+    d.stop()
+    eq('path is lost' in d.check().stdout, True)
+    d.start()
+    eq(listing(d.coterie('scrub', '--json'))['result'], 'repaired')
+    d.stop()
+    eq(d.check().returncode, 0)
+
+
+@test
+def a_damaged_key_does_not_make_a_file_seem_unchanged(t):
+    d = t.daemon()
+    age(t, d, 10)
+    conf = d.mnt / 'important.conf'
+    conf.write_text('old')
+    at = now(d)
+    conf.write_text('new')
+    d.stop()
+    sql(d, 'UPDATE history_paths SET path = ? WHERE path = ?', b'/important.Conf',
+        b'/important.conf')
+    d.start()
+    refused(d.coterie('show', conf, '--at', at, check=False), 1, 'damaged', 'try again')
+    eq(shown(d, conf, at), b'old')
+
+
+@test
+def a_temporary_name_is_found_among_many_neighbors(t):
+    d = t.daemon()
+    top = age(t, d, 10)
+    temporary = top / 'tmp.1'
+    temporary.write_text('on its way')
+    at = now(d)
+    temporary.rename(top / '1')
+    temporary.touch()
+    temporary.unlink()
+    d.sync(checkpoint=True)
+    eq(shown(d, temporary, at), b'on its way')
+
+
+@test(timeout=900)
+def a_full_history_goes_to_and_from_0_7_0(t):
+    d, old = t.daemon(start=False), releases.programs(BIN.parent, '0.7.0')
+    ours = d.command
+
+    def theirs():
+        return [str(old / 'coteried'), *ours()[1:]]
+    versions = None
+    for i, d.command in enumerate((theirs, ours, theirs, ours)):
+        d.start()
+        if versions:
+            eq(listing(history(d))['versions'] == versions, True, i)
+        d.coterie('set', 'history_bytes_max=1536K')
+        age(t, d, 10 if i == 0 else 3, f'run{i}-')
+        at_least(d.counters()['history_pruned_by_size'], 1, 'pruned versions')
+        replace(d.mnt / 'conf', b'%d' % i)
+        d.stop()
+        eq((d.check().returncode, 'damaged' in d.log.read_text()), (0, False), i)
+        d.start()
+        versions = listing(history(d))['versions']
+        at_least(len(versions), 1 if d.command is theirs else 5000, 'versions')
+        d.stop()

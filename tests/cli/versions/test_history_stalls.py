@@ -1,0 +1,119 @@
+"""Nothing that the history does holds up a write or a flush."""
+import os
+import subprocess
+import time
+
+import pauses
+from daemon import BIN
+from harness import at_least, at_most, eq, group_options, test
+from history_queries import now, shown
+
+group_options(__name__, tier='standard', labels=['tsan'])
+
+KIB = 1 << 10
+
+
+def start(t, *options):
+    d = t.daemon(start=False, options=options)
+    d.start(env={**os.environ, **pauses.environment(t.dir)})
+    (d.mnt / 'app').mkdir()
+    for i in range(300):
+        (d.mnt / 'app' / str(i)).touch()
+    for i in range(10):
+        (d.mnt / 'old').write_bytes(os.urandom(20 * KIB))
+    d.sync(checkpoint=True)
+    return d
+
+
+def begin(d, *words):
+    return subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, *words],
+                            stdout=subprocess.DEVNULL)
+
+
+def save(path, data):
+    with open(path, 'wb', 0) as f:
+        f.write(data)
+        os.fsync(f.fileno())
+
+
+def goes_on(t, d, name, *words, renames):
+    """The versions of these writes make several checkpoints due, as do those of 20 renames."""
+    with pauses.paused(t.dir, d.log, name, lambda: begin(d, *words)) as command:
+        barriers = d.counters()['barriers']
+        for i in range(40):
+            save(d.mnt / 'state', os.urandom(2 * KIB) * 100)
+        for i in range(renames):
+            (d.mnt / 'app').rename(d.mnt / 'other').rename(d.mnt / 'app')
+        save(d.mnt / 'state', b'last')
+        at_least(d.counters()['barriers'] - barriers, 41, 'barriers')
+    eq(command.wait(), 0)
+    d.sync(checkpoint=True)
+    d.kill()
+    d.start()
+    eq((d.mnt / 'state').read_text(), 'last')
+    d.stop()
+    eq(d.check().returncode, 0)
+
+
+@test
+def while_a_lower_limit_is_applied(t):
+    goes_on(t, start(t), 'history.prune', 'set', 'history_bytes_max=64K', renames=2)
+
+
+@test
+def while_it_forgets(t):
+    d = start(t)
+    goes_on(t, d, 'history.forget', 'history', 'forget', d.mnt / 'old', renames=20)
+
+
+@test
+def while_it_is_read(t):
+    d = start(t)
+    goes_on(t, d, 'history.read', 'history', d.mnt / 'old', renames=20)
+
+
+@test
+def while_it_is_scrubbed(t):
+    goes_on(t, start(t), 'history.scrub', 'scrub', renames=2)
+
+
+@test
+def a_barrier_waits_only_for_the_contents_that_it_needs(t):
+    """A checkpoint is flushing the content file: first its own contents, then a record's."""
+    d = start(t, '--commit-interval', '60s')
+    save(d.mnt / 'in the log', os.urandom(8 * KIB))
+    with pauses.paused(t.dir, d.log, 'store.content.sync',
+                       lambda: begin(d, 'sync', '--checkpoint')) as command:
+        save(d.mnt / 'small', b'text')
+    eq(command.wait(), 0)
+
+    def overwrite_beyond_the_limit():
+        for _ in range(2):
+            (d.mnt / 'large').write_bytes(os.urandom(200 * KIB))
+    d.coterie('set', 'history_bytes_max=64K')
+    d.sync(checkpoint=True)
+    with pauses.paused(t.dir, d.log, 'store.content.sync', overwrite_beyond_the_limit):
+        command = begin(d, 'sync')
+        time.sleep(1)
+        eq(command.poll(), None, 'the status of a sync whose content is not flushed')
+    eq(command.wait(), 0)
+
+
+@test
+def a_file_that_is_overwritten_during_a_checkpoint_is_stored_once(t):
+    d = start(t)
+    old = {d.mnt / str(i): os.urandom(16 * KIB) for i in range(10)}
+    before = d.counters()['content_bytes']
+    for path, data in old.items():
+        save(path, data)
+    at = now(d)
+    with pauses.paused(t.dir, d.log, 'store.content.sync',
+                       lambda: begin(d, 'sync', '--checkpoint')) as command:
+        for path in old:
+            save(path, b'new')
+    eq(command.wait(), 0)
+    d.sync(checkpoint=True)
+    at_most(d.counters()['content_bytes'] - before, 170 * KIB, 'bytes to the content file')
+    d.kill()
+    d.start()
+    eq({path: shown(d, path, at) for path in old} == old, True)
