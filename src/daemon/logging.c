@@ -15,9 +15,20 @@
 #include <time.h>
 #include <unistd.h>
 
+#define RUN_DIR_LOG_BYTES_MAX (8 << 20)
+
 static int log_fd = -1;     /* set once, before there are threads */
 static char *log_path;      /* of it; likewise */
 static char made_path[256]; /* a file that was not there before */
+static char old_path[260];  /* where a full log goes; empty for a log_file */
+
+/* The run directory is in memory, and nobody else rotates a log there. */
+static void rotate_if_full(void) {
+        struct stat st;
+
+        if (log_path && old_path[0] && stat(log_path, &st) == 0 && st.st_size >= RUN_DIR_LOG_BYTES_MAX)
+                (void)rename(log_path, old_path); /* the next line tries again */
+}
 
 /* Whoever renames the file, or removes it, gets a new one with the next line. The number stays, for the guardian has it too; that has
  * descriptors of its own, and comes here by itself. */
@@ -40,6 +51,7 @@ static void file_sink(enum log_level level, const char *line, void *ctx) {
 
         (void)ctx;
         (void)clock_gettime(CLOCK_REALTIME, &ts);
+        rotate_if_full();
         follow_path();
         /* A log that cannot be written has nowhere to say so. */
         (void)dprintf(log_fd, "%s %s%s\n", utc_text_ms(ts.tv_sec, (uint32_t)ts.tv_nsec, when), names[level], line);
@@ -116,6 +128,7 @@ errint_t logging_start(const struct options *o, const char *run_dir, struct faul
                 return 0;
         }
         (void)snprintf(path, sizeof(path), "%s/coteried.log", run_dir);
+        (void)snprintf(old_path, sizeof(old_path), "%s.1", path);
         if (access(path, F_OK) < 0)
                 memcpy(made_path, path, sizeof(made_path));
         return log_to_file(path, f);
