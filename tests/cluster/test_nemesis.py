@@ -12,6 +12,7 @@ from pathlib import Path
 
 import kept
 from direct_port import flapping_firewall
+from full_history import full_history
 from harness import at_least, eq, group_options, test, volume
 from test_faults import Writer
 
@@ -162,6 +163,6 @@ def anything(c):
 
 
 @test(timeout=480, tier='full')
-def anything_with_direct_port(c):
-    with flapping_firewall(c):
+def anything_with_direct_port_and_a_full_history(c):
+    with flapping_firewall(c), full_history(c):
         anything(c)
