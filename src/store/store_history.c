@@ -195,6 +195,8 @@ bool store_shed_history_locked(struct sqlite_store *s, struct history_need *need
         }
         if (r < 0)
                 r = transact(s, history_shed_all);
+        if (r == 0 && need->outside_database && !s->home_doubtful)
+                home_release_unused(s->home);
         need->bytes += need->bytes / 8;
         return r == 0;
 }

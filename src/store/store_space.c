@@ -79,7 +79,7 @@ bool store_try_reserve(struct store *base, uint64_t bytes, bool frees) {
 
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
         struct sqlite_store *s = STORE_OF(base);
-        struct history_need need = {.bytes = bytes, .in_content_file = true};
+        struct history_need need = {.bytes = bytes, .outside_database = true};
         errint_t r = begin_reserving(s, frees);
         if (r < 0)
                 return r;

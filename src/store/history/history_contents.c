@@ -350,6 +350,7 @@ struct forgetting {
         const char *request;
         GHashTable *last;  /* by inode: 2 * the id of its last version there, + 1 if not empty */
         GHashTable *names; /* path -> struct later_name */
+        GArray *mentions;  /* the ascending ids of the versions that may name a forgotten path */
 };
 
 static struct by_inode file_at(const struct path_state *state, uint64_t id) {
@@ -419,6 +420,42 @@ static void find_forgotten(void *ctx, const char *path, const struct history_row
                         add_forgotten(f, file_at(&state, row->id));
 }
 
+/* Whether find_forgotten may learn anything from this version, other than by its own path. */
+static bool may_mention(const char *request, const struct history_row *row) {
+        const struct history_version *v = &row->version;
+        g_autofree char *other = NULL;
+
+        if (v->was.check == row->id || (v->temp_states_len > 0 && !row->label.path[0]))
+                return true;
+        if (v->temp_states_len > 0)
+                other = history_temporary_path(v, row->label.path);
+        else if (v->other_len > 0)
+                other = g_strndup(v->other, v->other_len);
+        return other && prune_forgets(request, other);
+}
+
+/* Following all paths would take memory for each of them. */
+static errint_t find_mentions(const struct forgetting *f) {
+        for (uint64_t id = 0;;) {
+                CLEANUP(history_row_done) struct history_row row = {0};
+                errint_t r = history_rows_next(&f->pruning->rows, id, &row);
+                if (r < 0)
+                        return r == -ENOENT ? 0 : r;
+                id = row.id;
+                if (may_mention(f->request, &row))
+                        g_array_append_val(f->mentions, id);
+        }
+}
+
+static bool is_concerned(void *ctx, const char *path, const struct history_entry *x) {
+        const struct forgetting *f = ctx;
+
+        for (size_t i = 0; i < x->n; i++)
+                if (has_number(f->mentions, x->refs[i].id))
+                        return true;
+        return prune_forgets(f->request, path);
+}
+
 /* All that the file contained until it lost the name, and what it takes to restore that. */
 static errint_t strip_inode(struct pruning *p, const struct by_inode *last) {
         for (uint64_t id = 0;;) {
@@ -438,8 +475,13 @@ errint_t contents_forget(struct pruning *p, const char *request) {
         g_autoptr(GHashTable) last = by_inode_new();
         g_autoptr(GHashTable) names =
                 g_hash_table_new_full(g_str_hash, g_str_equal, free, later_name_free);
-        errint_t r = history_rows_each(&p->rows, NULL, UINT64_MAX, UINT64_MAX, find_forgotten,
-                                       &(struct forgetting){p, request, last, names});
+        g_autoptr(GArray) mentions = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        struct forgetting f = {p, request, last, names, mentions};
+        const struct history_selection concerned = {.wants = is_concerned};
+        errint_t r = find_mentions(&f);
+
+        if (r == 0)
+                r = history_rows_each(&p->rows, &concerned, find_forgotten, &f);
         GList *inodes = g_list_sort(g_hash_table_get_keys(last), history_by_id);
 
         for (const GList *x = inodes; r == 0 && x; x = x->next)

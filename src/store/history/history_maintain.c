@@ -159,11 +159,7 @@ errint_t history_shed(struct history *h, const struct history_need *need) {
 
         p->effort_max = need->short_step ? SHED_EFFORT_MIN : EFFORT_STEP;
         while (r == 0 && p->meta.bytes > target && prune_may_go_on(p)) {
-                struct history_queue *q = history_usage_largest(&p->usage, need->in_content_file);
-                if (!q && p->removed > 0)
-                        break; /* that may have been enough */
-                if (!q)
-                        q = history_usage_largest(&p->usage, false);
+                struct history_queue *q = history_usage_largest(&p->usage, true);
                 if (q)
                         r = prune_queue(p, q, p->meta.bytes - target);
                 else if (p->usage.counted_to != USAGE_ALL_COUNTED)

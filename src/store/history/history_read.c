@@ -283,8 +283,10 @@ errint_t history_view_unfold(struct history_view *v) {
         HOLD(v->history->config.home_lock);
         const bool is_known =
                 v->pending->len > 0 || history_db_get_entry(v->stored.home, v->top, &v->entry) == 0;
-        const uint64_t most = is_known && !v->is_small ? NEIGHBORS_MAX : UINT64_MAX;
-        errint_t r = history_rows_each(&v->stored, directory, v->end_id, most, unfold_row, v);
+        struct history_selection neighbors = {.directory = directory, .end_id = v->end_id};
+        if (is_known && !v->is_small)
+                neighbors.most = NEIGHBORS_MAX;
+        errint_t r = history_rows_each(&v->stored, &neighbors, unfold_row, v);
         g_ptr_array_sort(v->unfolded, pending_by_position);
         v->unfolds_by_position = r == -E2BIG;
         return r == -E2BIG ? 0 : noting_damage(v->history, r);

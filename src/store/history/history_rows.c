@@ -209,8 +209,9 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
         return 0;
 }
 
-static errint_t list_ids(struct home *home, const char *directory, uint64_t most,
+static errint_t list_ids(struct home *home, const struct history_selection *which, void *ctx,
                          GStringChunk *paths, GArray *ids) {
+        const char *directory = which->directory;
         cleanup_free struct history_entry *x = xmalloc(sizeof(*x));
         g_autofree char *prefix = g_strconcat(directory ?: "", directory ? "/" : "", NULL);
         const size_t len = strlen(prefix);
@@ -221,12 +222,13 @@ static errint_t list_ids(struct home *home, const char *directory, uint64_t most
         (void)g_strlcpy(path, prefix, sizeof(path));
         while ((r = history_db_next_entry(home, path, path, x)) == 0 &&
                strncmp(path, prefix, len) == 0) {
-                if (++rows + ids->len > most)
+                rows++;
+                if (which->most > 0 && rows + ids->len > which->most)
                         return -E2BIG;
                 char *slash = directory ? strchr(path + len, '/') : NULL;
                 if (slash && slash[1] != '\0' && slash[1] != '\xff')
                         memcpy(slash, "/\xff", 3); /* skips most of the subdirectory */
-                if (slash)
+                if (slash || (which->wants && !which->wants(ctx, path, x)))
                         continue;
                 struct named_id named = {.path = g_string_chunk_insert(paths, path)};
                 for (size_t i = 0; i < x->n; i++) {
@@ -238,17 +240,17 @@ static errint_t list_ids(struct home *home, const char *directory, uint64_t most
 }
 
 /* In the order of ids, each block is decoded once. */
-errint_t history_rows_each(struct history_rows *r, const char *directory, uint64_t end_id,
-                           uint64_t most, history_row_fn fn, void *ctx) {
+errint_t history_rows_each(struct history_rows *r, const struct history_selection *which,
+                           history_row_fn fn, void *ctx) {
         g_autoptr(GStringChunk) paths = g_string_chunk_new(64 * KIB);
         g_autoptr(GArray) ids = g_array_new(FALSE, FALSE, sizeof(struct named_id));
-        errint_t error = list_ids(r->home, directory, most, paths, ids);
+        errint_t error = list_ids(r->home, which, ctx, paths, ids);
 
         g_array_sort(ids, history_by_id);
         for (guint i = 0; error == 0 && i < ids->len; i++) {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 const struct named_id *named = &g_array_index(ids, struct named_id, i);
-                if (named->id >= end_id)
+                if (which->end_id > 0 && named->id >= which->end_id)
                         break;
                 error = history_rows_get(r, named->id, &row);
                 if (error == 0)

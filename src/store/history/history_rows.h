@@ -88,11 +88,17 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
                                 const struct history_moment *m, uint64_t *ret_id,
                                 struct history_mark *ret);
 
-/* Calls `fn` for the versions below `end_id`, oldest first: those of the entries of `directory`, or
- * with NULL all. -E2BIG, without a call: there are more than `most` rows and versions. */
+/* Zeros select everything. */
+struct history_selection {
+        const char *directory;  /* only its entries */
+        history_entry_fn wants; /* only these paths; it gets the same context */
+        uint64_t end_id;        /* only versions below it */
+        uint64_t most;          /* with more rows and versions, the result is -E2BIG */
+};
+/* Calls `fn` for the selected versions, oldest first. */
 typedef void (*history_row_fn)(void *ctx, const char *path, const struct history_row *row);
-errint_t history_rows_each(struct history_rows *r, const char *directory, uint64_t end_id,
-                           uint64_t most, history_row_fn fn, void *ctx);
+errint_t history_rows_each(struct history_rows *r, const struct history_selection *which,
+                           history_row_fn fn, void *ctx);
 
 struct history_new_row {
         uint64_t id, ino;

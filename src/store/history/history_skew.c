@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#define SAME_LAG_NS  (SECOND_NS / 10)
+#define SAME_LAG_NS  (SECOND_NS / 2)
 #define SMALL_LAG_NS (SECOND_NS * 10 * 60)
 
 struct node_clock {

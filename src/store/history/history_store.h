@@ -73,8 +73,8 @@ void history_suspend_maintenance(struct history *h); /* until the next commit */
 bool history_has_stored(struct history *h); /* also without the lock */
 struct history_need {
         uint64_t bytes;
-        bool in_content_file; /* else in the database */
-        bool short_step;      /* the journal has had no room for an ordinary one */
+        bool outside_database; /* so its free pages do not help */
+        bool short_step;       /* the journal has had no room for an ordinary one */
 };
 /* Each in a transaction of its own. The first is one step, so it may free less than is needed. */
 errint_t history_shed(struct history *h, const struct history_need *need);

@@ -2,6 +2,7 @@
 #include "history_usage.h"
 
 #define USAGE_VERSION 1u
+#define BLOCK_RATIO   4u /* about how much smaller records become in their compressed block */
 
 void history_usage_done(struct history_usage *u) {
         g_clear_pointer(&u->queues, g_array_unref);
@@ -78,11 +79,15 @@ void history_usage_subtract(struct history_usage *u, struct history_queue one) {
                 g_array_remove_index(u->queues, index_of(u, one.key));
 }
 
-static uint64_t size_of(const struct history_queue *q, bool in_extents) {
-        return in_extents ? q->extent_bytes : q->bytes;
+static uint64_t size_of(const struct history_queue *q, bool on_disk) {
+        const uint64_t in_blocks = q->bytes - MIN_OF(q->bytes, q->extent_bytes);
+
+        if (!on_disk)
+                return q->bytes;
+        return q->extent_bytes + in_blocks / BLOCK_RATIO;
 }
 
-struct history_queue *history_usage_largest(const struct history_usage *u, bool in_extents) {
+struct history_queue *history_usage_largest(const struct history_usage *u, bool on_disk) {
         struct history_queue *found = NULL;
         uint64_t most = 0;
 
@@ -90,8 +95,8 @@ struct history_queue *history_usage_largest(const struct history_usage *u, bool 
                 struct history_queue *largest = queue_at(u, i);
                 uint64_t total = 0;
                 for (; i < u->queues->len && queue_at(u, i)->key.uid == largest->key.uid; i++) {
-                        total += size_of(queue_at(u, i), in_extents);
-                        if (size_of(queue_at(u, i), in_extents) >= size_of(largest, in_extents))
+                        total += size_of(queue_at(u, i), on_disk);
+                        if (size_of(queue_at(u, i), on_disk) >= size_of(largest, on_disk))
                                 largest = queue_at(u, i);
                 }
                 if (total > most) {

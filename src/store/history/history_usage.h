@@ -54,8 +54,8 @@ void history_usage_add(struct history_usage *u, struct history_queue one);
 void history_usage_subtract(struct history_usage *u, struct history_queue one);
 /* NULL: it is empty. The results are valid until the next change. */
 struct history_queue *history_usage_find(const struct history_usage *u, struct queue_key key);
-/* The largest queue of the user who holds the most, in all or only in the content file. */
-struct history_queue *history_usage_largest(const struct history_usage *u, bool in_extents);
+/* The largest queue of the user who holds the most: as the limit counts, or of the disk. */
+struct history_queue *history_usage_largest(const struct history_usage *u, bool on_disk);
 
 void history_usage_note_busy(struct history_usage *u, const char *path, uint64_t bytes);
 

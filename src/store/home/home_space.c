@@ -1,4 +1,5 @@
 /* home_space.c: the disk space that the database and its journal occupy without using it. */
+#include "home_holes.h"
 #include "home_private.h"
 #include "store/files.h"
 
@@ -13,7 +14,18 @@ static uint64_t pragma_bytes(struct home *h, const char *sql) {
 }
 
 uint64_t home_unused_bytes(struct home *h) {
-        return pragma_bytes(h, "PRAGMA freelist_count");
+        const uint64_t unused = pragma_bytes(h, "PRAGMA freelist_count");
+
+        h->hole_bytes = MIN_OF(h->hole_bytes, unused);
+        return unused - h->hole_bytes;
+}
+
+void home_release_unused(struct home *h) {
+        struct disk_file *f = vfs_database_file(h->db);
+
+        PRE(!h->in_transaction);
+        if (f)
+                h->hole_bytes = home_punch_free_pages(f);
 }
 
 errint_t home_shrink(struct home *h, uint64_t wanted_free) {
@@ -31,7 +43,7 @@ errint_t home_shrink(struct home *h, uint64_t wanted_free) {
         if (r < 0 || info.fs_free >= wanted_free)
                 return r;
         uint64_t room = info.fs_free + journal_size;
-        uint64_t unused = home_unused_bytes(h);
+        uint64_t unused = pragma_bytes(h, "PRAGMA freelist_count");
         uint64_t total = pragma_bytes(h, "PRAGMA page_count");
         /* VACUUM copies every used page to the journal. On btrfs, overwriting them takes as much
          * again, and so would a rollback: without room for that, the database could not be used. */

@@ -546,3 +546,10 @@ errint_t vfs_take_error(struct vfs *v) {
         v->error = 0;
         return e;
 }
+
+struct disk_file *vfs_database_file(sqlite3 *db) {
+        sqlite3_file *base = NULL;
+        if (sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &base) != SQLITE_OK || !base || base->pMethods != &file_methods)
+                return NULL;
+        return file_of(base)->vfs->frozen ? NULL : file_of(base)->file;
+}

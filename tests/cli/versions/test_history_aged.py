@@ -7,6 +7,7 @@ from pathlib import Path
 
 import releases
 from daemon import BIN
+from filler import leave_free
 from harness import at_least, at_most, eq, test
 from history_queries import history, now, replace, shown
 from machine import need_plain_build
@@ -61,7 +62,28 @@ def commands_read_little_of_it(t):
     Path(f'/proc/{d.pid}/clear_refs').write_text('5')
     before = figure(d, 'status', 'VmRSS')
     at_least(bytes_read(d, 'scrub'), 2 * MIB, 'bytes that a scrub reads')
-    at_most(figure(d, 'status', 'VmHWM') - before, 8 * KIB, 'KiB of memory for a scrub')
+    d.coterie('history', 'forget', d.mnt / 'motd')
+    at_most(figure(d, 'status', 'VmHWM') - before, 8 * KIB, 'KiB of memory for scrub and forget')
+
+
+@test(timeout=280)
+def a_full_disk_takes_only_a_part_of_many_tiny_versions(t):
+    image = t.image(size=48 * MIB, mkfs_options=('-m', '0'))
+    d = t.daemon(db=image.directory + '/tree.db', options=['--log-size', '1M'])
+    age(t, d, 60)
+    leave_free(image.directory)
+    written = {}
+    while d.counters()['history_pruned_by_size'] == 0:
+        path = d.mnt / f'new{len(written)}'
+        written[path] = os.urandom(64 * KIB)
+        path.write_bytes(written[path])
+    t.note('pruned: %d' % d.counters()['history_pruned_by_size'])
+    at_most(d.counters()['history_pruned_by_size'], 24 * FILES, 'of 120,000 versions')
+    d.kill()
+    d.start()
+    eq({path: path.read_bytes() for path in written} == written, True)
+    d.stop()
+    eq(d.check().returncode, 0)
 
 
 @test
@@ -71,10 +93,16 @@ def pruning_reads_what_it_removes(t):
     age(t, d, 60)
     d.stop()
     d.start()
-    (d.mnt / 'file').write_bytes(os.urandom(20 * KIB))
-    (d.mnt / 'file').unlink()
-    at_most(bytes_read(d, 'sync', '--checkpoint'), 256 * KIB, 'bytes that a checkpoint reads')
-    at_least(d.counters()['history_pruned_by_size'], 50, 'pruned versions')
+    costs = []
+    while len(costs) < 3:  # merging may have left some room, and one of these may merge again
+        path = d.mnt / now(d)
+        path.write_bytes(os.urandom(20 * KIB))
+        path.unlink()
+        pruned = d.counters()['history_pruned_by_size']
+        cost = bytes_read(d, 'sync', '--checkpoint')
+        if d.counters()['history_pruned_by_size'] > pruned:
+            costs.append(cost)
+    at_most(sorted(costs)[1], 256 * KIB, 'bytes that a checkpoint reads')
     d.coterie('set', 'history_bytes_max=64K')
     d.sync(checkpoint=True)  # which waits for all the steps
     d.coterie('set', 'history_bytes_max=')
@@ -142,8 +170,8 @@ def a_full_history_goes_to_and_from_0_7_0(t):
         if versions:
             eq(listing(history(d))['versions'] == versions, True, i)
         d.coterie('set', 'history_bytes_max=1536K')
-        age(t, d, 10 if i == 0 else 3, f'run{i}-')
-        at_least(d.counters()['history_pruned_by_size'], 1, 'pruned versions')
+        while d.counters()['history_pruned_by_size'] == 0:
+            age(t, d, 3, f'at{now(d)}-')
         replace(d.mnt / 'conf', b'%d' % i)
         d.stop()
         eq((d.check().returncode, 'damaged' in d.log.read_text()), (0, False), i)

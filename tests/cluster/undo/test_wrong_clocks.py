@@ -114,3 +114,18 @@ def a_node_that_catches_up_takes_only_plausible_times(c):
         else:
             refused(done, 1, 'ambiguous', 'position')
     set_clock(c, 2, 0)
+
+
+@test(timeout=240)
+def a_small_lag_is_reported_once_it_lasts(c):
+    start(c)
+    c.write(3, 'lag', 'right')
+    _, lines = reactions_to_clocks(c, 1)
+    set_clock(c, 3, -60)
+
+    def is_reported():
+        (c.mnt(3) / 'lag').touch()
+        return reactions_to_clocks(c, 1)[1] > lines
+    eq(is_reported(), False)
+    c.wait(is_reported, 120, 'a warning')
+    set_clock(c, 3, 0)

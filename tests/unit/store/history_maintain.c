@@ -71,7 +71,7 @@ static uint64_t assert_sound(struct rig *r) {
         MUST(history_db_get_meta(s->home, &meta));
         MUST(history_db_get_usage(s->home, &meta, &stored));
         history_usage_reset(&c.usage, true);
-        MUST(history_rows_each(&rows, NULL, UINT64_MAX, UINT64_MAX, count_version, &c));
+        MUST(history_rows_each(&rows, &(struct history_selection){0}, count_version, &c));
         ck_assert_int_eq(history_db_each_entry(s->home, cursor, &entry, count_path, &c), -ENOENT);
         ck_assert_uint_eq(meta.bytes, c.bytes);
         ck_assert_uint_eq(stored.bare_bytes, c.usage.bare_bytes);
@@ -154,6 +154,7 @@ START_TEST(the_usage_follows_random_operations) {
                 for (unsigned round = 0; round < 40; round++) {
                         random_round(&r);
                         (void)maintain(r.store);
+                        home_release_unused(STORE_OF(r.store)->home); /* must harm nothing */
                         ck_assert_uint_le(assert_sound(&r), 64 * KIB);
                 }
                 ck_assert_uint_gt(metric_get(&r.metrics, METRIC_HISTORY_PRUNED_BY_SIZE), 0);
