@@ -252,13 +252,13 @@ def sections(phases: Sequence[Phase], zfs: dict[str, float]) -> dict[str, str]:
     return {name: text for name, text in tables.items() if text}
 
 
-def marked(name: str, text: str) -> str:
-    return f'<!-- compare.py: {name} -->\n\n{text}\n\n<!-- end -->'
+def marked(name: str, text: str, program: str = 'compare.py') -> str:
+    return f'<!-- {program}: {name} -->\n\n{text}\n\n<!-- end -->'
 
 
-def update(document: Path, texts: dict[str, str]) -> None:
-    """Replaces each marked section of the document for which there is a new text."""
+def update(document: Path, texts: dict[str, str], program: str = 'compare.py') -> None:
+    """Replaces each of the program's sections in the document for which there is a new text."""
     def new(match: re.Match[str]) -> str:
-        return marked(match[1], texts[match[1]]) if match[1] in texts else match[0]
-    document.write_text(re.sub(r'<!-- compare\.py: (\S+) -->.*?<!-- end -->', new,
+        return marked(match[1], texts[match[1]], program) if match[1] in texts else match[0]
+    document.write_text(re.sub(rf'<!-- {re.escape(program)}: (\S+) -->.*?<!-- end -->', new,
                                document.read_text(), flags=re.DOTALL))
