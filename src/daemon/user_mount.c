@@ -56,7 +56,7 @@ void user_mount_own_tree(struct engine *engine, struct shared_state *shared) {
                 return;
         env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
         engine_submit(engine, &op, owner_changed, NULL, NULL);
-        /* The kernel is not told of local operations, so this must end before the mount begins. */
+        /* The mount must begin with the new owner. */
         if (!engine_quiesce(engine, OWN_TREE_WAIT_MS))
                 owner_changed(NULL, &(struct op_result){.error = -ETIMEDOUT});
 }

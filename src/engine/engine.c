@@ -557,6 +557,7 @@ void engine_submit(struct engine *e, const struct op *op, void (*done)(void *ctx
                    uint64_t *ret_token) {
         struct request *q = request_new(e, REQUEST_OPERATION, done, ctx);
 
+        q->flags = SUBMIT_NO_KERNEL;
         if (ret_token)
                 *ret_token = q->token;
         submit(e, q, op);
@@ -567,7 +568,7 @@ void engine_submit_fenced(struct engine *e, const struct op *op, struct fence *f
         struct request *q = request_new(e, REQUEST_OPERATION, done, ctx);
 
         q->fence = fence_ref(fence);
-        q->flags = fence ? SUBMIT_PATIENT : 0;
+        q->flags = SUBMIT_NO_KERNEL | (fence ? SUBMIT_PATIENT : 0);
         submit(e, q, op);
 }
 

@@ -75,7 +75,7 @@ static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const
         e->commit.result = *result;
         bool local = q && q->token != REPL_TOKEN_OWN;
         e->commit.local = local;
-        e->commit.from_kernel = local && !op_kind_has(op->kind, OP_SKIPS_KERNEL) && !op_breaks_lock(op);
+        e->commit.from_kernel = local && !(q->flags & SUBMIT_NO_KERNEL) && !op_kind_has(op->kind, OP_SKIPS_KERNEL) && !op_breaks_lock(op);
         e->commit.token = local ? q->token : 0;
         if (changed) {
                 struct repl_effect commit = *e;

@@ -198,7 +198,7 @@ void request_submit(struct repl *r, const struct repl_event *ev) {
                 .token = ev->request.token,
                 .number = r->next_number - 1, /* repl_next_origin gave it out just before */
                 .fate = FATE_QUEUED,
-                .flags = r->n_members > 1 ? ev->request.flags : ev->request.flags & (SUBMIT_REPEATABLE | SUBMIT_RESUMABLE | SUBMIT_PATIENT),
+                .flags = r->n_members > 1 ? ev->request.flags : ev->request.flags & (SUBMIT_REPEATABLE | SUBMIT_RESUMABLE | SUBMIT_PATIENT | SUBMIT_NO_KERNEL),
                 .op = opbuf_new(ev->request.head, ev->request.head_len, ev->request.payload.data, ev->request.payload.len),
                 .source = blob_ref(ev->request.payload.source),
                 .fence = fence_ref(ev->request.fence),

@@ -201,7 +201,7 @@ static void hook_applied(void *ctx, void *done_ctx, const struct op_result *resu
 static void hook_changed(void *ctx, const struct change_set *changes, uint64_t seq, bool local) {
         (void)ctx;
         (void)changes;
-        ck_assert(local);
+        ck_assert(local == (seq <= 50)); /* the last one is the daemon's own */
         ck_assert_uint_eq(seq, last_changed + 1);
         last_changed = seq;
 }

@@ -18,6 +18,7 @@ enum submit_flag {
         SUBMIT_RESUMABLE = 1 << 5,
         SUBMIT_PATIENT = 1 << 6, /* outlasts a short loss of quorum: repl/order/quorum_wait.h */
         SUBMIT_BRIEF = 1 << 7,   /* an echo that ends with a quorum, before this node catches up */
+        SUBMIT_NO_KERNEL = 1 << 8, /* the daemon's own, so this node's kernel must be told too */
 };
 
 /* The members that run with `acknowledge = local`. */
