@@ -80,16 +80,30 @@ static void take_entry(void *ctx, const struct log_entry *x) {
         logbook_merge(((struct peers *)ctx)->logbook, x);
 }
 
-/* A misconfigured node with this node's name must not overwrite its values. */
-static void take_foreign_value(void *ctx, const char *node, const struct status_value *v) {
-        if (strcmp(node, ((struct peers *)ctx)->self) != 0)
-                take_value(ctx, node, v);
+struct delivery {
+        struct peers *peers;
+        char sender[NAME_SIZE]; /* its name in corosync.conf; "" if it has none there */
+};
+
+/* A host can have another node's name, as one that was made from its image has. */
+static void take_delivered_value(void *ctx, const char *claimed, const struct status_value *v) {
+        const struct delivery *d = ctx;
+        const char *node = d->sender[0] ? d->sender : claimed;
+
+        if (strcmp(node, d->peers->self) != 0)
+                take_value(d->peers, node, v);
+}
+
+static void take_delivered_entry(void *ctx, const struct log_entry *x) {
+        take_entry(((const struct delivery *)ctx)->peers, x);
 }
 
 static void on_deliver(void *ctx, struct net_member sender, const void *data, size_t len) {
         struct peers *p = ctx;
-        struct bulletin_reader reader = {take_foreign_value, take_entry, p};
+        struct delivery delivery = {.peers = p};
+        struct bulletin_reader reader = {take_delivered_value, take_delivered_entry, &delivery};
 
+        (void)p->net->ops->node_name(p->net, sender.node, delivery.sender, NAME_SIZE); /* or "" */
         if (sender.node == p->net->ops->node_id(p->net)) {
                 set_idle(p);
                 peers_flush(p);
