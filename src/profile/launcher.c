@@ -123,6 +123,9 @@ static bool choose_mode(bool *local) {
                               : loaded.adopted == 0 || state.pos.seq == 0;
         bool member = (is_new && access(SITE_COROSYNC, F_OK) == 0) ||
                       stored_find(state.tree, TREE_COROSYNC, &(struct attr){0});
+        /* The damage may have taken the tree's corosync.conf. */
+        if (!member && loaded.reason[0])
+                member = host_has_peers();
         if (!member && !*local && cluster_id_is_none(loaded.cluster_id) && first_start_is_over() &&
             host_has_peers()) {
                 SAY("this config.db has no cluster, so the node takes the tree of the one "
