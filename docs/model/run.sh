@@ -1,9 +1,9 @@
 #!/bin/sh
-# Checks docs/model/coterie.pml with spin (Debian: spin, gcc). Usage: run.sh [WORK-DIRECTORY]. Exhaustive within the bounds; a few minutes
+# Checks the models in docs/model with spin (Debian: spin, gcc). Usage: run.sh [WORK-DIRECTORY]. Exhaustive within the bounds; a few minutes
 # and about 2 GB; FULL=1 in the environment for the large ones. The rules must hold, and the shortcuts that can be met within such
 # bounds must be found to lose an acknowledged operation.
 set -eu
-model=$(cd "$(dirname "$0")" && pwd)/coterie.pml
+models=$(cd "$(dirname "$0")" && pwd)
 work=${1:-$(mktemp -d)}
 mkdir -p "$work"
 cd "$work"
@@ -27,6 +27,27 @@ check() {
     [ "$got" = "$want" ] || { tail -20 "$name.log"; exit 1; }
 }
 
+model=$models/witnesses.pml
+layout() { # the votes of three nodes, and the set of those that have the tree
+    echo "-DA=$1 -DB=$2 -DC=$3 -DTREE=$4"
+}
+# shellcheck disable=SC2046 # a layout is four options
+{
+    check pair holds $(layout 1 1 0 3) -DFROZEN
+    check pair-no-stale-test fails $(layout 1 1 0 3) -DNO_STALE_TEST
+    check pair-nobody-needed fails $(layout 1 1 0 3) -DNOBODY_NEEDED
+    check weighted holds $(layout 2 1 0 3)
+    check weighted-lend-majority fails $(layout 2 1 0 3) -DLEND_MAJORITY
+    check voter holds $(layout 1 1 1 3)
+    check voter-frozen fails $(layout 1 1 1 3) -DFROZEN
+    check voter-frozen-shared holds $(layout 1 1 1 3) -DFROZEN -DSHARED
+    check voter-installs holds $(layout 1 1 1 3) -DINSTALLS
+    check voter-partner-vouches fails $(layout 1 1 1 3) -DINSTALLS -DPARTNER_VOUCHES
+    check three holds $(layout 1 1 1 7) -DFROZEN
+    check three-lend-all fails $(layout 1 1 1 7) -DLEND_ALL
+}
+
+model=$models/coterie.pml
 # What must fail is looked for in views of the members where it can be met; the rules must hold there too.
 check rules holds -DVIEWS=2 -DOPS=2
 check self-acknowledged fails -DVIEWS=2 -DOPS=2 -DSELFACK

@@ -15,6 +15,9 @@
 
 /* --- hooks of the engine */
 
+static errint_t hook_admit(void *ctx, const struct op *op) {
+        return extension_admit(&((struct daemon *)ctx)->extension, op);
+}
 static void hook_applied(void *ctx, void *done_ctx, const struct op_result *result) {
         fs_applied(((struct daemon *)ctx)->fs, done_ctx, result);
 }
@@ -168,7 +171,8 @@ static void hook_fatal(void *ctx, const char *reason) {
 }
 
 void daemon_set_hooks(struct daemon *d) {
-        engine_set_hooks(d->engine, &(struct engine_hooks){.applied = hook_applied,
+        engine_set_hooks(d->engine, &(struct engine_hooks){.admit = hook_admit,
+                                                           .applied = hook_applied,
                                                            .barrier_placed = hook_barrier_placed,
                                                            .replaced = hook_replaced,
                                                            .lost_changes = hook_lost_changes,

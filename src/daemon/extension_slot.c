@@ -64,6 +64,10 @@ errint_t extension_writable(const struct extension_slot *x, errint_t verdict) {
         return x->self ? x->ops->writable(x->self, verdict) : verdict;
 }
 
+errint_t extension_admit(const struct extension_slot *x, const struct op *op) {
+        return x->self ? x->ops->admit(x->self, op) : 0;
+}
+
 void extension_before_rmdir(const struct extension_slot *x, const char *name) {
         if (x->self)
                 x->ops->before_rmdir(x->self, name);

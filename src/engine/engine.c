@@ -528,6 +528,8 @@ static void submit(struct engine *e, struct request *q, const struct op *op) {
         errint_t error = encode_widest(op, &head);
         uint64_t room = head.len + op->payload.len;
         q->is_unlock = op->kind == OP_UNLOCK;
+        if (error == 0 && e->hooks.admit)
+                error = e->hooks.admit(e->hooks.ctx, op);
         if (error == 0 && disk_watch_is_out(e->watch)) {
                 disk_watch_refuse(e->watch, request_event(q, &head, op));
                 return;

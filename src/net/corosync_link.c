@@ -98,6 +98,7 @@ static void on_confchg(cpg_handle_t handle, const struct cpg_name *group, const 
         }
         qsort(l->members, l->n_members, sizeof l->members[0], member_cmp);
         l->has_members = true;
+        votes_group_changed(&l->votes);
         l->view_pending = true;
 }
 
@@ -426,7 +427,7 @@ void link_abandon(struct corosync_link *l, const char *group) {
         l->open = false;
 }
 
-static bool lacks_quorum(cpg_handle_t cpg, votequorum_handle_t votequorum, const char *group) {
+static bool lacks_quorum(cpg_handle_t cpg, votequorum_handle_t votequorum, const char *group, uint32_t witness_votes) {
         struct cpg_name name = {.length = (uint32_t)strlen(group)};
         struct cpg_address members[CPG_MEMBERS_MAX];
         struct votequorum_info own, info;
@@ -439,16 +440,18 @@ static bool lacks_quorum(cpg_handle_t cpg, votequorum_handle_t votequorum, const
         for (int i = 0; i < n; i++)
                 if (members[i].nodeid != own.node_id && votequorum_getinfo(votequorum, members[i].nodeid, &info) == CS_OK)
                         votes += info.node_votes;
+        if (n > 0)
+                votes += witness_votes;
         return votes < own.quorum;
 }
 
-bool link_group_lacks_quorum(const char *group) {
+bool link_group_lacks_quorum(const char *group, uint32_t witness_votes) {
         cleanup_free struct corosync_link *l = NEW(struct corosync_link);
 
         (void)pthread_mutex_lock(&link_handles_lock);
         l->has_votequorum = open_cpg(l) == 0 && votequorum_initialize(&l->votequorum, NULL) == CS_OK;
         (void)pthread_mutex_unlock(&link_handles_lock);
-        bool lacks = l->has_votequorum && lacks_quorum(l->cpg, l->votequorum, group);
+        bool lacks = l->has_votequorum && lacks_quorum(l->cpg, l->votequorum, group, witness_votes);
         link_close(l);
         return lacks;
 }

@@ -62,7 +62,8 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts);
 errint_t link_send(struct corosync_link *l, const struct iovec *iov, unsigned n_iov); /* -EAGAIN: refused for now; -ENOTCONN */
 void link_leave(struct corosync_link *l, const char *group);
 void link_abandon(struct corosync_link *l, const char *group); /* leaves, also during link_dispatch; link_close is still due */
-/* Without a link: whether the members of the group lack a quorum. False if corosync does not say. */
-bool link_group_lacks_quorum(const char *group);
+/* Without a link: whether the members of the group lack a quorum. False if corosync does not say.
+ * witness_votes: what they count for this node in its daemon's absence. */
+bool link_group_lacks_quorum(const char *group, uint32_t witness_votes);
 void link_read_info(const struct corosync_link *l, struct net_cluster_info *info);
 errint_t link_recount(struct corosync_link *l); /* delivers a verdict if the votes have changed; -ENOTCONN */

@@ -58,14 +58,15 @@ static errint_t read_info(const struct votes *v, uint32_t node, struct votequoru
 static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_settled) {
         struct net_quorum q = v->verdict;
         struct votequorum_info info = {0};
-        uint32_t present = 0, witnessed = 0;
+        uint32_t present = 0;
+        bool foreign_votes = false;
         errint_t error = 0;
 
         for (size_t i = 0; i < q.n_nodes && error == 0; i++) {
                 error = read_info(v, q.nodes[i], &info);
                 present += info.node_votes;
-                if (q.nodes[i] != v->self && net_ids_has(&v->witnesses, q.nodes[i]))
-                        witnessed += info.node_votes;
+                if (q.nodes[i] != v->self && net_ids_has(&v->witnesses.foreign, q.nodes[i]))
+                        foreign_votes |= info.node_votes > 0;
         }
         if (error == 0)
                 error = read_info(v, v->self, &info);
@@ -76,15 +77,20 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         q.quorum_votes = info.quorum;
         q.device_votes = info.flags & VOTEQUORUM_INFO_QDEVICE_CAST_VOTE ? info.qdevice_votes : 0;
         q.total_votes = present + q.device_votes;
-        q.device_votes += witnessed;
 
         uint64_t all = absent_votes(v) + present + info.qdevice_votes;
         q.two_node = info.flags & VOTEQUORUM_INFO_TWONODE;
         q.lowered = !q.two_node && 2 * (uint64_t)info.quorum <= all;
         q.weak_reason = weak_reason_of(v, &info, q.lowered);
-        if (witnessed > 0 && !q.weak_reason[0])
+        if (foreign_votes && !q.weak_reason[0])
                 q.weak_reason = "new node: it votes, but does not have the tree";
         q.weak = q.weak_reason[0] != '\0';
+        witnesses_count(&v->witnesses, v->nodelist, v->self, &q);
+        if (v->all_witness) {
+                q.device_votes = q.total_votes - q.node_votes;
+                q.weak = q.lowered = true;
+                q.weak_reason = overridden;
+        }
 
         /* An outdated flag must not make too few votes look sufficient. */
         bool fewer_suffice = info.flags & (VOTEQUORUM_INFO_AUTO_TIE_BREAKER |
@@ -104,9 +110,13 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
 
 bool votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
                   size_t n_nodes) {
+        const bool new_ring = ring.node != v->verdict.ring.node || ring.seq != v->verdict.ring.seq;
+
         v->settled = false;
-        if (quorate || ring.node != v->verdict.ring.node || ring.seq != v->verdict.ring.seq)
+        if (quorate || new_ring)
                 v->forced = false;
+        if (new_ring)
+                v->all_witness = false;
         v->notice_quorate = quorate;
         v->verdict = (struct net_quorum){.ring = ring,
                                          .nodes = v->ring_nodes,
@@ -122,7 +132,9 @@ static bool same_verdict(const struct net_quorum *a, const struct net_quorum *b)
         return a->quorate == b->quorate && a->expected_votes == b->expected_votes &&
                a->total_votes == b->total_votes && a->node_votes == b->node_votes &&
                a->quorum_votes == b->quorum_votes && a->device_votes == b->device_votes &&
-               a->lowered == b->lowered && strcmp(a->weak_reason, b->weak_reason) == 0;
+               a->weak == b->weak && a->has_witnesses == b->has_witnesses &&
+               a->partner == b->partner && a->lowered == b->lowered &&
+               strcmp(a->weak_reason, b->weak_reason) == 0;
 }
 
 int votes_recount(struct votes *v) {
@@ -142,7 +154,7 @@ int votes_recount(struct votes *v) {
 }
 
 bool votes_are_steady(const struct votes *v) {
-        return v->settled && v->verdict.quorate && !v->verdict.weak;
+        return v->settled && v->verdict.quorate && !v->verdict.weak_reason[0];
 }
 
 bool votes_are_overridden(const struct votes *v) {
@@ -178,9 +190,20 @@ static uint32_t missing_device_votes(const struct votes *v) {
         return MAX_OF(info.qdevice_votes, (unsigned)v->device_configured);
 }
 
+void votes_group_changed(struct votes *v) {
+        if (v->all_witness)
+                v->settled = false; /* so they are counted again */
+        v->all_witness = false;
+}
+
 void votes_force(struct votes *v) {
         const struct net_quorum *q = &v->verdict;
 
+        if (q->quorate && q->has_witnesses && !v->all_witness) {
+                log_warning("forcing a quorum with the votes of the nodes whose daemons are down");
+                v->all_witness = true;
+                v->settled = false;
+        }
         if (q->quorate || v->forced || v->withheld)
                 return;
         cs_error_t e = CS_OK;

@@ -7,7 +7,7 @@
  * Only the transport's thread calls these functions. All make blocking calls to corosync. */
 #pragma once
 
-#include "net/net.h"
+#include "net/witnesses.h"
 #include <corosync/votequorum.h>
 
 struct votes {
@@ -16,14 +16,15 @@ struct votes {
         uint32_t self;
         const struct net_nodelist *nodelist;
         bool device_configured;
-        struct net_ids witnesses;
+        struct witnesses witnesses;
 
         struct net_quorum verdict; /* read-only for the owner */
 
         bool notice_quorate;
-        bool withheld; /* a quorate notice whose votes could not be read yet */
-        bool settled;  /* the last count agreed with votequorum's own */
-        bool forced;   /* for this daemon alone, until the ring changes or corosync is quorate */
+        bool withheld;    /* a quorate notice whose votes could not be read yet */
+        bool settled;     /* the last count agreed with votequorum's own */
+        bool forced;      /* for this daemon alone, until the ring changes or corosync is quorate */
+        bool all_witness; /* by an administrator's order, until the ring or the group changes */
         uint32_t ring_nodes[NET_NODES_MAX];
 };
 
@@ -43,3 +44,5 @@ bool votes_check_device(const struct votes *v, struct net_node *node);
 bool votes_are_overridden(const struct votes *v);
 /* Makes the present votes a quorum. Logs the outcome. */
 void votes_force(struct votes *v);
+/* A daemon has joined or left. Unlike the others, this function makes no call to corosync. */
+void votes_group_changed(struct votes *v);

@@ -55,6 +55,7 @@ struct net_corosync {
         _Atomic unsigned direct_sends;
         struct datagrams *datagrams; /* NULL without direct_port */
         bool datagrams_stale;        /* the thread's own */
+        uint32_t votes_as_witness;   /* likewise: what the partner counts for this node while its daemon is away */
 
         pthread_mutex_t lock; /* guards what follows */
         struct message *first, **last;
@@ -65,7 +66,7 @@ struct net_corosync {
         uint32_t node;
         struct net_cluster_info info;
         struct net_nodelist nodelist;
-        struct net_ids witnesses;
+        struct witnesses witnesses;
         void (*nodes_changed)(void *ctx);
         void *nodes_ctx;
 };
@@ -101,13 +102,15 @@ static void refresh_info(struct net_corosync *c) {
                                         .total_votes = q->total_votes,
                                         .quorum_votes = q->quorum_votes,
                                         .expected_votes = q->expected_votes,
-                                        .weak = q->weak,
+                                        .weak = q->weak_reason && q->weak_reason[0],
+                                        .has_witnesses = q->has_witnesses,
                                         .overridden = votes_are_overridden(&c->link.votes),
                                         .lowered = q->lowered,
                                         .two_node = q->two_node,
                                         .weak_reason = q->weak_reason};
 
         c->link.info_new = false;
+        c->votes_as_witness = q->partner != 0 ? q->node_votes : 0;
         c->datagrams_stale = true;
         link_read_info(&c->link, &info);
         lock(c);
@@ -256,7 +259,7 @@ static enum net_presence presence_of(struct net_corosync *c) {
 static bool may_connect(struct net_corosync *c) {
         enum net_presence presence = presence_of(c);
 
-        return presence == NET_PRESENT || (presence == NET_IF_NEEDED && link_group_lacks_quorum(c->group));
+        return presence == NET_PRESENT || (presence == NET_IF_NEEDED && link_group_lacks_quorum(c->group, c->votes_as_witness));
 }
 
 static bool has_queued(struct net_corosync *c) {
@@ -628,7 +631,7 @@ static errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
         if (connected)
                 *ret = c->nodelist;
         for (size_t i = 0; connected && i < ret->n; i++)
-                ret->node[i].witness = net_ids_has(&c->witnesses, ret->node[i].id);
+                ret->node[i].foreign = net_ids_has(&c->witnesses.foreign, ret->node[i].id);
         unlock(c);
         return connected ? 0 : -ENOTCONN;
 }
@@ -676,12 +679,13 @@ void net_corosync_force_quorum(struct net *n) {
         waker_wake(c->wake_fd);
 }
 
-void net_corosync_set_witnesses(struct net *n, const struct net_ids *nodes) {
+void net_corosync_set_witnesses(struct net *n, const struct witnesses *w) {
         struct net_corosync *c = corosync_of(n);
 
         lock(c);
-        if (memcmp(&c->witnesses, nodes, sizeof(*nodes)) != 0) {
-                c->witnesses = *nodes;
+        if (c->witnesses.enabled != w->enabled || memcmp(&c->witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
+            memcmp(&c->witnesses.foreign, &w->foreign, sizeof(w->foreign)) != 0) {
+                c->witnesses = *w;
                 atomic_store(&c->witnesses_changed, true);
                 waker_wake(c->wake_fd);
         }

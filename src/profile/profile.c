@@ -3,6 +3,7 @@
 
 #include "base/failpoint.h"
 #include "base/waker.h"
+#include "cluster/further_node.h"
 #include "cluster/host_config.h"
 #include "cluster/pmxcfs_nodes.h"
 #include "json.h"
@@ -154,16 +155,16 @@ static const struct fs_root_file files[] = {
 
 static void on_applied(void *profile, const struct engine_operation *o) {
         struct profile *p = profile;
+        const bool live = engine_primary_epoch(p->host.cluster->engine) != 0;
 
         setup_tree_changed(p->setup, o->tree);
         if (!o->changes || o->changes->n == 0)
                 return;
         counters_update(p->service.counters, o->tree);
         guests_update(p->service.guests, o->tree, o->changes);
-        pmxcfs_nodes_tree_changed(p->pmxcfs, o->tree,
-                                  engine_primary_epoch(p->host.cluster->engine) != 0);
+        pmxcfs_nodes_tree_changed(p->pmxcfs, o->tree, live);
         if (p->host_config)
-                host_config_applied(p->host_config, o);
+                host_config_applied(p->host_config, o, live);
 }
 
 static void on_replaced(void *profile, const struct tree *tree) {
@@ -217,6 +218,12 @@ static bool explain_restriction(void *profile, errint_t verdict, char *buf, size
         return foreign;
 }
 
+static errint_t admit(void *profile, const struct op *op) {
+        const struct profile *p = profile;
+
+        return pmxcfs_nodes_any_is_new(p->pmxcfs) ? further_node_check(&p->host, op) : 0;
+}
+
 /* Once pvecm has released this lock, it counts on corosync to have the new configuration. */
 static void before_rmdir(void *profile, const char *name) {
         const struct profile *p = profile;
@@ -248,7 +255,7 @@ static void *create(const struct extension_host *host) {
         const struct tree *tree = shared_state_read(host->state)->tree;
         s->counters = counters_new(tree);
         s->guests = guests_new(tree);
-        pmxcfs_nodes_tree_changed(p->pmxcfs, tree, false);
+        pmxcfs_nodes_load(p->pmxcfs, tree);
         shared_state_done_read(host->state);
         s->status = status_new(&(struct status_config){
                 .self = p->name, .env = env_system(), .metric = rrd_writer_add, .ctx = p->rrd});
@@ -422,5 +429,6 @@ const struct extension pmxcfs_profile = {.files = files,
                                          .applied = on_applied,
                                          .replaced = on_replaced,
                                          .writable = check_writable,
+                                         .admit = admit,
                                          .before_rmdir = before_rmdir,
                                          .restriction = explain_restriction};

@@ -138,8 +138,8 @@ struct member {
 
 struct quorum_notice {
         struct repl_ring ring;
-        bool known, quorate, weak;
-        uint32_t expected, votes, needed, extra;
+        bool known, quorate, weak, has_witnesses;
+        uint32_t expected, votes, needed, extra, partner;
         uint64_t stamp;
 };
 

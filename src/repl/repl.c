@@ -574,6 +574,7 @@ void repl_status(const struct repl *r, struct repl_status *ret) {
                 .damaged = r->healing != NULL,
                 .withholds = healing_withholds(r),
                 .weak = r->choice.weak,
+                .chosen = r->chosen,
                 .feature_level = state_feature_level(r->state),
                 .apart = repl_phase(r) == PHASE_MINORITY || repl_phase(r) == PHASE_LEFT,
                 .holding = repl_phase(r) == PHASE_HOLD,

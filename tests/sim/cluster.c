@@ -1,6 +1,7 @@
 /* cluster.c: see cluster.h. */
 #include "cluster.h"
 
+#include "net/witnesses.h"
 #include "simnet.h"
 
 struct layout {
@@ -17,11 +18,14 @@ static const struct layout devices[] = {
         {2, {1, 1}, 1}, {2, {1, 1}, 1}, {4, {1, 1, 1, 1}, 1}, {3, {1, 1, 1}, 2}};
 static const struct layout weights[] = {
         {4, {2, 1, 1, 0}}, {4, {0, 1, 1, 1}}, {3, {1, 2, 0}}, {3, {2, 1, 2}}, {3, {1, 0, 1}}};
+static const struct layout with_witnesses[] = {
+        {2, {1, 1}},    {2, {1, 1}},    {2, {1, 1}, 1},       {2, {1, 1}, 1},   {2, {2, 1}},
+        {2, {2, 1}, 1}, {3, {1, 1, 1}}, {2, {1, 1}, 0, true}, {3, {1, 1, 1}, 1}};
 
 const char *cluster_kind_name(unsigned kind) {
         static const char *const names[CLUSTER_KINDS] = {"plain",  "two-node", "device",
                                                          "forced", "weighted", "rollback",
-                                                         "mixed",  "mixed-2"};
+                                                         "mixed",  "mixed-2",  "witnesses"};
         return names[kind];
 }
 
@@ -32,6 +36,8 @@ static const struct layout *draw_layout(struct sim *s) {
                 return &devices[sim_below(s, ARRAY_LEN(devices))];
         if (kind == CLUSTER_WEIGHTED)
                 return &weights[sim_below(s, ARRAY_LEN(weights))];
+        if (kind == CLUSTER_WITNESSES)
+                return &with_witnesses[sim_below(s, ARRAY_LEN(with_witnesses))];
         if (kind == CLUSTER_TWO_NODE || (kind != CLUSTER_FORCED && sim_chance(s, 30)))
                 return &pair;
         return &majorities[sim_below(s, ARRAY_LEN(majorities))];
@@ -51,6 +57,10 @@ static void draw(struct sim *s, struct cluster *c) {
         c->two_node = l->two_node;
         c->partitions = (kind != CLUSTER_TWO_NODE && kind != CLUSTER_DEVICE) || sim_chance(s, 50);
         c->forces = kind == CLUSTER_FORCED || (c->partitions && sim_chance(s, 30));
+        if (kind == CLUSTER_WITNESSES) {
+                c->partitions = sim_chance(s, 50);
+                c->forces = false;
+        }
         c->rollbacks = kind == CLUSTER_ROLLBACK;
         c->mixed = kind == CLUSTER_MIXED || kind == CLUSTER_MIXED_2;
         c->clocks_agree = sim_chance(s, 50);
@@ -98,6 +108,34 @@ static uint32_t expected_by(const struct sim *s, unsigned i) {
         return s->cluster->expected[i] ? s->cluster->expected[i] : all_votes(s);
 }
 
+/* Counts the device as one more node, which has never had the tree. */
+static void count_witnesses(const struct sim *s, unsigned i, uint32_t nodes,
+                            struct repl_event *ev) {
+        cleanup_free struct net_nodelist *list = NEW(struct net_nodelist);
+        const struct witnesses witnesses = {.enabled = true, .treeless = {1, {s->n + 1}}};
+        uint32_t ring[SIM_NODES_MAX + 1];
+        struct net_quorum q = {.nodes = ring,
+                               .expected_votes = ev->quorum.expected_votes,
+                               .node_votes = ev->quorum.node_votes,
+                               .weak = s->cluster->two_node};
+
+        for (unsigned k = 0; k < s->n; k++) {
+                list->node[list->n++] =
+                        (struct net_node){.id = k + 1, .votes = s->cluster->votes[k]};
+                if (nodes >> k & 1)
+                        ring[q.n_nodes++] = k + 1;
+        }
+        list->node[list->n++] =
+                (struct net_node){.id = s->n + 1, .votes = s->cluster->device_votes};
+        if (ev->quorum.device_votes > 0)
+                ring[q.n_nodes++] = s->n + 1;
+        witnesses_count(&witnesses, list, i + 1, &q);
+        ev->quorum.device_votes = q.device_votes;
+        ev->quorum.weak = q.weak;
+        ev->quorum.has_witnesses = q.has_witnesses;
+        ev->quorum.partner = q.partner;
+}
+
 void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsigned extra_votes,
                          struct repl_event *ev) {
         const struct cluster *c = s->cluster;
@@ -111,10 +149,21 @@ void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsign
         ev->quorum.total_votes = votes_of(s, nodes) + ev->quorum.device_votes;
         ev->quorum.quorate = ev->quorum.total_votes >= needed;
         ev->quorum.weak = c->two_node || c->device_votes > 0 || 2 * needed <= all_votes(s);
+        if (s->config.cluster == CLUSTER_WITNESSES)
+                count_witnesses(s, i, nodes, ev);
+}
+
+bool cluster_is_majority(const struct sim *s, uint32_t nodes) {
+        return 2 * votes_of(s, nodes) > all_votes(s);
 }
 
 bool cluster_is_quorum(const struct sim *s, uint32_t nodes) {
+        const bool has_partner = s->config.cluster == CLUSTER_WITNESSES && s->n == 2 &&
+                                 !cluster_is_majority(s, 1) && !cluster_is_majority(s, 2);
         uint32_t votes = votes_of(s, nodes) + s->cluster->device_votes;
+
+        if (has_partner)
+                return nodes != 0;
         return votes >= (s->cluster->two_node ? 1 : all_votes(s) / 2 + 1);
 }
 
@@ -186,6 +235,10 @@ void cluster_weaken(struct sim *s, enum cluster_promise promise) {
 void cluster_node_forgets(const struct node *x) {
         struct sim *s = x->sim;
 
+        if (s->config.cluster == CLUSTER_WITNESSES && cluster_is_majority(s, 1u << x->i)) {
+                cluster_weaken(s, PROMISE_RECOVERABLE);
+                s->cluster->majority_forgot = true;
+        }
         if (!cluster_is_plain(s) && cluster_is_quorum(s, 1u << x->i))
                 cluster_weaken(s, s->config.cluster == CLUSTER_WEIGHTED ? PROMISE_RECOVERABLE
                                                                         : PROMISE_NO_FORK);
@@ -195,6 +248,9 @@ bool cluster_waives(const struct sim *s, const char *checker) {
         static const char *const one_history[] = {
                 "acknowledged", "real-time", "close",        "reads",     "held",
                 "barrier",      "locks",     "locked-reads", "temp-lost", NULL};
+
+        if (strcmp(checker, "shared") == 0)
+                return s->cluster->majority_forgot;
         return s->cluster->promise != PROMISE_ONE_HISTORY && g_strv_contains(one_history, checker);
 }
 

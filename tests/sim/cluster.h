@@ -12,9 +12,11 @@ enum cluster_kind {
         CLUSTER_WEIGHTED,
         CLUSTER_ROLLBACK,
         CLUSTER_MIXED,
-        CLUSTER_MIXED_2, /* the old release has feature level 2 */
+        CLUSTER_MIXED_2,   /* the old release has feature level 2 */
+        CLUSTER_WITNESSES, /* as the pmxcfs profile counts; the device stands for a voting node */
         CLUSTER_KINDS
 };
+#define CLUSTER_LAST_OF_ALL CLUSTER_MIXED_2 /* `--cluster all` draws from the kinds up to this */
 
 enum cluster_promise {
         PROMISE_ONE_HISTORY, /* nothing that was acknowledged is lost */
@@ -31,6 +33,7 @@ struct cluster {
         bool hectic;                        /* faults also strike within rounds */
         unsigned first_level;
         enum cluster_promise promise;
+        bool majority_forgot; /* a node with most votes may have lost what it acknowledged */
 
         uint32_t expected[SIM_NODES_MAX]; /* as an administrator lowered them; 0: as configured */
         bool device_down;
@@ -52,7 +55,9 @@ struct cluster *cluster_new(struct sim *s);
 /* Fills in the figures of a quorum notice for node i in a ring of `nodes`. */
 void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsigned extra_votes,
                          struct repl_event *ev);
-bool cluster_is_quorum(const struct sim *s, uint32_t nodes); /* as configured, with the device */
+bool cluster_is_quorum(const struct sim *s, uint32_t nodes); /* with device and witnesses */
+/* Whether the daemons of these nodes are a quorum with neither a device nor witnesses. */
+bool cluster_is_majority(const struct sim *s, uint32_t nodes);
 void cluster_ring_formed(struct sim *s, uint32_t nodes);
 void cluster_set_device(struct sim *s, bool up);
 void cluster_lower_expected(struct sim *s, uint32_t nodes); /* to the votes that they have */

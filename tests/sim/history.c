@@ -272,6 +272,28 @@ static void held_by_all(const struct node *x, const struct record *r) {
         }
 }
 
+/* Witnesses must cost no write that a majority of daemons has acknowledged, whatever forks they allow. */
+static void note_shared(const struct node *x, struct record *r) {
+        struct sim *s = x->sim;
+        struct record *before = s->history->shared;
+        struct repl_status st;
+        uint32_t synced = 0;
+
+        repl_status(x->repl, &st);
+        for (size_t k = 0; k < st.n_members; k++)
+                if (st.members[k].synced)
+                        synced |= 1u << (st.members[k].node - 1);
+        if (!cluster_is_majority(s, synced)) {
+                sim_probe(s, PROBE_WITNESSED);
+                return;
+        }
+        if (before && history_ancestor(r, before->seq) != before && history_ancestor(before, r->seq) != r)
+                sim_violation(s, VERDICT_SAFETY, "shared", "node %u acknowledges %" G_GUINT64_FORMAT " in a history without %" G_GUINT64_FORMAT,
+                              x->i + 1, r->seq, before->seq);
+        if (!before || r->seq > before->seq)
+                s->history->shared = r;
+}
+
 static void history_barrier(struct sim *s, const struct node *x, uint64_t seq);
 
 void history_reply(struct node *x, const struct request *q, const struct repl_effect *f) {
@@ -327,6 +349,8 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
                 return;
         on_one_chain(x, r);
         held_by_all(x, r);
+        if (s->config.cluster == CLUSTER_WITNESSES)
+                note_shared(x, r);
 }
 
 /* A node says that its epoch is running: it must have all that was acknowledged. */

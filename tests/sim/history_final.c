@@ -99,6 +99,9 @@ void history_final(struct sim *s) {
         if (s->history->frontier && history_ancestor(first->record, s->history->frontier->seq) != s->history->frontier)
                 sim_violation(s, VERDICT_SAFETY, "acknowledged", "the final history lacks the acknowledged %" G_GUINT64_FORMAT,
                               s->history->frontier->seq);
+        if (s->history->shared && history_ancestor(first->record, s->history->shared->seq) != s->history->shared)
+                sim_violation(s, VERDICT_SAFETY, "shared", "the final history lacks %" G_GUINT64_FORMAT ", which a majority of daemons acknowledged",
+                              s->history->shared->seq);
         if (s->verdict == VERDICT_OK)
                 check_reference(s, first);
         if (s->verdict == VERDICT_OK)

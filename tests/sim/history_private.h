@@ -9,6 +9,7 @@ struct history {
         GHashTable *values;      /* register value -> record */
         GHashTable *acked;       /* ino -> highest acknowledged seq of its writes */
         struct record *frontier; /* the highest acknowledged */
+        struct record *shared;   /* with witnesses: the highest that was acknowledged without needing them */
         GHashTable *conflicts;   /* request "node/incarnation/number" kept as a conflict record on some node */
         GHashTable *submitted;   /* request -> hash of its bytes, as its node gave them */
         GHashTable *refused;     /* requests that were answered with "it did not happen" */

@@ -58,7 +58,8 @@ static void usage(FILE *to) {
                     "  --faults LIST     all, none, or names with commas (all)\n"
                     "  --store KIND      mem or sqlite (drawn)\n"
                     "  --script NAME     a scripted fault schedule instead of drawn faults; `all`: each in turn; --list-scripts\n"
-                    "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed, mixed-2; `all`: the last seven\n"
+                    "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed, mixed-2; `all`: those seven;\n"
+                    "                    witnesses\n"
                     "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N[,SCRIPT:N]]: so many seeds of each, one after the other\n"
                     "  --old-release     all nodes speak protocol version 1 until the faults end\n"
                     "  --slow-writers    the programs keep files open and locked across faults, and write in steps\n"
@@ -146,7 +147,7 @@ static struct sim_config plan_config(const struct plan *p, uint64_t k) {
                         config.script = p->extra_script;
         }
         if (config.cluster == CLUSTER_KINDS) /* all */
-                config.cluster = 1 + (unsigned)(config.seed % (CLUSTER_KINDS - 1));
+                config.cluster = 1 + (unsigned)(config.seed % CLUSTER_LAST_OF_ALL);
         if (config.script >= 0)
                 config.nodes = config.nodes ? config.nodes : 3;
         return config;
@@ -231,6 +232,8 @@ static int report(const struct plan *p, const struct totals *t) {
                 }
                 for (unsigned k = 0; k < PROBE_COUNT; k++) {
                         printf("%10" G_GUINT64_FORMAT "  %s\n", t->probes[k], probe_names[k]);
+                        if (k == PROBE_WITNESSED && p->config.cluster != CLUSTER_WITNESSES)
+                                continue;
                         if (k == PROBE_LOCK_CAME_BACK && !p->config.slow_writers)
                                 continue;
                         /* Only one run in twelve can found a second cluster. */

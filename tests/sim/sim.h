@@ -101,6 +101,7 @@ enum fault {
         X(SAVE_FAILED, "save failed")                                                                                                      \
         X(NOTE_DAMAGED, "note lost, torn or outdated")                                                                                     \
         X(DEVICE_LATE, "quorum device votes late")                                                                                         \
+        X(WITNESSED, "write acknowledged with a witness's vote")                                                                           \
         X(FORCED_VOTES, "expected votes lowered")                                                                                          \
         X(FORCED_HOLD, "wait for absent nodes overridden")                                                                                 \
         X(ROLLED_BACK, "disk rolled back")                                                                                                 \

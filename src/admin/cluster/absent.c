@@ -61,16 +61,17 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
                               "corosync.conf and restart corosync");
                 return;
         }
-        if (inquorate)
+        bool lacks_daemons = info.connected && info.has_witnesses && s.repl.few_votes;
+        if (inquorate || lacks_daemons)
                 net_corosync_force_quorum(cluster->net);
         else if (waits)
                 engine_force(cluster->engine);
         absent_nodes(cluster, &s.repl, absent, sizeof(absent));
         bool few_votes = cluster_reason(cluster, &s, reason, sizeof(reason)) && s.repl.few_votes;
-        json_t *o =
-                json_pack("{s:b, s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
-                          inquorate || waits, "quorate", info.connected && info.quorate,
-                          "few_votes", few_votes, "absent", text(absent), "reason", text(reason));
+        json_t *o = json_pack("{s:b, s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
+                              inquorate || lacks_daemons || waits, "quorate",
+                              info.connected && info.quorate, "few_votes", few_votes, "absent",
+                              text(absent), "reason", text(reason));
         cleanup_free char *body = json_dumps(o, 0);
         json_decref(o);
         POST(body != NULL);

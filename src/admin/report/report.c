@@ -76,7 +76,7 @@ static json_t *offline(const struct report_sources *src, const struct repl_statu
                         (void)json_array_append_new(list, json_pack("{sososo*so*so*}", "node", number(nodes->node[i].id), "name", report_text(nodes->node[i].name),
                                                                     "in_ring", nodes->node[i].in_ring ? json_true() : NULL, "stepped_out",
                                                                     has_stepped_out(r, nodes->node[i].id) ? json_true() : NULL,
-                                                                    "new_pmxcfs", nodes->node[i].witness ? json_true() : NULL));
+                                                                    "new_pmxcfs", nodes->node[i].foreign ? json_true() : NULL));
         }
         return list;
 }

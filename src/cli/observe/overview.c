@@ -220,7 +220,7 @@ static bool advise_on_new_nodes(struct rows *advice, const json_t *offline) {
         for (size_t i = 0; i < json_array_size(offline); i++) {
                 g_autofree char *label = node_label(json_array_get(offline, i));
                 if (cli_flag(json_array_get(offline, i), "new_pmxcfs")) {
-                        add(advice, "switch %s: " NEW_NODE_REMEDY, label);
+                        add(advice, "switch %s: " NEW_NODE_REMEDY ". " NEW_NODE_LIMIT, label);
                         n++;
                 }
         }

@@ -23,6 +23,8 @@ const char *overview_obstacle(const json_t *status);
 char *overview_other_trees_remedy(const struct cli *cli, const json_t *status);
 
 #define NEW_NODE_FINDING "new and still runs pmxcfs"
+#define NEW_NODE_LIMIT                                                                             \
+        "Until then, adding a further node is refused, because this one would not get the new corosync.conf"
 #define NEW_NODE_REMEDY                                                                            \
         "install coterie-pmxcfs there, then run `systemctl disable --now pve-cluster` and `systemctl enable --now coterie-pmxcfs`; see \"Add a node\" in guide/pmxcfs.md"
 

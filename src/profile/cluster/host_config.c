@@ -21,6 +21,7 @@ struct revision {
         uint64_t number; /* counts them */
         uint64_t seq;    /* 0: found at the start, or taken over with another tree */
         uint32_t origin;
+        bool live; /* its origin reloads corosync on all nodes, a moment after this one has it */
 };
 
 struct host_config {
@@ -31,6 +32,8 @@ struct host_config {
         /* The main thread's: */
         uint64_t handled; /* a revision's number */
         uint64_t retry_at_ms, reload_at_ms;
+        uint64_t missed_version; /* of the host's file, if corosync may still run with an older one
+                                  */
         pid_t reloader;
         _Atomic uint64_t finished; /* like handled, but after the reload; any thread reads it */
 };
@@ -48,10 +51,10 @@ void host_config_free(struct host_config *h) {
         free(h);
 }
 
-void host_config_applied(struct host_config *h, const struct engine_operation *o) {
+void host_config_applied(struct host_config *h, const struct engine_operation *o, bool live) {
         if (!stored_changed(o->tree, TREE_COROSYNC, &h->file))
                 return;
-        h->latest = (struct revision){h->latest.number + 1, o->pos.seq, o->changes->origin};
+        h->latest = (struct revision){h->latest.number + 1, o->pos.seq, o->changes->origin, live};
         waker_wake(h->host->wake);
 }
 
@@ -69,20 +72,24 @@ static uint64_t version_of(const char *text, size_t len) {
                                                                                    : 0;
 }
 
-/* Returns 1 if the host's file was replaced, 0 if it stays, and -1 after a logged error. */
-static int install(const char *text, size_t len) {
+enum installation { NOT_INSTALLED, ALREADY_INSTALLED, INSTALLED, INSTALLATION_FAILED };
+
+/* Logs the cause if the text is not installed. */
+static enum installation install(const char *text, size_t len) {
         g_autofree char *present = NULL;
         g_autofree char *directory = g_path_get_dirname(SITE_COROSYNC);
         gsize present_len = 0;
         unsigned long long version = version_of(text, len);
 
         (void)g_file_get_contents(SITE_COROSYNC, &present, &present_len, NULL); /* may be absent */
-        if (len == 0 || (present_len == len && memcmp(present, text, len) == 0))
-                return 0;
+        if (len == 0)
+                return NOT_INSTALLED;
+        if (present_len == len && memcmp(present, text, len) == 0)
+                return ALREADY_INSTALLED;
         if (version == 0 || version < version_of(present, present_len)) {
                 log_warning("the tree's corosync.conf is not installed: it is malformed, "
                             "or its config_version is missing or lower than the host's");
-                return 0;
+                return NOT_INSTALLED;
         }
         /* Only the text counts: this host may get its key, or its entry, later. */
         g_autofree char *terminated = g_strndup(text, len);
@@ -90,16 +97,16 @@ static int install(const char *text, size_t len) {
         if (complaint) {
                 log_warning("the tree's corosync.conf is not installed: corosync refuses it: %s",
                             complaint);
-                return 0;
+                return NOT_INSTALLED;
         }
         (void)g_mkdir_with_parents(directory, 0755); /* a failure shows below */
         cleanup_free char *failure = replace_keeping_old(SITE_COROSYNC, text, len, 0644);
         if (failure) {
                 log_error("cannot install the tree's corosync.conf: %s", failure);
-                return -1;
+                return INSTALLATION_FAILED;
         }
         log_notice("installed version %llu of corosync.conf", version);
-        return 1;
+        return INSTALLED;
 }
 
 /* A change that a partition may still take back must not reach the host. */
@@ -130,15 +137,29 @@ static bool follow_tree(struct host_config *h, uint64_t now_ms) {
                 log_warning(
                         "the tree's corosync.conf is not installed, because it is not trusted: %s",
                         doubt);
-        int installed = install((const char *)text.data, text.len);
-        if (installed < 0) {
+        const enum installation outcome = install((const char *)text.data, text.len);
+        if (outcome == INSTALLATION_FAILED) {
                 h->retry_at_ms = now_ms + RETRY_MS;
                 return false;
         }
-        if (installed > 0 && latest.seq > 0 && latest.origin == net->ops->node_id(net))
+        if (outcome == INSTALLED && latest.live && latest.origin == net->ops->node_id(net))
                 h->reload_at_ms = now_ms + RELOAD_DELAY_MS;
+        if (outcome != NOT_INSTALLED && !latest.live)
+                h->missed_version = version_of((const char *)text.data, text.len);
         h->handled = latest.number;
         return true;
+}
+
+/* The others reloaded while this node was away. A corosync that starts later reads the file itself.
+ */
+static void follow_missed_version(struct host_config *h, uint64_t now_ms) {
+        struct net_cluster_info info;
+
+        if (h->missed_version == 0 || !cluster_info(h->host->cluster, &info) || !info.connected)
+                return;
+        if (info.config_version < h->missed_version)
+                h->reload_at_ms = now_ms + RELOAD_DELAY_MS;
+        h->missed_version = 0;
 }
 
 static void reload_failed(const char *reason) {
@@ -171,6 +192,7 @@ int host_config_tick(struct host_config *h) {
         uint64_t now_ms = env_monotonic_ms(env_system());
         bool current = follow_tree(h, now_ms);
 
+        follow_missed_version(h, now_ms);
         reap_reloader(h);
         if (h->reload_at_ms != 0 && now_ms >= h->reload_at_ms && h->reloader == 0)
                 start_reload(h);

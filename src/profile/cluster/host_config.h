@@ -8,7 +8,8 @@ struct host_config;
 
 struct host_config *host_config_new(const struct extension_host *host); /* borrows it */
 void host_config_free(struct host_config *h);
-void host_config_applied(struct host_config *h, const struct engine_operation *o);
+/* live: the change happens now, and is not being caught up on. */
+void host_config_applied(struct host_config *h, const struct engine_operation *o, bool live);
 void host_config_replaced(struct host_config *h);
 int host_config_tick(struct host_config *h); /* as extension.tick */
 /* On another thread: waits a few seconds at most for the installation and the reload. */

@@ -3,7 +3,10 @@
 
 #include "base/waker.h"
 #include "config/corosync_conf.h"
+#include "engine/note.h"
 #include "net/group_watch.h"
+#include "net/witnesses.h"
+#include "repl/vouch.h"
 #include "site.h"
 #include "stored.h"
 
@@ -19,14 +22,33 @@ struct pmxcfs_nodes {
         struct group_watch *watch;
         struct net_ids new_nodes; /* of those that run pmxcfs */
         _Atomic int64_t obstacle;
-        _Atomic bool submitted;
+        _Atomic bool submitted, any_is_new;
         /* Protected by the state's lock; the main thread may change them under the read lock: */
         struct net_ids unmarked; /* the new nodes that had no directory at the last tick */
         struct attr conf_attr;
+        uint64_t nodes_seq; /* the last change of /nodes */
         char *conf_text;
         struct conf conf; /* the last corosync.conf that had nodes */
         GHashTable *news; /* name → whether the node is new, until the tree says the same */
 };
+
+/* 0 if there is none. */
+static uint64_t child(const struct tree *t, uint64_t parent, const char *name) {
+        uint64_t ino = 0;
+
+        if (parent != 0 && op_name_valid(name, strlen(name)))
+                (void)tree_lookup(t, parent, name, strlen(name), &ino); /* else it stays 0 */
+        return ino;
+}
+
+static bool nodes_have_changed(struct pmxcfs_nodes *p, const struct tree *t) {
+        const uint64_t before = p->nodes_seq;
+        struct attr nodes = {0};
+
+        (void)tree_getattr(t, child(t, INO_ROOT, "nodes"), &nodes); /* it may be absent */
+        p->nodes_seq = nodes.change_seq;
+        return p->nodes_seq != before;
+}
 
 void pmxcfs_nodes_tree_changed(struct pmxcfs_nodes *p, const struct tree *t, bool live) {
         CLEANUP(enc_done) struct enc text = {0};
@@ -34,7 +56,7 @@ void pmxcfs_nodes_tree_changed(struct pmxcfs_nodes *p, const struct tree *t, boo
 
         if (!live)
                 p->unmarked.n = 0;
-        if (p->unmarked.n > 0)
+        if (p->unmarked.n > 0 || nodes_have_changed(p, t))
                 waker_wake(p->host->wake);
         if (!stored_changed(t, TREE_COROSYNC, &p->conf_attr) && live)
                 return;
@@ -57,15 +79,6 @@ void pmxcfs_nodes_tree_changed(struct pmxcfs_nodes *p, const struct tree *t, boo
         p->conf = *now;
         if (live)
                 waker_wake(p->host->wake);
-}
-
-/* 0 if there is none. */
-static uint64_t child(const struct tree *t, uint64_t parent, const char *name) {
-        uint64_t ino = 0;
-
-        if (parent != 0 && op_name_valid(name, strlen(name)))
-                (void)tree_lookup(t, parent, name, strlen(name), &ino); /* else it stays 0 */
-        return ino;
 }
 
 static uint64_t directory_of(const struct tree *t, const char *name) {
@@ -98,8 +111,10 @@ static bool is_new_id(const struct pmxcfs_nodes *p, const struct tree *t, uint32
 
 static void note_old(struct pmxcfs_nodes *p, const struct tree *t, uint32_t node) {
         char name[NAME_SIZE];
+        const bool was_new = is_new_id(p, t, node, name);
+        const uint64_t directory = directory_of(t, name);
 
-        if (is_new_id(p, t, node, name) || child(t, directory_of(t, name), MARK) != 0)
+        if (was_new || directory == 0 || child(t, directory, MARK) != 0)
                 (void)g_hash_table_insert(p->news, g_strdup(name), NULL);
 }
 
@@ -118,8 +133,23 @@ static void note_directories(struct pmxcfs_nodes *p, const struct tree *t,
                         (void)g_hash_table_insert(p->news, g_strdup(name), GINT_TO_POINTER(true));
 }
 
+static bool is_member(const struct repl_status *s, uint32_t node) {
+        for (size_t i = 0; i < s->n_members; i++)
+                if (s->members[i].node == node && !s->members[i].other_tree)
+                        return true;
+        return false;
+}
+
+/* Whether corosync.conf lists the node, and no daemon runs there. */
+static bool is_absent(const struct pmxcfs_nodes *p, const struct repl_status *s, const char *name) {
+        const struct conf_node *node = conf_node_by(&p->conf, name);
+
+        return node && !is_member(s, node->id);
+}
+
 /* Forgets the news that the tree has, and returns whether an operation can record more. */
-static bool plan_record(struct pmxcfs_nodes *p, const struct tree *t, struct op *op) {
+static bool plan_record(struct pmxcfs_nodes *p, const struct tree *t, const struct repl_status *s,
+                        struct op *op) {
         void *name = NULL, *wanted = NULL;
         GHashTableIter i;
 
@@ -129,14 +159,16 @@ static bool plan_record(struct pmxcfs_nodes *p, const struct tree *t, struct op 
                 const char *text = directory ? MARK : name;
                 const struct op_name entry = {text, strlen(text)};
                 const uint32_t mode = directory ? S_IFREG | 0640 : S_IFDIR | 0755;
-                if (directory == 0 && !(wanted && parent && op_name_valid(text, strlen(text))))
+                if (directory == 0 && (parent == 0 || !op_name_valid(text, strlen(text))))
                         continue;
-                if ((child(t, directory, MARK) != 0) == (wanted != NULL)) {
+                if (directory == 0 && !wanted && !is_absent(p, s, name))
+                        continue; /* a member makes its own */
+                if (directory != 0 && (child(t, directory, MARK) != 0) == (wanted != NULL)) {
                         g_hash_table_iter_remove(&i);
                         continue;
                 }
                 *op = (struct op){.kind = OP_UNLINK, .unlink = {.parent = parent, .name = entry}};
-                if (wanted)
+                if (wanted || directory == 0)
                         *op = (struct op){.kind = OP_CREATE,
                                           .create = {.parent = parent,
                                                      .name = entry,
@@ -156,6 +188,20 @@ static void on_recorded(void *ctx, const struct op_result *result) {
                 waker_wake(p->host->wake);
 }
 
+/* foreign: the new nodes that run pmxcfs. */
+static void publish_witnesses(const struct pmxcfs_nodes *p, const struct tree *t,
+                              const struct net_ids *foreign) {
+        struct witnesses w = {.enabled = true, .treeless = *foreign, .foreign = *foreign};
+
+        for (size_t i = 0; i < p->conf.n && w.treeless.n < NET_NODES_MAX; i++) {
+                const struct conf_node *node = &p->conf.nodes[i];
+                cleanup_free char *name = conf_span_text(&p->conf, node->name);
+                if (name[0] && is_new(p, t, name) && !net_ids_has(foreign, node->id))
+                        w.treeless.id[w.treeless.n++] = node->id;
+        }
+        net_corosync_set_witnesses(p->host->cluster->net, &w);
+}
+
 static void publish(struct pmxcfs_nodes *p, uint32_t obstacle, const struct net_ids *new_nodes) {
         const int64_t before = atomic_exchange(&p->obstacle, obstacle);
 
@@ -170,7 +216,17 @@ static void publish(struct pmxcfs_nodes *p, uint32_t obstacle, const struct net_
                         log_warning("node %u is new and still runs pmxcfs; switch it to Coterie",
                                     new_nodes->id[i]);
         p->new_nodes = *new_nodes;
-        net_corosync_set_witnesses(p->host->cluster->net, new_nodes);
+        atomic_store(&p->any_is_new, new_nodes->n > 0);
+}
+
+/* The watch may still list a node that has just been switched. */
+static void omit_members(struct net_ids *running, const struct repl_status *s) {
+        const struct net_ids listed = *running;
+
+        running->n = 0;
+        for (size_t i = 0; i < listed.n; i++)
+                if (!is_member(s, listed.id[i]))
+                        running->id[running->n++] = listed.id[i];
 }
 
 void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
@@ -185,9 +241,11 @@ void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
             !cluster_info(p->host->cluster, &info) || !info.connected)
                 return;
         engine_status(p->host->cluster->engine, &s);
+        omit_members(&running, &s.repl);
         const struct tree *t = shared_state_read(p->host->state)->tree;
         note_directories(p, t, &running);
-        for (size_t i = 0; i < s.repl.n_members; i++)
+        /* A member that waits with us, for a node that may be newer, gets no tree meanwhile. */
+        for (size_t i = 0; s.repl.chosen && i < s.repl.n_members; i++)
                 note_old(p, t, s.repl.members[i].node);
         for (size_t i = 0; i < running.n; i++)
                 if (is_new_id(p, t, running.id[i], name))
@@ -196,7 +254,9 @@ void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
                         obstacle = running.id[i];
         while (obstacle != 0 && s.repl.primary && new_nodes.n > 0)
                 note_old(p, t, new_nodes.id[--new_nodes.n]);
-        const bool due = s.repl.primary && !atomic_load(&p->submitted) && plan_record(p, t, &op);
+        const bool due =
+                s.repl.primary && !atomic_load(&p->submitted) && plan_record(p, t, &s.repl, &op);
+        publish_witnesses(p, t, &new_nodes);
         shared_state_done_read(p->host->state);
         publish(p, obstacle, &new_nodes);
         if (!due)
@@ -211,6 +271,10 @@ int64_t pmxcfs_nodes_obstacle(const struct pmxcfs_nodes *p) {
         return atomic_load(&p->obstacle);
 }
 
+bool pmxcfs_nodes_any_is_new(const struct pmxcfs_nodes *p) {
+        return atomic_load(&p->any_is_new);
+}
+
 struct pmxcfs_nodes *pmxcfs_nodes_new(const struct extension_host *host) {
         struct pmxcfs_nodes *p = NEW(struct pmxcfs_nodes);
 
@@ -218,6 +282,22 @@ struct pmxcfs_nodes *pmxcfs_nodes_new(const struct extension_host *host) {
         p->obstacle = host->cluster->standalone ? 0 : PMXCFS_NODES_UNKNOWN;
         p->news = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         return p;
+}
+
+void pmxcfs_nodes_load(struct pmxcfs_nodes *p, const struct tree *t) {
+        uint8_t note[REPL_NOTE_SIZE];
+
+        pmxcfs_nodes_tree_changed(p, t, false);
+        if (p->host->cluster->standalone)
+                return;
+        /* The members of the last epoch may all have stopped before they made a directory. */
+        note_read(p->host->cluster->db, note);
+        for (size_t i = 0; i < p->conf.n; i++) {
+                cleanup_free char *name = conf_span_text(&p->conf, p->conf.nodes[i].name);
+                if (vouch_note_has_peer(note, p->conf.nodes[i].id) && directory_of(t, name) == 0)
+                        (void)g_hash_table_insert(p->news, g_strdup(name), NULL);
+        }
+        publish_witnesses(p, t, &p->new_nodes);
 }
 
 errint_t pmxcfs_nodes_start(struct pmxcfs_nodes *p) {

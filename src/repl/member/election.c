@@ -127,13 +127,24 @@ void election_barrier(struct repl *r, uint64_t seq) {
         election_stable(r);
 }
 
+/* Such a node must note an epoch before its partner can write in it. */
+static bool could_go_on_alone(const struct repl *r) {
+        const struct election *s = r->election;
+        const struct quorum_notice *q = view_notice(r);
+
+        if (!q || q->partner == 0)
+                return false;
+        return s->survivor || (s->note.peers.known && !peers_has(&s->note.peers, q->partner));
+}
+
 void election_encode_info(const struct repl *r, struct enc *e) {
         const struct election *s = r->election;
         struct tree_usage usage;
 
         tree_usage(r->state->tree, &usage);
         struct election_info c = {.survivor = s->survivor,
-                                  .restarted = r->config.continuation.in_place,
+                                  .restarted =
+                                          r->config.continuation.in_place || could_go_on_alone(r),
                                   .batches_acks = !r->config.plain_acks,
                                   .answers_early = r->config.acknowledge_local,
                                   .direct_port = r->config.direct_port,

@@ -14,9 +14,9 @@ struct peers {
 bool peers_has(const struct peers *p, uint32_t node);
 
 struct election_info {
-        bool survivor;      /* was primary, and has not been cut off since */
-        bool empty;         /* no file was ever created in its tree */
-        bool restarted;     /* its kernel still serves cached data: no epoch without it */
+        bool survivor;  /* was primary, and has not been cut off since */
+        bool empty;     /* no file was ever created in its tree */
+        bool restarted; /* no epoch without it: its kernel still serves cached data, or rule 27 */
         bool batches_acks;  /* it knows TRAFFIC_UNHURRIED */
         bool answers_early; /* it may, in this round */
         uint16_t direct_port;

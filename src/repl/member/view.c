@@ -1,6 +1,7 @@
 /* view.c: views and their rounds, quorum notices, and the way in for messages: which of them belong to this round, in which order. */
 #include "debt.h"
 #include "catchup/share.h"
+#include "core/cluster_id.h"
 #include "election.h"
 #include "healing.h"
 #include "order/direct.h"
@@ -54,6 +55,24 @@ void view_ask_round(struct repl *r, unsigned why) {
         send_message(r, WIRE_ROUND, &body, 1, NULL, 0);
 }
 
+static bool is_in_round(const struct repl *r, uint32_t node) {
+        for (size_t i = 0; i < r->n_members; i++)
+                if (r->members[i].id.node == node && r->members[i].in_round)
+                        return true;
+        return false;
+}
+
+/* A round counts the fewest extra votes that any STATE names, and expects the most. */
+static void announce_witnesses(const struct repl *r, const struct quorum_notice *q, struct wire_state *s) {
+        /* Only the tree says who the witnesses are. */
+        if (q->has_witnesses && cluster_id_is_none(s->cluster_id))
+                s->extra = q->expected;
+        /* The partner's vote does not speak for its disk. Without the partner, the members therefore never count as a majority by
+         * themselves, nor as all nodes. */
+        if (q->partner != 0 && !is_in_round(r, q->partner))
+                s->expected = (uint32_t)MIN_OF(2 * (uint64_t)q->expected, (uint64_t)UINT32_MAX);
+}
+
 static void send_state(struct repl *r) {
         const struct quorum_notice *q = view_notice(r);
         if (r->founding.step == FOUNDING_WRITING) /* another round follows */
@@ -74,6 +93,7 @@ static void send_state(struct repl *r) {
         };
         memcpy(s.cluster_id, r->config.cluster_id, sizeof(s.cluster_id));
         healing_announce(r, &s);
+        announce_witnesses(r, q, &s);
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, WIRE_BODY_MAX);
         wire_state_encode(&s, &e);
@@ -209,7 +229,8 @@ void view_begin(struct repl *r, const struct repl_event *ev) {
 }
 
 static bool same_votes(const struct quorum_notice *a, const struct quorum_notice *b) {
-        return a->votes == b->votes && a->needed == b->needed && a->extra == b->extra && a->expected == b->expected && a->weak == b->weak;
+        return a->votes == b->votes && a->needed == b->needed && a->extra == b->extra && a->expected == b->expected && a->weak == b->weak &&
+               a->has_witnesses == b->has_witnesses && a->partner == b->partner;
 }
 
 void view_quorum(struct repl *r, const struct repl_event *ev) {
@@ -231,6 +252,8 @@ void view_quorum(struct repl *r, const struct repl_event *ev) {
                 .needed = needed,
                 .votes = ev->quorum.node_votes,
                 .extra = ev->quorum.device_votes,
+                .has_witnesses = ev->quorum.has_witnesses,
+                .partner = ev->quorum.partner,
                 .stamp = ++r->notice_stamp,
         };
         const struct quorum_notice *now = view_notice(r);

@@ -13,6 +13,12 @@ bool vouch_note_is_foreign(const uint8_t data[REPL_NOTE_SIZE], const uint8_t *cl
                memcmp(note.cluster_id, cluster_id, sizeof(note.cluster_id)) != 0;
 }
 
+bool vouch_note_has_peer(const uint8_t data[REPL_NOTE_SIZE], uint32_t node) {
+        struct epoch_note note;
+
+        return epoch_note_decode(data, &note) == 0 && peers_has(&note.peers, node);
+}
+
 static const char *note_doubt(const struct vouch_evidence *e) {
         struct epoch_note note;
         const bool valid = epoch_note_decode(e->note, &note) == 0 &&

@@ -52,6 +52,8 @@ struct extension {
 
         /* --- On any thread, with no lock held. */
 
+        /* Returns the error for an operation that this node is about to send, or 0. */
+        errint_t (*admit)(void *self, const struct op *op);
         /* May keep the caller of rmdir(2) waiting, for less than ack_timeout. */
         void (*before_rmdir)(void *self, const char *name);
         /* For `coterie status`: why writable refuses, and the remedy. buf starts as "".

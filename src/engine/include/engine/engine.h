@@ -53,6 +53,7 @@ struct engine_rebuild {
 
 /* The rest of the daemon, as the engine sees it. Any may be NULL. */
 struct engine_hooks {
+        errint_t (*admit)(void *ctx, const struct op *op); /* without locks, as it is submitted here; an error is its answer */
         /* Under the state's write lock: an operation that came through the backend was applied; another history was taken over. */
         void (*applied)(void *ctx, void *done_ctx, const struct op_result *result);
         /* A barrier that came through the backend waits for what has been applied up to here. */

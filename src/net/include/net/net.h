@@ -32,6 +32,8 @@ struct net_quorum {
         uint32_t node_votes, quorum_votes, device_votes; /* this node's own; how many make a quorum; a quorum device's in total_votes. 0 means 0 */
         bool lowered; /* weak because quorum_votes has fallen to half of all votes or less; never with two_node */
         bool two_node;
+        bool has_witnesses; /* device_votes includes theirs (net/witnesses.h), if there are any; they give no weak_reason */
+        uint32_t partner;   /* the witness that has the tree, also while it is outside the ring; 0: none */
 };
 #define NET_NODES_MAX 384u /* corosync's limit */
 struct net_ids {
@@ -49,7 +51,8 @@ struct net_nodelist {
         size_t n;
         struct net_node {
                 uint32_t id, votes;
-                bool in_ring, witness;
+                bool in_ring;
+                bool foreign; /* as in struct witnesses */
                 bool lacks_device_vote; /* it is in the ring, and a configured quorum device does not vote for it */
                 char name[256]; /* "" if it has none */
         } node[NET_NODES_MAX];
@@ -127,13 +130,13 @@ struct net_cluster_info {
         uint32_t node_votes, total_votes, quorum_votes, expected_votes;
         bool overridden; /* an administrator has lowered it */
         const char *weak_reason; /* static; "" or NULL: quorums intersect */
-        bool weak, lowered, two_node; /* as in struct net_quorum */
+        bool weak; /* there is such a reason */
+        bool lowered, two_node, has_witnesses; /* as in struct net_quorum */
 };
 struct net *net_corosync_new(const struct net_corosync_config *config, const struct net_handler *handler);
-/* Asks corosync to call the present nodes quorate. Any thread; returns at once, and a failure is logged. */
+/* Asks corosync to call the present nodes quorate. If it does already and has_witnesses is set, all other nodes of the ring are witnesses
+ * until the group changes. Any thread; returns at once, and a failure is logged. */
 void net_corosync_force_quorum(struct net *n);
-/* Witnesses are other nodes that run no daemon. While they are in the ring, their votes count like a quorum device's. Any thread. */
-void net_corosync_set_witnesses(struct net *n, const struct net_ids *nodes);
 void net_corosync_info(struct net *n, struct net_cluster_info *ret);
 /* The sockets of direct_port, for a successor: the caller owns a copy, or gets -1. Adopting takes it, before `start`. */
 int net_corosync_copy_socket(struct net *n, unsigned link);

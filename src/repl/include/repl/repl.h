@@ -90,7 +90,8 @@ struct repl_event {
                 struct { struct repl_ring ring; const struct repl_member *members; size_t n; } view;
                 struct { struct repl_ring ring; bool quorate; const uint32_t *nodes; size_t n_nodes; uint32_t expected_votes, total_votes; bool weak;
                          uint32_t node_votes /* this node's own */, quorum_votes /* needed; 0: half of expected, rounded down, and 1 */,
-                                  device_votes /* of a quorum device, counted in total_votes now */; } quorum;
+                                  device_votes /* of a quorum device, counted in total_votes now */;
+                         bool has_witnesses; uint32_t partner; /* docs/internals/protocol.md, rule 27 */ } quorum;
                 struct { enum repl_request_kind kind; uint64_t token; /* the driver's, comes back in the reply */
                          const void *head; size_t head_len; struct op_payload payload;
                          unsigned flags;       /* OPERATION: enum submit_flag */
@@ -302,6 +303,7 @@ struct repl_status {
         bool weak;      /* quorums of the running epoch need not intersect */
         unsigned feature_level;
         bool apart;     /* from the cluster: it has no quorum, or cannot join */
+        bool chosen;    /* this round has a state, which its members may get */
         bool holding;   /* waits for absent members; REPL_FORGIVE ends that */
         bool stale;     /* because one of these nodes may have newer changes; if there are none, any absent node may: */
         size_t n_awaited;

@@ -32,5 +32,7 @@ const char *vouch_doubt(const struct vouch_evidence *e);
 bool vouch_for_all(const struct vouch_evidence *e, uint8_t ret[REPL_NOTE_SIZE]);
 /* The note of a tree that has been standalone so far, and now founds a cluster. */
 void vouch_first_note(uint64_t promised, uint8_t ret[REPL_NOTE_SIZE]);
+/* Whether the note is sound, and that node was in the round of its promise. */
+bool vouch_note_has_peer(const uint8_t data[REPL_NOTE_SIZE], uint32_t node);
 /* Whether the note is sound and names another cluster. */
 bool vouch_note_is_foreign(const uint8_t data[REPL_NOTE_SIZE], const uint8_t *cluster_id);

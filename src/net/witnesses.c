@@ -1,0 +1,46 @@
+/* witnesses.c: see net/witnesses.h. */
+#include "net/witnesses.h"
+
+static bool is_in_ring(const struct net_quorum *q, uint32_t node) {
+        for (size_t i = 0; i < q->n_nodes; i++)
+                if (q->nodes[i] == node)
+                        return true;
+        return false;
+}
+
+static bool is_majority(const struct net_quorum *q, uint32_t votes) {
+        return 2 * (uint64_t)votes > q->expected_votes;
+}
+
+/* 0 if there is none. */
+static uint32_t find_partner(const struct witnesses *w, const struct net_nodelist *nodes,
+                             uint32_t self, const struct net_quorum *q) {
+        const struct net_node *other = NULL;
+
+        for (const struct net_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
+                if (n->id == self || net_ids_has(&w->treeless, n->id))
+                        continue;
+                if (other)
+                        return 0;
+                other = n;
+        }
+        if (!other || is_majority(q, other->votes) || is_majority(q, q->node_votes))
+                return 0;
+        return other->id;
+}
+
+void witnesses_count(const struct witnesses *w, const struct net_nodelist *nodes, uint32_t self,
+                     struct net_quorum *q) {
+        if (!w->enabled)
+                return;
+        q->has_witnesses = true;
+        q->partner = find_partner(w, nodes, self, q);
+        for (const struct net_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
+                if (n->id == self || !is_in_ring(q, n->id))
+                        continue;
+                if (n->id != q->partner && !net_ids_has(&w->treeless, n->id))
+                        continue;
+                q->device_votes += n->votes;
+                q->weak = true;
+        }
+}

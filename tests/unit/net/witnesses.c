@@ -1,0 +1,71 @@
+/* witnesses.c: whose votes node 1 counts without a daemon. */
+#include "net/witnesses.h"
+#include "unit.h"
+
+#define NODES 4u
+
+/* Sets of nodes are bits, and node 1 is the lowest. A node without votes is not configured. */
+static const struct {
+        const char *what;
+        uint32_t votes[NODES];
+        unsigned treeless, ring;
+        uint32_t lent, partner;
+} cases[] = {
+        {"a single node", {1}, 0, 1, 0, 0},
+        {"a pair", {1, 1}, 0, 3, 1, 2},
+        {"a pair whose other host is off", {1, 1}, 0, 1, 0, 2},
+        {"the heavier node of a pair", {2, 1}, 0, 3, 0, 0},
+        {"the lighter node of a pair", {1, 2}, 0, 3, 0, 0},
+        {"a pair and a voter", {1, 1, 1}, 4, 7, 2, 2},
+        {"the voter alone is in the ring", {1, 1, 1}, 4, 5, 1, 2},
+        {"half of the votes are no majority", {1, 2, 1}, 4, 3, 2, 2},
+        {"a new node", {1, 1}, 2, 3, 1, 0},
+        {"this node is marked as new", {1, 1, 1}, 1, 7, 0, 0},
+        {"three nodes", {1, 1, 1}, 0, 7, 0, 0},
+        {"three nodes and a voter", {1, 1, 1, 1}, 8, 15, 1, 0},
+};
+
+static struct net_quorum count(size_t c, bool enabled) {
+        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+        struct witnesses w = {.enabled = enabled};
+        uint32_t ring[NODES];
+        struct net_quorum q = {.nodes = ring, .node_votes = cases[c].votes[0]};
+
+        for (uint32_t i = 0; i < NODES && cases[c].votes[i] > 0; i++) {
+                nodes->node[nodes->n++] = (struct net_node){i + 1, cases[c].votes[i]};
+                q.expected_votes += cases[c].votes[i];
+                if (cases[c].treeless >> i & 1)
+                        w.treeless.id[w.treeless.n++] = i + 1;
+                if (cases[c].ring >> i & 1)
+                        ring[q.n_nodes++] = i + 1;
+        }
+        witnesses_count(&w, nodes, 1, &q);
+        q.nodes = NULL;
+        return q;
+}
+
+START_TEST(each_layout) {
+        for (size_t c = 0; c < ARRAY_LEN(cases); c++) {
+                const struct net_quorum q = count(c, true);
+                ck_assert_msg(q.device_votes == cases[c].lent && q.partner == cases[c].partner &&
+                                      q.weak == (cases[c].lent > 0) && q.has_witnesses,
+                              "%s: %u votes, partner %u", cases[c].what, q.device_votes, q.partner);
+        }
+}
+END_TEST
+
+START_TEST(the_plain_daemon_has_none) {
+        for (size_t c = 0; c < ARRAY_LEN(cases); c++) {
+                const struct net_quorum q = count(c, false);
+                ck_assert_msg(q.device_votes == 0 && q.partner == 0 && !q.weak && !q.has_witnesses,
+                              "%s", cases[c].what);
+        }
+}
+END_TEST
+
+static Suite *suite(void) {
+        const TTest *tests[] = {each_layout, the_plain_daemon_has_none};
+
+        return suite_of("net.witnesses", tests, ARRAY_LEN(tests));
+}
+UNIT_SUITE(suite)
