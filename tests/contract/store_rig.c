@@ -101,6 +101,7 @@ errint_t rig_apply(struct rig *r, const struct op *op) {
                                                  .head = head.data,
                                                  .head_len = head.len,
                                                  .changes = &r->changes,
+                                                 .arrival = r->arrival,
                                                  .lazy = r->lazy,
                                                  .state = &r->state};
                 e = r->store->ops->append(r->store, &rec);

@@ -25,6 +25,7 @@ struct rig {
         struct state state;
         bool have_state;
         bool lazy; /* the next records are */
+        enum arrival arrival; /* of the next records */
         struct store *store; /* NULL: closed */
         struct store_loaded loaded;
         GArray *digests; /* struct hash128, of the state at seq 0, 1, ... of this history */

@@ -5,10 +5,13 @@
 
 #include "base/io.h"
 #include "base/log.h"
+#include "home/vfs.h"
 #include "store/exchange.h"
 #include "store/whole.h"
+#include "store_private.h"
 
 #include <fcntl.h>
+#include <sqlite3.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -19,15 +22,19 @@
 
 static struct rig rig;
 
-static errint_t create(const char *path) {
+static errint_t create_with_log(const char *path, uint64_t log_size) {
         log_set_level(LOG_LEVEL_ERROR);
         rig_init(&rig, &(struct store_config){.path = path,
                                               .level = LEVEL_FILESYSTEM,
-                                              .log_size = RIG_SMALL_LOG,
+                                              .log_size = log_size,
                                               .feature_level = FEATURE_LEVEL_NEWEST,
                                               .boot_id = "1",
                                               .disk = disk_system()});
         return rig_open(&rig);
+}
+
+static errint_t create(const char *path) {
+        return create_with_log(path, RIG_SMALL_LOG);
 }
 
 static void begin(void) {
@@ -145,6 +152,85 @@ START_TEST(checkpoints) {
 }
 END_TEST
 
+/* No barrier has these contents: the checkpoint itself moves them out of the log. */
+START_TEST(a_checkpoint_flushes_the_contents_that_it_writes) {
+        static const char *const expected[] = {
+                [CHECKPOINT_NORMAL] = CONTENT ", " LOG ", " COMMIT,
+                [CHECKPOINT_CLEAN_STOP] = CONTENT ", " COMMIT,
+        };
+        const enum store_checkpoint_kind kinds[] = {CHECKPOINT_NORMAL, CHECKPOINT_CLEAN_STOP};
+        uint8_t bytes[6000];
+
+        workdir_enter();
+        OK(create_with_log("db", RIG_LARGE_LOG));
+        OK(rig_create(&rig, "a", S_IFREG | 0644));
+        (void)recorder_take();
+        for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+                rig_bytes(&rig, bytes, sizeof(bytes));
+                OK(rig_replace(&rig, "a", bytes, sizeof(bytes)));
+                OK(rig_barrier(&rig));
+                CALLS(LOG);
+                OK(rig_chmod(&rig, "a", 0600));
+                OK(rig_checkpoint(&rig, kinds[i]));
+                CALLS(expected[kinds[i]]);
+        }
+        rig_done(&rig);
+}
+END_TEST
+
+START_TEST(a_barrier_that_waited_leaves_the_next_flush_to_the_checkpoint) {
+        static const uint8_t bytes[6000] = {1};
+        const struct content_request request = {
+                .data = bytes, .len = sizeof(bytes), .stream = CONTENT_STREAM_CHECKPOINT};
+        cleanup_free struct oplog_extent *extents = NULL;
+        size_t n = 0;
+
+        begin();
+        struct sqlite_store *s = STORE_OF(rig.store);
+        OK(store_write_content(s, &request, &extents, &n));
+        (void)recorder_take();
+        s->content_flushing = true; /* the barrier saw an earlier flush, which has ended since */
+        OK(store_flush_content(s));
+        CALLS("");
+        OK(store_flush_for_checkpoint(s, false));
+        CALLS(CONTENT);
+        rig_done(&rig);
+}
+END_TEST
+
+/* After a failed commit, the journal may look finished although it is not so on the disk. */
+START_TEST(reopening_the_database_flushes_its_journal) {
+        struct home_meta meta;
+
+        begin();
+        OK(home_reopen(STORE_OF(rig.store)->home, &meta));
+        CALLS("fdatasync db-journal, fdatasync db-journal"); /* the first is SQLite's own */
+        rig_done(&rig);
+}
+END_TEST
+
+START_TEST(the_log_is_flushed_before_its_level_changes) {
+        begin();
+        OK(oplog_set_level(STORE_OF(rig.store)->log, LEVEL_NONE, SYNC_FDATASYNC, false, 0));
+        CALLS(LOG);
+        rig_done(&rig);
+}
+END_TEST
+
+START_TEST(sqlite_can_delete_a_file_durably) {
+        struct metrics metrics = {0};
+        struct vfs *vfs = vfs_new(disk_system(), &metrics, false);
+        sqlite3_vfs *calls = sqlite3_vfs_find(vfs_name(vfs));
+
+        workdir_enter();
+        workdir_put("journal", "", 0);
+        (void)recorder_take();
+        ck_assert_int_eq(calls->xDelete(calls, "journal", true), SQLITE_OK);
+        CALLS("fsync .");
+        vfs_free(vfs);
+}
+END_TEST
+
 START_TEST(a_start_after_a_kill) {
         begin();
         write_large_file();
@@ -235,6 +321,11 @@ static Suite *suite(void) {
                                 barriers_and_epochs,
                                 each_method_at_level_file,
                                 checkpoints,
+                                a_checkpoint_flushes_the_contents_that_it_writes,
+                                a_barrier_that_waited_leaves_the_next_flush_to_the_checkpoint,
+                                reopening_the_database_flushes_its_journal,
+                                the_log_is_flushed_before_its_level_changes,
+                                sqlite_can_delete_a_file_durably,
                                 a_start_after_a_kill,
                                 a_start_that_cuts_the_log,
                                 a_repair,

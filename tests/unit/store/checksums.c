@@ -123,6 +123,19 @@ START_TEST(a_clean_stop_renews_damaged_spares) {
 }
 END_TEST
 
+/* The record is sound, so only the comparison with memory can tell. */
+START_TEST(an_edit_with_another_checksum_is_not_copied_from_the_log) {
+        begin();
+        OK(rig_write(&bed.r, "large", 20, "more", 4));
+        OK(rig_write_out(&bed.r));
+        struct file *file = file_find(STORE_OF(bed.r.store), rig_lookup(&bed.r, "large"));
+        file->pieces[file->n - 1].crc ^= 1;
+        OK(rig_stop(&bed.r));
+        OK(load_alone());
+        rig_done(&bed.r);
+}
+END_TEST
+
 START_TEST(a_damaged_lineage_is_ignored) {
         begin();
         OK(rig_stop(&bed.r));
@@ -157,7 +170,9 @@ END_TEST
 static Suite *suite(void) {
         const TTest *tests[] = {each_damaged_row_is_noticed,
                                 the_first_checkpoint_renews_damaged_spares,
-                                a_clean_stop_renews_damaged_spares, a_damaged_lineage_is_ignored,
+                                a_clean_stop_renews_damaged_spares,
+                                an_edit_with_another_checksum_is_not_copied_from_the_log,
+                                a_damaged_lineage_is_ignored,
                                 damaged_content_of_a_conflict_record_is_not_served};
 
         return suite_of("store.checksums", tests, ARRAY_LEN(tests));
