@@ -375,8 +375,10 @@ static errint_t serve(struct net_corosync *c) {
                         return e;
                 if (atomic_exchange(&c->force_quorum, false))
                         votes_force(&c->link.votes);
-                if (atomic_exchange(&c->witnesses_changed, false))
+                if (atomic_exchange(&c->witnesses_changed, false)) {
                         follow_witnesses(c);
+                        recounts.last_ms = 0; /* now: a member that lacks votes ceases to be a survivor */
+                }
                 sleep_ms = recount_if_due(&c->link, &recounts);
                 if (sleep_ms < 0)
                         return sleep_ms;

@@ -16,6 +16,7 @@ group_options(__name__, seconds=220)
 
 GUIDE = Path(__file__).resolve().parents[2] / 'docs/guide/pmxcfs.md'
 FORCE = ('cluster', 'force-quorum')
+WRITES_AGAIN = 'may refuse writes, until the fault has ended by itself'
 
 # A fault hits the first host, and lasts for the body of its `with`. The last host is the survivor.
 # It yields the errors of the survivor's writes, if it has made any by itself.
@@ -46,7 +47,7 @@ def stopped_last(cluster, host):
 
 @contextlib.contextmanager
 def restarts(cluster, host):
-    """The survivor writes all the time, and must not be refused once."""
+    """The survivor writes all the time."""
     def restart():
         cluster.stop(host)
         cluster.start(host)
@@ -130,10 +131,11 @@ ALONE = 'one of two nodes boots alone, and corosync has a quorum'
 AFTER_A_CUT = 'after a power cut of all nodes, one stays off'
 AWAY = 'both daemons of a pair stop, and only the one that stopped first starts again'
 ONE_DAEMON = 'two of three daemons are down, while their corosync runs'
+MOST_VOTES = 'the daemon of a node that has most of the votes is down'
 READ_ONLY = 'the disk of a node is read-only'
 DAMAGED = 'the database of a node is damaged'
 
-# While every corosync runs, the layout makes no difference.
+# While every corosync runs, these hold for all layouts but one.
 DAEMON_FAULTS = [
     Cell(stopped,              (WRITES, NOTHING), (WRITES, NOTHING)),
     Cell(restarts,             (WRITES, WRITES),  (WRITES, WRITES)),
@@ -167,10 +169,14 @@ TABLE = {
     'the_survivor_has_more_votes': (Layout((1, 2)), [
         *DAEMON_FAULTS,
         Cell(off,       (WRITES, None), (WRITES, None)),
-        Cell(power_cut, (WRITES, None), (READS, None), ALONE, FORCE),
+        Cell(power_cut, (WRITES, None), (WAITS, None), AFTER_A_CUT, FORCE),
     ]),
     'the_survivor_has_fewer_votes': (Layout((2, 1)), [
-        *DAEMON_FAULTS,
+        Cell(stopped,              (WRITES, NOTHING), (READS, NOTHING), MOST_VOTES, FORCE),
+        Cell(restarts,             (WRITES, WRITES),  (WRITES_AGAIN, WRITES), MOST_VOTES),
+        Cell(disk_turns_read_only, (WRITES, READS),   (READS, READS), MOST_VOTES, FORCE),
+        Cell(read_only_at_start,   (WRITES, NOTHING), (READS, READS), MOST_VOTES, FORCE),
+        Cell(damaged,              (WRITES, NOTHING), (WRITES, WRITES), DAMAGED),
         Cell(off,       (READS, None), (READS, None)),
         Cell(power_cut, (READS, None), (READS, None)),
     ]),
@@ -199,7 +205,9 @@ def play(cluster, fault, expected, command=()):
     """Yields a text for each outcome that is not the expected one."""
     survivor, faulty = cluster.hosts[-1], cluster.hosts[0]
     with fault(cluster, faulty) as errors:
-        if errors:
+        if expected[0] == WRITES_AGAIN:
+            expected = (WRITES, expected[1])
+        elif errors:
             yield '%d writes of the survivor failed: %s' % (len(errors), errors[0])
         for role, host, wanted in zip(('survivor', 'faulty host'), (survivor, faulty), expected):
             if wanted and (seen := cluster.outcome(host, wanted)) != wanted:
@@ -256,7 +264,7 @@ def the_guide_names_every_difference(t):
         for cell in cells:
             where = '%s, %s' % (name, cell.fault.__name__)
             eq(bool(cell.row), cell.profile != cell.pmxcfs, where + ' names a row')
-            eq(bool(cell.command), cell.pmxcfs[0] == WRITES != cell.profile[0],
+            eq(bool(cell.command), cell.pmxcfs[0] == WRITES and cell.profile[0] in (READS, WAITS),
                where + ' has a command')
             if cell.row:
                 assert cell.row in rows, '"What differs" lacks the row "%s"' % cell.row

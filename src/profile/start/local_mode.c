@@ -112,5 +112,7 @@ errint_t local_mode_return(const struct store_loaded *loaded) {
 }
 
 errint_t local_mode_forget(void) {
-        return unlink(RECORD) < 0 && errno != ENOENT ? -errno : 0;
+        if (access(RECORD, F_OK) < 0 && errno == ENOENT) /* unlink would report a read-only disk */
+                return 0;
+        return unlink(RECORD) < 0 ? -errno : 0;
 }
