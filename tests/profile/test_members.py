@@ -40,7 +40,7 @@ def no_further_node_is_added_beside_one_that_runs_pmxcfs(t):
     before = conf.read_text()
     alder.path('/run/three.conf').write_text(corosync_conf(3, 3))
     for command in ('cp /run/three.conf corosync.conf.new && mv corosync.conf.new corosync.conf',
-                    'cp /run/three.conf corosync.conf.tmp.1 && mv corosync.conf.tmp.1 corosync.conf',
+                    'cp /run/three.conf conf.tmp.1 && mv conf.tmp.1 corosync.conf',
                     'cp /run/three.conf corosync.conf',
                     '$0 put /etc/pve/corosync.conf </run/three.conf'):
         done = alder.run('sh', '-c', 'cd /etc/pve && ' + command, daemon.BIN / 'coterie',
