@@ -10,7 +10,6 @@
 #include "pve2/ipc.h"
 #include "pve2/rrd_writer.h"
 #include "start/first_start.h"
-#include "start/join_backup.h"
 #include "start/placed.h"
 #include "start/runtime.h"
 #include "start/setup.h"
@@ -22,7 +21,7 @@
 #include <unistd.h>
 
 #define SETUP_POLL_MS 100
-#define REFRESH_MS    (14 * 60 * 1000) /* a copy of config.db may lack 15 minutes */
+#define REFRESH_MS    50000 /* with the checkpoint itself, a copy of config.db lacks a minute */
 
 struct profile {
         struct extension_host host;
@@ -360,7 +359,6 @@ static errint_t start(void *profile, char reason[EXTENSION_REASON]) {
         struct profile *p = profile;
         errint_t r = 0;
 
-        join_backup_prepare();
         first_start_done();
         placed_report();
         introduce(p);
@@ -384,10 +382,8 @@ static void stop(void *profile, bool restarting) {
 
         if (p->host_config)
                 host_config_stop(p->host_config);
-        if (p->serving) {
+        if (p->serving)
                 runtime_announce_stop(restarting);
-                join_backup_prepare();
-        }
         pmxcfs_nodes_stop(p->pmxcfs);
         ipc_stop();
         peers_stop(p->service.peers);

@@ -7,7 +7,6 @@ import socket
 import sqlite3
 import subprocess
 import sys
-import time
 
 import client
 import daemon
@@ -166,29 +165,6 @@ def a_prepared_founder_waits_for_its_cluster(t):
         eq(host.is_quorate(), False)
         fails(errno.EACCES, host.write, 'user.cfg', 'x')
         host.stop()
-
-
-@test
-def the_tree_from_before_a_join_is_kept(t):
-    host = Host(t.dir)
-    text = os.urandom(8000).hex()
-    host.start()
-    host.write('storage.cfg', text)
-    host.stop()
-    host.path(DATABASE).unlink()
-    host.run('mount', '--bind', DATABASE + '-link', DATABASE + '-link')  # its rename fails
-    eq(host.start(check=False).returncode, 1)
-    host.run('umount', DATABASE + '-link')
-    time.sleep(1)  # names have the time in seconds
-    host.start()
-    eq((host.tree / 'storage.cfg').exists(), False)
-    host.stop()
-    kept, = host.path('/var/lib/pve-cluster/backup').glob('config-*.db')
-    host.run('sh', '-c', 'cd /var/lib/pve-cluster && rm -r config.db* && for f in backup/$0*; '
-             'do mv $f config.db${f#backup/$0}; done', kept.name)
-    host.start()
-    eq((host.tree / 'storage.cfg').read_text(), text)
-    host.stop()
 
 
 @test
