@@ -107,7 +107,7 @@ static void count_operation(struct engine *e, const struct repl_effect *f) {
 
 /* Content goes to the disk here. Without the state's lock, under which readers would wait for that: what the store needs to know is in the
  * change set, and of the state in its position and checksum, which the runner alone moves. */
-static errint_t append(struct engine *e, const struct repl_effect *f, bool lazy) {
+static errint_t append(struct engine *e, const struct repl_effect *f, bool lazy, bool expendable) {
         struct store *store = e->config.store;
         struct store_record record = {.pos = f->commit.pos,
                                       .op = f->commit.op,
@@ -116,6 +116,7 @@ static errint_t append(struct engine *e, const struct repl_effect *f, bool lazy)
                                       .changes = f->commit.changes,
                                       .arrival = latency_arrival(e, f->commit.op),
                                       .lazy = lazy,
+                                      .expendable = expendable,
                                       .now_ms = e->now_ns / 1000000u,
                                       .state = e->shared};
 
@@ -131,12 +132,14 @@ static void effect_commit(struct engine *e, const struct repl_effect *f) {
         count_operation(e, f);
         if (e->hooks.changed)
                 e->hooks.changed(e->hooks.ctx, f->commit.changes, f->commit.pos.seq, is_from_kernel(e, f));
-        const bool lazy = e->level != LEVEL_FILE && lazy_paths_cover(e->lazy.paths, e->config.state, f);
+        const bool on_lazy_paths = lazy_paths_cover(e->lazy.paths, e->config.state, f);
+        const bool lazy = on_lazy_paths && e->level != LEVEL_FILE;
+        const bool expendable = on_lazy_paths || f->commit.changes->n == 0 || f->commit.changes->only_lock_directories;
         atomic_store(lazy ? &e->lazy.last_lazy : &e->lazy.last_other, f->commit.pos.seq);
         atomic_store(&e->appended_seq, f->commit.pos.seq);
         if (atomic_load(&e->failed))
                 return;
-        errint_t error = append(e, f, lazy); /* in trouble too: the store keeps track of what a rescue has to bring home */
+        errint_t error = append(e, f, lazy, expendable); /* in trouble too: the store keeps track of what a rescue has to bring home */
         if (error < 0 && !atomic_load(&e->troubled))
                 engine_trouble(e, error, "append to the log");
         else

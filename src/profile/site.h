@@ -4,7 +4,7 @@
 #define SITE_MOUNT        "/etc/pve"
 #define SITE_STATE_DIR    "/var/lib/pve-cluster"
 #define SITE_DATABASE     SITE_STATE_DIR "/config.db"
-#define SITE_LINK         SITE_DATABASE "-link"
+#define SITE_LINK         SITE_DATABASE "-link" /* a second name, made up to version 0.7.0 */
 #define SITE_CONFIG_DIR   "/etc/coterie"
 #define SITE_CONFIG       SITE_CONFIG_DIR "/pmxcfs.conf"
 #define SITE_BACKUP_DIR   SITE_STATE_DIR "/backup"

@@ -155,7 +155,7 @@ errint_t store_append_record(struct store *base, const struct store_record *r) {
                 s->trouble = error;
         }
         track_record(s, r, &rec); /* in trouble too: the rescue brings it home */
-        if (!r->lazy)
+        if (!r->expendable)
                 s->whole.changed = s->tick;
         (void)pthread_mutex_unlock(&s->lock);
         return error;

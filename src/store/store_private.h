@@ -171,7 +171,7 @@ struct compaction {
 /* See store/whole.h. */
 struct whole_state {
         bool wanted;
-        uint64_t changed, covered; /* ticks of the last record that is not lazy, and of the last whole checkpoint */
+        uint64_t changed, covered; /* ticks of the last record that is not expendable, and of the last whole checkpoint */
 };
 
 struct sqlite_store {

@@ -1,73 +1,24 @@
 """config.db alone is a backup, and one that is put in place is what the host starts from."""
 import contextlib
+import errno
 import lzma
 import os
 import random
 import signal
 import sqlite3
 import subprocess
+import time
 
 import daemon
 import releases
-from harness import at_least, eq, test
+from copies import (PLACED, STATE, checkpoints, copy, files, fill, put, serves, start_with,
+                    stopped_host, text)
+from harness import at_least, eq, fails, test
 from hosts import DATA, DATABASE, PATIENCE, Host, Network, wait_until
 from machine import need_program
 
-STATE = '/var/lib/pve-cluster'
-PLACED = 'was put in place'
-
-
-def text(seed, size=9000):
-    return random.Random(seed).randbytes(size).hex()
-
-
-def files(host):
-    return {str(p.relative_to(host.tree)): (p.read_bytes(), p.stat().st_mode, p.stat().st_mtime)
-            for p in host.tree.rglob('[!.]*') if p.is_file()}
-
-
-def fill(host, seed=0):
-    """Contents in a row and in the content file, and an edit there."""
-    for size in 10, 9000, 200000:
-        host.write(f'priv/{size}', text(seed, size))
-    with open(host.tree / 'priv/200000', 'a') as file:
-        file.write(text(seed + 1, 210000))
-    return files(host)
-
-
-def copy(host):
-    return host.path(DATABASE).read_bytes()
-
-
-def put(host, data, wipe=False):
-    if wipe:
-        host.run('find', STATE, '-mindepth', '1', '-delete')
-    host.path(DATABASE).write_bytes(data)
-
-
-def start_with(host, failpoints, **kw):
-    return host.run('env', 'COTERIE_FAILPOINTS=' + failpoints, daemon.BIN / 'coteried-pmxcfs',
-                    '-l', **kw)
-
-
-def serves(host, wanted, placed=True):
-    eq(PLACED in host.start('-l').stderr, placed)
-    eq(files(host) == wanted, True, sorted(files(host)))
-    host.write('later', 'writable')
-    host.stop()
-
-
-def checkpoints(host):
-    lines = host.coterie('metrics').stdout.splitlines()
-    return next(int(line.split()[-1]) for line in lines if line.startswith('coterie_checkpoints'))
-
-
-def stopped_host(t):
-    host = Host(t.dir)
-    host.start()
-    wanted = fill(host)
-    host.stop()
-    return host, wanted, copy(host)
+LAZY_PATHS_0_7_0 = ('lazy_paths = /nodes/*/lrm_status,/ha/manager_status,/ha/crm_commands,'
+                    '/priv/lock/ha_*,/priv/lock/domain-ha\n')
 
 
 @test(tier='standard')
@@ -76,12 +27,13 @@ def a_cold_copy_restores_everywhere(t):
     host.start()
     newer = fill(host, 5)
     host.stop()
+    former = copy(host)
     host.path(DATABASE).unlink()
     put(host, saved)
     serves(host, wanted)
     aside, = host.path(STATE).glob('replaced-*')
     eq((aside.name in host.log(), (aside / 'placed.db').read_bytes() == saved), (True, True))
-    put(host, (aside / 'config.db').read_bytes())  # over another database
+    put(host, former)  # over another database
     serves(host, newer)
     put(host, saved, wipe=True)
     serves(host, wanted)
@@ -112,6 +64,61 @@ def a_live_copy_follows_all_but_lazy_changes(t):
         host.write('ha/manager_status', str(n))
         eq(checkpoints(host) <= before + 1, True)  # one may have been asked for already
     put(other, saved)
+    serves(other, wanted)
+    host.stop()
+
+
+@test(tier='standard')
+def lazy_paths_and_lock_directories_start_no_refresh(t):
+    host = Host(t.dir)
+    lock = host.tree / 'priv/lock/file-jobs_cfg'
+
+    def refreshes(change):
+        before = checkpoints(host)
+        change()
+        time.sleep(0.35)  # three turns of the timer
+        return checkpoints(host) - before
+
+    def idle():
+        lock.mkdir()
+        os.utime(lock, (0, time.time() + 1))
+        fails(errno.EACCES, os.utime, lock, (0, 0))
+        lock.rmdir()
+        if options:
+            host.write('ha/manager_status', 'idle')
+
+    for options in '', LAZY_PATHS_0_7_0, LAZY_PATHS_0_7_0 + 'sync_level = file\n':
+        host.path('/etc/coterie/pmxcfs.conf').write_text('# lazy_paths\n' + options)
+        start_with(host, 'profile.hurry=EIO@1+')
+        for directory in 'ha', 'priv/lock':
+            (host.tree / directory).mkdir(parents=True, exist_ok=True)
+        wait_until(lambda: refreshes(idle) == 0, PATIENCE, 'the refreshes end')
+        for change in (host.tree / 'plain').mkdir, lock.touch, (host.tree / 'plain').rmdir:
+            before = checkpoints(host)
+            change()
+            wait_until(lambda: checkpoints(host) > before, PATIENCE, 'the refresh')
+        lock.unlink()
+        host.stop()
+
+
+@test
+def a_removed_config_db_is_written_again(t):
+    host = Host(t.dir)
+    host.start()
+    wanted = fill(host)
+    host.path(DATABASE).unlink()
+    host.stop()
+    serves(host, wanted, placed=False)
+
+
+@test(tier='nightly')
+def a_copy_has_a_change_after_a_minute(t):
+    host, other = Host(t.dir), Host(t.dir, 2)
+    host.start()
+    wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+    wanted = fill(host)
+    time.sleep(60)
+    put(other, copy(host))
     serves(other, wanted)
     host.stop()
 

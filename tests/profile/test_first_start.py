@@ -34,9 +34,10 @@ def only_the_first_start_sets_it(t):
     host = Host(t.dir)
     eq(start(host, '-l'), SET)
     # A wiped node; then one of an earlier release, with its database and after a join.
-    for removed in (f'{CONFIG} {DATABASE}*', f'{MARK} {DATABASE}-link', f'{MARK} {DATABASE}'):
-        host.run('sh', '-c', f'rm -r {removed}')
-        eq(start(host, '-l'), (False, ''), removed)
+    for change in (f'rm -r {CONFIG} {DATABASE}*', f'rm {MARK}',
+                   f'rm {MARK}; mv {DATABASE} {DATABASE}-link'):
+        host.run('sh', '-ec', change)
+        eq(start(host, '-l'), (False, ''), change)
 
 
 @test

@@ -49,5 +49,5 @@ errint_t lock_stamp(const struct apply *a, struct xattrs **x);
 /* A new mtime renews a lock: -EACCES, or *xattrs (NULL: the inode's) is replaced. */
 errint_t lock_on_setattr(struct apply *a, const struct inode *in, struct xattrs **xattrs);
 errint_t lock_on_rmdir(const struct apply *a, const struct inode *in); /* -EACCES */
-/* After any operation: reports a lock that was taken or renewed in the change set. */
+/* After any operation: sets renews_lock and only_lock_directories in the change set. */
 void lock_after_apply(struct apply *a);

@@ -82,9 +82,47 @@ errint_t lock_on_rmdir(const struct apply *a, const struct inode *in) {
                        : -EACCES;
 }
 
+static bool is_lock_entry(const struct tree *t, const struct change *c) {
+        if (!c->is_dir || (c->kind != CHANGE_ENTRY_ADD && c->kind != CHANGE_ENTRY_DEL))
+                return false;
+        const struct inode *parent = inode_find(t, c->parent);
+        if (!parent)
+                return false;
+        const struct rule_place p =
+                place_in(t->rules, parent, (struct op_name){c->name, c->name_len});
+        return place_is_lock(&p, S_IFDIR);
+}
+
+/* The times of a directory change with its entries, and a removed lock has no path any more. */
+static bool belongs_to_lock(const struct tree *t, const struct change_set *changes,
+                            const struct change *c) {
+        if (!c->is_dir)
+                return false;
+        if (c->kind == CHANGE_ENTRY_ADD || c->kind == CHANGE_ENTRY_DEL)
+                return is_lock_entry(t, c);
+        if (rule_lock_find(t, c->ino, &(struct rule_lock){0}))
+                return true;
+        for (size_t i = 0; i < changes->n; i++) {
+                const struct change *entry = &changes->items[i];
+                if ((entry->ino == c->ino || entry->parent == c->ino) && is_lock_entry(t, entry))
+                        return true;
+        }
+        return false;
+}
+
+static bool changes_only_locks(const struct tree *t, const struct change_set *changes) {
+        if (changes->n == 0 || changes->n_steps > 0) /* a transaction is not how locks are used */
+                return false;
+        for (size_t i = 0; i < changes->n; i++)
+                if (!belongs_to_lock(t, changes, &changes->items[i]))
+                        return false;
+        return true;
+}
+
 void lock_after_apply(struct apply *a) {
         if (!a->t->rules)
                 return;
+        a->changes->only_lock_directories = changes_only_locks(a->t, a->changes);
         for (size_t i = 0; i < a->changes->n; i++) {
                 struct change *c = &a->changes->items[i];
                 struct rule_lock lock;

@@ -53,6 +53,7 @@ void change_set_reset(struct change_set *s) {
                 s->cap_ = 0;
         }
         s->n = s->n_locks = 0;
+        s->only_lock_directories = false;
         s->limit = NULL;
         s->locked = s->refused_claim = 0;
         version_list_done(&s->versions);

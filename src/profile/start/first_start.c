@@ -52,5 +52,9 @@ void first_start_configure(void) {
 }
 
 void first_start_done(void) {
-        (void)mknod(MARK, S_IFREG | 0600, 0); /* it exists, or the next start tries again */
+        if (mknod(MARK, S_IFREG | 0600, 0) < 0 && errno != EEXIST)
+                return; /* the next start tries again */
+        /* tar would store config.db as a reference to the link, without its content. */
+        if (access(SITE_DATABASE, F_OK) == 0)
+                (void)unlink(SITE_LINK); /* if there is one */
 }

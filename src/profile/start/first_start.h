@@ -9,4 +9,5 @@ bool first_start_is_over(void);
 /* For a start with no database or a newly imported one, before join_backup_collect. Adds the
  * option to the profile's configuration file unless that mentions it, and says so on stderr. */
 void first_start_configure(void);
-void first_start_done(void); /* records that the profile has run on this node */
+/* Records that the profile has run on this node, and removes the link of earlier versions. */
+void first_start_done(void);

@@ -1,7 +1,6 @@
 /* join_backup.c: see join_backup.h. */
 #include "join_backup.h"
 
-#include "base/log.h"
 #include "site.h"
 #include "store/files.h"
 
@@ -9,27 +8,25 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-void join_backup_prepare(void) {
-        if (access(SITE_DATABASE, F_OK) < 0) /* the link may be all that is left */
-                return;
-        if ((unlink(SITE_LINK) < 0 && errno != ENOENT) || link(SITE_DATABASE, SITE_LINK) < 0)
-                log_error("cannot create the link %s: %s", SITE_LINK, strerror(errno));
-}
-
-static char *unused_name(long long seconds) {
+/* `last` is the suffix of the file that moves last. */
+static char *unused_name(long long seconds, const char *last) {
         for (;; seconds++) {
                 g_autofree char *name = g_strdup_printf(SITE_BACKUP_DIR "/config-%lld.db", seconds);
-                if (access(name, F_OK) < 0)
+                g_autofree char *file = g_strconcat(name, last, NULL);
+                if (access(name, F_OK) < 0 && access(file, F_OK) < 0)
                         return steal_pointer(&name);
         }
 }
 
-/* The link moves last, and its ctime is the time of the join. So the start after an interrupted one
- * chooses the same name, and the files stay together. */
+/* The name has the ctime of the file that moves last. So the start after an interrupted one chooses
+ * the same name, and the files stay together. */
 errint_t join_backup_collect(void) {
         struct stat st;
-        bool linked = stat(SITE_LINK, &st) == 0;
-        g_autofree char *to = unused_name(linked ? st.st_ctime : time(NULL));
+        const bool linked = stat(SITE_LINK, &st) == 0;
+
+        if (!linked && stat(SITE_DATABASE OPLOG_SUFFIX, &st) < 0)
+                st.st_ctime = time(NULL);
+        g_autofree char *to = unused_name(st.st_ctime, linked ? "" : OPLOG_SUFFIX);
 
         if (mkdir(SITE_BACKUP_DIR, 0700) < 0 && errno != EEXIST)
                 return -errno;

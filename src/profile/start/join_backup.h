@@ -1,12 +1,12 @@
-/* join_backup.h: keeps the tree from before a join.
+/* join_backup.h: keeps what a join leaves of the former database.
  *
- * To join a cluster, Proxmox VE dumps config.db with sqlite3 and removes it. The dump is of no use
- * for our format, so the file has a second name, a hard link, which outlasts the removal. */
+ * To join a cluster, Proxmox VE stops the daemon, dumps config.db with sqlite3 and removes it. The
+ * dump holds the tree, like any copy. But after a crash the log has later changes, and with a full
+ * disk only the content file has the large files, so those two are kept beside the dump. */
 #pragma once
 
 #include "base/io.h"
 
-/* Points the link at the present config.db; a repair replaces that file. Logs a failure. */
-void join_backup_prepare(void);
-/* config.db is absent: moves what is left of the database to backup/config-TIME.db. */
+/* config.db is absent: moves its other files to backup/config-TIME.db-*. If an earlier version has
+ * left its hard link, that becomes backup/config-TIME.db. */
 errint_t join_backup_collect(void);

@@ -96,6 +96,28 @@ static struct op break_op(const struct fixture *f, uint64_t ino) {
                            .rmdir = {lock.parent, name_of("l"), ino, lock.renewed}};
 }
 
+START_TEST(a_change_set_says_whether_only_locks_have_changed) {
+        struct fixture f;
+
+        fixture_begin(&f);
+        ck_assert_int_eq(set_rule(&f, "r", "lock /l after=1s", 0), 0);
+        ck_assert(!f.changes.only_lock_directories);
+        uint64_t ino = make(&f, INO_ROOT, "l", DIR_MODE);
+        ck_assert(f.changes.only_lock_directories);
+        (void)make(&f, INO_ROOT, "other", DIR_MODE);
+        ck_assert(!f.changes.only_lock_directories);
+        ck_assert_int_eq(renew(&f, ino, 0), 0);
+        ck_assert(f.changes.only_lock_directories);
+        struct op op = break_op(&f, ino);
+        ck_assert_int_eq(run(&f, &op), 0);
+        ck_assert(f.changes.only_lock_directories);
+        ino = make(&f, INO_ROOT, "l", DIR_MODE);
+        (void)make(&f, ino, "inside", DIR_MODE);
+        ck_assert(!f.changes.only_lock_directories);
+        fixture_done(&f);
+}
+END_TEST
+
 START_TEST(a_break_loses_against_what_was_ordered_before_it) {
         struct fixture f;
 
@@ -241,6 +263,7 @@ END_TEST
 static Suite *suite_rule(void) {
         const TTest *const tests[] = {patterns_match,
                                       the_deepest_match_wins_key_by_key,
+                                      a_change_set_says_whether_only_locks_have_changed,
                                       a_break_loses_against_what_was_ordered_before_it,
                                       rules_need_feature_level_2,
                                       the_stored_form_is_fixed,

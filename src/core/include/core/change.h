@@ -78,6 +78,7 @@ struct change_set {
         size_t n_locks;
         struct change_step *steps; /* of a transaction; they cover all items, in order */
         size_t n_steps;
+        bool only_lock_directories; /* it has items, and they only take, renew or release those */
         uint32_t origin; /* the node whose operation it was */
         const char *limit; /* the setting that refused the operation, or NULL */
         uint64_t locked; /* the inode on which its own request has got a lock, or 0 */

@@ -95,6 +95,7 @@ struct store_record {
         const struct change_set *changes;
         enum arrival arrival;
         bool lazy;                 /* write_out may leave it in the run directory, until a barrier or a record that is not lazy */
+        bool expendable;           /* a copy of the database may lack it for any time: see store/whole.h */
         uint64_t now_ms;           /* monotonic; tells a burst from a trickle */
         const struct state *state; /* after the operation, not locked: of it, position and checksums are looked at, during the call only */
 };
@@ -179,3 +180,6 @@ static inline void store_show(const struct store_progress *p, enum store_check_s
 /* progress: may be NULL. */
 errint_t store_check(const char *path, struct disk *disk, void (*fault)(void *ctx, const char *line), void *ctx,
                      const struct store_progress *progress, struct store_check_result *ret);
+/* Its last part, for a state that was loaded in another way. Adds to *result. */
+void store_check_state(const struct state *state, void (*fault)(void *ctx, const char *line), void *ctx,
+                       struct store_check_result *result);

@@ -1,0 +1,62 @@
+"""Makes copies of a host's config.db, and restores them."""
+import random
+
+import daemon
+from harness import eq
+from hosts import DATABASE, Host
+
+STATE = '/var/lib/pve-cluster'
+PLACED = 'was put in place'
+
+
+def text(seed, size=9000):
+    return random.Random(seed).randbytes(size).hex()
+
+
+def files(host):
+    return {str(p.relative_to(host.tree)): (p.read_bytes(), p.stat().st_mode, p.stat().st_mtime)
+            for p in host.tree.rglob('[!.]*') if p.is_file()}
+
+
+def fill(host, seed=0):
+    """Contents in a row and in the content file, and an edit there."""
+    for size in 10, 9000, 200000:
+        host.write(f'priv/{size}', text(seed, size))
+    with open(host.tree / 'priv/200000', 'a') as file:
+        file.write(text(seed + 1, 210000))
+    return files(host)
+
+
+def copy(host):
+    return host.path(DATABASE).read_bytes()
+
+
+def put(host, data, wipe=False):
+    if wipe:
+        host.run('find', STATE, '-mindepth', '1', '-delete')
+    host.path(DATABASE).write_bytes(data)
+
+
+def start_with(host, failpoints, **kw):
+    return host.run('env', 'COTERIE_FAILPOINTS=' + failpoints, daemon.BIN / 'coteried-pmxcfs',
+                    '-l', **kw)
+
+
+def serves(host, wanted, placed=True):
+    eq(PLACED in host.start('-l').stderr, placed)
+    eq(files(host) == wanted, True, sorted(files(host)))
+    host.write('later', 'writable')
+    host.stop()
+
+
+def checkpoints(host):
+    lines = host.coterie('metrics').stdout.splitlines()
+    return next(int(line.split()[-1]) for line in lines if line.startswith('coterie_checkpoints'))
+
+
+def stopped_host(t):
+    host = Host(t.dir)
+    host.start()
+    wanted = fill(host)
+    host.stop()
+    return host, wanted, copy(host)
