@@ -60,6 +60,11 @@ static void check_tree(struct checking *c, const struct store_progress *progress
         c->out->digest = state_digest(state);
 }
 
+void store_check_state(const struct state *state, void (*fault)(void *ctx, const char *line), void *ctx,
+                       struct store_check_result *result) {
+        check_tree(&(struct checking){.fault = fault, .ctx = ctx, .out = result}, NULL, state);
+}
+
 errint_t store_check(const char *path, struct disk *disk, void (*fault)(void *ctx, const char *line), void *ctx,
                      const struct store_progress *progress, struct store_check_result *ret) {
         struct store_check_result out = {0};

@@ -1,7 +1,8 @@
 /* import.c: `coterie import pmxcfs`: a new database from a config.db or a backup of one. */
+#include "import.h"
+
 #include "archive/image.h"
 #include "commands.h"
-#include "convert.h"
 #include "ctl/import_status.h"
 #include "source.h"
 #include "summary.h"
@@ -9,10 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-static errint_t read_source(const struct cli *cli, const char *file, const char *db,
-                            struct problems *problems, GPtrArray **ret, char fault[SQL_FAULT_MAX]) {
+errint_t import_read(const struct cli *cli, const char *file, const char *scratch_dir,
+                     struct problems *problems, GPtrArray **ret, char fault[SQL_FAULT_MAX]) {
         CLEANUP(sql_closep) sqlite3 *source = NULL;
-        g_autofree char *scratch_dir = g_path_get_dirname(db);
         const char *damage = NULL;
         errint_t r = source_open(file, scratch_dir, &source, &damage, fault);
 
@@ -41,7 +41,8 @@ static int cli_import(struct cli *cli) {
 
         if (restore_check_absent(cli, db) != 0)
                 return CTL_FAILED;
-        errint_t cause = read_source(cli, file, db, &problems, &rows, fault);
+        g_autofree char *scratch_dir = g_path_get_dirname(db);
+        errint_t cause = import_read(cli, file, scratch_dir, &problems, &rows, fault);
         if (cause < 0)
                 return cli_fail(cli, failure_status(cause), "%s: %s; nothing was imported", file,
                                 fault);

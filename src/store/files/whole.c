@@ -2,6 +2,8 @@
 #include "store/whole.h"
 
 #include "base/hold.h"
+#include "base/resolve.h"
+#include "home/home_spare.h"
 #include "home/vfs.h"
 #include "store/files.h"
 #include "store_private.h"
@@ -77,16 +79,21 @@ enum whole_origin whole_origin(const char *path, int fd) {
         return r == -EXDEV || (r == 0 && pairing_load(s)) ? WHOLE_COPY : WHOLE_OWN;
 }
 
-/* A dump keeps the tables, but not the header's numbers. The table of settings has the level. */
-static errint_t copy_and_mark(int from, int to) {
-        const uint32_t marks[] = {htobe32(HOME_SCHEMA), 0, htobe32(HOME_APPLICATION_ID)};
+static errint_t copy_without_wal_mode(int from, int to) {
         off_t offset = 0;
 
         for (ssize_t n = 1; n > 0;)
                 if ((n = sendfile(to, from, &offset, MIB)) < 0)
                         return -errno;
-        errint_t r = io_pwrite_all(to, marks, sizeof(marks), AT_USER_VERSION);
-        return r < 0 ? r : io_pwrite_all(to, MODE_ROLLBACK, 2, AT_JOURNAL_MODE);
+        return io_pwrite_all(to, MODE_ROLLBACK, 2, AT_JOURNAL_MODE);
+}
+
+/* A dump keeps the tables, but not the header's numbers. The table of settings has the level. */
+static errint_t copy_and_mark(int from, int to) {
+        const uint32_t marks[] = {htobe32(HOME_SCHEMA), 0, htobe32(HOME_APPLICATION_ID)};
+        errint_t r = copy_without_wal_mode(from, to);
+
+        return r < 0 ? r : io_pwrite_all(to, marks, sizeof(marks), AT_USER_VERSION);
 }
 
 static void note_fault(void *ctx, const char *line) {
@@ -129,13 +136,44 @@ errint_t whole_load(int fd, struct state *state, struct store_loaded *ret) {
         return loaded.faults > 0 ? -EBADMSG : 0;
 }
 
-/* SQLite would need room for a journal to change these two bytes. */
-errint_t whole_leave_wal_mode(const char *path, int fd) {
+static bool can_leave_wal_mode(const char *path, int fd) {
         g_autofree char *wal = g_strconcat(path, "-wal", NULL);
         struct stat st;
 
-        if (!has_bytes(fd, AT_APPLICATION_ID, &(uint32_t){htobe32(HOME_APPLICATION_ID)}, 4) ||
-            !has_bytes(fd, AT_JOURNAL_MODE, MODE_WAL, 2) || (stat(wal, &st) == 0 && st.st_size > 0))
+        return has_bytes(fd, AT_APPLICATION_ID, &(uint32_t){htobe32(HOME_APPLICATION_ID)}, 4) &&
+               has_bytes(fd, AT_JOURNAL_MODE, MODE_WAL, 2) &&
+               (stat(wal, &st) < 0 || st.st_size == 0);
+}
+
+static bool was_kept_whole(int fd) {
+        CLEANUP(sqlite_store_freep)
+        struct sqlite_store *s = sqlite_store_new(&(struct store_config){.path = ""});
+
+        return open_alone(s, fd) == 0 && home_has_spares(s->home);
+}
+
+int whole_open_copy(const char *path) {
+        cleanup_fd int fd = -1;
+
+        if (resolve_open(path, O_RDONLY | O_NONBLOCK, 0, &fd, (char[RESOLVE_WHY]){0}) < 0)
+                return -1;
+        if (can_leave_wal_mode(path, fd)) {
+                cleanup_fd int original = steal_fd(&fd);
+                fd = memfd_create("database", MFD_CLOEXEC);
+                if (copy_without_wal_mode(original, fd) < 0)
+                        return -1;
+        }
+        const enum whole_origin origin = whole_origin(path, fd);
+        if (origin == WHOLE_OWN || (origin == WHOLE_COPY && !was_kept_whole(fd)))
+                return -1;
+        return steal_fd(&fd);
+}
+
+/* SQLite would need room for a journal to change these two bytes. */
+errint_t whole_leave_wal_mode(const char *path, int fd) {
+        g_autofree char *wal = g_strconcat(path, "-wal", NULL);
+
+        if (!can_leave_wal_mode(path, fd))
                 return 0;
         (void)unlink(wal); /* if there is one */
         cleanup_fd int writer = open(path, O_WRONLY | O_DSYNC | O_CLOEXEC);

@@ -76,8 +76,12 @@ static errint_t add_missing(struct home *h, struct content *content) {
         return source.error ?: r;
 }
 
+bool home_has_spares(struct home *h) {
+        return home_exec(h, "SELECT 1 FROM spares LIMIT 0") != -EBADMSG;
+}
+
 errint_t home_put_spares(struct home *h, struct content *content, bool verify) {
-        const bool exists = home_exec(h, "SELECT 1 FROM spares LIMIT 0") != -EBADMSG;
+        const bool exists = home_has_spares(h);
         errint_t r = 0;
 
         if (exists)

@@ -5,7 +5,7 @@
 #include "store/store.h"
 
 /* From the first call on, checkpoints keep the file whole. Returns whether it needs one, because it
- * lacks more than lazy changes. Any thread; no I/O. */
+ * lacks a record that is not expendable. Any thread; no I/O. */
 bool whole_maintain(struct store *store);
 /* Lets sqlite3(1) read the databases that this process has open. Checkpoints do not wait for it, so
  * what it reads may be torn, like a copy. Call it before there are threads. */
@@ -23,5 +23,9 @@ enum whole_origin whole_origin(const char *path, int fd);
 /* Loads the file alone, and replaces `state`. -ENOMSG: it does not have Coterie's tables.
  * -EBADMSG comes with ret->reason. */
 errint_t whole_load(int fd, struct state *state, struct store_loaded *ret);
+/* Opens `path` for whole_load if a start would take it for a copy, and writes nothing. Returns a
+ * descriptor, or -1 if the file must be judged together with its log and content file. That is also
+ * so for a Coterie database that was never kept whole: those two files are then missing. */
+int whole_open_copy(const char *path);
 /* Takes a Coterie database out of WAL mode, unless a write-ahead log holds changes. */
 errint_t whole_leave_wal_mode(const char *path, int fd);
