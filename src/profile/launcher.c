@@ -183,5 +183,7 @@ int launcher_main(int argc, char **argv) {
         runtime_await_predecessor();
         (void)mkdir(SITE_STATE_DIR, 0700); /* the daemon reports it if one of them is missing */
         (void)mkdir(SITE_MOUNT, 0755);
-        return placed_accept(flags.local) && choose_mode(&flags.local) ? run(&flags, argv) : 1;
+        if (!placed_accept(flags.local) || !choose_mode(&flags.local))
+                return placed_refusal_status();
+        return run(&flags, argv);
 }

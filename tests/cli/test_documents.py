@@ -211,6 +211,7 @@ OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.backups.repo_pipes
             r'coterie undo ',  # cli.versions.undo
             r'coterie service adopt ',  # it changes the machine; cluster.services, package.guide
             r'coterie .* /var/lib/pve-cluster/',  # package.pmxcfs
+            r'coterie check /root/saved.db',  # package.refused_copy
             r'coterie top$', r'coterie watch', rf'cat {TREE}/\.coterie/events$', r'coterie trace --crash', r'coterie lock ', r'coterie conflicts (show|diff|apply|drop)( |$)', r'coterie nodes']
 
 # Commands of other programs, by the reason why they are not run here.
@@ -227,6 +228,7 @@ OTHERS = (
     (r'systemctl (enable --now|reload) coterie$', 'package.units runs the units'),
     (r'systemctl (enable --now|edit) coterie-backup', 'package.units runs that unit'),
     (r'systemctl \w+ --now (pve-cluster|coterie-pmxcfs)$|(mkdir|mv) /var/lib/pve-cluster/', 'package.pmxcfs runs it'),
+    (r'systemctl (stop|start) pve-cluster$|cp .*/root/saved.db', 'package.refused_copy runs it'),
     (r'systemctl (st\w+|restart) (coterie|corosync)( |$)|systemctl daemon-reload$|(mkdir|mv) .*(/srv/coterie$|/old\.X)|sed -i .* /etc/coterie/',
      'package.operations runs it'),
     (r'(systemctl \w+ --now corosync-|rm -rf /etc/corosync/)qdevice', 'package.device runs it'),

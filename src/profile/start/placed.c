@@ -17,11 +17,13 @@
 #include <glib.h>
 #include <stdio.h>
 #include <sys/file.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #define STAGED SITE_DATABASE REPAIR_SUFFIX
 
 static char aside[sizeof(SITE_STATE_DIR) + 64]; /* empty: nothing was replaced */
+static bool in_use;                             /* by another process, when this one began */
 
 static errint_t open_staged(bool read_only, struct state *state, struct store **ret) {
         const struct store_config config = {
@@ -102,7 +104,7 @@ static errint_t stage_copy(const struct state *state, const struct store_loaded 
         return r;
 }
 
-/* The link is the former config.db, unless that was overwritten in place. */
+/* An earlier version's link is the former config.db, unless that was overwritten in place. */
 static errint_t keep_aside(void) {
         static const struct {
                 const char *suffix, *name;
@@ -189,7 +191,7 @@ bool placed_accept(bool local) {
         cleanup_fd int fd = finish() < 0 ? -1 : open(SITE_DATABASE, O_RDONLY | O_CLOEXEC);
         if (fd < 0) /* the ordinary opening deals with it */
                 return true;
-        const bool in_use = is_in_use(fd);
+        in_use = is_in_use(fd);
         if (!in_use)
                 (void)whole_leave_wal_mode(SITE_DATABASE, fd); /* else the opening gives a remedy */
         const enum whole_origin origin = whole_origin(SITE_DATABASE, fd);
@@ -207,6 +209,10 @@ bool placed_accept(bool local) {
                           : "check the disk and its free space, and start again");
         /* A member may still heal, or get what it lacks from the others. */
         return origin == WHOLE_COPY && !local && access(SITE_COROSYNC, F_OK) == 0;
+}
+
+int placed_refusal_status(void) {
+        return getenv("COTERIE_REPORT_REFUSAL") && !in_use ? EX_DATAERR : 1;
 }
 
 void placed_report(void) {

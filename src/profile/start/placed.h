@@ -12,4 +12,7 @@
 /* Call it before anything else opens the database. `local` is the flag -l. False: the daemon must
  * not start, and stderr says why. */
 bool placed_accept(bool local);
+/* The exit status after the start has refused config.db, here or later. It is 1, which scripts
+ * expect, unless the unit asks for EX_DATAERR and a restart cannot help. */
+int placed_refusal_status(void);
 void placed_report(void); /* logs where the replaced files are, once the daemon has a log */
