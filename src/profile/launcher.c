@@ -113,7 +113,7 @@ static bool choose_mode(bool *local) {
         if (loaded.replayed > 0) /* the newest copy has the same bytes as the file itself */
                 SAY("keeping the changes that were logged before the crash; if you have just "
                     "restored config.db, stop pve-cluster and restore it again\n");
-        if (!absent && state.pos.seq == 1) /* as an import leaves it */
+        if (!absent && state.pos.seq <= 1) /* as `cluster init --db` or an import leaves it */
                 first_start_configure();
         struct tree_usage usage_of_tree;
         tree_usage(state.tree, &usage_of_tree);

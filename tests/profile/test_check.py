@@ -69,7 +69,7 @@ def so_does_a_copy_with_any_page_lost(t):
     eq(seen, {False, True})
 
 
-@test(tier='standard')
+@test(programs=('setpriv',))
 def a_copy_is_checked_by_its_owner_and_in_place(t):
     host, _, cold = stopped_host(t)
     whole = json.loads(host.coterie('check', DATABASE, '--json').stdout)

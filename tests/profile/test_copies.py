@@ -68,7 +68,7 @@ def a_live_copy_follows_all_but_lazy_changes(t):
     host.stop()
 
 
-@test(tier='standard')
+@test
 def lazy_paths_and_lock_directories_start_no_refresh(t):
     host = Host(t.dir)
     lock = host.tree / 'priv/lock/file-jobs_cfg'

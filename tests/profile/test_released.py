@@ -48,6 +48,7 @@ def each_kind_of_copy_of_config_db_is_a_backup(t):
     for name, manifest in (('clean', 'clean'), ('live', 'live'), ('online', 'live'),
                            ('loaded', 'live')):
         shutil.copy(t.dir / f'alone/{name}.db', host.path(DATABASE))
+        host.coterie('check', DATABASE)
         serves(host, expected / manifest)
 
 

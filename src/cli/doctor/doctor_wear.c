@@ -1,11 +1,14 @@
 /* doctor_wear.c: paths that are rewritten all day, according to the change feed, and that
  * lazy_paths does not cover. The advice names each path exactly, because a wildcard or a directory
- * with entries could also cover ordinary configuration. */
+ * with entries could also cover ordinary configuration. On a host with the pmxcfs profile, the
+ * paths of Proxmox VE's daemons are known in advance. */
 #include "doctor.h"
 
 #include "common/command_line.h"
+#include "common/profile_host.h"
 #include "core/feed.h"
 #include "core/history_settings.h"
+#include "pmxcfs_rules.h"
 #include "store/history.h"
 
 #define STREAK_MIN_S 1800
@@ -64,11 +67,36 @@ static bool matches_only_itself(const struct doctor *d, const char *path) {
         return !(dir && g_dir_read_name(dir)) && !strpbrk(path, ",*?[\\");
 }
 
-void check_wear(struct doctor *d) {
-        json_auto_t *option = d->status ? doctor_ask(d, "get", "lazy_paths") : NULL;
-        if (!option || strcmp(cli_text(d->status, "sync_level"), "file") == 0)
-                return;
-        const char *lazy = cli_text(json_array_get(option, 0), "value");
+static bool is_valid(const char *patterns) {
+        return !history_exclude_fault(patterns, strlen(patterns)) &&
+               !pattern_mistake(patterns, PATTERN_LIST);
+}
+
+/* Returns the value of lazy_paths once the advice is followed. */
+static char *check_proxmox_paths(struct doctor *d, const char *lazy) {
+        g_auto(GStrv) patterns = g_strsplit(PMXCFS_LAZY_PATHS, ",", -1);
+        g_autoptr(GString) missing = g_string_new("");
+
+        for (char **p = patterns; *p; p++)
+                if (!history_excludes(lazy, *p))
+                        g_string_append_printf(missing, ",%s", *p);
+        if (missing->len == 0)
+                return g_strdup(lazy);
+        char *value = g_strconcat(lazy, missing->str + !lazy[0], NULL);
+        g_autofree char *step = is_valid(value)
+                                        ? g_strdup_printf("put `lazy_paths = %s` into", value)
+                                        : g_strdup("add patterns for them to lazy_paths in");
+        g_autofree char *remedy =
+                g_strdup_printf("if a power cut may lose their last minute of changes, %s "
+                                "%s on each node, and run `coterie restart`",
+                                step, PROFILE_CONFIG);
+        found(d, LEVEL_ADVICE, "lazy paths", remedy,
+              "Proxmox VE changes these paths even when idle, and each change is flushed: %s",
+              missing->str + 1);
+        return value;
+}
+
+static void check_heartbeats(struct doctor *d, const char *lazy) {
         g_autoptr(GHashTable) streaks = read_streaks(d);
         g_autoptr(GList) paths = g_list_sort(g_hash_table_get_keys(streaks), (GCompareFunc)strcmp);
         g_autoptr(GString) busy = g_string_new("");
@@ -85,13 +113,23 @@ void check_wear(struct doctor *d) {
         g_autofree char *value = g_strconcat(lazy, busy->str + !lazy[0], NULL);
         g_autofree char *setting = g_strconcat("lazy_paths=", value, NULL);
         g_autofree char *command = cli_command_line(d->cli, "set", setting, NULL);
-        g_autofree char *step =
-                history_exclude_fault(value, strlen(value)) || pattern_mistake(value, PATTERN_LIST)
-                        ? g_strdup("add patterns for them to lazy_paths")
-                        : g_strdup_printf("run `%s`", command);
+        g_autofree char *step = is_valid(value) ? g_strdup_printf("run `%s`", command)
+                                                : g_strdup("add patterns for them to lazy_paths");
         g_autofree char *remedy = g_strdup_printf(
                 "if a power cut may lose their last minute of changes, %s, and put the setting into each node's configuration file",
                 step);
         found(d, LEVEL_ADVICE, "heartbeats", remedy,
               "rewritten constantly for at least %d minutes: %s", STREAK_MIN_S / 60, busy->str + 1);
+}
+
+void check_wear(struct doctor *d) {
+        json_auto_t *option = d->status ? doctor_ask(d, "get", "lazy_paths") : NULL;
+        if (!option || strcmp(cli_text(d->status, "sync_level"), "file") == 0)
+                return;
+        const char *lazy = cli_text(json_array_get(option, 0), "value");
+        g_autofree char *advised = NULL;
+
+        if (profile_host_is_addressed(d->cli))
+                advised = check_proxmox_paths(d, lazy);
+        check_heartbeats(d, advised ?: lazy);
 }

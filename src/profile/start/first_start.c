@@ -3,6 +3,7 @@
 
 #include "base/io.h"
 #include "core/limits.h"
+#include "pmxcfs_rules.h"
 #include "site.h"
 
 #include <glib.h>
@@ -10,11 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MARK SITE_STATE_DIR "/.coterie-started"
-#define SETTING                                                                                    \
-        "lazy_paths = /nodes/*/lrm_status,/ha/manager_status,/ha/crm_commands,"                    \
-        "/priv/lock/ha_*,/priv/lock/domain-ha"
-#define EFFECT "A power cut of all nodes can lose the last minute of HA status, requests and locks."
+#define MARK    SITE_STATE_DIR "/.coterie-started"
+#define SETTING "lazy_paths = " PMXCFS_LAZY_PATHS
+#define EFFECT  "A power cut of all nodes can lose the last minute of HA status, requests and locks."
 
 static errint_t append_setting(const char *old) {
         g_autofree char *text =

@@ -1,4 +1,4 @@
-/* first_start.h: sets lazy_paths for Proxmox VE's HA manager on a node that has just switched from
+/* first_start.h: sets lazy_paths for Proxmox VE's daemons on a node that has just switched from
  * pmxcfs. A node on which the profile has run before keeps its durability, even if its database is
  * removed or restored. Main thread only. */
 #pragma once
