@@ -104,7 +104,7 @@ def measure() -> Medians:
 
 def paths(host: Any, options: argparse.Namespace) -> list[str]:
     status = json.loads(host.run(options.bin / 'coterie', 'status', '--json').stdout)
-    return [member['path'] for member in status['members'] if 'path' in member]
+    return [member['path'] for member in status['members'] if member['node'] != host.number]
 
 
 def start(directory: Path, name: str, options: argparse.Namespace) -> list[Any]:

@@ -2,6 +2,8 @@
 #include "first_start.h"
 
 #include "base/io.h"
+#include "base/log.h"
+#include "config/conf_needs.h"
 #include "core/limits.h"
 #include "pmxcfs_rules.h"
 #include "site.h"
@@ -11,13 +13,25 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MARK    SITE_STATE_DIR "/.coterie-started"
-#define SETTING "lazy_paths = " PMXCFS_LAZY_PATHS
-#define EFFECT  "A power cut of all nodes can lose the last minute of HA status, requests and locks."
+#define MARK SITE_STATE_DIR "/.coterie-started"
 
-static errint_t append_setting(const char *old) {
+struct addition {
+        const char *mention; /* a regular expression for the option's name */
+        const char *line, *purpose, *effect;
+};
+
+static const struct addition lazy_paths = {
+        "lazy[-_]paths", "lazy_paths = " PMXCFS_LAZY_PATHS, "reduce disk writes",
+        "A power cut of all nodes can lose the last minute of HA status, requests and locks."};
+static const struct addition direct_port = {
+        "direct[-_]port", "direct_port = 5415", "speed up writes in a cluster",
+        "A member of a cluster opens this UDP port on corosync's addresses."};
+
+static char *for_the_log; /* until the daemon has one */
+
+static errint_t append(const char *old, const struct addition *a) {
         g_autofree char *text =
-                g_strconcat(old, old[0] ? "\n" : "", "# " EFFECT "\n" SETTING "\n", NULL);
+                g_strconcat(old, old[0] ? "\n" : "", "# ", a->effect, "\n", a->line, "\n", NULL);
         cleanup_free char *target = realpath(SITE_CONFIG, NULL);
         struct stat st;
 
@@ -27,30 +41,60 @@ static errint_t append_setting(const char *old) {
                                                       : (struct io_options){.mode = 0644});
 }
 
+/* Returns what to tell the administrator, or NULL if the file stays as it is. */
+static char *add(const struct addition *a) {
+        cleanup_free char *old = NULL;
+        size_t len = 0;
+        errint_t r = io_read_file(AT_FDCWD, SITE_CONFIG, MIB, &old, &len);
+
+        if (r == 0 && (strlen(old) != len || g_regex_match_simple(a->mention, old, G_REGEX_RAW, 0)))
+                return NULL;
+        if (r == 0 || r == -ENOENT)
+                r = append(old ?: "", a);
+        if (r < 0)
+                return g_strdup_printf("cannot update " SITE_CONFIG ": %s; to %s, add `%s`",
+                                       strerror(-r), a->purpose, a->line);
+        return g_strdup_printf("added `%s` to " SITE_CONFIG " to %s. %s", a->line, a->purpose,
+                               a->effect);
+}
+
+/* The daemon would refuse the port, and report that as a fault. */
+static bool corosync_has_no_key(void) {
+        cleanup_free struct conf *conf = NEW(struct conf);
+        g_autofree char *text = NULL;
+        char reason[256];
+
+        if (!g_file_get_contents(SITE_COROSYNC, &text, NULL, NULL) ||
+            conf_parse(text, strlen(text), conf, reason, sizeof(reason)) < 0)
+                return false;
+        cleanup_free char *key_path = conf_key_path(conf);
+        return !key_path;
+}
+
 bool first_start_is_over(void) {
         return access(MARK, F_OK) == 0 || access(SITE_LINK, F_OK) == 0; /* 0.5.0 left only this */
 }
 
 void first_start_configure(void) {
-        cleanup_free char *old = NULL;
-        size_t len = 0;
-
         if (first_start_is_over())
                 return;
-        errint_t r = io_read_file(AT_FDCWD, SITE_CONFIG, MIB, &old, &len);
-        if (r == 0 &&
-            (strlen(old) != len || g_regex_match_simple("lazy[-_]paths", old, G_REGEX_RAW, 0)))
-                return;
-        if (r == 0 || r == -ENOENT)
-                r = append_setting(old ?: "");
-        if (r < 0)
-                SAY("cannot update %s: %s; to reduce disk writes, add `" SETTING "`\n", SITE_CONFIG,
-                    strerror(-r));
-        else
-                SAY("added `" SETTING "` to " SITE_CONFIG " to reduce disk writes. " EFFECT "\n");
+        g_autofree char *about_paths = add(&lazy_paths);
+        g_autofree char *about_port = corosync_has_no_key() ? NULL : add(&direct_port);
+
+        if (about_paths)
+                SAY("%s\n", about_paths);
+        /* Scripts rely on a silent start if their file has lazy_paths. */
+        if (about_port && about_paths)
+                SAY("%s\n", about_port);
+        else if (about_port && !for_the_log)
+                for_the_log = steal_pointer(&about_port);
 }
 
 void first_start_done(void) {
+        g_autofree char *message = steal_pointer(&for_the_log);
+
+        if (message)
+                log_notice("%s", message);
         if (mknod(MARK, S_IFREG | 0600, 0) < 0 && errno != EEXIST)
                 return; /* the next start tries again */
         /* tar would store config.db as a reference to the link, without its content. */
