@@ -7,7 +7,6 @@ this through tests/kernels/zfs.sh."""
 import argparse
 import dataclasses
 import itertools
-import os
 import random
 import re
 import subprocess
@@ -17,6 +16,7 @@ import time
 from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
+from typing import TypeAlias
 
 sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / 'tests' / d)
@@ -31,7 +31,7 @@ from proxmox_idle import DAY, EDIT_SECONDS, PATTERNS, Pattern  # noqa: E402
 
 WARM_UP = 60  # until the filesystems have written back what the preparation changed
 AGE = 900  # seconds of updates that come first, without pauses; they fill the history
-Disk = Image | Pool
+Disk: TypeAlias = Image | Pool
 
 
 class Run:
@@ -43,9 +43,11 @@ class Run:
         self.tree = self.daemon.mount
 
     def close(self) -> None:
-        os.close(self.daemon.fd)
-        self.daemon.process.terminate()
-        self.daemon.process.wait()
+        """pmxcfs is killed, because it can hang after SIGTERM."""
+        if self.checkpoints() is not None:
+            self.daemon.process.terminate()
+            self.daemon.process.wait()
+        self.daemon.close()
 
     def checkpoints(self) -> int | None:
         """None for pmxcfs."""

@@ -45,6 +45,7 @@ def start_with(host, failpoints, **kw):
 def serves(host, wanted, placed=True):
     eq(PLACED in host.start('-l').stderr, placed)
     eq(files(host) == wanted, True, sorted(files(host)))
+    eq(host.path(DATABASE).stat().st_nlink, 1, 'names of config.db')
     host.write('later', 'writable')
     host.stop()
 
