@@ -81,6 +81,9 @@ coterie_unit(guardian guardian)
 coterie_unit(doctor base) # a part of the command, which is no library
 target_sources(unit_doctor PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/doctor/ring_suspect.c)
 target_include_directories(unit_doctor PRIVATE ${CMAKE_SOURCE_DIR}/src/cli ${CMAKE_SOURCE_DIR}/src/cli/doctor)
+coterie_unit(undo base) # likewise
+target_sources(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history/answer.c)
+target_include_directories(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history)
 coterie_unit(service rollout)
 coterie_unit(arguments arguments_rig)
 coterie_unit(admin admin memstore)

@@ -45,7 +45,7 @@ int cli_changed(const struct cli *cli, bool changed);
 /* Asks for a yes. If standard input is no terminal, the answer is assumed, or read all the same. */
 enum unattended { UNATTENDED_YES, UNATTENDED_NO, UNATTENDED_READ };
 bool cli_confirm(const char *question, enum unattended unattended);
-char cli_answer(const char *question); /* asks likewise; the answer's first character in lower case, or 0 for a longer number */
+char *cli_read_answer(const char *prompt); /* the line that was typed, or "" at the end of the input; g_free it */
 int cli_bad_value(const struct cli *cli, const char *option, const char *value, const char *valid);
 struct cli_problem cli_asking_problem(const char *run_dir, uint64_t timeout_ms, errint_t error); /* of ctl_connect or ctl_ask */
 #define cli_fail_asking(cli, error) cli_tell(cli, cli_asking_problem((cli)->run_dir, (cli)->timeout_ms, error))

@@ -223,18 +223,20 @@ void cli_bytes(uint64_t v, char *buf, size_t size) {
 bool cli_confirm(const char *question, enum unattended unattended) {
         if (!isatty(STDIN_FILENO) && unattended != UNATTENDED_READ)
                 return unattended == UNATTENDED_YES;
-        return cli_answer(question) == 'y';
+        g_autofree char *prompt = g_strconcat(question, " [y/N] ", NULL);
+        g_autofree char *answer = cli_read_answer(prompt);
+        return g_ascii_tolower(answer[0]) == 'y';
 }
 
-char cli_answer(const char *question) {
-        char answer[16] = "";
+char *cli_read_answer(const char *prompt) {
+        char answer[4097] = ""; /* a terminal's longest line, so that no rest answers the next question */
 
         (void)fflush(stdout);
         /* Standard error may go to a file, where nobody would see the question. */
         const char *terminal = isatty(STDERR_FILENO) ? NULL : ttyname(STDIN_FILENO);
         cleanup_fd int fd = terminal ? open(terminal, O_WRONLY | O_NOCTTY | O_CLOEXEC) : -1;
-        (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "%s [y/N] ", question);
+        (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "%s", prompt);
         if (!fgets(answer, sizeof(answer), stdin) || !isatty(STDIN_FILENO))
                 (void)dprintf(fd >= 0 ? fd : STDERR_FILENO, "\n");
-        return strspn(answer, "0123456789") > 1 ? '\0' : g_ascii_tolower(answer[0]);
+        return g_strdup(answer);
 }

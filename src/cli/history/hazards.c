@@ -1,5 +1,6 @@
 /* hazards.c: see hazards.h. */
 #include "hazards.h"
+#include "parts.h"
 
 #include "base/acl.h"
 #include "base/resolve.h"
@@ -29,25 +30,28 @@ struct returning {
 static int read_ancestors(const struct restoration *r, const char *path, GHashTable *known,
                           GPtrArray *ancestors) {
         struct session *s = r->session;
+        const struct user_change *part = r->parts ? parts_first(r->parts, path) : NULL;
+        const char *when = part ? POSITION_WORD(part->before) : r->when;
 
         for (const char *slash = path; slash; slash = strchr(slash + 1, '/')) {
                 g_autofree char *dir = g_strndup(path, (size_t)MAX_OF(slash - path, 1));
-                struct path_change *c = g_hash_table_lookup(known, dir);
+                g_autofree char *key = g_strconcat(when, dir, NULL);
+                struct path_change *c = g_hash_table_lookup(known, key);
                 if (!c) {
                         const struct path_change *restored = g_tree_lookup(r->changes, dir);
                         struct path_change state = restored ? *restored : (struct path_change){0};
                         s->aside = true;
                         const int exit = restored || history_excludes(s->exclude, dir)
                                                  ? 0
-                                                 : session_state(s, dir, r->when, &state);
+                                                 : session_state(s, dir, when, &state);
                         s->aside = false;
                         if (exit != 0)
                                 return exit;
                         if (restored || !S_ISDIR(state.to.state.mode))
                                 state.to = state.from;
-                        state.path = g_steal_pointer(&dir);
+                        state.path = key + strlen(when);
                         c = g_memdup2(&state, sizeof(state));
-                        g_hash_table_insert(known, c->path, c);
+                        g_hash_table_insert(known, g_steal_pointer(&key), c);
                 }
                 if (c->from.known && S_ISDIR(c->from.state.mode))
                         g_ptr_array_add(ancestors, c);

@@ -4,7 +4,6 @@
 #include "list.h"
 #include "unfinished.h"
 
-#include "base/proc.h"
 #include "base/scratch.h"
 #include "common/nodes.h"
 
@@ -13,7 +12,6 @@
 #define CHANGES_SHOWN 5u
 #define FIRST_READ    1024u /* versions */
 #define READ_GROWTH   8u
-#define OWN_READ_MAX  65536u
 
 static void forget_changes(struct recent *r) {
         g_clear_pointer(&r->changes, g_ptr_array_unref);
@@ -75,12 +73,12 @@ static bool is_wanted(const struct recent *r, const struct row *row) {
 
         if (position_cmp(v->at.pos, r->since) <= 0 ||
             (r->at && position_cmp(v->at.pos, *r->at) != 0) ||
-            ((r->own || r->user) && v->what & VERSION_CAUGHT_UP))
+            (r->user && v->what & VERSION_CAUGHT_UP))
                 return false;
         if (r->user)
                 return is_user(v->caller.uid, r->user) ||
                        (login.known && is_user(login.uid, r->user));
-        return !r->own || same_person(row, &r->self);
+        return true;
 }
 
 /* `others`: the paths outside the user's whose rows count too. */
@@ -92,6 +90,8 @@ static void group(struct recent *r, GHashTable *others, unsigned n) {
         r->changes = g_ptr_array_new();
         for (guint i = 0; i < r->listing.versions->len; i++) {
                 struct row *row = &g_array_index(r->listing.versions, struct row, i);
+                if (r->until.seq != 0 && position_cmp(row->version.at.pos, r->until) > 0)
+                        break;
                 if (!history_excludes(r->listing.session->exclude, row->path) &&
                     !is_scratch(r, row) &&
                     (history_path_within(row->path, r->path) || is_within_any(row->path, others)))
@@ -230,7 +230,6 @@ static int fetch(struct recent *r, const struct window *w) {
                 struct row *row = &g_array_index(r->listing.versions, struct row, i);
                 if (w->node != 0 && row->version.node != w->node)
                         continue;
-                r->self.version.node = row->version.node;
                 row->by_caller = g_hash_table_contains(w->jobs, &row->version.caller.facts.job);
                 row->by_script = g_hash_table_contains(w->scripts, &row->version.caller.pid);
         }
@@ -281,15 +280,11 @@ int recent_read(struct recent *r, unsigned n) {
         struct window w = {.jobs = jobs,
                            .scripts = scripts,
                            .node = cli_number(json_object_get(status, "cluster"), "node")};
-        struct login *login = &r->self.version.caller.facts.login;
 
-        r->self.version.caller.uid = geteuid();
-        login->known = proc_login_uid(getpid(), &login->uid) == 0;
         r->path = g_strdup(s->path);
         for (uint64_t versions = MAX_OF(n, FIRST_READ); exit == 0; versions *= READ_GROWTH) {
                 exit = open_window(s, versions, &w) ?: read_window(r, &w, n);
-                if (exit == 0 && (has_read_enough(r, &w, n) ||
-                                  (r->own && r->changes->len == 0 && versions >= OWN_READ_MAX)))
+                if (exit == 0 && has_read_enough(r, &w, n))
                         break;
         }
         memcpy(s->path, r->path, strlen(r->path) + 1); /* it has only been shortened */
@@ -329,7 +324,8 @@ static const struct row *main_row(const struct recent *r, const struct user_chan
         return best;
 }
 
-unsigned recent_count_paths(const struct user_change *c) {
+/* A rename counts once. */
+static unsigned count_paths(const struct user_change *c) {
         unsigned n = 0;
         GHashTableIter paths;
         void *row;
@@ -352,7 +348,7 @@ char *recent_change_text(const struct recent *r, const struct user_change *c) {
         shown.temporary = row->temporary || (other && !g_hash_table_contains(c->paths, other));
         g_autofree char *change = row_change_text(s, &shown);
         cleanup_free char *path = session_shown(s, row->path), *what = cli_shown(change);
-        const unsigned more = recent_count_paths(c) - 1;
+        const unsigned more = count_paths(c) - 1;
         GString *text = g_string_new(NULL);
         g_string_printf(text, "%s %s %s", mark_text(c->last->version.at, mark), path, what);
         if (more > 0)

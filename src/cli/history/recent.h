@@ -13,11 +13,10 @@ struct recent {
         const char *user; /* a name or a number */
         const struct position *at;
         struct position since;
-        bool own;             /* by the person who runs this command, and not too far back */
-        int64_t adjoining_ns; /* not 0: read the changes that adjoin the wanted one too */
-        struct row self;      /* has that person as its author */
-        char *path;           /* that the user has named */
-        GPtrArray *rows;      /* of that path, and of the other names in those changes' renames */
+        struct position until; /* not zeros: later rows are left out, as if they did not exist */
+        int64_t adjoining_ns;  /* not 0: read the changes that adjoin the wanted one too */
+        char *path;            /* that the user has named */
+        GPtrArray *rows;       /* of that path, and of the other names in those changes' renames */
         struct grouping grouping;
         GPtrArray *changes; /* the last ones that concern the path, newest first */
 };
@@ -36,7 +35,6 @@ struct position recent_beginning(const struct recent *r, const struct user_chang
 /* "3.1042 (time) /etc/cluster.d/app deleted, and 12 more paths"; printable. g_free it. */
 char *recent_change_text(const struct recent *r, const struct user_change *c);
 char *recent_author_text(const struct recent *r, const struct row *row); /* likewise */
-unsigned recent_count_paths(const struct user_change *c);                /* a rename counts once */
 
 /* Lists the last few on standard error, each with the command that undoes it. */
 void recent_print_commands(const struct cli *cli, const char *argument);

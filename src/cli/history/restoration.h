@@ -24,7 +24,8 @@ struct restoration {
         struct session *session;
         struct rule_shaper *rules;
         const char *when;
-        GTree *changes; /* from session_compare */
+        const GPtrArray *parts; /* NULL, or some paths go back to a later moment (parts.h) */
+        GTree *changes;         /* from session_compare */
         bool no_renames;
         /* For a history that lacks something. A path that a rename has brought about may then be
          * all that is left of a file of that time, so it is neither deleted nor displaced. */

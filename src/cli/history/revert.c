@@ -14,6 +14,7 @@
 #include "commands.h"
 #include "hazards.h"
 #include "list.h"
+#include "parts.h"
 #include "range.h"
 #include "recent.h"
 #include "restoration.h"
@@ -48,6 +49,7 @@ struct revert {
         bool resumes;           /* an earlier one had, and was interrupted */
         bool started;           /* the tree may have changed */
         bool overtaken;         /* all steps were made, but their result is not that state */
+        bool staggered;         /* some paths go back to a later state than that of `when` */
         bool undoable;
         uint64_t level;   /* of features */
         char *incomplete; /* restoration_shortfall */
@@ -101,6 +103,23 @@ static int compare(const struct revert *r, const char *from, GTree **ret) {
         }
         for (guint i = 0; i < others->len; i++)
                 g_tree_remove(*ret, others->pdata[i]);
+        return exit;
+}
+
+/* The states that the revert is to restore, compared with the present. */
+static int compare_wanted(struct revert *r, GTree **ret) {
+        const GPtrArray *parts = r->request->parts;
+        int exit = compare(r, r->request->when, ret);
+
+        for (guint i = 1; exit == 0 && parts && i < parts->len; i++) {
+                const struct user_change *part = parts->pdata[i];
+                g_autoptr(GTree) later = NULL;
+                r->session->aside = true;
+                exit = compare(r, POSITION_WORD(part->before), &later);
+                r->session->aside = false;
+                if (exit == 0 && parts_overlay(parts, part, later, *ret))
+                        r->staggered = true;
+        }
         return exit;
 }
 
@@ -175,7 +194,7 @@ static int prepare(struct revert *r) {
 
         restoration_done(x);
         g_clear_pointer(&x->changes, g_tree_unref);
-        int exit = compare(r, r->request->when, &x->changes);
+        int exit = compare_wanted(r, &x->changes);
         if (exit != 0)
                 return exit;
         if (!r->request->dry_run)
@@ -414,9 +433,13 @@ static int fill_plan(struct revert *r) {
 }
 
 static int dry_run(struct revert *r) {
+        int exit = r->request->parts ? check_unchanged(r) : 0; /* the first question took time */
+
+        if (exit != 0)
+                return exit;
         for (guint i = 0; i < count_moves(r); i++)
                 note_move(r, move_at(r, i));
-        int exit = fill_plan(r);
+        exit = fill_plan(r);
         return exit != 0 ? exit : plan_dry_run(r->plan);
 }
 
@@ -428,6 +451,10 @@ static char *undo_line(const struct revert *r, struct position from, struct posi
                 (void)cli_fail(r->cli, 0,
                                "the command below may also undo changes to other paths; try it "
                                "with --dry-run first");
+        else if (r->staggered && to.seq != 0)
+                (void)cli_fail(r->cli, 0,
+                               "the command that finishes this undo would also take back changes "
+                               "between those that you chose; try it with --dry-run first");
         return line;
 }
 
@@ -457,7 +484,7 @@ static int compare_again(struct revert *r) {
         CLEANUP(restoration_done)
         struct restoration rest = {
                 .session = s, .rules = r->rules, .when = r->request->when, .no_renames = true};
-        int exit = compare(r, r->request->when, &changes);
+        int exit = compare_wanted(r, &changes);
 
         r->started = true;
         if (exit == 0) {
@@ -553,8 +580,10 @@ static void print_result(const struct revert *r) {
         }
         g_autofree char *undo = r->request->only ? undo_line(r, r->before, (struct position){0})
                                                  : session_revert_line(r->session, r->before);
-        (void)printf("%s %zu path%s%s. To %s%s%s: %s\n",
-                     undoes ? "Undid the change to" : "Reverted", count, count == 1 ? "" : "s",
+        const char *done = undoes ? "Undid the change to" : "Reverted";
+        if (r->request->parts && r->request->parts->len > 1)
+                done = "Undid the changes to";
+        (void)printf("%s %zu path%s%s. To %s%s%s: %s\n", done, count, count == 1 ? "" : "s",
                      r->incomplete ? ", but not all" : "", r->request->only ? "redo" : "undo",
                      r->resumes ? " this run, but not the interrupted one before it" : "",
                      r->undoable ? "" : " as far as the history allows", undo);
@@ -604,7 +633,10 @@ int revert_run(struct session *s, const struct revert_request *request) {
         struct revert r = {.cli = cli,
                            .session = s,
                            .rules = rules,
-                           .restoration = {.session = s, .rules = rules, .when = request->when},
+                           .restoration = {.session = s,
+                                           .rules = rules,
+                                           .when = request->when,
+                                           .parts = request->parts},
                            .request = request,
                            .above = request->only ? directories_above(request->only) : NULL};
 

@@ -14,6 +14,8 @@ struct revert_request {
         /* For an undo. It leaves alone what that change does not concern, and fails if the rest has
          * changed since `seen`. */
         const struct user_change *only;
+        const GPtrArray
+                *parts;    /* if `only` stands for changes from the list (parts.h); else NULL */
         json_t *report;    /* further keys for --json; the revert adds "redo" */
         size_t *ret_count; /* of the paths that it has listed; may be NULL */
         struct position seen;

@@ -1,10 +1,14 @@
 /* undo.c: `coterie undo`, a revert of only the paths of one change, to just before it. */
+#include "answer.h"
+#include "caveats.h"
 #include "commands.h"
 #include "grouper.h"
 #include "list.h"
+#include "menu.h"
 #include "range.h"
 #include "recent.h"
 #include "revert.h"
+#include "selection.h"
 #include "show.h"
 
 #include "mounted/mounted.h"
@@ -14,27 +18,6 @@
 #include <unistd.h>
 
 #define ADJOINING_SHOWN 10u
-#define RUNS_OFFERED    4u /* that end with one change; so one digit can name each offer */
-
-/* What the question offers: the values for --change, and a line for each. The first is for `y`. */
-struct offers {
-        GPtrArray *ranges;
-        GString *text;
-        bool any_blocked; /* the text names a range that cannot be chosen */
-};
-
-static int undo_choice(const struct cli *cli, const char *choice, struct revert_request request);
-
-/* An option selects the change. */
-static bool chosen(const struct recent *r) {
-        return r->at || r->user;
-}
-
-/* For a chosen change, refuse_changed_since judges these. */
-static bool is_afterwards(const struct recent *r, const struct user_change *c,
-                          const struct row *row) {
-        return chosen(r) && position_cmp(row->version.at.pos, c->last->version.at.pos) > 0;
-}
 
 static int refuse_no_change(const struct recent *r, const char *choice) {
         const struct session *s = r->listing.session;
@@ -42,7 +25,7 @@ static int refuse_no_change(const struct recent *r, const char *choice) {
         char mark[MARK_TEXT];
 
         list_changed_targets(s, "", true);
-        if (chosen(r))
+        if (caveats_is_chosen(r))
                 return cli_fail(s->cli, CTL_FAILED,
                                 "%s has no change %s %s; nothing was changed; `coterie changes` "
                                 "with this path lists the positions",
@@ -61,14 +44,16 @@ static const struct row *find_entangled(const struct recent *r, const struct use
                 const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
                 if (position_cmp(row->version.at.pos, c->before) <= 0)
                         break;
-                if (owner && owner != c && owner->absorbed_by != c && !is_afterwards(r, c, row) &&
-                    change_concerns(c, row->path))
+                if (owner && owner != c && owner->absorbed_by != c &&
+                    !caveats_is_afterwards(r, c, row) && change_concerns(c, row->path))
                         return row;
         }
         return NULL;
 }
 
-static int refuse_entangled(const struct recent *r, const struct user_change *c) {
+/* `menu` may be NULL. */
+static int refuse_entangled(const struct recent *r, const struct user_change *c,
+                            const struct menu *menu) {
         const struct session *s = r->listing.session;
         const struct row *row = find_entangled(r, c);
 
@@ -77,44 +62,17 @@ static int refuse_entangled(const struct recent *r, const struct user_change *c)
         cleanup_free char *shown = session_shown(s, row->path);
         g_autofree char *author = recent_author_text(r, row);
         g_autofree char *line = session_revert_line(s, c->before);
+        const unsigned number = menu ? menu_number_of(menu, row) : 0;
+        if (number != 0)
+                return cli_fail(s->cli, CTL_FAILED,
+                                "this change cannot be undone alone, because change %u is in the "
+                                "way: %s was also changed by %s",
+                                number, shown, author);
         return cli_fail(s->cli, CTL_FAILED,
                         "this change cannot be undone alone, because %s was also changed "
                         "by %s since it began; nothing was changed; to undo all that came "
                         "after its beginning: %s",
                         shown, author, line);
-}
-
-/* Renaming a directory above the user's path back would undo the change's other work in it too. */
-static const char *find_beside(const struct recent *r, const struct user_change *c,
-                               const char **ret_above) {
-        const char *above = r->path, *beside = NULL;
-
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct row *row = r->rows->pdata[i];
-                const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
-                if (!owner || (owner != c && owner->absorbed_by != c) ||
-                    history_path_within(row->path, r->path))
-                        continue;
-                if (!row_is_rename(row))
-                        beside = row->path;
-                else if (history_path_within(above, row->path))
-                        above = row->path;
-        }
-        *ret_above = above;
-        return above == r->path ? NULL : beside;
-}
-
-static int refuse_wider(const struct recent *r, const struct user_change *c) {
-        const struct session *s = r->listing.session;
-        const char *above = NULL, *beside = find_beside(r, c, &above);
-
-        if (!beside)
-                return 0;
-        cleanup_free char *directory = session_shown(s, above), *shown = session_shown(s, beside);
-        return cli_fail(s->cli, CTL_FAILED,
-                        "this change renamed a directory above the path, and also changed %s; "
-                        "nothing was changed; to undo all of it, give %s",
-                        shown, directory);
 }
 
 static int refuse_changed_since(struct session *s, const struct user_change *c,
@@ -133,63 +91,20 @@ static int refuse_changed_since(struct session *s, const struct user_change *c,
                         shown, line);
 }
 
-/* A version that is gone may be part of the change, or later than it. With its path among those of
- * the change, the revert finds it missing. */
-static void add_missing(const struct recent *r, struct user_change *c, GArray *missing) {
-        g_autoptr(GHashTable) listed = g_hash_table_new(g_str_hash, g_str_equal);
-
-        for (guint i = 0; missing == r->listing.pruned && i < r->rows->len; i++)
-                g_hash_table_add(listed, (char *)((struct row *)r->rows->pdata[i])->path);
-        for (guint i = 0; i < missing->len; i++) {
-                struct row *row = &g_array_index(missing, struct row, i);
-                if (position_cmp(row->version.at.pos, c->before) > 0 && !row->only_content &&
-                    !is_afterwards(r, c, row) && history_path_within(row->path, r->path) &&
-                    !g_hash_table_contains(listed, row->path) &&
-                    !g_hash_table_contains(c->paths, row->path))
-                        g_hash_table_insert(c->paths, (char *)row->path, row);
-        }
-}
-
-/* Whether the last version before the change is gone, and so may have been part of it. */
-static bool follows_pruned(const struct recent *r, const struct user_change *c) {
-        const struct position previous = recent_previous(r, c);
-
-        for (guint i = 0; i < r->listing.pruned->len; i++) {
-                const struct row *row = &g_array_index(r->listing.pruned, struct row, i);
-                if (position_cmp(row->version.at.pos, previous) > 0 &&
-                    position_cmp(row->version.at.pos, c->before) <= 0 &&
-                    history_path_within(row->path, r->path) &&
-                    (!g_hash_table_contains(c->paths, row->path) || row_has_other_job(c->first)))
-                        return true;
-        }
-        return false;
-}
-
-static bool spans_gap(const struct recent *r, const struct user_change *c) {
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct row *row = r->rows->pdata[i];
-                if (history_follows_gap(&row->version) && change_concerns(c, row->path) &&
-                    position_cmp(row->version.at.pos, c->before) > 0 && !is_afterwards(r, c, row))
-                        return true;
-        }
-        return false;
-}
-
-/* A path for which the undo of the first `n` changes would be refused, or NULL; g_free it. Adds
- * their paths to `paths`. */
-static char *find_obstacle(const struct recent *r, const GPtrArray *adjoining, guint n,
-                           GHashTable *paths) {
+/* A path for which the undo of all these changes would be refused, or NULL; g_free it. */
+static char *find_obstacle(const struct recent *r, const GPtrArray *adjoining) {
         struct user_change **c = (struct user_change **)adjoining->pdata, all = *c[0];
+        g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
         const char *above = NULL;
 
         all.paths = paths;
-        for (guint i = 0; i < n; i++)
+        for (guint i = 0; i < adjoining->len; i++)
                 change_absorb(&all, c[i]);
         const struct row *row = find_entangled(r, &all);
-        char *path = g_strdup(row ? row->path : find_beside(r, &all, &above));
-        if (!path && (chosen(r) || r->own)) /* refuse_changed_since meets the same errors */
+        char *path = g_strdup(row ? row->path : caveats_find_beside(r, &all, &above));
+        if (!path && caveats_is_chosen(r)) /* refuse_changed_since meets the same errors */
                 (void)range_changed_since(r->listing.session, &all, c[0]->before, &path);
-        for (guint i = 0; i < n; i++)
+        for (guint i = 0; i < adjoining->len; i++)
                 c[i]->absorbed_by = NULL;
         return path;
 }
@@ -203,7 +118,6 @@ static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, 
                             FILE *out) {
         const struct cli *cli = r->listing.session->cli;
         const struct user_change *oldest = adjoining->pdata[adjoining->len - 1];
-        g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
 
         (void)fputs(
                 oldest->absorbed_by
@@ -220,7 +134,7 @@ static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, 
                 (void)fprintf(out, "  and %u more\n", adjoining->len - 1 - ADJOINING_SHOWN);
         if (oldest->absorbed_by)
                 return;
-        g_autofree char *obstacle = find_obstacle(r, adjoining, adjoining->len, paths);
+        g_autofree char *obstacle = find_obstacle(r, adjoining);
         if (obstacle) {
                 cleanup_free char *shown = session_shown(r->listing.session, obstacle);
                 (void)fprintf(out,
@@ -245,7 +159,7 @@ static bool overlaps_another(const struct recent *r, const struct user_change *c
 }
 
 static void describe(const struct recent *r, struct user_change *c, const GPtrArray *adjoining,
-                     bool offers) {
+                     bool has_menu) {
         const struct cli *cli = r->listing.session->cli;
         FILE *out = cli->json ? stderr : stdout;
         g_autofree char *text = recent_change_text(r, c), *author = recent_author_text(r, c->last);
@@ -253,98 +167,29 @@ static void describe(const struct recent *r, struct user_change *c, const GPtrAr
         g_autofree char *list = cli_command_line(cli, "changes", whole, NULL);
         const struct row *newest = r->rows->pdata[r->rows->len - 1];
 
-        (void)fprintf(out, "%s: %s\nMade by %s", chosen(r) ? "Change" : "Last change", text,
-                      author);
+        (void)fprintf(out, "%s: %s\nMade by %s", caveats_is_chosen(r) ? "Change" : "Last change",
+                      text, author);
         if (c->processes > 1)
                 (void)fprintf(out, " (%u processes)", c->processes);
         (void)fputs(".\n", out);
-        if (c->last->version.caller.pid == 0)
-                (void)fputs("The daemon could not see the process, so commands that followed each "
-                            "other within a second may count as one.\n",
-                            out);
-        if (!chosen(r) && row_changes_nothing(newest) &&
+        caveats_print_unseen(c, out);
+        if (!caveats_is_chosen(r) && row_changes_nothing(newest) &&
             position_cmp(newest->version.at.pos, c->last->version.at.pos) > 0)
                 (void)fputs("Later saves have changed nothing.\n", out);
-        if (follows_pruned(r, c))
-                (void)fputs(
-                        "The version before it was pruned or forgotten. If that was part of this "
-                        "change, it is not undone.\n",
-                        out);
-        if (spans_gap(r, c))
-                (void)fputs("Some of its steps were pruned. If somebody else changed the same file "
-                            "between them, that is undone too.\n",
-                            out);
-        if (!chosen(r) && overlaps_another(r, c))
+        caveats_print_pruned(r, c, out);
+        if (has_menu) /* it shows the other changes */
+                return;
+        if (!caveats_is_chosen(r) && overlaps_another(r, c))
                 (void)fprintf(out,
                               "Other changes were made meanwhile, and are not undone; see: %s\n",
                               list);
-        if (!offers && adjoining->len > 1)
+        if (adjoining->len > 1)
                 print_adjoining(r, adjoining, whole, out);
-        else if (!(offers && row_has_other_job(c->first)) && change_may_be_part(&r->grouping, c))
+        else if (change_may_be_part(&r->grouping, c))
                 (void)fprintf(out,
                               "It may be the end of a larger change, whose rest is not undone; "
                               "for earlier ones: %s\n",
                               list);
-        (void)fflush(out); /* main checks the stream */
-}
-
-/* Offers the first `n` of these changes together. False: the person's own is overwritten. */
-static bool offer(struct offers *o, const struct recent *r, const GPtrArray *adjoining, guint n) {
-        const struct user_change *c = adjoining->pdata[0], *oldest = adjoining->pdata[n - 1];
-        g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
-        g_autofree char *obstacle = find_obstacle(r, adjoining, n, paths),
-                        *author = recent_author_text(r, oldest->last),
-                        *text = recent_change_text(r, oldest);
-        cleanup_free char *shown = obstacle ? session_shown(r->listing.session, obstacle) : NULL;
-        const unsigned count = recent_count_paths(&(struct user_change){.paths = paths});
-        const int key = o->ranges->len == 0 ? 'y' : obstacle ? '-' : '1' + (int)o->ranges->len;
-        const struct row *first = is_later(oldest->first, c->first) ? c->first : oldest->first;
-
-        if (obstacle && r->own && n == 1)
-                return false;
-        g_string_append_printf(o->text, "  %c  %s change", key, r->own ? "your own last" : "this");
-        if (n > 1)
-                g_string_append_printf(o->text, " and the %u before it", n - 1);
-        g_string_append_printf(o->text, ": %u path%s in %.1f s, %sby %s\n", count,
-                               count == 1 ? "" : "s",
-                               MAX_OF((double)ns_between(first, c->last) / 1e9, 0.0),
-                               n > 1 ? "begun " : "", author);
-        if (key != 'y')
-                g_string_append_printf(o->text, "     %s %s\n",
-                                       obstacle ? "blocked by other work on" : "from",
-                                       shown ?: text);
-        if (key == '-')
-                o->any_blocked = true;
-        else
-                g_ptr_array_add(o->ranges, range_text(oldest, c));
-        return true;
-}
-
-/* Offers the change at that position, or else the person's own last one, with all that adjoin it.
- * Those may include earlier work, so it also offers each shorter run that follows a pause of over
- * twice the longest within it. It reads anew, so as not to affect what `y` does. */
-static void offer_runs(struct offers *o, const struct cli *cli, const struct position *at) {
-        SESSION(s, cli);
-        CLEANUP(recent_done)
-        struct recent r = {
-                .listing = listing_of(&s), .at = at, .own = !at, .adjoining_ns = LONG_PAUSE_NS};
-        int64_t longest = SHORT_PAUSE_NS / 2;
-
-        if (session_open(&s, cli->args.words[0]) != 0 || recent_read(&r, 1) != 0 ||
-            r.changes->len == 0)
-                return;
-        g_autoptr(GPtrArray) all =
-                change_adjoining(&r.grouping, r.changes->pdata[0], LONG_PAUSE_NS);
-        struct user_change **c = (struct user_change **)all->pdata;
-        for (guint n = 1, runs = 2; n <= all->len; n++) {
-                const int64_t pause = n < all->len ? ns_between(c[n]->last, c[n - 1]->first) : 0;
-                (void)recent_widen(&r, c[n - 1]); /* for the other names of its renames */
-                const bool ends = n == all->len || (pause / 2 > longest && runs < RUNS_OFFERED);
-                if ((n == 1 ? r.own : ends) && !offer(o, &r, all, n))
-                        break;
-                runs += n > 1 && ends;
-                longest = MAX_OF(longest, pause);
-        }
 }
 
 /* A script means its own last save. If that has changed nothing, `c` is somebody else's work. */
@@ -356,7 +201,7 @@ static int refuse_foreign(const struct recent *r, const struct user_change *c) {
                 if (row->by_caller && facts_of(row)->job != 0 && !facts_of(row)->at_prompt)
                         own = row;
         }
-        if (chosen(r) || c->last->by_caller || !own || !row_changes_nothing(own) ||
+        if (caveats_is_chosen(r) || c->last->by_caller || !own || !row_changes_nothing(own) ||
             (is_later(c->last, own) &&
              (same_person(own, c->last) || ns_between(own, c->first) > LONG_PAUSE_NS)))
                 return 0;
@@ -382,39 +227,78 @@ static void show_content(struct session *s, const struct revert_request *request
                 (void)show_change(s, request->only, request->to, true); /* the revert fails too */
 }
 
-static int ask_and_revert(struct session *s, struct revert_request request,
-                          const struct offers *o) {
+/* Prints what the undo would change. Returns whether it can be made; *ret_exit is set anyway. */
+static bool list_paths(struct session *s, struct revert_request request, size_t *ret_count,
+                       int *ret_exit) {
+        request.dry_run = true;
+        request.ret_count = ret_count;
+        *ret_exit = revert_run(s, &request);
+        return *ret_exit == 0 || (request.partial && *ret_exit == CTL_FAILED);
+}
+
+static int revert_as_listed(struct session *s, struct revert_request request) {
+        const int exit = submit_catch_up(s->cli);
+
+        if (exit != 0)
+                return exit;
+        request.confirmed = request.listed = true;
+        return revert_run(s, &request);
+}
+
+static int ask_and_revert(struct session *s, struct revert_request request) {
         const struct cli *cli = s->cli;
-        const guint n = o ? o->ranges->len : 0;
         size_t count = 0;
+        int exit = 0;
 
         if (request.dry_run || request.confirmed)
                 return revert_run(s, &request);
-        request.dry_run = true;
-        request.ret_count = &count;
-        int exit = revert_run(s, &request);
-        if (exit != 0 && !(request.partial && exit == CTL_FAILED))
+        if (!list_paths(s, request, &count, &exit))
                 return exit;
         if (!isatty(STDIN_FILENO))
                 return cli_fail(cli, CTL_USAGE,
                                 "nothing was changed; without a terminal, give --yes to undo this");
-        if (count == 0 && n <= 1) {
+        if (count == 0) {
                 (void)cli_done(cli, "Nothing to undo."); /* returns 0 */
                 return exit;
         }
-        if (n > 1 || (o && o->any_blocked))
-                (void)printf("You can answer:\n%s", o->text->str);
-        const char answer = cli_answer("Undo this change?");
-        request.dry_run = false;
-        if (answer > '1' && (guint)(answer - '1') < n)
-                return undo_choice(cli, o->ranges->pdata[answer - '1'], request);
-        if (answer != 'y')
+        if (!cli_confirm("Undo this change?", UNATTENDED_NO))
                 return cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
-        request.confirmed = request.listed = true;
-        exit = submit_catch_up(cli);
-        if (exit != 0)
-                return exit;
-        return revert_run(s, &request);
+        return revert_as_listed(s, request);
+}
+
+/* `refusal`: the exit status with which the last change was refused, or 0. Other changes, or the
+ * last together with others, may still be possible then. */
+static int ask_with_menu(struct session *s, struct revert_request request, struct menu *menu,
+                         int refusal) {
+        const unsigned count = menu_count(menu);
+        const char *examples = count > 2 ? "2, 1-3 or 1,3" : "2 or 1-2";
+        g_autofree char *prompt = NULL;
+        uint32_t numbers = 0;
+
+        if (refusal == 0 && list_paths(s, request, NULL, &refusal))
+                refusal = 0; /* --partial accepts what is missing */
+        if (refusal != 0 && refusal != CTL_FAILED)
+                return refusal;
+        menu_print(menu);
+        if (refusal == 0)
+                prompt = g_strdup_printf(
+                        "Undo change 1? For others, type numbers such as %s. [y/N] ", examples);
+        else
+                prompt = g_strdup_printf(
+                        "Change 1 cannot be undone alone. Type numbers such as %s, or n: ",
+                        examples);
+        g_autofree char *typed = cli_read_answer(prompt);
+        const enum answer answer = answer_parse(typed, count, &numbers);
+        if (answer == ANSWER_NUMBERS)
+                return selection_undo(menu, numbers, &request);
+        if (answer == ANSWER_YES && refusal == 0)
+                return revert_as_listed(s, request);
+        if (answer == ANSWER_NO)
+                return cli_fail(s->cli, CTL_FAILED, "canceled; nothing was changed");
+        return cli_fail(
+                s->cli, CTL_FAILED,
+                "nothing was changed; the answer must be %snumbers from 1 to %u, such as %s",
+                refusal == 0 ? "y, n, or " : "", count, examples);
 }
 
 static int undo_range(struct session *s, struct revert_request request) {
@@ -439,7 +323,7 @@ static int undo_range(struct session *s, struct revert_request request) {
         request.only = &(struct user_change){.paths = paths, .before = request.from};
         request.seen = s->span.end.pos;
         show_content(s, &request);
-        return ask_and_revert(s, request, NULL);
+        return ask_and_revert(s, request);
 }
 
 /* POSITION, or FIRST..LAST. */
@@ -466,16 +350,19 @@ static bool absorb_back_to(GPtrArray *adjoining, struct position first) {
         return false;
 }
 
-static int ask_with_offers(const struct recent *r, struct revert_request request) {
-        g_autoptr(GPtrArray) ranges = g_ptr_array_new_with_free_func(g_free);
-        g_autoptr(GString) text = g_string_new(NULL);
-        struct offers o = {.ranges = ranges, .text = text};
+/* Leaves *ret alone if nobody is asked, if --change has answered, or if the change is the only one.
+ */
+static int open_menu(const struct recent *r, const struct revert_request *request,
+                     struct menu **ret) {
+        CLEANUP(menu_freep) struct menu *menu = NULL;
 
-        (void)offer(&o, r, r->changes, 1); /* `y` is always offered */
-        offer_runs(&o, r->listing.session->cli, &request.to);
-        if (!chosen(r) && !same_person(request.only->last, &r->self))
-                offer_runs(&o, r->listing.session->cli, NULL);
-        return ask_and_revert(r->listing.session, request, &o);
+        if (request->dry_run || request->confirmed || r->at || !isatty(STDIN_FILENO) ||
+            !isatty(STDOUT_FILENO))
+                return 0;
+        const int exit = menu_read(r, request->seen, &menu);
+        if (exit == 0 && menu_count(menu) > 1)
+                *ret = steal_pointer(&menu);
+        return exit;
 }
 
 static int undo_change(struct recent *r, const char *choice, struct position first,
@@ -485,15 +372,11 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         g_autoptr(GPtrArray) adjoining = change_adjoining(&r->grouping, c, r->adjoining_ns);
         /* The undo that has printed FIRST..LAST may have taken LAST back already. */
         const struct position undone = c->before;
-        const bool answered = request.only; /* the revert checks for changes since the question */
-        const bool offers = !request.dry_run && !request.confirmed && first.seq == 0 &&
-                            isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+        CLEANUP(menu_freep) struct menu *menu = NULL;
 
-        if (c->last->version.what & VERSION_CAUGHT_UP)
-                return cli_fail(s->cli, CTL_FAILED,
-                                "this node was offline during %s change, and knows only the "
-                                "result of all that it missed; run this on another node",
-                                chosen(r) ? "that" : "the last");
+        int exit = caveats_refuse_offline(r, c);
+        if (exit != 0)
+                return exit;
         if (first.seq != 0 && !absorb_back_to(adjoining, first))
                 return cli_fail(s->cli, CTL_FAILED,
                                 "%s are not adjoining changes of one user; nothing was changed; "
@@ -501,35 +384,34 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
                                 choice);
         request.only = c;
         request.when = POSITION_WORD(c->before);
-        request.seen = answered ? request.seen : s->span.end.pos;
+        request.seen = s->span.end.pos;
         request.to = c->last->version.at.pos;
-        int exit = chosen(r) ? 0 : refuse_link(s, request.to);
+        exit = caveats_is_chosen(r) ? 0 : refuse_link(s, request.to);
+        if (exit == 0)
+                exit = open_menu(r, &request, &menu);
         if (exit != 0)
                 return exit;
         if (request.report)
                 (void)json_object_set_new(request.report, "undone", list_change_json(c));
         (void)recent_widen(r, c); /* only the change's paths are reverted in any case */
-        if (!answered)
-                show_content(s, &request);
-        describe(r, c, adjoining, offers || (answered && adjoining->len == 1));
+        show_content(s, &request);
+        describe(r, c, adjoining, menu != NULL);
+        (void)fflush(stdout); /* main checks the stream */
         request.from = recent_beginning(r, c);
-        add_missing(r, c, r->listing.pruned);
-        add_missing(r, c, r->listing.damaged);
-        if (chosen(r) && !answered)
+        caveats_add_missing(r, c);
+        if (caveats_is_chosen(r))
                 exit = refuse_changed_since(s, c, undone);
         if (exit == 0)
                 exit = refuse_foreign(r, c);
         if (exit == 0)
-                exit = refuse_entangled(r, c);
+                exit = refuse_entangled(r, c, menu);
         if (exit == 0)
-                exit = refuse_wider(r, c);
+                exit = caveats_refuse_wider(r, c);
+        if (menu)
+                return ask_with_menu(s, request, menu, exit);
         if (exit != 0)
                 return exit;
-        if (answered)
-                return revert_run(s, &request);
-        if (offers)
-                return ask_with_offers(r, request);
-        return ask_and_revert(s, request, NULL);
+        return ask_and_revert(s, request);
 }
 
 /* `choice`: as --change takes it, or NULL for the last change. */
@@ -578,9 +460,10 @@ const struct cli_command command_undo = COMMAND(
         "undo", "PATH", cli_undo, "take back the last change of a file or directory",
         .help = "A change is what one typed command, such as a script or git pull, has done at or "
                 "below PATH until it paused. Within a script, and below feature level 4, it is "
-                "what one program has done. Shows the last change, whoever made it, and asks. The "
-                "question also offers the changes just before it, and your own last. An undo is a "
-                "change too, so a second one takes it back; coterie changes lists earlier ones.",
+                "what one program has done. Shows the last change, whoever made it, and asks. On a "
+                "terminal it also numbers up to ten recent changes; answer 2, 1-3 or 1,3 to see "
+                "what undoing those would change, and then confirm. An undo is a change too, so a "
+                "second one takes it back; coterie changes lists earlier ones.",
         .examples = "coterie undo /etc/cluster.d/app/app.conf\n"
                     "coterie undo /etc/cluster.d/app --user alice",
         .options = OPTIONS(

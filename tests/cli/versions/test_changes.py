@@ -125,7 +125,7 @@ def changes_are_selected_by_user_and_time(t):
     eq((undo(d, '--user', 'nobody').returncode, sorted(os.listdir(d.mnt))), (0, ['a', 'c']))
 
 
-def on_terminal(d, *words, answer='', meanwhile=':'):
+def on_terminal(d, *words):
     keyboard, terminal = pty.openpty()
     said = ''
     with subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, *words], stdin=terminal,
@@ -134,31 +134,20 @@ def on_terminal(d, *words, answer='', meanwhile=':'):
         while chunk := os.read(keyboard, 4096):  # it ends with EIO
             said += chunk.decode()
             if said.endswith('[y/N] '):
-                job(d, meanwhile)
-                os.write(keyboard, answer.encode() + b'\n')
+                os.write(keyboard, b'\n')
     os.close(keyboard)
     return p.returncode, said
 
 
 @test
-def the_question_offers_adjoining_changes_and_ones_own(t):
+def the_printed_command_keeps_to_short_pauses(t):
     clock = Clocked(t)
     d = clock.start()
-    cases = (('y', ':', 0, 'new'), ('2', ':', 0, 'theirs'), ('3', ':', 0, 'old theirs'),
-             ('4', ':', 1, 'new theirs'), ('no', ':', 1, 'new theirs'),
-             ('3', 'echo 1 >5/new', 5, 'new theirs'), ('23', ':', 1, 'new theirs'))
-    for at, script in ((0, 'mkdir %s; touch %s/old'), (100, 'rm %s/old'), (106, 'touch %s/new'),
-                       (200, f'{LOGIN}; touch %s/theirs')):
+    for at, script in (0, 'touch old'), (100, 'rm old'), (106, 'touch new'):
         clock.set(at)
-        job(d, script.replace('%s', '{0..6}'))
-    said = undo(d, '--dry-run', '--change', listed(d)[1]['position']).stdout
+        job(d, script)
+    said = undo(d, '--dry-run').stdout
     assert 'larger change' in said and 'To undo all' not in said, said
-    for n, (answer, meanwhile, status, left) in enumerate(cases):
-        code, said = on_terminal(d, 'undo', d.mnt / str(n), answer=answer, meanwhile=meanwhile)
-        eq((code, sorted(os.listdir(d.mnt / str(n)))), (status, left.split()), said)
-        eq(re.findall(r'(?m)^  (\S)  .*: (\d) paths? in [\d.]+ s, .*by (\w+)', said),
-           [('y', '1', 'nobody'), ('2', '1', 'root'), ('3', '2', 'root')], said)
-        eq((said.count('[y/N]'), 'Undid' in said, 'larger' in said), (1, status == 0, False), said)
 
 
 @test

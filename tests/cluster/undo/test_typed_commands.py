@@ -12,6 +12,7 @@ import pty
 import re
 import struct
 import subprocess
+import termios
 
 from harness import eq, test
 from logins import LOGIN, SHOWN
@@ -174,10 +175,11 @@ class Terminal:
     """A login on a node."""
 
     def __init__(self, c, node):
-        self.c, self.since = c, '0.0'
+        self.c, self.top, self.since = c, '/mnt', '0.0'
         self.keyboard, terminal = pty.openpty()
         env = {'PATH': f'/run/t/bin:{c.bin}:{os.environ["PATH"]}', 'T': '/run/t', 'HOME': '/run/t',
                'TERM': 'dumb', 'LC_ALL': 'C.UTF-8'}
+        termios.tcsetwinsize(terminal, (50, 500))
         self.shell = subprocess.Popen(
             ['nsenter', '-t', str(c.init_pid(node)), '-m', '-n', '-p', 'setsid', '-cw', 'sh', '-ec',
              f"{LOGIN}; exec env --default-signal PS1='<ready $?>' bash --norc --noediting -i"],
@@ -190,24 +192,28 @@ class Terminal:
         self.c.wait_ended(self.shell, 'the shell ends')
 
     def choose(self, said):
-        """The largest offer of this login that begins after `since`, and not with `beside`."""
-        offers = re.findall(rf'^  (\d)  .* in [\d.]+ s, .*by {re.escape(SHOWN)}.*\n'
-                            r' +from (\S+) (?!.*/beside)', said, re.M)
-        keys = [key for key, at in offers if int(at.split('.')[1]) > int(self.since.split('.')[1])]
-        return max(keys, default='y')
+        """The numbers of this login's changes after `since`, except for those of `beside`."""
+        if 'Recent changes' not in said or '\nTo undo change' in said:
+            return 'y'
+        rows = re.findall(r'^ +(\d+)  \d{4}-\S+ \S+  (.*?)  +(/.*)', said, re.M)
+        new = listing(self.c.coterie(1, 'changes', self.top, '--json', '--since', self.since))
+        mine = [number for number, author, paths in rows
+                if int(number) <= len(new['changes']) and SHOWN in author
+                and '/beside' not in paths]
+        return 'y' if mine in ([], ['1']) else ','.join(mine)
 
     def read(self):
         """Up to the next prompt. It answers every question."""
         said, seen = '', 0
         while True:
-            while not (found := re.search(r'<(ready|pause) (\d+)>|\[y/N\]', said[seen:])):
+            while not (found := re.search(r'<(ready|pause) (\d+)>|\[y/N\]|, or n: ', said[seen:])):
                 said += os.read(self.keyboard, 65536).decode(errors='replace').replace('\r', '')
             seen += found.end()
             if found[1] == 'ready':
                 return int(found[2]), said
             if found[1]:
                 advance_clocks(self.c, int(found[2]))
-            os.write(self.keyboard, self.choose(said).encode() + b'\n')
+            os.write(self.keyboard, b'\n' if found[1] else self.choose(said).encode() + b'\n')
 
     def type(self, line, check=True):
         os.write(self.keyboard, line.encode() + b'\n')
@@ -234,11 +240,12 @@ def has_stalled(c, name, since, command):
 
 def outcome(terminal, top, before, undo):
     wanted = before | {name: entry for name, entry in state(top).items() if name == 'beside'}
+    terminal.top = f'/mnt/{top.name}'
     said = terminal.type(undo, check=False)
-    if f'Made by {SHOWN}' not in said:
+    if f'Made by {SHOWN}' not in said and '\nTo undo change' not in said:
         return 'wrong', said
     if state(top) == wanted:
-        return 'adjoining' if 'Together with' in said else 'whole', said
+        return 'adjoining' if '\nTo undo change' in said else 'whole', said
     if offer := re.search(r'^To undo all \d+: (.*)', said, re.M):
         said += terminal.type(offer[1], check=False)
         return 'adjoining' if state(top) == wanted else 'wrong', said
@@ -294,22 +301,22 @@ def typed_commands_are_undone(c):
 
 
 @test(tier='nightly', timeout=1800, programs=(*PROGRAMS, 'ansible-playbook'))
-def the_question_offers_the_right_result(c):
+def one_answer_gives_the_right_result(c):
     lines, misses = [*WHOLE, *ADJOINING, PAUSED, *FURTHER], {}
     c.inside(1, 'sh', '-ec', SETUP)
-    prepare(c, [f'offer{n}' for n in range(len(lines))])
+    prepare(c, [f'list{n}' for n in range(len(lines))])
     with contextlib.closing(Terminal(c, 1)) as terminal:
         for n, line in enumerate(lines):
             earlier, _, command = line.replace(' ## ', '; pause 60 #+ ').rpartition(' #+ ')
-            top = c.mnt(1) / f'offer{n}'
+            top = c.mnt(1) / f'list{n}'
             terminal.type(f'cd /mnt/{top.name}; {earlier}')
             before, terminal.since = state(top), position(c.status(1))
             terminal.type(command)
             assert state(top) != before, line
             found, said = outcome(terminal, top, before, 'coterie undo .')
-            if found not in ('whole', 'adjoining') or said.count('[y/N]') != 1:
+            if found not in ('whole', 'adjoining') or said.count('Recent changes') != 1:
                 misses[line] = said
-    print(f'offered in {len(lines) - len(misses)} of {len(lines)}; missed:', *misses, sep='\n')
+    print(f'right in {len(lines) - len(misses)} of {len(lines)}; missed:', *misses, sep='\n')
     assert len(misses) <= 0.02 * len(lines), '\n'.join(itertools.chain(*misses.items()))
 
 
