@@ -153,7 +153,7 @@ static bool replicated_takes(struct ctl_call *c, const struct setting_info *info
                       log_quote(value, strlen(value), quoted, sizeof(quoted)), (unsigned long long)info->min, (unsigned long long)info->max,
                       unit[0] ? " " : "", unit,
                       info->max == 1 ? "yes or no" :
-                      strcmp(info->unit, "seconds") == 0 ? DURATION_SYNTAX : info->unit[0] ? BYTES_SYNTAX : "a number such as 5000 or 64K");
+                      strcmp(info->unit, "seconds") == 0 ? AGE_SYNTAX : info->unit[0] ? BYTES_SYNTAX : "a number such as 5000 or 64K");
         return false;
 }
 

@@ -103,13 +103,17 @@ errint_t parse_bytes(const char *text, uint64_t *ret) {
         return error;
 }
 
-errint_t parse_duration(const char *text, uint64_t *ret_ms) {
-        static const struct unit units[] = {{"ms msec millisecond milliseconds", 1},
-                                            {"s sec secs second seconds", 1000},
-                                            {"m min mins minute minutes", 60000},
-                                            {"h hr hrs hour hours", 3600000},
-                                            {"d day days", DAY_MS},
-                                            {"w week weeks", 7 * DAY_MS}};
+/* Only an age takes the last two. */
+static const struct unit time_units[] = {{"ms msec millisecond milliseconds", 1},
+                                         {"s sec secs second seconds", 1000},
+                                         {"m min mins minute minutes", 60000},
+                                         {"h hr hrs hour hours", 3600000},
+                                         {"d day days", DAY_MS},
+                                         {"w week weeks", 7 * DAY_MS},
+                                         {"mo month months", 30 * DAY_MS},
+                                         {"y yr year years", 365 * DAY_MS}};
+
+static errint_t parse_terms(const char *text, size_t n_units, uint64_t *ret_ms) {
         uint64_t ms = 0;
 
         if (g_ascii_strcasecmp(text, "never") == 0) {
@@ -122,13 +126,21 @@ errint_t parse_duration(const char *text, uint64_t *ret_ms) {
                 if (error < 0)
                         return error;
                 bool bare = first && t.unit_len == 0 && !*text;
-                error = add_scaled(&t, bare ? 1000 : factor_of(&t, units, ARRAY_LEN(units)), &ms);
+                error = add_scaled(&t, bare ? 1000 : factor_of(&t, time_units, n_units), &ms);
                 if (error < 0)
                         return error;
                 text += strspn(text, " ");
         }
         *ret_ms = ms;
         return 0;
+}
+
+errint_t parse_duration(const char *text, uint64_t *ret_ms) {
+        return parse_terms(text, ARRAY_LEN(time_units) - 2, ret_ms);
+}
+
+errint_t parse_age(const char *text, uint64_t *ret_ms) {
+        return parse_terms(text, ARRAY_LEN(time_units), ret_ms);
 }
 
 errint_t parse_duration_within(const char *text, uint64_t min_ms, uint64_t max_ms,

@@ -17,7 +17,7 @@ const char *settings_without_unit(const struct setting_info *info, const char *v
                 return "1";
         if (info->max == 1 && (strcmp(value, "off") == 0 || strcmp(value, "no") == 0))
                 return "0";
-        if (seconds ? parse_duration(value, &n) < 0 || n % 1000 != 0 : parse_bytes(value, &n) < 0)
+        if (seconds ? parse_age(value, &n) < 0 || n % 1000 != 0 : parse_bytes(value, &n) < 0)
                 return value;
         (void)snprintf(number, SETTING_TEXT_MAX, "%llu",
                        (unsigned long long)(seconds ? n / 1000 : n));

@@ -28,6 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
         check(parse_bytes, text, "B");
         check(parse_duration, text, "ms");
+        check(parse_age, text, "ms");
         if (parse_time(text, 1000, &ms) == -EINVAL)
                 POST(ms == 7);
         return 0;

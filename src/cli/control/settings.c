@@ -123,9 +123,10 @@ static int cli_get(struct cli *cli) {
 static int set_one(const struct cli *cli, const char *assignment, bool check) {
         size_t n = strcspn(assignment, "=");
         cleanup_free char *name = strndup(assignment, n);
+        g_autofree char *sent = retention_for_daemon(assignment);
 
         POST(name != NULL);
-        return cli_ask(cli, check ? 4 : 3, (const char *const[]){"set", name, assignment + n + 1, "check"}, NULL);
+        return cli_ask(cli, check ? 4 : 3, (const char *const[]){"set", name, sent + n + 1, "check"}, NULL);
 }
 
 static void warn_of_plain_names(const struct cli *cli, const char *list) {
@@ -225,11 +226,13 @@ static int cli_set(struct cli *cli) {
         int exit = 0;
         for (int i = 0; i < argc && exit == 0; i++)
                 exit = take_patterns(cli, &argv[i]);
-        const bool asks = !arg_given(&cli->args, "--yes") && cli_is_typed(cli);
-        for (int i = 0; i < argc && exit == 0 && (argc > 1 || cli->json || asks); i++) /* a wrong one changes nothing */
+        const bool confirmed = arg_given(&cli->args, "--yes"), asks = !confirmed && cli_is_typed(cli);
+        const bool checks = argc > 1 || cli->json || asks || retention_looks_like_months(argv[0]);
+        for (int i = 0; i < argc && exit == 0 && checks; i++) /* a wrong one changes nothing */
                 exit = set_one(cli, argv[i], true);
-        for (int i = 0; i < argc && exit == 0 && asks; i++)
-                exit = retention_confirm(cli, argv[i]);
+        for (int i = 0; i < argc && exit == 0 && !confirmed; i++)
+                if (asks || retention_looks_like_months(argv[i]))
+                        exit = retention_confirm(cli, argv[i], asks);
         if (exit != 0)
                 return exit;
         return cli->json ? set_and_compare(cli, argv) : set_all(cli, argc, argv);

@@ -66,6 +66,21 @@ START_TEST(durations) {
 }
 END_TEST
 
+START_TEST(ages) {
+        static const struct example days[] = {{"3months", 90}, {"1 Month", 30}, {"1.5mo", 45},
+                                              {"1y", 365},     {"1y6mo", 545},  {"2 years", 730},
+                                              {"90d", 90},     {"1440M", 1}};
+        uint64_t v = 0;
+
+        for (size_t i = 0; i < ARRAY_LEN(days); i++) {
+                ck_assert_msg(parse_age(days[i].text, &v) == 0, "%s", days[i].text);
+                ck_assert_uint_eq(v, days[i].value * 86400000);
+        }
+        ck_assert_int_eq(parse_age("999999999999y", &v), -ERANGE);
+        ck_assert_int_eq(parse_duration("1y", &v), -EINVAL);
+}
+END_TEST
+
 START_TEST(times) {
         static const int64_t noon = INT64_C(1796040000000); /* 2026-11-30 12:00 UTC */
         static const struct {
@@ -123,7 +138,8 @@ START_TEST(random_values_survive_formatting) {
 END_TEST
 
 static Suite *suite_units(void) {
-        const TTest *const tests[] = {sizes, durations, times, random_values_survive_formatting};
+        const TTest *const tests[] = {sizes, durations, ages, times,
+                                      random_values_survive_formatting};
         return suite_of("units", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite_units)
