@@ -26,6 +26,8 @@ struct apply {
         struct plan *plan;
         struct rule_shaper *rules;
         const char *access_note; /* on the target, for after a success; may be NULL */
+        /* The target's permissions before and after, if it is opened to others; else both are 0. */
+        uint32_t closed_mode, opened_mode;
 };
 
 static int fail_source(const struct apply *a, const char *path, errint_t error) {
@@ -93,6 +95,36 @@ static int keep_target(struct apply *a, struct default_acl *acl, const struct tx
                      : plan_want_instead(a->plan, a->target, &item.node, &node);
 }
 
+/* Files that are there already may have no other protection than the target's mode. */
+static void note_opening(struct apply *a, const struct txn_node *wanted) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+
+        /* The plan reads the target too, and reports a failure. */
+        if (mounted_read(a->root, a->target, &now) < 0 || !S_ISDIR(now.node.mode))
+                return;
+        if (now.node.mode & S_IXOTH || !(wanted->mode & ~now.node.mode & (S_IROTH | S_IXOTH)))
+                return;
+        a->closed_mode = now.node.mode & ALLPERMS;
+        a->opened_mode = wanted->mode & ALLPERMS;
+}
+
+static void warn_of_opening(const struct apply *a) {
+        if (a->opened_mode == 0)
+                return;
+        cleanup_free char *shown = cli_shown(a->to);
+        if (arg_given(&a->cli->args, "--dry-run"))
+                (void)cli_fail(a->cli, 0,
+                               "warning: %s is private (mode %04o), and would be opened to "
+                               "others (mode %04o); to keep it private, chmod the source directory",
+                               shown, a->closed_mode, a->opened_mode);
+        else
+                (void)cli_fail(
+                        a->cli, 0,
+                        "warning: %s was private (mode %04o), and is now open to "
+                        "others (mode %04o); to keep it private, chmod it and the source directory",
+                        shown, a->closed_mode, a->opened_mode);
+}
+
 /* `path` is relative to the source, with a leading slash. */
 static int want(struct apply *a, struct default_acl *acl, const char *path,
                 struct mounted_walk *walk) {
@@ -112,6 +144,8 @@ static int want(struct apply *a, struct default_acl *acl, const char *path,
         struct txn_node node = item.node;
         change_owner(a, &node);
         r = default_acl_inherit(acl, target, &node) ?: rule_shape(a->rules, target, &node);
+        if (r == 0 && !path[1])
+                note_opening(a, &node);
         if (r == 0 && !brings_acl)
                 default_acl_pass_on(acl, target, &node);
         return r < 0 ? fail_source(a, path, r) : plan_want(a->plan, target, &node);
@@ -205,10 +239,13 @@ static int cli_apply(struct cli *cli) {
         exit = submit_load_rules(cli, rules); /* what a rule forces would be listed on every run */
         if (exit == 0)
                 exit = run_round(&a);
+        const bool applied = exit == 0; /* even if a further round fails */
         if (exit == 0 && !dry_run)
                 exit = confirm(&a);
         if (exit == 0)
                 plan_print(a.plan);
+        if (applied)
+                warn_of_opening(&a);
         if (exit == 0 && a.access_note)
                 (void)submit_fail_path(cli, 0, target, a.access_note);
         plan_free(a.plan);

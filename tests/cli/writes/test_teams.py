@@ -128,6 +128,26 @@ def apply_keeps_a_private_source_from_others_and_sets_the_owner(t):
 
 
 @test
+def apply_warns_when_it_opens_a_private_target(t):
+    d, source = begin(t)
+    d.coterie('rule', 'add', 'closed', 'mode', '/ruled', 'dir=0700')
+    for name, was, mode, warns in (('a', 0o700, 0o755, True), ('b', 0o750, 0o711, True),
+                                   ('c', 0o700, 0o750, False), ('d', 0o755, 0o700, False),
+                                   ('e', 0o711, 0o755, False), ('ruled', 0o700, 0o755, False),
+                                   ('new', None, 0o755, False)):
+        target = d.mnt / name
+        source.chmod(mode)
+        if was:
+            sh(f'install -d -m {was:o} {target}')
+        apply = 'apply', source, '--to', target
+        for done in d.coterie(*apply, '--dry-run'), d.coterie(*apply):
+            eq((f'to others (mode {mode:04o})' in done.stderr, bool(done.stderr)), (warns, warns),
+               done)
+        eq(stat.S_IMODE(target.stat().st_mode), was if name == 'ruled' else mode)
+        eq(d.coterie(*apply).stderr, '')
+
+
+@test
 def apply_does_not_shut_out_whom_a_private_source_admits(t):
     d, source = begin(t)
     for n, (owner, mode) in enumerate((((0, 33), 0o750), ((33, 33), 0o700))):
