@@ -40,6 +40,8 @@ const char *pattern_mistake(const char *text, enum pattern_syntax syntax) {
                         return "these braces are not understood; write each pattern out";
                 else if (strchr("\"'", *p) && (p == name || strchr(" [", p[-1])))
                         return "a quote would be part of the name; remove it" OR_PLAIN;
+                else if (p == name && g_str_has_prefix(p, "**/") && syntax == PATTERN_LIST)
+                        return PATTERN_TWO_STARS "; a name without a slash matches at any depth";
                 else if (p == name && g_str_has_prefix(p, "**/"))
                         return "**/ is not supported; a name without a slash matches at any depth";
                 else if ((strchr(" \t\n,;|", *p) && joins_patterns(name, p)) ||

@@ -5,6 +5,7 @@
  * rollout does the rest: it saves what it replaces, and turns a symlink into a copy. So the command
  * changes nothing that the service reads, and a second run completes an interrupted one. */
 #include "adopt_changes.h"
+#include "adopt_excluded.h"
 #include "adopt_node.h"
 #include "adopt_peers.h"
 #include "adopt_trial.h"
@@ -381,6 +382,14 @@ static void offer_merge(struct adoption *a, bool dry_run) {
         (void)json_object_set_new(a->request, "merge", json_boolean(accepted));
 }
 
+/* The request has the patterns of --exclude first, and then those of the definition. */
+static void show_excluded(const struct adoption *a) {
+        g_auto(GStrv) patterns = g_strsplit(cli_text(a->request, "excluded"), "\n", -1);
+
+        for (size_t i = 0; i < arg_count(&a->cli->args, "--exclude") && patterns[i]; i++)
+                adopt_excluded_print(a->cli, a->members[0].name, a->here.draft.local, patterns[i]);
+}
+
 static int propose(struct adoption *a, bool dry_run) {
         const char *verb = dry_run ? "would" : "will";
 
@@ -391,6 +400,8 @@ static int propose(struct adoption *a, bool dry_run) {
                 (void)cli_done(a->cli, "%s: %s copy %s to %s (%s)", a->members[0].name, verb,
                                a->here.draft.local, a->here.draft.path,
                                counted(plan_count(a->plan), "path", "paths").text);
+        if (dry_run)
+                show_excluded(a);
         FOR_MEMBERS (m, a) {
                 const json_t *steps = json_object_get(m->survey, "steps");
                 for (size_t i = 0; i < json_array_size(steps); i++)

@@ -104,7 +104,7 @@ int cli_check_pattern(const struct cli *cli, const char *text, enum pattern_synt
         cleanup_free char *shown = cli_shown(text);
 
         if (syntax == PATTERN_LIST && g_string_replace(meant, "**/", "*/", 0) > 0)
-                (void)cli_fail(cli, 0, "warning: %s: ** matches one name only, as * does", shown);
+                (void)cli_fail(cli, 0, "warning: %s: " PATTERN_TWO_STARS, shown);
         const char *mistake = pattern_mistake(meant->str, syntax);
         /* A word in parentheses, as in "*.conf (copy)", does not look like a second pattern. */
         if (!mistake &&

@@ -22,6 +22,7 @@ def settings_and_rules_refuse_what_would_match_nothing(t):
     for name in ('history_exclude', 'lazy_paths'):
         assert '** matches one name only' in d.coterie('set', f'{name}=/a/**/**/b').stderr
         eq(d.coterie('get', name).stdout, '/a/**/**/b\n')
+    assert '** matches one name only' in d.coterie('doctor', check=False).stdout
     rule = ('rule', 'add', 'r', '--replace', 'plain')
     for value in (BRACES, '/{a.b,c.d}', '*,v', '/dc=a,dc=b', '/my dir', '/*.conf (copy)'):
         d.coterie(*rule, value)
@@ -69,6 +70,9 @@ def a_first_adoption_copies_nothing_that_was_meant_to_be_excluded(t):
         s.run(*adopt, '--exclude', value, status=2)
     for value in ('my key', r'my\ key', 'my?key'):
         assert '(4 paths)' in s.run(*adopt, '--exclude', value)
+    said = s.run(*adopt, '--exclude', 'app/keys', '--exclude', '*key*')
+    assert f'app/keys excludes nothing in {s.target}\n' in said, said
+    assert f'excludes {s.target}/a.key, {s.target}/keys, {s.target}/my key\n' in said, said
     write(s.target, {'a.conf (copy)': 'c'})
     assert '(5 paths)' in s.run(*adopt, '--exclude', '*.conf (copy)')
     s.configure('exclude = ' + COMMAS)

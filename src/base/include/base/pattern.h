@@ -9,5 +9,7 @@ enum pattern_syntax {
         PATTERN_RULE,    /* one of a path rule, which may have braces */
 };
 
+#define PATTERN_TWO_STARS "** matches one name only, as * does"
+
 /* Returns the cause and the remedy, or NULL. A backslash before a character makes it plain. */
 const char *pattern_mistake(const char *text, enum pattern_syntax syntax);
