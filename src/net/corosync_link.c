@@ -41,6 +41,13 @@ static errint_t error_of(cs_error_t code) {
         }
 }
 
+/* For the calls that connect. Each connection needs files in /dev/shm. */
+static errint_t error_of_connecting(cs_error_t code) {
+        if (code == CS_ERR_NO_SPACE)
+                return -ENOSPC;
+        return error_of(code);
+}
+
 static struct corosync_link *link_of_cpg(cpg_handle_t handle) {
         void *context = NULL;
 
@@ -210,7 +217,7 @@ static errint_t open_cpg(struct corosync_link *l) {
                                                   .cpg_confchg_fn = on_confchg,
                                                   .cpg_totem_confchg_fn = on_totem,
                                                   .flags = CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF};
-        errint_t e = error_of(cpg_model_initialize(&l->cpg, CPG_MODEL_V1, (cpg_model_data_t *)(uintptr_t)&model /* only read */, l));
+        errint_t e = error_of_connecting(cpg_model_initialize(&l->cpg, CPG_MODEL_V1, (cpg_model_data_t *)(uintptr_t)&model /* only read */, l));
 
         if (e < 0)
                 return e;
@@ -225,12 +232,12 @@ static errint_t open_quorum(struct corosync_link *l) {
         uint32_t type = 0;
         errint_t e;
 
-        e = error_of(votequorum_initialize(&l->votequorum, NULL));
+        e = error_of_connecting(votequorum_initialize(&l->votequorum, NULL));
         if (e < 0)
                 return e;
         l->has_votequorum = true;
         l->votes = (struct votes){.handle = l->votequorum, .self = l->node, .nodelist = &l->nodelist};
-        e = error_of(
+        e = error_of_connecting(
                 quorum_model_initialize(&l->quorum, QUORUM_MODEL_V1, (quorum_model_data_t *)(uintptr_t)&model /* only read */, &type, l));
         if (e < 0)
                 return e;
@@ -285,7 +292,7 @@ static void on_config(cmap_handle_t handle, cmap_track_handle_t track, int32_t e
 static errint_t open_cmap(struct corosync_link *l) {
         const int32_t changes = CMAP_TRACK_ADD | CMAP_TRACK_DELETE | CMAP_TRACK_MODIFY | CMAP_TRACK_PREFIX;
         cmap_track_handle_t track;
-        errint_t e = error_of(cmap_initialize(&l->cmap));
+        errint_t e = error_of_connecting(cmap_initialize(&l->cmap));
 
         if (e < 0)
                 return e;
@@ -329,6 +336,8 @@ static const char *reason_of(errint_t e) {
                 return "corosync has not yet removed the previous daemon from the group";
         case -EAGAIN:
                 return "corosync is busy starting or forming a ring";
+        case -ENOSPC:
+                return "no space is left in /dev/shm for a connection to corosync: remove files there, or enlarge it";
         case -ENOMEM:
                 return "no memory for a connection to corosync";
         default:

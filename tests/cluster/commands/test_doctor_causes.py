@@ -54,6 +54,18 @@ def states(c, node):
     return [line.split()[3] for line in c.coterie(node, 'members').stdout.splitlines()[1:4]]
 
 
+@test
+def a_full_dev_shm_is_not_taken_for_a_stopped_corosync(c):
+    c.script('kill', 3, 'daemon')
+    c.inside(3, 'sh', '-c', 'mount -o remount,size=$(df -k --output=used /dev/shm | tail -1 | '
+             'tr -d " ")k /dev/shm; cat /dev/zero >/dev/shm/filler', check=False)
+    c.script('start', 3, 'daemon')
+    names(c, 3, 'no space is left in /dev/shm')
+    assert '/dev/shm' in c.coterie(3, 'status', check=False).stdout
+    c.inside(3, 'sh', '-ec', 'rm /dev/shm/filler; mount -o remount,size=50% /dev/shm')
+    healthy(c)
+
+
 @test(timeout=600)
 def each_fault_is_named(c):
     healthy(c)
