@@ -211,10 +211,9 @@ struct move_writer {
 static errint_t put_moved(void *ctx, struct pending *v) {
         struct move_writer *w = ctx;
         struct pruning *p = w->pruning;
-        errint_t r = prune_choose_queues(p, &v, 1);
 
-        if (r == 0)
-                r = put_version(p, v);
+        prune_choose_queues(&v, 1);
+        errint_t r = put_version(p, v);
         if (r == 0)
                 r = prune_add(p, v->path, &v, 1, w->versions_max);
         return r == 0 && ++w->count % FLUSH_EVERY == 0 ? contents_flush(p) : r;
@@ -232,9 +231,9 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
         struct pending *const *all = (struct pending *const *)sorted->pdata;
         errint_t r = 0;
 
-        for (guint from = 0, to = 0; r == 0 && from < sorted->len; from = to) {
+        for (guint from = 0, to = 0; from < sorted->len; from = to) {
                 to = end_of_path(sorted, from);
-                r = prune_choose_queues(p, all + from, to - from);
+                prune_choose_queues(all + from, to - from);
         }
         for (guint i = 0; r == 0 && i < b->versions->len; i++) {
                 struct pending *v = b->versions->pdata[i];

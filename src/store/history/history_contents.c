@@ -147,8 +147,9 @@ errint_t contents_held_bytes(struct pruning *p, uint64_t ino, struct queue_key q
         if (r < 0 || x->n == 0)
                 return r == -ENOENT ? 0 : r;
         r = history_rows_get(&p->rows, x->refs[x->n - 1].id, &newest);
-        for (size_t i = 0; r == 0 && queue_key_equal(newest.label.queue, queue) && i < x->n; i++)
-                *ret += x->refs[i].bytes;
+        if (r == 0 && prune_is_in_queue(p, newest.label.queue, newest.id, queue))
+                for (size_t i = 0; i < x->n; i++)
+                        *ret += x->refs[i].bytes;
         return r;
 }
 

@@ -90,27 +90,10 @@ static errint_t rewrite_edge(struct pruning *p, const struct thin_step *steps, s
         return r;
 }
 
-errint_t gaps_thin(struct pruning *p, struct thin_goal goal, const uint64_t *bytes) {
+errint_t gaps_make(struct pruning *p, const struct thin_step *steps, const bool *was_gap) {
         struct history_entry *x = &p->entry;
-        cleanup_free struct thin_step *steps = xcalloc(x->n, sizeof(*steps));
-        cleanup_free bool *was_gap = xcalloc(x->n, sizeof(*was_gap));
-        int64_t since = MAX_OF(timeline_ns(x->floor.time), timeline_ns(p->meta.span.begin.time));
         errint_t r = 0;
 
-        for (size_t i = 0; i + 1 < x->n; i++) {
-                struct history_outline row = {0};
-                r = history_rows_outline(&p->rows, x->refs[i].id, &row);
-                if (r < 0 || hides_earlier(row.what))
-                        return r == -ENOENT ? -EBADMSG : r;
-                was_gap[i] = row.what == VERSION_LOST && row.has_size;
-                steps[i] = (struct thin_step){row.ns, bytes ? bytes[i] : 0, x->refs[i].continues,
-                                              was_gap[i] ? THIN_ENDS_GAP : THIN_KEPT, row.author};
-                if (i == (size_t)was_gap[0] && row.existed)
-                        goal.oldest_ns = steps[i].ns - since;
-                since = steps[i].ns;
-        }
-        steps[x->n - 1].continues = x->refs[x->n - 1].continues;
-        thin_choose(steps, x->n, goal);
         for (size_t i = 0; r == 0 && i + 1 < x->n; i++)
                 if ((steps[i].fate == THIN_KEPT) != (steps[i + 1].fate == THIN_KEPT))
                         r = rewrite_edge(p, steps, i);
@@ -123,4 +106,27 @@ errint_t gaps_thin(struct pruning *p, struct thin_goal goal, const uint64_t *byt
         if (r == 0 && p->rows.rewritten && p->rows.rewritten->len > REWRITTEN_MAX)
                 r = history_rows_flush(&p->rows);
         return r;
+}
+
+errint_t gaps_thin(struct pruning *p, struct thin_goal goal, const uint64_t *bytes) {
+        struct history_entry *x = &p->entry;
+        cleanup_free struct thin_step *steps = xcalloc(x->n, sizeof(*steps));
+        cleanup_free bool *was_gap = xcalloc(x->n, sizeof(*was_gap));
+        int64_t since = MAX_OF(timeline_ns(x->floor.time), timeline_ns(p->meta.span.begin.time));
+
+        for (size_t i = 0; i + 1 < x->n; i++) {
+                struct history_outline row = {0};
+                errint_t r = history_rows_outline(&p->rows, x->refs[i].id, &row);
+                if (r < 0 || hides_earlier(row.what))
+                        return r == -ENOENT ? -EBADMSG : r;
+                was_gap[i] = row.what == VERSION_LOST && row.has_size;
+                steps[i] = (struct thin_step){row.ns, bytes ? bytes[i] : 0, x->refs[i].continues,
+                                              was_gap[i] ? THIN_ENDS_GAP : THIN_KEPT, row.author};
+                if (i == (size_t)was_gap[0] && row.existed)
+                        goal.oldest_ns = steps[i].ns - since;
+                since = steps[i].ns;
+        }
+        steps[x->n - 1].continues = x->refs[x->n - 1].continues;
+        thin_choose(steps, x->n, goal);
+        return gaps_make(p, steps, was_gap);
 }

@@ -25,3 +25,5 @@ void gaps_choose_pending(struct pending *const *versions, size_t n, uint64_t ver
 /* Thins p->entry, which the caller then writes. Its rows must be flushed, except for the newest.
  * `bytes` has what each of them would free; NULL unless the goal is in bytes. */
 errint_t gaps_thin(struct pruning *p, struct thin_goal goal, const uint64_t *bytes);
+/* Likewise, for a caller that has chosen the fates. `was_gap`: the step ends a gap already. */
+errint_t gaps_make(struct pruning *p, const struct thin_step *steps, const bool *was_gap);

@@ -11,10 +11,10 @@
 /* Each user has one queue of each kind; see history_space.c. The numbers are stored. */
 enum queue_kind {
         QUEUE_NONE = 0, /* the version has no label */
-        QUEUE_TEMPORARY = 1,
-        QUEUE_SMALL = 2,
-        QUEUE_MEDIUM = 3,
-        QUEUE_LARGE = 4,
+        QUEUE_SMALL = 1,
+        QUEUE_MEDIUM = 2,
+        QUEUE_LARGE = 3,
+        QUEUE_SPARED = 4, /* its versions keep the label "small"; see history_usage_queue_of */
 };
 
 struct queue_key {
@@ -33,7 +33,7 @@ struct history_label {
 };
 
 struct history_version;
-/* By the author and by the stored size of the old content, so never a queue of temporary files. */
+/* By the author, and by the stored size of the old content and extended attributes. */
 struct queue_key queue_key_of(const struct history_version *v, uint64_t content_bytes);
 
 struct history_block;

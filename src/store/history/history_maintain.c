@@ -156,8 +156,10 @@ errint_t history_shed(struct history *h, const struct history_need *need) {
         CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_FULL_DISK);
         errint_t r = h->unowned ? -EBADMSG : pruning_begin(h, p);
         const uint64_t target = p->meta.bytes - MIN_OF(p->meta.bytes, need->bytes);
+        const uint64_t effort = need->short_step ? SHED_EFFORT_MIN : EFFORT_STEP;
+        const uint64_t before = p->meta.bytes;
 
-        p->effort_max = need->short_step ? SHED_EFFORT_MIN : EFFORT_STEP;
+        p->effort_max = effort;
         while (r == 0 && p->meta.bytes > target && prune_may_go_on(p)) {
                 struct history_queue *q = history_usage_largest(&p->usage, true);
                 if (q)
@@ -166,6 +168,8 @@ errint_t history_shed(struct history *h, const struct history_need *need) {
                         r = survey_continue(p, &h->survey);
                 else
                         r = -ENODATA;
+                if (q && p->meta.bytes == before) /* sparing versions takes no room in the journal */
+                        p->effort_max = p->rows.effort + effort;
         }
         if (r == 0)
                 r = pruning_end(h, p);

@@ -216,6 +216,10 @@ struct pruning {
 static inline bool prune_may_go_on(const struct pruning *p) {
         return p->rows.effort < p->effort_max;
 }
+static inline bool prune_is_in_queue(const struct pruning *p, struct queue_key label, uint64_t id,
+                                     struct queue_key queue) {
+        return queue_key_equal(history_usage_queue_of(&p->usage, label, id), queue);
+}
 
 /* history_commit.c */
 struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose);
@@ -254,7 +258,7 @@ void history_resume_maintenance(struct history *h); /* at a start */
 
 /* history_space.c. The first sets `queue` in the new versions of one path. The second frees some of
  * `excess` bytes, or at least comes closer to the queue's oldest version. */
-errint_t prune_choose_queues(struct pruning *p, struct pending *const *versions, size_t n);
+void prune_choose_queues(struct pending *const *versions, size_t n);
 errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess);
 
 /* history_sweep.c */

@@ -65,7 +65,7 @@ static void note_if_busy(struct pruning *p, const char *path, const struct histo
                 saves += !x->refs[i].continues;
                 bytes += x->refs[i].bytes;
         }
-        if (saves > 2)
+        if (x->n > 2)
                 history_usage_note_busy(&p->usage, path, bytes + saves * borrowed);
 }
 

@@ -1,8 +1,10 @@
 /* history_space.c: chooses the versions that go when the history is too large.
  *
- * Each user's versions stand in four queues: those of temporary files, and small, medium and large
- * ones. The largest queue of the user who holds the most loses its oldest versions. But first, a
- * path whose older versions in that queue take more than 1/BUSY_PARTS of the limit is thinned.
+ * Each user's versions enter one of three queues: small, medium or large. The largest queue of the
+ * user who holds the most loses its oldest versions. Of the small ones, only those of temporary
+ * names go then (history_sift.h), and the others move on to a fourth queue, that of the spared.
+ * But first, a path whose older versions in the queue take more than 1/BUSY_PARTS of the limit is
+ * thinned.
  *
  * So a flood pushes out only its own kind, unless another queue holds more than it does. The queue
  * that loses has at least a quarter of its user's share, and a round takes only a small part of it.
@@ -13,40 +15,15 @@
 #include "history_contents.h"
 #include "history_evict.h"
 #include "history_gaps.h"
+#include "history_sift.h"
 
-#define BUSY_PARTS        16u
-#define ROUND_PARTS       32u /* of a queue; then the largest one is chosen again */
-#define TEMPORARY_SECONDS 60
+#define BUSY_PARTS  16u
+#define ROUND_PARTS 32u        /* of a queue; then the largest one is chosen again */
+#define SIFT_MIN    (16 * KIB) /* sifting may free nothing, so a tiny excess must not slow it */
 
 /* --- new versions */
 
-/* Whether these versions of a path are the whole life of a file that was soon removed. A backup
- * that an editor makes by renaming or linking is none, as it has the edited file's old content. */
-static bool is_short_lived(struct pending *const *versions, size_t n) {
-        const int64_t since = versions[n - 1]->at.time.sec - TEMPORARY_SECONDS;
-
-        if (!(versions[0]->what & VERSION_CREATED) || !(versions[n - 1]->what & VERSION_DELETED) ||
-            versions[0]->at.time.sec < since)
-                return false;
-        for (size_t i = 0; i < n; i++) {
-                if (versions[i]->what & VERSION_MOVED_IN)
-                        return false;
-                if (versions[i]->content && pending_version(versions[i]).was.mtime.sec < since)
-                        return false;
-        }
-        return true;
-}
-
-errint_t prune_choose_queues(struct pruning *p, struct pending *const *versions, size_t n) {
-        bool temporary = is_short_lived(versions, n);
-
-        /* The earlier versions of the path would go together with these. */
-        if (temporary) {
-                errint_t r = history_db_get_entry(p->home, versions[0]->path, &p->entry);
-                if (r < 0 && r != -ENOENT)
-                        return r;
-                temporary = r == -ENOENT || p->entry.n == 0;
-        }
+void prune_choose_queues(struct pending *const *versions, size_t n) {
         for (size_t i = 0; i < n; i++) {
                 struct pending *v = versions[i];
                 if (i > 0 && v->continues && !v->content) {
@@ -55,10 +32,7 @@ errint_t prune_choose_queues(struct pruning *p, struct pending *const *versions,
                 }
                 const struct history_version version = pending_version(v);
                 v->queue = queue_key_of(&version, v->content ? v->content->place.stored_len : 0);
-                if (temporary && v->queue.kind == QUEUE_SMALL)
-                        v->queue.kind = QUEUE_TEMPORARY;
         }
-        return 0;
 }
 
 /* --- busy paths */
@@ -67,7 +41,7 @@ errint_t prune_choose_queues(struct pruning *p, struct pending *const *versions,
 struct path_weights {
         uint64_t bytes[2 * HISTORY_STEPS_MAX]; /* with the held contents that they need */
         bool is_save[2 * HISTORY_STEPS_MAX];   /* it begins one, and ends no gap */
-        size_t last;                           /* the newest one with a content, which stays */
+        size_t last;                           /* the newest one that must stay */
         uint64_t older;                        /* the sum of those before it */
 };
 
@@ -75,7 +49,7 @@ struct path_weights {
 static errint_t weigh(struct pruning *p, struct busy_path *busy, struct queue_key queue,
                       struct path_weights *w) {
         const struct history_entry *x = &p->entry;
-        uint64_t sum = 0, borrowed_ino = 0;
+        uint64_t sum = 0, since_content = 0, borrowed_ino = 0;
         errint_t r = history_db_get_entry(p->home, busy->path, &p->entry);
 
         busy->bytes = w->older = w->last = 0;
@@ -92,8 +66,12 @@ static errint_t weigh(struct pruning *p, struct busy_path *busy, struct queue_ke
                 }
                 if (r < 0)
                         return r == -ENOENT ? -EBADMSG : r;
-                const uint64_t own = queue_key_equal(row.label.queue, queue) ? x->refs[i].bytes : 0;
-                if (held > 0 || (own > 0 && row.place.kind != CONTENT_NONE)) {
+                const uint64_t own =
+                        prune_is_in_queue(p, row.label.queue, row.id, queue) ? x->refs[i].bytes : 0;
+                /* The newest content stays, unless the versions after it are a flood themselves. */
+                const bool has_content = held > 0 || (own > 0 && row.place.kind != CONTENT_NONE);
+                since_content = has_content ? 0 : since_content + own;
+                if (has_content || since_content > p->limits.bytes / BUSY_PARTS) {
                         w->last = i;
                         w->older = sum;
                 }
@@ -172,7 +150,7 @@ static errint_t evict_oldest(struct pruning *p, struct history_queue *q, uint64_
                 struct history_label label;
                 uint64_t id = 0;
                 errint_t r = history_rows_next_label(&p->rows, q->oldest - 1, &id, &label);
-                if (r == 0 && queue_key_equal(label.queue, q->key))
+                if (r == 0 && prune_is_in_queue(p, label.queue, id, q->key))
                         r = history_rows_get(&p->rows, id, &row);
                 if (r < 0)
                         return r == -ENOENT ? -EBADMSG : r; /* the queue has more bytes */
@@ -201,10 +179,13 @@ static void count_lost(struct pruning *p, uint32_t uid, uint64_t n) {
 errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess) {
         const uint64_t removed = p->removed;
         const struct queue_key key = q->key;
+        const uint64_t round = q->bytes / ROUND_PARTS + 1;
         errint_t r = thin_busiest(p, key, excess);
 
-        if (r == -ENOENT)
-                r = evict_oldest(p, q, MIN_OF(excess, q->bytes / ROUND_PARTS + 1));
+        if (r == -ENOENT && key.kind == QUEUE_SMALL)
+                r = sift_oldest(p, q, MIN_OF(MAX_OF(excess, SIFT_MIN), round));
+        else if (r == -ENOENT)
+                r = evict_oldest(p, q, MIN_OF(excess, round));
         p->rows.effort += EFFORT_REMOVAL + p->usage.queues->len / 16;
         count_lost(p, key.uid, p->removed - removed);
         return r;

@@ -54,7 +54,19 @@ struct history_queue *history_usage_find(const struct history_usage *u, struct q
         return queue_at(u, i);
 }
 
+struct queue_key history_usage_queue_of(const struct history_usage *u, struct queue_key label,
+                                        uint64_t id) {
+        if (label.kind != QUEUE_SMALL)
+                return label;
+        const struct history_queue *spared =
+                history_usage_find(u, (struct queue_key){label.uid, QUEUE_SPARED});
+        if (spared && id <= spared->newest)
+                return spared->key;
+        return label;
+}
+
 void history_usage_add(struct history_usage *u, struct history_queue one) {
+        one.key = history_usage_queue_of(u, one.key, one.oldest);
         struct history_queue *q = history_usage_find(u, one.key);
 
         if (one.oldest >= u->counted_to || one.key.kind == QUEUE_NONE)
@@ -66,9 +78,11 @@ void history_usage_add(struct history_usage *u, struct history_queue one) {
         q->bytes += one.bytes;
         q->extent_bytes += one.extent_bytes;
         q->oldest = MIN_OF(q->oldest, one.oldest);
+        q->newest = MAX_OF(q->newest, one.newest);
 }
 
 void history_usage_subtract(struct history_usage *u, struct history_queue one) {
+        one.key = history_usage_queue_of(u, one.key, one.oldest);
         struct history_queue *q = history_usage_find(u, one.key);
 
         if (one.oldest >= u->counted_to || !q)
@@ -77,6 +91,13 @@ void history_usage_subtract(struct history_usage *u, struct history_queue one) {
         q->extent_bytes -= MIN_OF(q->extent_bytes, one.extent_bytes);
         if (q->bytes == 0)
                 g_array_remove_index(u->queues, index_of(u, one.key));
+}
+
+void history_usage_spare(struct history_usage *u, struct history_queue one) {
+        history_usage_subtract(u, one);
+        one.key.kind = QUEUE_SPARED;
+        one.newest = one.oldest;
+        history_usage_add(u, one);
 }
 
 static uint64_t size_of(const struct history_queue *q, bool on_disk) {
@@ -148,6 +169,7 @@ void history_usage_encode(const struct history_usage *u, uint32_t meta_crc, stru
                 enc_varint(e, q->bytes);
                 enc_varint(e, q->extent_bytes);
                 enc_varint(e, q->oldest);
+                enc_varint(e, q->newest);
         }
         for (const struct busy_path *b = u->busy; b < u->busy + USAGE_BUSY_PATHS; b++) {
                 if (b->bytes == 0)
@@ -173,10 +195,11 @@ static void decode_queues(struct dec *d, GArray *queues) {
 
         for (uint64_t left = dec_varint(d); d->err == 0 && left > 0; left--) {
                 struct history_queue q = {.key.uid = dec_varint32(d)};
-                q.key.kind = (enum queue_kind)dec_at_most(d, QUEUE_LARGE);
+                q.key.kind = (enum queue_kind)dec_at_most(d, QUEUE_SPARED);
                 q.bytes = dec_at_most(d, INT64_MAX);
                 q.extent_bytes = dec_at_most(d, INT64_MAX);
                 q.oldest = dec_at_most(d, INT64_MAX);
+                q.newest = dec_at_most(d, INT64_MAX);
                 if (!is_before(previous, q.key) || q.key.kind == QUEUE_NONE || q.oldest == 0)
                         dec_fail(d);
                 g_array_append_val(queues, q);

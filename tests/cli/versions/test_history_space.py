@@ -3,6 +3,7 @@ import os
 import random
 import shutil
 
+from clocked import Clocked
 from harness import at_least, at_most, eq, test
 from history_queries import history, now, shown
 from versions import listing, refused
@@ -128,6 +129,108 @@ def health_checks_push_out_no_edit(t):
         scratch(d, 0, names_of(i, 150), 3)
     at_least(d.counters()['history_pruned_by_size'], 2000, 'pruned versions')
     eq({at: shown(d, conf, at) for at in states}, states)
+
+
+def check_by_rename(top, i):
+    (top / f'{i}.tmp').write_text('ok')
+    (top / f'{i}.tmp').rename(top / str(i)).unlink()
+
+
+def check_with_an_old_time(top, i):
+    (top / str(i)).write_text('ok')
+    os.utime(top / str(i), (1, 1))
+    (top / str(i)).unlink()
+
+
+def check_and_remove_later(top, i):
+    (top / str(i)).write_text('ok')
+    if i >= 100:
+        (top / str(i - 100)).unlink()
+
+
+def check_under_names_that_return(top, i):
+    path = top / str(i % 40)
+    path.mkdir()
+    path.rmdir()
+
+
+@test
+def no_kind_of_health_check_pushes_out_an_edit(t):
+    """Nor the creation of a file that stays, or the deletion of one that was a day old."""
+    for check in (check_by_rename, check_with_an_old_time, check_and_remove_later,
+                  check_under_names_that_return):
+        clocked = Clocked(t, check.__name__)
+        d = clocked.d
+        clocked.start()
+        d.coterie('set', 'history_bytes_max=128K')
+        (d.mnt / 'scratch').mkdir()
+        for name in ('conf', 'gone', 'with backup'):
+            (d.mnt / name).write_text('good')
+        clocked.set(86400)
+        (d.mnt / 'conf').write_text('bad')
+        (d.mnt / 'gone').unlink()
+        (d.mnt / 'new').write_text('bad')
+        backup = (d.mnt / 'with backup').rename(d.mnt / 'with backup~')
+        (d.mnt / 'with backup').write_text('bad')
+        backup.unlink()
+        if os.fork() == 0:  # a job of its own
+            try:
+                os.setsid()
+                for i in range(2000):
+                    check(d.mnt / 'scratch', i)
+                    if i % 100 == 99:
+                        d.sync(checkpoint=True)
+            finally:
+                os._exit(0)
+        os.wait()
+        at_least(d.counters()['history_pruned_by_size'], 1000, 'pruned versions')
+        for name in ('conf', 'gone', 'new', 'with backup'):
+            d.coterie('undo', '--yes', d.mnt / name)
+        eq({path.name: path.read_text() for path in d.mnt.iterdir() if path.is_file()},
+           dict.fromkeys(('conf', 'gone', 'with backup'), 'good'), check.__name__)
+        d.stop()
+        eq(d.check().returncode, 0)
+
+
+@test
+def a_directory_that_is_renamed_back_and_forth_pushes_out_no_edit(t):
+    """Not even one in that directory."""
+    clocked = Clocked(t)
+    d = clocked.d
+    clocked.start()
+    d.coterie('set', 'history_bytes_max=256K')
+    top, other = d.mnt / 'blue', d.mnt / 'green'
+    top.mkdir()
+    for path in [d.mnt / 'conf'] + [top / str(i) for i in range(100)]:
+        path.write_text('good')
+    clocked.set(86400)
+    before = now(d)
+    for path in (d.mnt / 'conf', top / '7'):
+        path.write_text('bad')
+    for i in range(50):
+        top.rename(other).rename(top)
+        d.sync(checkpoint=i % 5 == 4)
+    at_least(d.counters()['history_pruned_by_size'], 10000, 'pruned versions')
+    eq([shown(d, path, before) for path in (d.mnt / 'conf', top / '7')], [b'good'] * 2)
+    d.coterie('revert', top, '--to', before)
+    eq({path.read_text() for path in top.iterdir()}, {'good'})
+    d.stop()
+    eq(d.check().returncode, 0)
+
+
+@test
+def busy_extended_attributes_push_out_no_small_version(t):
+    """As the steps of one save, and as versions of their own after an old content."""
+    for size, is_new in (50 * KIB, True), (50 * KIB, False), (3 * KIB, False):
+        d, before = setup(t, '128K', name=f'd{size}{is_new}')
+        busy = d.mnt / 'busy'
+        busy.write_text('first')
+        if not is_new:
+            busy.write_text('second')
+        for _ in range(60):
+            os.setxattr(busy, 'user.x', os.urandom(size))
+        d.sync(checkpoint=True)
+        eq(kept(d, before), [b'good\n'] * 2)
 
 
 @test

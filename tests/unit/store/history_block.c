@@ -141,7 +141,7 @@ END_TEST
 START_TEST(labels_have_the_bytes_of_the_golden_file) {
         const struct history_label labels[] = {{{0, QUEUE_SMALL}, "/app/conf"},
                                                {{1000, QUEUE_LARGE}, "/app/data"},
-                                               {{1000, QUEUE_TEMPORARY}, "/app/data"}};
+                                               {{1000, QUEUE_MEDIUM}, "/app/data"}};
         CLEANUP(history_block_done) struct history_block b = {0};
         CLEANUP(enc_done) struct enc e;
 
@@ -164,7 +164,7 @@ START_TEST(random_labels_come_back) {
                 for (uint64_t id = 1; id <= 1 + round % 7; id++) {
                         struct history_label label = {.path = paths[next_random(&seed) % 6]};
                         label.queue.uid = UINT32_MAX * (uint32_t)(next_random(&seed) % 2);
-                        label.queue.kind = (enum queue_kind)(next_random(&seed) % 5);
+                        label.queue.kind = (enum queue_kind)(next_random(&seed) % 4);
                         history_block_add(&b, id, "r", 1, "old", next_random(&seed) % 2);
                         history_item_set_label(&b, &b.items[id - 1], label);
                 }
@@ -186,8 +186,10 @@ START_TEST(the_usage_has_the_bytes_of_the_golden_file_and_a_checksum) {
         uint32_t meta_crc = 0x01020304;
 
         history_usage_reset(&u, true);
-        history_usage_add(&u, (struct history_queue){{1000, QUEUE_LARGE}, 70100, 70000, 9});
-        history_usage_add(&u, (struct history_queue){{0, QUEUE_SMALL}, 80, 0, 7});
+        history_usage_add(&u, (struct history_queue){{1000, QUEUE_LARGE}, 70100, 70000, 9, 0});
+        history_usage_add(&u, (struct history_queue){{0, QUEUE_SMALL}, 80, 0, 7, 0});
+        history_usage_add(&u, (struct history_queue){{0, QUEUE_SMALL}, 90, 0, 8, 0});
+        history_usage_spare(&u, (struct history_queue){{0, QUEUE_SMALL}, 80, 0, 7, 0});
         history_usage_note_busy(&u, "/busy", 5000);
         u.bare_bytes = 45;
         u.bare_floor = (struct position){3, 1042};

@@ -31,14 +31,19 @@ static unsigned maintain(struct store *s) {
 }
 
 struct recount {
+        const struct history_usage *stored; /* says which versions are spared */
         struct history_usage usage;
         uint64_t bytes;
 };
 
 static void count_version(void *recount, const char *path, const struct history_row *row) {
+        struct recount *c = recount;
+        struct history_queue one = history_row_usage(row);
+
         POST(row->label.queue.kind != QUEUE_NONE);
         POST(history_path_is_held(path) || strcmp(path, row->label.path) == 0);
-        history_usage_add(&((struct recount *)recount)->usage, history_row_usage(row));
+        one.key = history_usage_queue_of(c->stored, one.key, row->id);
+        history_usage_add(&c->usage, one);
 }
 
 static bool count_path(void *recount, const char *path, const struct history_entry *x) {
@@ -63,7 +68,7 @@ static uint64_t assert_sound(struct rig *r) {
         char cursor[LIMIT_PATH + 1] = "";
         struct history_faults faults;
         struct history_meta meta;
-        struct recount c = {0};
+        struct recount c = {.stored = &stored};
 
         MUST(history_verify(s->home, s->content, s->meta.pos, &(struct history_scan_ops){0},
                             &faults));

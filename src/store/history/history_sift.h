@@ -1,0 +1,18 @@
+/* history_sift.h (private to store): tells temporary names from all others among the oldest small
+ * versions.
+ *
+ * A name is temporary if it ceased to exist within a minute of its creation, whatever happened in
+ * between. Its versions go, and all others are spared. This is decided as late as possible, when the
+ * versions are about to be pruned, so it depends neither on checkpoints nor on what wrote them.
+ *
+ * A temporary name takes nothing else with it. If its path has older versions that stay, it leaves
+ * a gap (history_gaps.h). A content that another name needs, as that of an editor's backup, is held
+ * (history_contents.h).
+ *
+ * The caller holds home_lock, and has begun a transaction. */
+#pragma once
+
+#include "history_private.h"
+
+/* Takes about so many bytes out of a queue of small versions, which holds at least that many. */
+errint_t sift_oldest(struct pruning *p, struct history_queue *q, uint64_t bytes);
