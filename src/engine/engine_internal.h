@@ -120,6 +120,7 @@ struct waiter {
         struct waiter *next;
         void (*done)(void *ctx, errint_t error);
         void *ctx;
+        uint64_t seq; /* for a checkpoint: one that has this operation is enough; UINT64_MAX: it must begin later */
 };
 
 /* Lazy operations have a deadline of their own, and start none by commit_interval. */

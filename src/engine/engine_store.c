@@ -236,6 +236,27 @@ static void wait_for_repair(struct engine *e, struct waiter *waiters) {
         engine_update_stall(e);
 }
 
+static bool is_checkpointed(const struct engine *e, uint64_t seq) {
+        return e->checkpoint_seq != UINT64_MAX && seq <= e->checkpoint_seq;
+}
+
+/* They came while the checkpoint ran. A needless second one would empty the log, from which absent members catch up. */
+static void answer_late_waiters(struct engine *e) {
+        struct waiter *answered = NULL;
+
+        for (struct waiter **at = &e->checkpoint_waiters; *at;) {
+                struct waiter *w = *at;
+                if (!is_checkpointed(e, w->seq)) {
+                        at = &w->next;
+                        continue;
+                }
+                *at = w->next;
+                w->next = answered;
+                answered = w;
+        }
+        waiters_done(answered, 0);
+}
+
 static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_t error) {
         e->checkpoint_running = false;
         if (engine_is_damaged(e)) {
@@ -249,6 +270,7 @@ static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_
                         log_notice("store: the write succeeded at another location; resuming");
                         engine_end_trouble(e);
                 }
+                answer_late_waiters(e);
         }
         waiters_done(job->waiters, error);
         if (disk_is_full(error))
@@ -600,6 +622,7 @@ struct waiter *waiter_new(void (*done)(void *ctx, errint_t error), void *ctx) {
         struct waiter *w = NEW(struct waiter);
         w->done = done;
         w->ctx = ctx;
+        w->seq = UINT64_MAX;
         return w;
 }
 
@@ -634,7 +657,7 @@ static void checkpoint_call(struct engine *e, void *ctx) {
                 waiters_done(w, -EROFS);
                 return;
         }
-        if (e->checkpoint_seq == atomic_load(&e->appended_seq)) {
+        if (e->checkpoint_seq == atomic_load(&e->appended_seq) || is_checkpointed(e, w->seq)) {
                 waiters_done(w, 0);
                 return;
         }
@@ -647,6 +670,13 @@ static void checkpoint_call(struct engine *e, void *ctx) {
 
 void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx) {
         engine_post_queued_call(e, checkpoint_call, waiter_new(done, ctx));
+}
+
+void engine_checkpoint_up_to(struct engine *e, uint64_t seq, void (*done)(void *ctx, errint_t error), void *ctx) {
+        struct waiter *w = waiter_new(done, ctx);
+
+        w->seq = seq;
+        engine_post_queued_call(e, checkpoint_call, w);
 }
 
 static void ignore_result(void *ctx, errint_t error) {

@@ -92,6 +92,7 @@ void history_server_free(struct history_server *s) {
 
 struct forgetting {
         const struct cluster *cluster;
+        struct shared_state *state;
         struct ctl_call *call;
 };
 
@@ -104,13 +105,26 @@ static void forget_done(void *ctx, errint_t error) {
                 ctl_call_reply(f->call, CTL_OK, "", NULL, 0);
 }
 
+static uint64_t seq_of_last_request(struct shared_state *state) {
+        const struct setting_info *info =
+                settings_find(HISTORY_FORGET_NAME, strlen(HISTORY_FORGET_NAME));
+        const struct setting_change *change =
+                tree_setting_change(shared_state_read(state)->tree, info);
+        const uint64_t seq = change ? change->seq : UINT64_MAX;
+
+        shared_state_done_read(state);
+        return seq;
+}
+
+/* The request itself has made a checkpoint due, and that one is enough. */
 static void forget_flushed(void *ctx, const struct op_result *result) {
         struct forgetting *f = ctx;
 
         if (result->error < 0)
                 forget_done(f, result->error);
         else
-                engine_checkpoint(f->cluster->engine, forget_done, f);
+                engine_checkpoint_up_to(f->cluster->engine, seq_of_last_request(f->state),
+                                        forget_done, f);
 }
 
 /* The barrier makes sure that no power cut brings the versions back on any member. */
@@ -132,7 +146,7 @@ static void forget(const struct history_server *s, struct ctl_call *c) {
                                     .text = text,
                                     .len = sizeof(text) - 1}};
 
-        *f = (struct forgetting){s->cluster, c};
+        *f = (struct forgetting){s->cluster, s->sources.state, c};
         history_forget_text(env_random64(env_system()), ctl_call_word(c, 1), text);
         env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
         engine_submit(s->cluster->engine, &op, forget_applied, f, NULL);

@@ -67,6 +67,19 @@ def while_it_forgets(t):
 
 
 @test
+def forgetting_takes_one_checkpoint_although_others_write(t):
+    """A second one would empty the log, from which a node that is cut off catches up."""
+    d = start(t)
+    before = d.counters()['checkpoints']
+    with pauses.paused(t.dir, d.log, 'history.forget',
+                       lambda: begin(d, 'history', 'forget', d.mnt / 'old')) as command:
+        save(d.mnt / 'state', b'meanwhile')
+        eq(command.poll(), None, 'the status before the versions are gone')
+    eq(command.wait(), 0)
+    eq(d.counters()['checkpoints'] - before, 1, 'checkpoints')
+
+
+@test
 def while_it_is_read(t):
     d = start(t)
     goes_on(t, d, 'history.read', 'history', d.mnt / 'old', renames=20)

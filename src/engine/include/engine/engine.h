@@ -144,7 +144,9 @@ void engine_give_up(struct engine *e);            /* see REPL_GIVE_UP */
 
 /* Brings everything home now; done(error) from any thread. */
 void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx);
-/* The same, but `done` also waits until the history is within its limits. */
+/* The same, but only up to that operation, so a checkpoint that is over or under way may be enough. */
+void engine_checkpoint_up_to(struct engine *e, uint64_t seq, void (*done)(void *ctx, errint_t error), void *ctx);
+/* As engine_checkpoint, but `done` also waits until the history is within its limits. */
 void engine_checkpoint_and_prune(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx);
 void engine_force_checkpoint(struct engine *e); /* also if no operation came since the last one */
 /* Another sync level or method, while mounted. */
