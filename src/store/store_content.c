@@ -44,7 +44,7 @@ static errint_t write_optional(struct sqlite_store *s, const struct content_requ
 errint_t store_write_content(struct sqlite_store *s, const struct content_request *q,
                              struct oplog_extent **ret_extents, size_t *ret_n) {
         const struct method m = choose(s, q);
-        struct history_need need = {.bytes = q->len, .outside_database = true};
+        struct history_need need = {.bytes = q->len, .room = q->len, .outside_database = true};
         *ret_n = 0;
         errint_t r = q->optional ? write_optional(s, q, m, ret_extents, ret_n)
                                  : write_once(s, q, m, ret_extents, ret_n);

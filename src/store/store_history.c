@@ -178,11 +178,25 @@ static errint_t shed(struct sqlite_store *s, const struct history_need *need) {
         return finish(s, r);
 }
 
+/* Which pages are the history's is not known, so all of the database counts as room. */
+static bool may_fit_without_history(struct sqlite_store *s, uint64_t bytes) {
+        if (store_fresh_home(s) < 0)
+                return true;
+        bytes -= MIN_OF(bytes, content_room_bytes(s->content));
+        bytes -= MIN_OF(bytes, home_disk_bytes(s->home));
+        return bytes == 0 || history_may_occupy(s->history, bytes);
+}
+
 /* How much pruning frees on the disk is not known, so the caller tries again after each call. The
  * journal needs room too, except for dropping everything. */
 bool store_shed_history_locked(struct sqlite_store *s, struct history_need *need) {
         if (!history_has_stored(s->history))
                 return false;
+        if (need->room > 0 && !may_fit_without_history(s, need->room)) {
+                history_log_pruned(s->history);
+                return false;
+        }
+        need->room = 0; /* pruning does not change that answer */
         need->bytes = CLAMP(need->bytes, SHED_MIN, LIMIT_FILE_SIZE_MAX);
         errint_t r = shed(s, need);
         if (disk_is_full(r) && !need->short_step) {

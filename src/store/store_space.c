@@ -50,7 +50,7 @@ static errint_t find_room(struct sqlite_store *s, uint64_t bytes, bool frees) {
         return bytes >= CONTENT_THRESHOLD ? content_reserve(s->content, bytes) : 0;
 }
 
-/* Old versions go before a write is refused. */
+/* Old versions go before a write is refused, unless it would be refused without them too. */
 static bool prune_history(struct sqlite_store *s, struct history_need *need) {
         if (!history_has_stored(s->history))
                 return false;
@@ -79,13 +79,15 @@ bool store_try_reserve(struct store *base, uint64_t bytes, bool frees) {
 
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
         struct sqlite_store *s = STORE_OF(base);
-        struct history_need need = {.bytes = bytes, .outside_database = true};
         errint_t r = begin_reserving(s, frees);
         if (r < 0)
                 return r;
-        do
+        r = find_room(s, bytes, frees);
+        struct history_need need = {.bytes = bytes, .room = bytes, .outside_database = true};
+        if (!frees && !ballast_is_held(s->ballast))
+                need.room += s->log_size;
+        while (disk_is_full(r) && prune_history(s, &need))
                 r = find_room(s, bytes, frees);
-        while (disk_is_full(r) && prune_history(s, &need));
         if (disk_is_full(r)) {
                 (void)pthread_mutex_lock(&s->lock);
                 s->want_dead_freed = true;

@@ -58,7 +58,7 @@ void content_release(struct content *c, uint64_t bytes);
  * all used extents are marked. True: some were returned. */
 bool content_shrink(struct content *c);
 bool content_is_sparse(const struct content *c); /* the file occupies less than its size */
-bool content_may_fit(struct content *c, uint64_t bytes); /* false: free units and the filesystem's free space together are less */
+uint64_t content_room_bytes(struct content *c); /* in free units and on the filesystem; UINT64_MAX if unknown */
 uint64_t content_spare_bytes(struct content *c); /* unreserved free units, and an eighth of the filesystem's free space */
 uint64_t content_room_seen(struct content *c); /* free units, and the filesystem's free space when the file last grew; no I/O */
 uint64_t content_gap_bytes(struct content *c); /* unused bytes of used units */

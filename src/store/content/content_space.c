@@ -288,12 +288,12 @@ bool content_is_sparse(const struct content *c) {
         return c->file->ops->allocated(c->file, &allocated) == 0 && allocated < content_file_size(c);
 }
 
-bool content_may_fit(struct content *c, uint64_t bytes) {
+uint64_t content_room_bytes(struct content *c) {
         struct disk_info info;
         if (c->disk->ops->info(c->disk, c->path, &info) < 0)
-                return true;
+                return UINT64_MAX;
         HOLD(&c->lock);
-        return bytes <= info.fs_free + c->map.free * CONTENT_UNIT;
+        return info.fs_free + c->map.free * CONTENT_UNIT;
 }
 
 uint64_t content_spare_bytes(struct content *c) {

@@ -291,6 +291,7 @@ void history_replayed(struct history *h) {
 void history_close(struct history *h) {
         if (!h)
                 return;
+        history_log_pruned(h);
         g_ptr_array_unref(h->captured);
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);

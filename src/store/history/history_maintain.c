@@ -152,6 +152,26 @@ errint_t history_maintain(struct history *h) {
         return r;
 }
 
+/* The usage leaves out the rest of each unit, so only a "yes" can be taken from it. */
+bool history_may_occupy(struct history *h, uint64_t bytes) {
+        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_FULL_DISK);
+        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        uint64_t stored = 0, occupied = 0;
+
+        if (h->unowned || pruning_begin(h, p) < 0)
+                return true;
+        for (guint i = 0; i < p->usage.queues->len; i++)
+                stored += g_array_index(p->usage.queues, struct history_queue, i).extent_bytes;
+        if (stored >= bytes || history_db_extents(p->home, extents) < 0)
+                return true;
+        for (guint i = 0; i < extents->len; i++) {
+                const struct oplog_extent *e = &g_array_index(extents, struct oplog_extent, i);
+                const uint64_t end = e->offset + e->length;
+                occupied += (e->offset % CONTENT_UNIT) + e->length + content_rest_of_unit(end);
+        }
+        return occupied >= bytes;
+}
+
 errint_t history_shed(struct history *h, const struct history_need *need) {
         CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_FULL_DISK);
         errint_t r = h->unowned ? -EBADMSG : pruning_begin(h, p);
@@ -168,7 +188,7 @@ errint_t history_shed(struct history *h, const struct history_need *need) {
                         r = survey_continue(p, &h->survey);
                 else
                         r = -ENODATA;
-                if (q && p->meta.bytes == before) /* sparing versions takes no room in the journal */
+                if (q && p->meta.bytes == before) /* sparing takes no room in the journal */
                         p->effort_max = p->rows.effort + effort;
         }
         if (r == 0)

@@ -87,6 +87,12 @@ struct early_pruning {
         uint32_t uid;
 };
 
+/* The log reports each cause at intervals. This is what it has not counted yet. */
+struct unlogged_pruning {
+        struct early_pruning by_limits, by_full_disk;
+        uint64_t size_due_ms, disk_due_ms, count_due_ms;
+};
+
 enum transaction_purpose { PURPOSE_CHECKPOINT, PURPOSE_MAINTENANCE, PURPOSE_FULL_DISK };
 
 struct history {
@@ -125,7 +131,7 @@ struct history {
         enum store_maintenance maintenance_after; /* likewise */
         _Atomic uint64_t stored;
         struct early_pruning early;
-        uint64_t size_log_due_ms, count_log_due_ms;
+        struct unlogged_pruning unlogged;
         struct timeline *stored_timeline; /* as in the tables; NULL: none */
         struct survey *survey;
         /* Damage; likewise: */

@@ -263,22 +263,49 @@ static bool is_time_to_log(uint64_t *due_ms, uint64_t pause_ms) {
         return true;
 }
 
+static void log_by_size(struct early_pruning *e, const char *cause) {
+        char user[48] = "";
+
+        if (e->most > 0)
+                (void)g_snprintf(user, sizeof(user), "; user %u lost most", e->uid);
+        if (e->by_size > 0)
+                log_warning("store: versions pruned from the history before history_age_max, as "
+                            "%s: %ju%s",
+                            cause, (uintmax_t)e->by_size, user);
+        e->by_size = e->most = 0;
+}
+
+static void log_unlogged(struct unlogged_pruning *u, bool at_once) {
+        if (u->by_full_disk.by_size > 0 &&
+            (is_time_to_log(&u->disk_due_ms, SIZE_LOG_MS) || at_once))
+                log_by_size(&u->by_full_disk, "the disk is full");
+        if (u->by_limits.by_size > 0 && (is_time_to_log(&u->size_due_ms, SIZE_LOG_MS) || at_once))
+                log_by_size(&u->by_limits, "it exceeds history_bytes_max");
+        if (u->by_limits.by_count == 0 ||
+            !(is_time_to_log(&u->count_due_ms, COUNT_LOG_MS) || at_once))
+                return;
+        log_notice("store: versions pruned from the history before history_age_max, as paths "
+                   "exceed history_versions_max: %ju",
+                   (uintmax_t)u->by_limits.by_count);
+        u->by_limits.by_count = 0;
+}
+
+void history_log_pruned(struct history *h) {
+        log_unlogged(&h->unlogged, true);
+}
+
 void prune_report(struct history *h) {
         const struct early_pruning *e = &h->early;
         const bool full = h->purpose == PURPOSE_FULL_DISK || h->drops_all;
-        char user[48] = "";
+        struct early_pruning *sum = full ? &h->unlogged.by_full_disk : &h->unlogged.by_limits;
 
         metric_add(h->config.metrics, METRIC_HISTORY_PRUNED_BY_SIZE, e->by_size);
         metric_add(h->config.metrics, METRIC_HISTORY_PRUNED_BY_COUNT, e->by_count);
-        if (e->most > 0)
-                (void)g_snprintf(user, sizeof(user), "; user %u lost most", e->uid);
-        if (e->by_size > 0 && is_time_to_log(&h->size_log_due_ms, SIZE_LOG_MS))
-                log_warning("store: versions pruned from the history before history_age_max, as "
-                            "%s: %ju%s",
-                            full ? "the disk is full" : "it exceeds history_bytes_max",
-                            (uintmax_t)e->by_size, user);
-        if (e->by_count > 0 && is_time_to_log(&h->count_log_due_ms, COUNT_LOG_MS))
-                log_notice("store: versions pruned from the history before history_age_max, as "
-                           "paths exceed history_versions_max: %ju",
-                           (uintmax_t)e->by_count);
+        h->unlogged.by_limits.by_count += e->by_count;
+        sum->by_size += e->by_size;
+        if (e->most > sum->most) {
+                sum->most = e->most;
+                sum->uid = e->uid;
+        }
+        log_unlogged(&h->unlogged, full && !history_has_stored(h));
 }

@@ -62,8 +62,8 @@ static errint_t look_ahead(struct pruning *p, size_t i, size_t *ret) {
         return r;
 }
 
-/* Marks the short lives among the first `count` versions as gone. Goes back from there, and stops at
- * the first version before the round that belongs to no such life. */
+/* Marks the short lives among the first `count` versions as gone. Goes back from there, and stops
+ * at the first version before the round that belongs to no such life. */
 static errint_t mark_short_lives(struct pruning *p, uint64_t first_id, size_t count,
                                  struct thin_step *steps, bool *was_gap) {
         const struct history_entry *x = &p->entry;

@@ -2,8 +2,8 @@
  * versions.
  *
  * A name is temporary if it ceased to exist within a minute of its creation, whatever happened in
- * between. Its versions go, and all others are spared. This is decided as late as possible, when the
- * versions are about to be pruned, so it depends neither on checkpoints nor on what wrote them.
+ * between. Its versions go, and all others are spared. This is decided as late as possible, when
+ * the versions are about to be pruned, so it depends neither on checkpoints nor on their writer.
  *
  * A temporary name takes nothing else with it. If its path has older versions that stay, it leaves
  * a gap (history_gaps.h). A content that another name needs, as that of an editor's backup, is held

@@ -72,10 +72,14 @@ void history_suspend_maintenance(struct history *h); /* until the next commit */
 /* --- a full disk; under home_lock */
 bool history_has_stored(struct history *h); /* also without the lock */
 struct history_need {
-        uint64_t bytes;
+        uint64_t bytes;        /* to prune next */
+        uint64_t room;         /* on the disk, without which pruning is in vain; 0: unknown */
         bool outside_database; /* so its free pages do not help */
         bool short_step;       /* the journal has had no room for an ordinary one */
 };
+/* Whether its contents may take so many bytes of the content file. True if that is unknown. */
+bool history_may_occupy(struct history *h, uint64_t bytes);
+void history_log_pruned(struct history *h); /* what the log has not counted yet */
 /* Each in a transaction of its own. The first is one step, so it may free less than is needed. */
 errint_t history_shed(struct history *h, const struct history_need *need);
 errint_t history_shed_all(struct history *h);

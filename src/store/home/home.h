@@ -111,6 +111,7 @@ void home_rollback(struct home *h);
 errint_t home_reopen(struct home *h, struct home_meta *ret_meta);
 
 /* --- space; only after a transaction that succeeded */
+uint64_t home_disk_bytes(struct home *h);   /* at most, with the journal; UINT64_MAX if unknown */
 uint64_t home_unused_bytes(struct home *h); /* in free pages that take space; 0 if unknown */
 void home_release_unused(struct home *h);   /* returns those to the filesystem, as far as they fill its blocks */
 /* If the filesystem has less than `wanted_free` bytes: returns free pages to it, if there are many and there is room to do so, and the

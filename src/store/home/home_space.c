@@ -13,6 +13,25 @@ static uint64_t pragma_bytes(struct home *h, const char *sql) {
         return pages * HOME_PAGE_SIZE;
 }
 
+static errint_t open_journal(struct home *h, struct disk_file **ret) {
+        cleanup_free char *path = home_path_with(h->path, JOURNAL_SUFFIX);
+
+        return disk_open(h->disk, path, 0, ret);
+}
+
+uint64_t home_disk_bytes(struct home *h) {
+        CLEANUP(disk_closep) struct disk_file *journal = NULL;
+        const uint64_t pages = pragma_bytes(h, "PRAGMA page_count");
+        uint64_t journal_size = 0;
+        errint_t r = open_journal(h, &journal);
+
+        if (r == 0)
+                r = journal->ops->size(journal, &journal_size);
+        if (pages == 0 || (r < 0 && r != -ENOENT))
+                return UINT64_MAX;
+        return pages + journal_size;
+}
+
 uint64_t home_unused_bytes(struct home *h) {
         const uint64_t unused = pragma_bytes(h, "PRAGMA freelist_count");
 
@@ -30,12 +49,11 @@ void home_release_unused(struct home *h) {
 
 errint_t home_shrink(struct home *h, uint64_t wanted_free) {
         PRE(!h->in_transaction);
-        cleanup_free char *path = home_path_with(h->path, JOURNAL_SUFFIX);
         CLEANUP(disk_closep) struct disk_file *journal = NULL;
         struct disk_info info = {0};
         uint64_t journal_size = 0;
 
-        errint_t r = disk_open(h->disk, path, 0, &journal);
+        errint_t r = open_journal(h, &journal);
         if (r == 0)
                 r = journal->ops->size(journal, &journal_size);
         if (r == 0)

@@ -86,6 +86,62 @@ def a_full_disk_takes_only_a_part_of_many_tiny_versions(t):
     eq(d.check().returncode, 0)
 
 
+def on_a_full_disk(t, name='d'):
+    """The history has 600 versions, with about 1 MiB of old contents."""
+    image = t.image(name + '-disk', 64 * MIB, mkfs_options=('-m', '0'))
+    d = t.daemon(name, db=image.directory + '/tree.db')
+    for i in range(600):
+        (d.mnt / str(i % 60)).write_bytes(os.urandom(2 * KIB))
+    d.sync(checkpoint=True)
+    leave_free(image.directory)
+    return d
+
+
+@test
+def what_cannot_fit_without_the_history_prunes_nothing(t):
+    d = on_a_full_disk(t)
+    source = t.dir / 'source'
+    source.mkdir()
+    (source / 'large').write_bytes(os.urandom(12 * MIB))
+    refused(d.coterie('apply', source, '--to', d.mnt, check=False), 1, 'the disk is full')
+    eq(d.counters()['history_pruned_by_size'], 0)
+
+
+@test
+def a_reserve_that_cannot_be_regained_prunes_nothing(t):
+    d = on_a_full_disk(t)
+    d.stop()
+    os.unlink(f'{d.db}-ballast')
+    leave_free(d.db.parent, MIB)
+    d.start()
+    with contextlib.suppress(OSError):
+        (d.mnt / 'new').write_bytes(os.urandom(8 * KIB))
+    eq((d.mnt / 'new').exists(), False)
+    eq(d.counters()['history_pruned_by_size'], 0)
+
+
+def logged_as_pruned(d):
+    return sum(map(int, re.findall(r'as the disk is full: (\d+)', d.log.read_text())))
+
+
+@test
+def the_log_counts_all_that_a_full_disk_takes(t):
+    """At once if a write is refused after all, and otherwise at the latest when it stops."""
+    for until_refused in (False, True):
+        d = on_a_full_disk(t, f'd{until_refused}')
+        with contextlib.suppress(OSError):
+            for i in range(1000):
+                (d.mnt / f'new{i}').write_bytes(os.urandom(64 * KIB))
+                if not until_refused and d.counters()['history_pruned_by_size'] >= 100:
+                    break
+        pruned = d.counters()['history_pruned_by_size']
+        at_least(pruned, 100, 'pruned versions')
+        if not until_refused:
+            os.unlink(d.db.parent / 'filler')
+            d.stop()
+        eq(logged_as_pruned(d), pruned)
+
+
 @test
 def pruning_reads_what_it_removes(t):
     d = t.daemon()
