@@ -31,6 +31,8 @@ ROUNDS = 3
 CHANGES_SECONDS_MAX = 20
 WRITE_DAYS = 3  # the last days, over which the written bytes are averaged
 EDIT_DAYS = 14  # the last days, whose edits should all be kept
+DAYS_FULL = 4  # with --limits
+LONGEST = 'longest checkpoint, CPU ms'
 Column = dict[str, str]  # by the title of the row
 
 
@@ -56,7 +58,7 @@ def run_days(tree: Tree, workload: Workload, span: range) -> Column:
               file=sys.stderr)
     written = tree.written_bytes() - written
     longest = max(tree.checkpoint_seconds()[earlier:])
-    return {'longest checkpoint, CPU ms': report.number(1000 * longest),
+    return {LONGEST: report.number(1000 * longest),
             'MiB written per day': report.number(written / MIB / len(last_days))}
 
 
@@ -115,6 +117,23 @@ def measure_commands(tree: Tree) -> Column:
     return column | {'`changes -n 5` of the whole tree, ms': all_changes}
 
 
+def age_with_limit(workload: Workload, limit: str, work: Path, library: Path) -> Column:
+    """Goes on for DAYS_FULL days after the first pruning, however long that takes."""
+    tree = Tree(work, library)
+    tree.coterie('set', f'history_bytes_max={limit}')
+    days.populate(tree)
+    day = 0
+    while tree.daemon.counters()['history_pruned_by_size'] == 0:
+        run_days(tree, workload, range(day, day + 1))
+        day += 1
+    column = {'days until it is full': str(day)}
+    column |= run_days(tree, workload, range(day, day + DAYS_FULL))
+    column[LONGEST] = report.number(1000 * max(tree.checkpoint_seconds()))
+    tree.stop()
+    shutil.rmtree(work)
+    return column
+
+
 def compare(workload: Workload, work: Path, library: Path) -> dict[str, Column]:
     aged = Tree(work / 'aged', library)
     days.populate(aged)
@@ -143,11 +162,18 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument('--bin', type=Path, default=ROOT / 'build/release/bin',
                         help='the directory of the programs')
     parser.add_argument('--only', choices=WORKLOADS, help='run only this workload')
-    parser.add_argument('--days', type=int, help='age the trees by this many days')
+    length = parser.add_mutually_exclusive_group()
+    length.add_argument('--days', type=int, help='age the trees by this many days')
+    length.add_argument('--limits', nargs='+', metavar='SIZE', default=[],
+                        help='instead, compare the checkpoints of full histories with these values '
+                        'of history_bytes_max, such as 25M 256M')
     parser.add_argument('--update-docs', action='store_true',
                         help=f'write the table into {PAGE.relative_to(ROOT)}')
     parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.limits and options.update_docs:
+        parser.error('--update-docs is for the table of aged and fresh trees, not for --limits')
+    return options
 
 
 def main() -> None:
@@ -163,7 +189,12 @@ def main() -> None:
         subprocess.run(['cc', '-O2', '-D_GNU_SOURCE', '-shared', '-fPIC', '-o', library,
                         HERE / 'timelapse.c'], check=True)
         for name, workload in WORKLOADS.items():
-            if options.only in (None, name):
+            if options.only not in (None, name):
+                continue
+            for limit in options.limits:
+                column = age_with_limit(workload, limit, work / name, library)
+                columns[f'{workload.title}: {limit}'] = column
+            if not options.limits:
                 chosen = workload._replace(days=options.days or workload.days)
                 columns |= compare(chosen, work / name, library)
     finally:
