@@ -189,13 +189,11 @@ static bool may_fit_without_history(struct sqlite_store *s, uint64_t bytes) {
 
 /* How much pruning frees on the disk is not known, so the caller tries again after each call. The
  * journal needs room too, except for dropping everything. */
-bool store_shed_history_locked(struct sqlite_store *s, struct history_need *need) {
+static bool shed_some(struct sqlite_store *s, struct history_need *need) {
         if (!history_has_stored(s->history))
                 return false;
-        if (need->room > 0 && !may_fit_without_history(s, need->room)) {
-                history_log_pruned(s->history);
+        if (need->room > 0 && !may_fit_without_history(s, need->room))
                 return false;
-        }
         need->room = 0; /* pruning does not change that answer */
         need->bytes = CLAMP(need->bytes, SHED_MIN, LIMIT_FILE_SIZE_MAX);
         errint_t r = shed(s, need);
@@ -213,6 +211,14 @@ bool store_shed_history_locked(struct sqlite_store *s, struct history_need *need
                 home_release_unused(s->home);
         need->bytes += need->bytes / 8;
         return r == 0;
+}
+
+bool store_shed_history_locked(struct sqlite_store *s, struct history_need *need) {
+        if (shed_some(s, need))
+                return true;
+        if (s->history) /* the write fails, and somebody will read the log */
+                history_log_pruned(s->history);
+        return false;
 }
 
 bool store_shed_history(struct sqlite_store *s, struct history_need *need) {

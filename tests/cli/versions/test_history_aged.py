@@ -86,10 +86,10 @@ def a_full_disk_takes_only_a_part_of_many_tiny_versions(t):
     eq(d.check().returncode, 0)
 
 
-def on_a_full_disk(t, name='d'):
+def on_a_full_disk(t):
     """The history has 600 versions, with about 1 MiB of old contents."""
-    image = t.image(name + '-disk', 64 * MIB, mkfs_options=('-m', '0'))
-    d = t.daemon(name, db=image.directory + '/tree.db')
+    image = t.image(size=64 * MIB, mkfs_options=('-m', '0'))
+    d = t.daemon(db=image.directory + '/tree.db')
     for i in range(600):
         (d.mnt / str(i % 60)).write_bytes(os.urandom(2 * KIB))
     d.sync(checkpoint=True)
@@ -126,20 +126,26 @@ def logged_as_pruned(d):
 
 @test
 def the_log_counts_all_that_a_full_disk_takes(t):
-    """At once if a write is refused after all, and otherwise at the latest when it stops."""
-    for until_refused in (False, True):
-        d = on_a_full_disk(t, f'd{until_refused}')
-        with contextlib.suppress(OSError):
-            for i in range(1000):
-                (d.mnt / f'new{i}').write_bytes(os.urandom(64 * KIB))
-                if not until_refused and d.counters()['history_pruned_by_size'] >= 100:
-                    break
-        pruned = d.counters()['history_pruned_by_size']
-        at_least(pruned, 100, 'pruned versions')
-        if not until_refused:
-            os.unlink(d.db.parent / 'filler')
-            d.stop()
-        eq(logged_as_pruned(d), pruned)
+    """Although it reports that only once a minute."""
+    d = on_a_full_disk(t)
+    while d.counters()['history_pruned_by_size'] < 100:
+        (d.mnt / now(d)).write_bytes(os.urandom(64 * KIB))
+    os.unlink(d.db.parent / 'filler')
+    d.sync(checkpoint=True)
+    pruned = d.counters()['history_pruned_by_size']
+    d.stop()
+    eq(logged_as_pruned(d), pruned)
+
+
+@test
+def the_log_counts_them_at_once_if_a_write_is_refused(t):
+    d, pruned = on_a_full_disk(t), 0
+    with contextlib.suppress(OSError):
+        for i in range(1000):
+            pruned = d.counters()['history_pruned_by_size']
+            (d.mnt / f'new{i}').write_bytes(os.urandom(64 * KIB))
+    at_least(pruned, 100, 'pruned versions')
+    at_least(logged_as_pruned(d), pruned, 'versions that the log counts')
 
 
 @test
