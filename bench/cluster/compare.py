@@ -60,6 +60,7 @@ class Bench:
             found.append(Coterie(report.TEMP, o.bin, o.daemon_option,
                                  [f'temp_names={o.temp_names}']))
         if nodes > 1:
+            found.append(Coterie(report.DIRECT, o.bin, [*o.daemon_option, '--direct-port=5415']))
             found.append(Coterie(report.LOCAL, o.bin, [*o.daemon_option, LOCAL]))
         if nodes > 1 and o.temp_names:
             found.append(Coterie(report.LOCAL_TEMP, o.bin, [*o.daemon_option, LOCAL],
@@ -294,7 +295,7 @@ def idle(contenders: Sequence[Contender]) -> dict[str, tuple[float, float]]:
             for c, old, new in zip(contenders, before, used())}
 
 
-def conditions(options: argparse.Namespace, load: float, seconds: float) -> str:
+def conditions(options: argparse.Namespace, load: float) -> str:
     def version(*argv: str | Path) -> str:
         text = subprocess.run(argv, capture_output=True, text=True).stdout
         match = re.search(r'\d+\.\d+\.\d+', text)
@@ -304,7 +305,7 @@ def conditions(options: argparse.Namespace, load: float, seconds: float) -> str:
         programs += ', etcd ' + version(options.etcd, '--version')
     return textwrap.fill(
         f'{options.rounds} rounds of {options.seconds:g} s per row (reads: '
-        f'{options.seconds * 0.4:g} s), {seconds:.0f} s in all, on {os.cpu_count()} processors '
+        f'{options.seconds * 0.4:g} s), on {os.cpu_count()} processors '
         f'with a load average of {load:.2f} before the run. '
         f'Linux {".".join(platform.release().split(".")[:2])}, {programs}.', 100)
 
@@ -349,9 +350,9 @@ def parse_options() -> argparse.Namespace:
     if options.rounds < 1 or not options.seconds > 0:
         parser.error('--rounds and --seconds must be above 0')
     if options.update_docs and (options.only or options.nodes or not (
-            options.pmxcfs and options.etcd and options.idle_minutes > 0 and options.temp_names)):
-        parser.error('--update-docs needs a complete run: with --pmxcfs, the idle day, etcd and '
-                     'temp_names, without --only and --nodes')
+            options.pmxcfs and options.etcd and options.temp_names)):
+        parser.error('--update-docs needs a complete run: with --pmxcfs, etcd and temp_names, '
+                     'without --only and --nodes')
     if os.geteuid() != 0:
         parser.error('namespaces need root: run it with sudo')
     return options
@@ -368,8 +369,8 @@ def build_clients(work: Path, etcd: bool) -> None:
 
 def main() -> None:
     options = parse_options()
-    zfs = report.zfs_figures(PAGE) if options.update_docs else {}
-    load, began = os.getloadavg()[0], time.monotonic()
+    days = report.proxmox_day(PAGE) if options.update_docs else {}
+    load = os.getloadavg()[0]
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix='coterie-bench-') as directory:
         work = Path(directory)
@@ -379,8 +380,8 @@ def main() -> None:
         with ring(options, work, 3) as cluster:
             bench = Bench(options, work, cluster)
             phases = [bench.phase(nodes) for nodes in (1, 3) if options.nodes in (None, nodes)]
-    texts = {'conditions': conditions(options, load, time.monotonic() - began),
-             **report.sections(phases, zfs), **({'wire': wire_table} if wire_table else {})}
+    texts = {'conditions': conditions(options, load),
+             **report.sections(phases, days), **({'wire': wire_table} if wire_table else {})}
     print('\n\n'.join(report.marked(name, text) for name, text in texts.items()))
     if options.update_docs:
         for document in (ROOT / 'README.md', PAGE, ROOT / 'bench/README.md'):

@@ -10,7 +10,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -139,7 +138,7 @@ def main() -> None:
     add('--seconds', type=float, default=0.7, help='per row and round')
     o = parser.parse_args()
     o.bin, o.pmxcfs, o.etcd = o.bin.resolve(), o.pmxcfs.resolve(), o.etcd.resolve()
-    load, began = os.getloadavg()[0], time.monotonic()
+    load = os.getloadavg()[0]
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     print('| nodes | 1 KiB | ops/s | gain | peer | ratio without | ratio with '
           '| packets: without / with / peer |\n|---|---|---:|---:|---|---:|---:|---:|')
@@ -149,7 +148,7 @@ def main() -> None:
             measure(o, Path(directory), nodes, 0)
         if o.delay:
             measure(o, Path(directory), 3, o.delay)
-    print('\n' + compare.conditions(o, load, time.monotonic() - began))
+    print('\n' + compare.conditions(o, load))
 
 
 if __name__ == '__main__':

@@ -13,16 +13,17 @@ COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
     'coterie', 'temp_names', 'baseline', 'pmxcfs', 'etcd', 'corosync')
 FLOOR, TEMP_FLOOR, LEVEL_FILE, MINUTE = 'floor', 'temp_floor', 'level_file', 'minute'
 LOCAL, LOCAL_TEMP, BASELINE_LOCAL = 'local', 'local_temp', 'baseline_local'
-LAZY = 'lazy'
+LAZY, DIRECT = 'lazy', 'direct'
 TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
 PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
-HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.FSYNC)
-HEADLINE_PEERS = (COTERIE, PMXCFS, ETCD)
+HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.ISOLATED, rows.FSYNC)
+HEADLINE_PEERS = {DIRECT: 'Coterie', COTERIE: 'without the port', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
 MAIN_ROWS = (rows.READ, rows.REPLACE, rows.REPLACE_LARGE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC)
 ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT}
-ZFS_HEADLINE = '1 KiB every 6 s'  # a row of tests/kernels/zfs_bytes.py
+DAY_HEADLINE = 'three nodes with HA'  # a row of bench/proxmox_day.py
 FEW_SAMPLES = 200
 Cells = dict[str, str]  # one line of a table, by column
+Days = dict[str, dict[str, float]]  # MiB per day, by filesystem and contender
 
 
 def number(value: float) -> str:
@@ -156,7 +157,9 @@ def floor_table(phase: Phase) -> str:
 
 
 def etcd_table(phase: Phase) -> str:
-    pairs = ((rows.PUT, rows.FSYNC, COTERIE), (rows.PUT_8K, rows.FSYNC_8K, COTERIE),
+    notes = {TEMP: ', `temp_names`', DIRECT: ', `direct_port`'}
+    pairs = ((rows.PUT, rows.FSYNC, DIRECT), (rows.PUT, rows.FSYNC, COTERIE),
+             (rows.PUT_8K, rows.FSYNC_8K, COTERIE),
              (rows.PUT, rows.OVERWRITE, COTERIE),
              (rows.PUT, rows.REPLACE, COTERIE), (rows.PUT, rows.REPLACE, TEMP),
              (rows.PUTS, rows.SPREAD, COTERIE), (rows.PUTS, rows.SPREAD, TEMP),
@@ -166,7 +169,7 @@ def etcd_table(phase: Phase) -> str:
         theirs, ours = phase.results.get((their_row, ETCD)), phase.results.get((our_row, name))
         if theirs:
             lines.append({'etcd': their_row.name,
-                          'Coterie': our_row.name + ', `temp_names`' * (name == TEMP),
+                          'Coterie': our_row.name + notes.get(name, ''),
                           'etcd ops/s': rate_and_range(theirs), 'p50 / p99, µs': latency(theirs),
                           'Coterie ops/s': rate(ours), 'ratio': ratio(ours, theirs)})
     return table(lines, labels=2)
@@ -194,16 +197,16 @@ def idle_day_table(phase: Phase) -> str:
                   'pmxcfs': daily(phase, fs, PMXCFS)} for fs in (*FILESYSTEMS, CPU))
 
 
-def zfs_figures(page: Path) -> dict[str, float]:
-    """KiB per replace by contender. ZFS is measured in a guest, so they come from the page."""
-    pattern = rf'^\| {ZFS_HEADLINE} \| ([\d.]+) \| ([\d.]+) \|'
-    match = re.search(pattern, page.read_text().partition('\n### ZFS\n')[2], re.MULTILINE)
+def proxmox_day(page: Path) -> Days:
+    """bench/proxmox_day.py measures these, ZFS in a guest, so they come from the page."""
+    match = re.search(rf'^\| {DAY_HEADLINE} \|' + r' ([\d,]+) \|' * 4, page.read_text(), re.M)
     if not match:
-        raise Failure(f'{page}: the section "ZFS" has no row "{ZFS_HEADLINE}" for the README')
-    return {COTERIE: float(match[1]), PMXCFS: float(match[2])}
+        raise Failure(f'{page}: there is no row "{DAY_HEADLINE}" for the README')
+    mib = [float(figure.replace(',', '')) for figure in match.groups()]
+    return {'ext4': {DIRECT: mib[0], PMXCFS: mib[1]}, 'ZFS': {DIRECT: mib[2], PMXCFS: mib[3]}}
 
 
-def headline_table(phase: Phase, zfs: dict[str, float]) -> str:
+def headline_table(phase: Phase, days: Days) -> str:
     """The best figure of each line is bold."""
     def line(label: str, values: Sequence[float | None], less_is_better: bool) -> Cells:
         known = [value for value in values if value is not None]
@@ -211,18 +214,26 @@ def headline_table(phase: Phase, zfs: dict[str, float]) -> str:
         cells = ['' if v is None else f'**{number(v)}**' if number(v) in best else number(v)
                  for v in values]
         return {f'{phase.nodes} node' + 's' * (phase.nodes > 1): label,
-                **{PEERS[name]: cell for name, cell in zip(HEADLINE_PEERS, cells)}}
+                **dict(zip(HEADLINE_PEERS.values(), cells))}
 
     def rates(row: Row) -> list[float | None]:
-        keys = ((row, COTERIE), (row, PMXCFS), (ETCD_ROWS.get(row, row), ETCD))
+        keys = [(ETCD_ROWS.get(row, row) if name == ETCD else row, name) for name in HEADLINE_PEERS]
         return [phase.results[key].rate if key in phase.results else None for key in keys]
 
-    day = line('idle cluster on ext4: MiB to disk per node and day',
-               [phase.idle_day.get(('ext4', name)) for name in HEADLINE_PEERS], True)
-    on_zfs = line(f'one node on ZFS, replace {ZFS_HEADLINE}: KiB to disk each time',
-                  [zfs.get(name) for name in HEADLINE_PEERS], True)
-    speeds = [line(f'{row.name}: per second', rates(row), False) for row in HEADLINES]
-    return table([day, on_zfs, *speeds])
+    idle = [line(f'idle Proxmox VE on {filesystem}: MiB to disk per node and day',
+                 [mib.get(name) for name in HEADLINE_PEERS], True)
+            for filesystem, mib in days.items()]
+    return table([*idle, *(line(f'{row.name}: per second', rates(row), False)
+                           for row in HEADLINES)])
+
+
+def port_table(phase: Phase) -> str:
+    def line(row: Row) -> Cells:
+        direct, ring, theirs = (phase.results.get((row, n)) for n in (DIRECT, COTERIE, PMXCFS))
+        return {'operation': row.name, 'Coterie ops/s': rate_and_range(direct),
+                'pmxcfs ops/s': rate_and_range(theirs), 'ratio': ratio(direct, theirs),
+                'ratio without the port': ratio(ring, theirs)}
+    return table(map(line, MAIN_ROWS))
 
 
 def main_rows(text: str) -> str:
@@ -232,16 +243,17 @@ def main_rows(text: str) -> str:
     return '\n'.join(lines[:2] + [line for line in lines if line.startswith(starts)])
 
 
-def sections(phases: Sequence[Phase], zfs: dict[str, float]) -> dict[str, str]:
+def sections(phases: Sequence[Phase], days: Days) -> dict[str, str]:
     """The tables by the names that mark their places in the documents."""
-    tables = {'headline': headline_table(phases[-1], zfs), 'idle-day': idle_day_table(phases[-1])}
+    tables = {'headline': headline_table(phases[-1], days), 'idle-day': idle_day_table(phases[-1])}
     for phase in phases:
         prefix = 'one-node' if phase.nodes == 1 else 'three-nodes'
         tables[prefix] = speed_table(phase, COTERIE)
         tables[f'{prefix}-temp-names'] = speed_table(phase, TEMP)
     tables['local'] = local_table(phases[-1])
-    for name in ('three-nodes', 'local'):
-        tables[f'{name}-main'] = main_rows(tables.get(name, ''))
+    tables['local-main'] = main_rows(tables['local'])
+    tables['three-nodes-direct'] = speed_table(phases[-1], DIRECT)
+    tables['three-nodes-main'] = port_table(phases[-1])
     tables['corosync'] = corosync_table(phases[-1])
     tables['floor'] = floor_table(phases[-1])
     tables['fsync'] = fsync_table(phases[-1])
