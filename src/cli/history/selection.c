@@ -60,12 +60,12 @@ static int refuse_obstacles(struct menu *m, const GPtrArray *parts, struct posit
         g_autofree char *line = session_revert_line(s, beginning);
         if (!listed)
                 return cli_fail(s->cli, CTL_FAILED,
-                                "nothing was changed; to undo your choice and all that came after "
-                                "it: %s",
+                                "nothing was changed; revert would undo your choice and all that "
+                                "came after it, as this shows: %s --dry-run",
                                 line);
         return cli_fail(s->cli, CTL_FAILED,
-                        "nothing was changed; run this again and also choose %s, or undo your "
-                        "choice and all that came after it: %s",
+                        "nothing was changed; run this again and also choose %s. revert would undo "
+                        "your choice and all that came after it, as this shows: %s --dry-run",
                         rows->len == 1 ? "that change" : "those changes", line);
 }
 

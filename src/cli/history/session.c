@@ -149,8 +149,11 @@ char *session_read_only_reason(struct session *s) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
         char *reason = NULL;
 
+        const bool quiet = s->quiet;
         s->quiet = true;
-        if (ask(s, (const char *const[]){"status"}, 1, &result) != 0)
+        const int exit = ask(s, (const char *const[]){"status"}, 1, &result);
+        s->quiet = quiet;
+        if (exit != 0)
                 return NULL;
         json_auto_t *status = json_loadb((const char *)result.body, result.len, 0, NULL);
         if (json_is_false(json_object_get(status, "writable")) &&

@@ -103,6 +103,20 @@ def the_list_has_up_to_ten_and_a_lone_change_has_none(t):
 
 
 @test
+def a_failure_after_the_confirmation_has_a_message(t):
+    d = t.daemon()
+    top = d.mnt / 'top'
+
+    def drop_the_history():
+        for value in 'off', 'on':
+            d.coterie('set', 'history=' + value)
+        return 'y'
+    jobs(top, 'touch a b', 'rm a', 'rm b')
+    status, said = undo(d, top, '2', drop_the_history)
+    eq((status, 'coterie undo: ' in said.rpartition('[y/N]')[2]), (1, True), said)
+
+
+@test
 def a_change_in_the_way_is_named_by_its_number(t):
     d = t.daemon()
     for n, (mine, theirs) in enumerate((('sed -i s/1/2/ a', 'echo 3 >>a'), ('mv a x', 'mv x y'),
@@ -117,7 +131,7 @@ def a_change_in_the_way_is_named_by_its_number(t):
             status, said = undo(d, top, answer)
             eq((status, re.findall(r'change (\d+) is in the way', said), state(top)),
                (1, ['2'], now), said)
-            assert re.search(r'nothing was changed; .* revert .* --to ', said), said
+            assert re.search(r'nothing was changed; .* revert .* --to .* --dry-run', said), said
         eq((undo(d, top, '1-3', 'y')[0], state(top)), (0, before))
 
 
