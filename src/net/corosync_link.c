@@ -19,7 +19,7 @@
  * at once can get the same slot, and one of them is left with a handle that never works. */
 pthread_mutex_t link_handles_lock = PTHREAD_MUTEX_INITIALIZER;
 
-static errint_t error_of(cs_error_t code) {
+errint_t link_error_of(cs_error_t code) {
         switch (code) {
         case CS_OK:
                 return 0;
@@ -45,7 +45,12 @@ static errint_t error_of(cs_error_t code) {
 static errint_t error_of_connecting(cs_error_t code) {
         if (code == CS_ERR_NO_SPACE)
                 return -ENOSPC;
-        return error_of(code);
+        return link_error_of(code);
+}
+
+/* What corosync still delivers after that, the other members may never get. */
+static bool has_left(const struct corosync_link *l) {
+        return l->leave != LEAVE_NONE && !l->joined;
 }
 
 static struct corosync_link *link_of_cpg(cpg_handle_t handle) {
@@ -76,7 +81,7 @@ static void on_deliver(cpg_handle_t handle, const struct cpg_name *group, uint32
         struct corosync_link *l = link_of_cpg(handle);
 
         (void)group; /* we join one only */
-        if (!l)
+        if (!l || has_left(l))
                 return;
         tell_view(l);
         l->delivered = true;
@@ -167,14 +172,14 @@ static errint_t read_config(struct corosync_link *l) {
         cs_error_t code = cmap_iter_init(l->cmap, "nodelist.node.", &iter);
 
         if (code != CS_OK)
-                return error_of(code);
+                return link_error_of(code);
         list->n = 0;
         while ((code = cmap_iter_next(l->cmap, iter, key, NULL, NULL)) == CS_OK)
                 if (list->n < ARRAY_LEN(list->node) && read_node(l->cmap, key, &list->node[list->n]))
                         list->n++;
         (void)cmap_iter_finalize(l->cmap, iter); /* at worst it is freed with the connection */
         if (code != CS_ERR_NO_SECTIONS)
-                return error_of(code);
+                return link_error_of(code);
         qsort(list->node, list->n, sizeof list->node[0], node_cmp);
         read_text(l->cmap, "quorum.device.model", model, sizeof model);
         l->votes.device_configured = model[0] != '\0';
@@ -224,7 +229,7 @@ static errint_t open_cpg(struct corosync_link *l) {
         l->has_cpg = true;
         if (cpg_fd_get(l->cpg, &l->cpg_fd) != CS_OK)
                 return -ENOTCONN;
-        return error_of(cpg_local_get(l->cpg, &l->node));
+        return link_error_of(cpg_local_get(l->cpg, &l->node));
 }
 
 static errint_t open_quorum(struct corosync_link *l) {
@@ -246,7 +251,7 @@ static errint_t open_quorum(struct corosync_link *l) {
                 return -EPROTONOSUPPORT;
         if (quorum_fd_get(l->quorum, &l->quorum_fd) != CS_OK)
                 return -ENOTCONN;
-        return error_of(quorum_trackstart(l->quorum, CS_TRACK_CHANGES | CS_TRACK_CURRENT));
+        return link_error_of(quorum_trackstart(l->quorum, CS_TRACK_CHANGES | CS_TRACK_CURRENT));
 }
 
 /* Another process of this node in the group: found out before joining, so that the others see nothing of it. Its pid, or 0. */
@@ -299,15 +304,15 @@ static errint_t open_cmap(struct corosync_link *l) {
         l->has_cmap = true;
         if (cmap_fd_get(l->cmap, &l->cmap_fd) != CS_OK)
                 return -ENOTCONN;
-        e = error_of(cmap_track_add(l->cmap, "nodelist.", changes, on_config, l, &track));
+        e = link_error_of(cmap_track_add(l->cmap, "nodelist.", changes, on_config, l, &track));
         if (e == 0)
-                e = error_of(cmap_track_add(l->cmap, "quorum.", changes, on_config, l, &track));
+                e = link_error_of(cmap_track_add(l->cmap, "quorum.", changes, on_config, l, &track));
         if (e == 0)
-                e = error_of(cmap_track_add(l->cmap, "totem.config_version", changes, on_config, l, &track));
+                e = link_error_of(cmap_track_add(l->cmap, "totem.config_version", changes, on_config, l, &track));
         if (e == 0)
-                e = error_of(cmap_track_add(l->cmap, "runtime.config.totem.", changes, on_config, l, &track));
+                e = link_error_of(cmap_track_add(l->cmap, "runtime.config.totem.", changes, on_config, l, &track));
         if (e == 0) /* a reload may bring nothing but a new key file */
-                e = error_of(cmap_track_add(l->cmap, "config.reload_in_progress", changes, on_config, l, &track));
+                e = link_error_of(cmap_track_add(l->cmap, "config.reload_in_progress", changes, on_config, l, &track));
         return e < 0 ? e : read_config(l);
 }
 
@@ -317,7 +322,7 @@ static errint_t join_group(struct corosync_link *l, const char *group) {
         PRE(name.length > 0 && name.length < CPG_MAX_NAME_LENGTH);
         memcpy(name.value, group, name.length);
         errint_t e = await_vacancy(l, &name);
-        return e < 0 ? e : error_of(cpg_join(l->cpg, &name));
+        return e < 0 ? e : link_error_of(cpg_join(l->cpg, &name));
 }
 
 static const char *reason_of(errint_t e) {
@@ -338,6 +343,8 @@ static const char *reason_of(errint_t e) {
                 return "corosync is busy starting or forming a ring";
         case -ENOSPC:
                 return "no space is left in /dev/shm for a connection to corosync: remove files there, or enlarge it";
+        case -ESHUTDOWN:
+                return LINK_SHUTDOWN;
         case -ENOMEM:
                 return "no memory for a connection to corosync";
         default:
@@ -345,7 +352,15 @@ static const char *reason_of(errint_t e) {
         }
 }
 
-errint_t link_open(struct corosync_link *l, const char *group, const struct net_handler *handler, char *ret_reason, size_t reason_size) {
+/* The link also works without the watch, for which /dev/shm may have no room. */
+static errint_t watch_shutdown(struct corosync_link *l, int wake) {
+        errint_t e = shutdown_watch_start(wake, &l->shutdown);
+
+        return e == -ESHUTDOWN || e == -EAGAIN ? e : 0;
+}
+
+errint_t link_open(struct corosync_link *l, const char *group, const struct net_handler *handler, int shutdown_wake, char *ret_reason,
+                   size_t reason_size) {
         errint_t e;
 
         *l = (struct corosync_link){.handler = handler, .cpg_fd = -1, .quorum_fd = -1, .cmap_fd = -1};
@@ -356,6 +371,8 @@ errint_t link_open(struct corosync_link *l, const char *group, const struct net_
         if (e == 0)
                 e = open_cmap(l);
         (void)pthread_mutex_unlock(&link_handles_lock);
+        if (e == 0 && shutdown_wake >= 0)
+                e = watch_shutdown(l, shutdown_wake);
         if (e == 0)
                 e = join_group(l, group);
         if (e < 0) {
@@ -380,15 +397,16 @@ void link_close(struct corosync_link *l) {
         if (l->has_cmap)
                 (void)cmap_finalize(l->cmap);
         (void)pthread_mutex_unlock(&link_handles_lock);
+        shutdown_watch_stop(steal_pointer(&l->shutdown)); /* last, because it lets corosync go */
         l->has_cpg = l->has_quorum = l->has_votequorum = l->has_cmap = l->open = false;
         l->cpg_fd = l->quorum_fd = l->cmap_fd = -1;
 }
 
 /* One event, which saves asking in vain for a second: the caller's next wait tells. The notices of a view are taken together. */
 static errint_t dispatch_cpg(struct corosync_link *l) {
-        errint_t e = error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ONE_NONBLOCKING));
+        errint_t e = link_error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ONE_NONBLOCKING));
 
-        return e == 0 && l->view_pending ? error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ALL)) : e;
+        return e == 0 && l->view_pending ? link_error_of(cpg_dispatch(l->cpg, CS_DISPATCH_ALL)) : e;
 }
 
 errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
@@ -396,10 +414,10 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
 
         l->delivered = false;
         /* The configuration comes first: verdicts depend on it. */
-        e = parts & LINK_CMAP ? error_of(cmap_dispatch(l->cmap, CS_DISPATCH_ALL)) : 0;
+        e = parts & LINK_CMAP ? link_error_of(cmap_dispatch(l->cmap, CS_DISPATCH_ALL)) : 0;
         if ((e < 0 && e != -EAGAIN) || (l->config_stale && read_config(l) < 0))
                 return -ENOTCONN;
-        e = parts & LINK_QUORUM ? error_of(quorum_dispatch(l->quorum, CS_DISPATCH_ALL)) : 0;
+        e = parts & LINK_QUORUM ? link_error_of(quorum_dispatch(l->quorum, CS_DISPATCH_ALL)) : 0;
         if (e < 0 && e != -EAGAIN)
                 return -ENOTCONN;
         /* After a reload, another member may start a round with the new votes. Ours must not be older. */
@@ -409,6 +427,8 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
         e = parts & LINK_CPG ? dispatch_cpg(l) : 0;
         if (e < 0 && e != -EAGAIN)
                 return -ENOTCONN;
+        if (has_left(l))
+                return -ESHUTDOWN;
         if (l->twice)
                 return -EEXIST;
         tell_view(l);
@@ -416,7 +436,9 @@ errint_t link_dispatch(struct corosync_link *l, unsigned parts) {
 }
 
 errint_t link_send(struct corosync_link *l, const struct iovec *iov, unsigned n_iov) {
-        return error_of(cpg_mcast_joined(l->cpg, CPG_TYPE_AGREED, iov, n_iov));
+        if (l->leave != LEAVE_NONE) /* corosync would drop the message, and log an error */
+                return -EAGAIN;
+        return link_error_of(cpg_mcast_joined(l->cpg, CPG_TYPE_AGREED, iov, n_iov));
 }
 
 void link_leave(struct corosync_link *l, const char *group) {
@@ -424,6 +446,19 @@ void link_leave(struct corosync_link *l, const char *group) {
 
         memcpy(name.value, group, name.length);
         (void)cpg_leave(l->cpg, &name); /* the connection is closed next, which leaves as well */
+}
+
+errint_t link_begin_leave(struct corosync_link *l, const char *group) {
+        struct cpg_name name = {.length = (uint32_t)strlen(group)};
+
+        if (l->leave == LEAVE_SENT)
+                return 0;
+        l->leave = LEAVE_WANTED;
+        memcpy(name.value, group, name.length);
+        errint_t e = link_error_of(cpg_leave(l->cpg, &name));
+        if (e == 0)
+                l->leave = LEAVE_SENT;
+        return e;
 }
 
 /* corosync 3.1.7 goes on delivering to a process that has only left the group. The library keeps what a running cpg_dispatch needs, and

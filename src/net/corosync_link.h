@@ -8,6 +8,7 @@
 #include "corosync_votes.h"
 #include "knet_links.h"
 #include "net/net.h"
+#include "shutdown_watch.h"
 #include <corosync/cmap.h>
 #include <corosync/cpg.h>
 #include <corosync/quorum.h>
@@ -18,6 +19,7 @@
 #define LINK_TWICE                                                                                                                         \
         "another coteried with this node id is already in this group: stop it, give this tree its own `group`, or give the nodes "      \
         "different ids"
+#define LINK_SHUTDOWN "corosync is shutting down"
 
 struct corosync_link {
         bool open;
@@ -37,6 +39,9 @@ struct corosync_link {
         bool joined; /* we are in the member list */
         bool twice;  /* and so was another process with our node id when we came */
 
+        struct shutdown_watch *shutdown; /* may be NULL */
+        enum { LEAVE_NONE, LEAVE_WANTED, LEAVE_SENT } leave; /* see link_begin_leave */
+
         struct votes votes;
         struct knet_links knet;
         struct net_nodelist nodelist;
@@ -51,16 +56,24 @@ struct corosync_link {
 
 extern pthread_mutex_t link_handles_lock; /* held while any connection to corosync is opened or closed */
 
-/* -EAGAIN: try later; ret_reason says why, in one line with the remedy. */
-errint_t link_open(struct corosync_link *l, const char *group, const struct net_handler *handler, char *ret_reason, size_t reason_size);
+errint_t link_error_of(cs_error_t code);
+
+/* shutdown_wake: the waker for `shutdown`; -1: corosync may stop without asking.
+ * -EAGAIN: try later; ret_reason says why, in one line with the remedy. */
+errint_t link_open(struct corosync_link *l, const char *group, const struct net_handler *handler, int shutdown_wake, char *ret_reason,
+                   size_t reason_size);
 void link_close(struct corosync_link *l);
-/* All that is ready on these connections. -ENOTCONN: the connection is gone; -EEXIST: LINK_TWICE. */
+/* All that is ready on these connections. -ENOTCONN: the connection is gone; -EEXIST: LINK_TWICE; -ESHUTDOWN: see
+ * link_begin_leave. */
 enum link_part { LINK_CPG = 1, LINK_QUORUM = 2, LINK_CMAP = 4, LINK_ALL = 7 };
 errint_t link_dispatch(struct corosync_link *l, unsigned parts);
 #define LINK_IOV_MAX 63 /* libcpg's limit */
 /* Any thread, one at a time, also during link_dispatch. */
 errint_t link_send(struct corosync_link *l, const struct iovec *iov, unsigned n_iov); /* -EAGAIN: refused for now; -ENOTCONN */
 void link_leave(struct corosync_link *l, const char *group);
+/* Leaves in the order of the messages: link_send takes no more, and link_dispatch delivers all that precede the leave, and then returns
+ * -ESHUTDOWN. Not during link_send. After a failure, call it again. */
+errint_t link_begin_leave(struct corosync_link *l, const char *group);
 void link_abandon(struct corosync_link *l, const char *group); /* leaves, also during link_dispatch; link_close is still due */
 /* Without a link: whether the members of the group lack a quorum. False if corosync does not say.
  * witness_votes: what they count for this node in its daemon's absence. */

@@ -48,6 +48,7 @@ struct net_corosync {
         pthread_t thread;
         bool started, abandoned; /* abandoned: the thread did not end, and keeps this struct */
         int wake_fd, network;
+        bool ignores_shutdown;
         _Atomic bool force_quorum, witnesses_changed;
         struct corosync_link link; /* the thread's own, but for link_send while `connected` */
         pthread_mutex_t link_lock; /* makes it so: held by the thread unless it allows a stand-in; taken before send_lock */
@@ -136,7 +137,7 @@ static bool connect_once(struct net_corosync *c) {
         char reason[sizeof c->info.problem] = "";
         bool news;
 
-        if (link_open(&c->link, c->group, &c->handler, reason, sizeof reason) < 0) {
+        if (link_open(&c->link, c->group, &c->handler, c->ignores_shutdown ? -1 : c->wake_fd, reason, sizeof reason) < 0) {
                 lock(c);
                 news = strcmp(c->info.problem, reason) != 0;
                 (void)memcpy(c->info.problem, reason, sizeof reason);
@@ -153,8 +154,11 @@ static bool connect_once(struct net_corosync *c) {
         if (c->nodes_changed)
                 c->nodes_changed(c->nodes_ctx);
         const struct net_cluster_info info = c->info;
+        const bool has_watch = c->link.shutdown != NULL;
         corosync_allow_stand_in(&c->net, true); /* the log may be on a disk that hangs */
         log_info("connected to corosync as node %u of cluster \"%s\"", c->node, info.cluster_name);
+        if (!has_watch && !c->ignores_shutdown)
+                log_warning("cannot follow corosync's shutdown, so restarting it may cost locks; check that /dev/shm has free space");
         corosync_allow_stand_in(&c->net, false);
         return true;
 }
@@ -347,6 +351,16 @@ static errint_t serve_datagrams(struct net_corosync *c, int epoll, unsigned part
         return c->link.open ? 0 : -ENOTCONN; /* a stand-in may have left the group */
 }
 
+/* Rule 28 of the protocol. True: corosync has not taken the leave, so try again soon. */
+static bool leave_if_asked(struct net_corosync *c) {
+        if (!shutdown_watch_was_asked(c->link.shutdown))
+                return false;
+        (void)pthread_mutex_lock(&c->send_lock);
+        errint_t e = link_begin_leave(&c->link, c->group); /* link_dispatch reports a lost connection */
+        (void)pthread_mutex_unlock(&c->send_lock);
+        return e < 0;
+}
+
 /* One connected life: until the connection is gone or stop is asked for. */
 static errint_t serve(struct net_corosync *c) {
         cleanup_fd int epoll = open_epoll(c);
@@ -387,8 +401,15 @@ static errint_t serve(struct net_corosync *c) {
                 e = send_some(c, &blocked);
                 if (e < 0)
                         return e;
+                blocked |= leave_if_asked(c);
                 tell_writable(c);
         }
+}
+
+/* If another client refuses the shutdown, corosync goes on and tells nobody. So the thread connects again as after any loss. */
+static void let_corosync_stop(struct net_corosync *c) {
+        disconnected(c, LINK_SHUTDOWN);
+        (void)poll(NULL, 0, RECONNECT_MS); /* a corosync that has begun to stop admits members for a moment longer */
 }
 
 /* Abstract sockets, which corosync's libraries use, belong to a network namespace. */
@@ -421,7 +442,9 @@ static void *corosync_thread(void *arg) {
                         link_close(&c->link);
                         break;
                 }
-                if (e != -ECANCELED && c->link.open) /* else it was suspended, or a stand-in has begun that */
+                if (e == -ESHUTDOWN && c->link.open)
+                        let_corosync_stop(c);
+                else if (e != -ECANCELED && c->link.open) /* else it was suspended, or a stand-in has begun that */
                         disconnected(c, e == -EEXIST ? LINK_TWICE : "the connection to corosync was lost");
         }
         corosync_allow_stand_in(&c->net, true); /* `stop` keeps it from doing anything */
@@ -563,6 +586,7 @@ static int stand_in_locked(struct net_corosync *c) {
         if (!c->link.open || stopping(c))
                 return 0;
         (void)send_some(c, &blocked); /* a lost connection shows below */
+        (void)leave_if_asked(c);      /* the next call tries again */
         if (presence_of(c) != NET_ABSENT)
                 return dispatch_past_gate(c);
         mark_disconnected(c, STEPPED_OUT);
@@ -662,6 +686,7 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
         c->nodes_changed = config->nodes_changed;
         c->nodes_ctx = config->ctx;
         c->network = config->network;
+        c->ignores_shutdown = config->ignores_shutdown;
         (void)snprintf(c->group, sizeof c->group, "%s", config->group);
         if (config->direct_port != 0)
                 c->datagrams = datagrams_new(config->direct_port, c->group, config->metrics);

@@ -184,10 +184,14 @@ class AllAtOnceWithCorosync(AllAtOnce):
 
 class CorosyncEverywhere(Nemesis):
     """Corosync is stopped in good order and started again, on all nodes within a second."""
+    stop = 'kill $pid'
+
+    def end(self, n):
+        self.c.inside(n, 'sh', '-c', f'pid=$(cat /run/corosync.pid); {self.stop}; tail --pid $pid -s 0.05 -f /dev/null')
 
     def restart(self, n, delay=0):
         time.sleep(delay)
-        self.c.inside(n, 'sh', '-c', 'pid=$(cat /run/corosync.pid); kill $pid; tail --pid $pid -s 0.05 -f /dev/null')
+        self.end(n)
         self.c.script('start', n, 'corosync')
 
     def once(self):
@@ -199,6 +203,28 @@ class CorosyncInALoop(CorosyncEverywhere):
     def once(self):
         for n in self.r.sample(ALL, 3):
             self.restart(n)
+
+
+class CorosyncUnitEverywhere(CorosyncEverywhere):
+    """As corosync's unit does it, which first asks the clients."""
+    stop = 'corosync-cfgtool -H --force; kill $pid'
+
+
+class CorosyncUnitInALoop(CorosyncUnitEverywhere, CorosyncInALoop):
+    pass
+
+
+class CorosyncUnitInAFastLoop(CorosyncUnitEverywhere):
+    """The last node stops before the new corosyncs have found it, and the others go on without it."""
+
+    def once(self):
+        *first, last = order = self.r.sample(ALL, 3)
+        for n in order:
+            self.end(n)
+        for n in first:
+            self.c.script('start', n, 'corosync')
+        self.c.wait_primary(first, 60, synced=2)
+        self.c.script('start', last, 'corosync')
 
 
 class RestartLoop(Nemesis):

@@ -155,8 +155,10 @@ errint_t peers_start(struct peers *p, const char *tree_group) {
                                       .ctx = p};
 
         p->group = g_strconcat(tree_group, ".status", NULL);
-        p->net = net_corosync_new(&(struct net_corosync_config){.group = p->group, .network = -1},
-                                  &handler);
+        /* Everything is sent again in the next view, so a lost tail does no harm here. */
+        const struct net_corosync_config config = {
+                .group = p->group, .network = -1, .ignores_shutdown = true};
+        p->net = net_corosync_new(&config, &handler);
         return p->net->ops->start(p->net);
 }
 

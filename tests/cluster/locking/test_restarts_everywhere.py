@@ -8,7 +8,8 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 from harness import eq, group_options, test, volume
-from nemesis import ALL, CorosyncEverywhere, CorosyncInALoop
+from nemesis import (ALL, CorosyncEverywhere, CorosyncInALoop, CorosyncUnitEverywhere,
+                     CorosyncUnitInAFastLoop, CorosyncUnitInALoop)
 
 group_options(__name__, seconds=30, long=True, serial_if_long=True)
 
@@ -73,6 +74,14 @@ def writers_go_on(c, fault):
                    f'difference, {sum(bool(h) for _, h in runs)} with lost locks')
     eq([h for replaced, harmed in runs for h in harmed if h[0] not in replaced or h[1] == 'plain'],
        [], 'node, kind of writer, missing lines, and whether it goes on')
+    return runs
+
+
+def no_lock_is_lost(c, fault):
+    """One run in twenty may fail: a leave needs a ring that works, and a lock a quorum in time."""
+    runs = writers_go_on(c, fault)
+    spoiled = [run for run in runs if run != ([], [])]
+    eq(spoiled[len(runs) // 20:], [], 'nodes that caught up by difference, and harmed writers')
 
 
 @test(timeout=volume(240, 2400))
@@ -83,3 +92,18 @@ def at_once(c):
 @test(timeout=volume(240, 2400))
 def in_a_loop(c):
     writers_go_on(c, CorosyncInALoop)
+
+
+@test(timeout=volume(240, 2400))
+def by_the_unit_in_a_fast_loop(c):
+    no_lock_is_lost(c, CorosyncUnitInAFastLoop)
+
+
+@test(tier='nightly', timeout=volume(240, 2400))
+def by_the_unit_in_a_loop(c):
+    no_lock_is_lost(c, CorosyncUnitInALoop)
+
+
+@test(tier='nightly', timeout=volume(240, 2400))
+def by_the_unit_at_once(c):
+    no_lock_is_lost(c, CorosyncUnitEverywhere)

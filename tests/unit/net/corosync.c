@@ -84,7 +84,8 @@ static void *connect_often(void *failures) {
         char reason[200];
 
         for (int i = 0; i < 20; i++)
-                *(unsigned *)failures += link_open(&link, "g", NULL, reason, sizeof(reason)) < 0;
+                *(unsigned *)failures +=
+                        link_open(&link, "g", NULL, -1, reason, sizeof(reason)) < 0;
         return NULL;
 }
 

@@ -112,6 +112,7 @@ struct net_corosync_config {
         const char *group; /* CPG group: one per tree */
         int network;       /* a network namespace where corosync's sockets are, entered by the transport's own thread; -1: this process's.
                               Closed with the transport */
+        bool ignores_shutdown; /* else it leaves the group before corosync stops, and calls `closed` */
         uint16_t direct_port; /* 0: none */
         struct metrics *metrics; /* for that port */
         void (*nodes_changed)(void *ctx); /* may be NULL; on the transport's thread: node_id or node_name may have new answers */
