@@ -1,5 +1,6 @@
 # Sets up a Coterie cluster that shares nginx's configuration; see guide/automation.md.
 # Put Coterie's packages and corosync's key (authkey) into the directory "files" beside this file.
+# The variable direct_port sets the option of that name. Without it, the playbook opens no port.
 - name: Set up a Coterie cluster
   hosts: coterie
   become: true
@@ -91,8 +92,17 @@
     - name: Restart corosync now, if its files have changed
       ansible.builtin.meta: flush_handlers
 
+    - name: Set the direct port
+      ansible.builtin.lineinfile:
+        path: /etc/coterie/coterie.conf
+        regexp: '^\s*direct[-_]port\s*='
+        line: direct_port = {{ direct_port }}
+      when: direct_port is defined
+
+    # The unit may use the network only after a reload that finds direct_port.
     - name: Start the services
       ansible.builtin.systemd:
+        daemon_reload: true
         name: "{{ item }}"
         state: started
         enabled: true
@@ -104,8 +114,17 @@
       changed_when: &changed result.rc == 0 and (result.stdout | from_json).changed
 
     - name: Wait until the tree is writable
-      ansible.builtin.command: coterie status --wait 2min
+      ansible.builtin.command: coterie status --wait 2min --json
+      register: status
       changed_when: false
+
+    # This unmounts the tree for a moment, so the nodes take turns.
+    - name: Restart a daemon that runs with another direct port
+      ansible.builtin.shell: systemctl restart coterie && coterie status --wait 2min
+      when:
+        - direct_port is defined
+        - (status.stdout | from_json).cluster.direct_port | default(0) != direct_port | int
+      throttle: 1
 
     # The definition says which files belong to each node, so a new node needs that of the others.
     - name: Look for nginx's definition

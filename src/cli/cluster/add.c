@@ -307,10 +307,38 @@ static int check_host_name(const struct adding *a) {
         return mix_up ? cli_fail(a->cli, CTL_FAILED, "%s: %s", a->arguments->words[0], mix_up) : 0;
 }
 
+/* This node's, which the new one gets. 0: none. */
+static int direct_port(const struct adding *a) {
+        return (int)json_integer_value(where_cluster(&a->where, "direct_port"));
+}
+
+static void describe_port(const struct adding *a) {
+        if (direct_port(a) != 0 && cli_flag(a->machine, "takes_direct_port"))
+                (void)cli_done(a->cli, "would set direct_port = %d on %s, unless it is set there",
+                               direct_port(a), a->name);
+}
+
+/* Without the port, the new node is only slower. */
+static void warn_of_port(const struct adding *a) {
+        if (direct_port(a) == 0)
+                return;
+        json_auto_t *reply = remote_ask(a->remote, json_pack("{ss}", "request", "status"));
+        const json_t *status = json_object_get(reply, "status");
+        host_warn_of_port(a->cli, status, a->name);
+        if (!cli_flag(a->machine, "takes_direct_port") &&
+            cli_number(json_object_get(status, "cluster"), "direct_port") == 0)
+                (void)cli_fail(a->cli, 0,
+                               "warning: %s is too old to be given direct_port, so small writes "
+                               "are slower; upgrade its packages, and see \"Direct port\" in "
+                               "guide/settings.md",
+                               a->name);
+}
+
 static int send_conf(struct adding *a, const char *request) {
         json_auto_t *reply =
-                remote_ask(a->remote, json_pack("{sssssb}", "request", request, "conf",
-                                                a->file->text, "foreign_ring", ring_is_foreign()));
+                remote_ask(a->remote, json_pack("{sssssbsi}", "request", request, "conf",
+                                                a->file->text, "foreign_ring", ring_is_foreign(),
+                                                "direct_port", direct_port(a)));
 
         return reply ? 0 : CTL_FAILED;
 }
@@ -475,6 +503,7 @@ static int give_vote(struct adding *a) {
 static int rehearse(struct adding *a) {
         const struct conf_span block = node_of(a, a->id)->block;
 
+        describe_port(a);
         if (a->in_ring)
                 return cli_done(a->cli, "would restart and enable only coterie.service on %s",
                                 a->name);
@@ -512,6 +541,7 @@ static int join(struct adding *a) {
         if (exit != 0 || (exit = await_sync(a)) != 0 || (exit = give_vote(a)) != 0)
                 return exit;
         warn_of_device(a);
+        warn_of_port(a);
         size_t n = a->file->conf.n;
         g_autofree char *absent = quorum_absent_nodes(&a->where, &a->file->conf);
         if (a->in_ring && !a->changed && absent[0])

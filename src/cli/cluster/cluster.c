@@ -79,6 +79,8 @@ const struct cli_command command_cluster = COMMAND(
                         "create", "[NAME]", run_setup,
                         "create a cluster on this machine: configure, restart and enable corosync and coteried. An existing tree is kept",
                         .options = OPTIONS(SETUP_OPTIONS,
+                                           OPTION("--direct-port PORT", "make small writes faster through this UDP port; add passes it on",
+                                                  .parse = parse_count, .min = 1, .max = UINT16_MAX, .valid = "1 to 65535"),
                                            OPTION("--existing-ring", "use the running corosync as it is; NAME is then optional"))),
                 COMMAND("add", "HOST", run_setup, "add a machine that has the packages, over ssh; HOST may be USER@HOST",
                            .options =

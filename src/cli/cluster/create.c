@@ -81,6 +81,29 @@ static bool is_founded(const json_t *status, const char *cluster) {
                 cli_number(ring, "votes_expected") > cli_number(ring, "votes_own"));
 }
 
+/* 0 without the option. */
+static uint16_t wanted_port(const struct host *h) {
+        return (uint16_t)arg_number(&h->cli->args, "--direct-port");
+}
+
+/* A cluster that is in use is not restarted for the sake of the port. */
+static int check_running_port(const struct host *h, const char *cluster) {
+        const uint64_t running = cli_number(json_object_get(h->status, "cluster"), "direct_port");
+
+        if (wanted_port(h) == 0 || wanted_port(h) == running)
+                return 0;
+        return cli_fail(h->cli, CTL_FAILED,
+                        "the cluster %s already exists, but not with direct_port %u; see \"Direct "
+                        "port\" in guide/settings.md; nothing was changed",
+                        cluster, wanted_port(h));
+}
+
+static void describe_port(const struct host *h) {
+        if (wanted_port(h) != 0 && !h->cli->json)
+                (void)printf("would set direct_port = %u in %s\n", wanted_port(h),
+                             config_installed());
+}
+
 static char *await_founded(const struct host *h, const char *cluster) {
         const uint64_t began_ms = env_monotonic_ms(env_system());
 
@@ -111,6 +134,7 @@ static void describe(const struct host *h, const char *conf, const char *key_pat
                      h->tree.used || h->tree.files > 0 ? "keep the tree in"
                                                        : "create an empty tree in",
                      h->options.db.text);
+        describe_port(h);
         (void)puts("would restart and enable corosync.service and coterie.service");
 }
 
@@ -130,17 +154,24 @@ static int replace_tree_copy(const struct host *h, const char *conf) {
 static int start(const struct host *h, const struct host_plan *plan, const char *cluster) {
         g_autofree char *problem = host_carry_out(h, plan) ?: await_founded(h, cluster);
 
-        if (!problem)
-                return 0;
-        return cli_fail(h->cli, CTL_FAILED,
-                        "%s; see `journalctl -u corosync -u %s`, then run this again", problem,
-                        remedies_for(h->cli->run_dir)->unit);
+        if (problem)
+                return cli_fail(h->cli, CTL_FAILED,
+                                "%s; see `journalctl -u corosync -u %s`, then run this again",
+                                problem, remedies_for(h->cli->run_dir)->unit);
+        if (plan->direct_port != 0) {
+                json_auto_t *status = host_status(h);
+                host_warn_of_port(h->cli, status, "this node");
+        }
+        return 0;
 }
 
 static int found(const struct host *h, const char *cluster, const char *conf, bool dry_run) {
         g_autofree char *key_path = host_key_path(h->corosync ? &h->corosync->conf : NULL);
         g_autoptr(GBytes) key = find_key(key_path);
-        struct host_plan plan = {.corosync_conf = conf, .key = key, .role = HOST_FOUNDS};
+        struct host_plan plan = {.corosync_conf = conf,
+                                 .key = key,
+                                 .role = HOST_FOUNDS,
+                                 .direct_port = wanted_port(h)};
         g_autofree char *problem = host_check(h, &plan);
 
         if (problem)
@@ -181,8 +212,10 @@ static int resume(const struct host *h, const struct arguments *a) {
                         COROSYNC_CONF, name, c->n, c->n == 1 ? "" : "s");
         }
         if (is_writable_in(h->status, cluster))
-                return cli_done(h->cli, "the cluster %s already exists; nothing was changed",
-                                cluster);
+                return check_running_port(h, cluster)
+                               ?: cli_done(h->cli,
+                                           "the cluster %s already exists; nothing was changed",
+                                           cluster);
         return found(h, cluster, h->corosync->text, arg_given(a, "--dry-run"));
 }
 
@@ -231,8 +264,6 @@ static char *check_ring(const struct host *h, const json_t *running) {
 int cluster_create_on_ring(struct cli *cli) {
         if (arg_given(&cli->args, "--name") || arg_given(&cli->args, "--address"))
                 return cli_usage(cli, "--existing-ring takes the name and addresses from corosync");
-        const struct host_plan plan = {
-                .role = HOST_FOUNDS, .keeps_corosync = true, .foreign_ring = true};
         json_auto_t *running = running_conf_read();
         const char *cluster = cli_text(running, "totem.cluster_name");
         CLEANUP(host_done) struct host h;
@@ -241,16 +272,24 @@ int cluster_create_on_ring(struct cli *cli) {
         if (problem)
                 return cli_fail(cli, CTL_FAILED, "%s; nothing was changed", problem);
         if (is_founded(h.status, cluster))
-                return cli_done(cli, "the cluster %s already has a tree; nothing was changed",
-                                cluster);
+                return check_running_port(&h, cluster)
+                               ?: cli_done(cli,
+                                           "the cluster %s already has a tree; nothing was changed",
+                                           cluster);
         if (h.tree.conf_version > h.corosync->conf.version)
                 (void)cli_fail(
                         cli, 0,
                         "warning: the tree holds a corosync.conf with a higher config_version than the ring's; remove it, or `cluster add`, `remove` and `conf` start from it");
-        if (arg_given(&cli->args, "--dry-run"))
+        if (arg_given(&cli->args, "--dry-run")) {
+                describe_port(&h);
                 return cli_done(
                         cli, "would %s the tree in %s, and restart and enable only coterie.service",
                         h.tree.used ? "keep" : "create", h.options.db.text);
+        }
+        const struct host_plan plan = {.role = HOST_FOUNDS,
+                                       .keeps_corosync = true,
+                                       .foreign_ring = true,
+                                       .direct_port = wanted_port(&h)};
         const int exit = start(&h, &plan, cluster);
         if (exit != 0)
                 return exit;

@@ -77,6 +77,7 @@ static char *describe(struct enrollment *e, const json_t *request, json_t *reply
         (void)json_object_set_new(reply, "host", json_string(g_get_host_name()));
         (void)json_object_set_new(reply, "feature_level_max", json_integer(FEATURE_LEVEL_NEWEST));
         (void)json_object_set_new(reply, "takes_named_key", json_true());
+        (void)json_object_set_new(reply, "takes_direct_port", json_true());
         e->inspected = true;
         char *problem = host_inspect(e->cli, &e->host) ?: check_fitness(e, request, key);
         if (!problem && e->host.corosync)
@@ -99,12 +100,22 @@ static char *describe(struct enrollment *e, const json_t *request, json_t *reply
         return problem;
 }
 
+/* Nodes may have different ports, so what the machine's administrator has set stays. */
+static uint16_t port_to_set(const struct enrollment *e, const json_t *request) {
+        const uint64_t port = cli_number(request, "direct_port");
+
+        if (e->host.options.direct_port.set || port > UINT16_MAX)
+                return 0;
+        return (uint16_t)port;
+}
+
 static char *serve(struct enrollment *e, const json_t *request, json_t *reply) {
         const char *kind = cli_text(request, "request");
         struct host_plan plan = {.corosync_conf = cli_text(request, "conf"),
                                  .key = e->key,
                                  .keeps_corosync = e->ring_node != 0,
                                  .foreign_ring = cli_flag(request, "foreign_ring"),
+                                 .direct_port = port_to_set(e, request),
                                  .role = e->enrolled ? HOST_REJOINS : HOST_JOINS};
 
         if (strcmp(kind, "identify") == 0 || strcmp(kind, "retire") == 0 ||

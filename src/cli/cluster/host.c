@@ -2,12 +2,12 @@
 #include "host.h"
 
 #include "base/io.h"
-#include "base/keyfile.h"
 #include "base/program.h"
 #include "common/profile_host.h"
 #include "config/conf_needs.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
+#include "host_options.h"
 #include "ring_users.h"
 
 #include <string.h>
@@ -68,6 +68,14 @@ json_t *host_status(const struct host *h) {
 
         service.run_dir = h->options.run_dir.text;
         return cli_ask_quietly(&service, service.timeout_ms, 1, (const char *const[]){"status"});
+}
+
+void host_warn_of_port(const struct cli *cli, const json_t *status, const char *node) {
+        cleanup_free char *problem =
+                cli_shown(cli_text(json_object_get(status, "cluster"), "direct_problem"));
+
+        if (problem[0])
+                (void)cli_fail(cli, 0, "warning: direct_port is refused on %s: %s", node, problem);
 }
 
 static char *inspect_daemon(struct host *h) {
@@ -178,32 +186,6 @@ char *host_check(const struct host *h, const struct host_plan *plan) {
                          : NULL;
 }
 
-/* Comments out every assignment to `standalone`; all other bytes stay. */
-static char *end_standalone(void) {
-        g_autofree char *text = NULL;
-        g_autoptr(GError) error = NULL;
-        size_t len = 0;
-        struct keyfile k;
-
-        if (!g_file_get_contents(config_installed(), &text, &len, &error))
-                return g_strdup(error->message);
-        g_autoptr(GString) edited = g_string_new(NULL);
-        FILE *f = fmemopen(text, len, "r");
-        POST(f != NULL);
-        for (keyfile_begin(&k, f); !k.ended;) {
-                char reason[KEYFILE_REASON];
-                const char *name = NULL;
-                const char *value = NULL;
-                long start = ftell(f);
-                if (keyfile_line(&k, &name, &value, reason) == 0 && name &&
-                    options_find(name) == options_find("standalone"))
-                        g_string_append_c(edited, '#');
-                g_string_append_len(edited, text + start, ftell(f) - start);
-        }
-        (void)fclose(f); /* only read */
-        return replace_keeping_old(config_installed(), edited->str, edited->len, 0644);
-}
-
 static char *make_directories(const struct options *o) {
         g_autofree char *of_database = g_path_get_dirname(o->db.text);
         g_autofree char *of_corosync = g_path_get_dirname(COROSYNC_CONF);
@@ -242,13 +224,14 @@ static char *install_key(const struct host_plan *plan) {
                                    g_bytes_get_size(plan->key), 0400);
 }
 
-/* corosync.conf comes last: whoever finds it knows that the database is this cluster's. */
+/* corosync.conf comes last: whoever finds it knows that the database is this cluster's.
+ * `systemctl enable` also reloads the units, so coterie-generator sees a new direct_port. */
 char *host_carry_out(const struct host *h, const struct host_plan *plan) {
         char *problem = SYSTEMCTL("stop", "coterie.service");
 
         problem = problem ?: make_directories(&h->options);
         problem = problem ?: prepare_database(h, plan);
-        problem = problem ?: end_standalone();
+        problem = problem ?: host_options_write(plan->direct_port);
         if (!problem && plan->keeps_corosync && plan->foreign_ring &&
             (g_mkdir_with_parents("/etc/coterie", 0755) < 0 ||
              !g_file_set_contents(RING_IS_FOREIGN, "", 0, NULL)))

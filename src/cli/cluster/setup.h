@@ -8,7 +8,8 @@
  *          |                               | ring_node (its id, if it is in the caller's ring)
  * accounts | ids                           | accounts (see ctl/accounts.h)
  * check    | conf                          |
- * start    | conf, foreign_ring            |
+ * start    | conf, foreign_ring,           |
+ *          | direct_port (0: none)         |
  * status   |                               | status (absent if the daemon does not answer)
  *
  * `remove` does the same:
@@ -20,6 +21,8 @@
  * Versions up to 0.4.0 know only the default key file, and `key` and `key_digest` are of that.
  * Later ones add, and prefer, `named_key` and `named_key_digest`: of the file that corosync.conf
  * names. Their reply to "describe" has `takes_named_key`.
+ *
+ * Versions up to 0.7.0 ignore `direct_port`. The reply of later ones has `takes_direct_port`.
  *
  * `service adopt` uses enroll too; see adopt/adopt_node.h.
  *
