@@ -12,7 +12,7 @@ from hosts import SOURCE, TREE, UNITS
 from manual import BLOCK, GUIDE
 from network import FACTOR, LINK, NAMES, Network, Node, on_all
 from roots import Tests, group_options, need_programs, packages_of, run, test
-from setup_cluster import CONF, DEBIAN
+from setup_cluster import CONF, DEBIAN, SETTINGS
 from units import strip_services
 
 group_options(__name__, tier='nightly', steps=True, seconds=300,
@@ -98,12 +98,19 @@ class Site:
         return tree
 
 
+def wait_direct(site: Site, port: int) -> None:
+    for node in site.nodes:
+        node.wait(lambda s: s['cluster']['direct_port'] == port and
+                  sum(member['path'] == 'direct' for member in s['members']) == 2)
+
+
 @test
 def the_first_run_makes_a_cluster(site: Site) -> None:
     site.install(*NAMES[:3])
     changes = site.play(block('sh', 'ansible-playbook'))
     assert len(changes) == 3 and all(changes.values()), changes
     site.check()
+    wait_direct(site, 5415)
     said = site.nodes[0].run(f'ssh -o BatchMode=yes -o StrictHostKeyChecking=no {SUBNET}2 :', 255)
     assert 'Permission denied' in said, said
 
@@ -141,6 +148,17 @@ def an_interrupted_run_for_the_last_node_can_be_repeated(site: Site) -> None:
     changes = site.play()
     assert changes.pop('three') > 0 and changes == {'one': 0, 'two': 0}, changes
     assert site.check() == tree
+
+
+@test
+def only_the_variable_opens_a_port(site: Site) -> None:
+    for node in site.nodes:
+        node.run(f'sed -i /^direct_port/d {SETTINGS}; systemctl daemon-reload')
+        node.run('systemctl restart coterie; coterie status --wait 2min')
+    site.play('grep -v direct_port inventory >plain; ansible-playbook -i plain cluster.yml')
+    assert not any('direct_port' in node.file(SETTINGS).read_text() for node in site.nodes)
+    site.play()
+    wait_direct(site, 5415)
 
 
 @test

@@ -1,4 +1,4 @@
-"""The groups `examples` and `recipes` with the packages of Debian 13, whatever this system is.
+"""Some groups with the packages of Debian 13, whatever this system is.
 
 Their machines are copies of the root, so the groups run in a root that mmdebstrap has installed.
 The programs are those of the build directory, with any library that Debian 13 lacks."""
@@ -55,9 +55,9 @@ def add_libraries(build: Path) -> None:
         shutil.copy(ours[name], build / 'debian13/usr/lib' / name)
 
 
-def run_group(build: Path, group: str) -> None:
+def run_group(build: Path, *words: str) -> None:
     inside(build, '/usr/bin/python3', SOURCE / 'tests/package/run.py', '--bin', build / 'bin',
-           group)
+           *words)
 
 
 @test
@@ -68,6 +68,11 @@ def the_examples_work(build: Path) -> None:
 @test
 def the_recipes_work(build: Path) -> None:
     run_group(build, 'recipes')
+
+
+@test
+def corosync_restarts_in_a_new_cluster(build: Path) -> None:
+    run_group(build, 'new_cluster', '--only', 'a_stopped_daemon_does_not_keep_corosync_running')
 
 
 def main(tests: Tests, functions: list[Callable[..., None]], build: Path) -> None:

@@ -9,6 +9,7 @@ import pacemaker
 import servers
 from examples import eventually
 from hosts import TREE
+from lock_holders import holders_go_on
 from network import Network, Node
 from roots import Tests, group_options, need_programs, test
 
@@ -23,6 +24,7 @@ STATE = '''cat /root/nginx-events
            systemctl show -p InvocationID,ActiveState,UnitFileState corosync pacemaker
            stat -c '%n %i %z' /etc/corosync/*'''
 RELEASE = 'nginx/conf.d/release.conf'
+LEFT = 'disconnected from corosync: corosync is shutting down'
 
 
 def follow(heading: str, number: int, *nodes: Node) -> str:
@@ -82,6 +84,24 @@ def coterie_is_set_up_beside_a_running_resource(net: Network, one: Node, *_: Nod
         assert '--existing-ring' in one.run('coterie cluster create example', 1)
         follow('Set up', 1, one)
         assert 'hello' in follow('Set up', 2, one)
+
+
+@test
+def the_daemon_returns_when_pacemaker_refuses_a_shutdown(net: Network, one: Node, *_: Node) -> None:
+    one.wait(lambda s: sum(member['path'] == 'direct' for member in s['members']) == 2)
+    with undisturbed(net), holders_go_on(list(net.nodes.values())):
+        for _ in range(2):
+            assert 'Could not shutdown' in one.run('corosync-cfgtool -H', None)
+            one.wait_writable(3)
+    assert one.run('journalctl -u coterie').count(LEFT) == 2
+
+
+@test
+def the_daemon_leaves_when_pcs_stops_a_node(net: Network, _: Node, __: Node, three: Node) -> None:
+    with holders_go_on(list(net.nodes.values())):
+        three.run('pcs cluster stop; pcs cluster start')
+    assert three.run('journalctl -u coterie').count(LEFT) == 1
+    pacemaker.wait_online(three, 3)
 
 
 @test
@@ -214,6 +234,10 @@ def corosync_may_run_as_another_user(net: Network, one: Node, _: Node, three: No
     three.write('etc/systemd/system/coterie.service.d/override.conf', f'[Service]\n{remedy}\n')
     three.run('systemctl daemon-reload; systemctl restart coterie')
     three.wait_writable(3)
+    before = three.run('journalctl -u coterie').count(LEFT)
+    three.run('systemctl restart corosync')
+    three.wait_writable(3)
+    assert three.run('journalctl -u coterie').count(LEFT) == before + 1
 
 
 def main(tests: Tests, functions: list[Callable[..., None]], build: Path) -> None:
