@@ -228,6 +228,8 @@ def corosync_may_run_as_another_user(net: Network, one: Node, _: Node, three: No
     three.write('etc/systemd/system/corosync.service.d/user.conf',
                 '[Service]\nUser=ring\n'
                 'AmbientCapabilities=CAP_NET_ADMIN CAP_SYS_NICE CAP_IPC_LOCK CAP_SYS_RESOURCE\n')
+    # The unit's `corosync-cfgtool -H` runs as that user too, and corosync must admit it.
+    three.write('etc/corosync/uidgid.d/ring', 'uidgid {\n    uid: ring\n}\n')
     three.run('systemctl daemon-reload; systemctl start corosync')
     remedy = 'CapabilityBoundingSet=CAP_DAC_OVERRIDE'
     eventually(three, 'coterie status', remedy)
