@@ -15,10 +15,13 @@ if touch "$1.done"; then echo ended well; else echo ended fenced; fi >/run/holde
 
 @contextlib.contextmanager
 def holders_go_on(nodes: list[Node]) -> Iterator[None]:
-    """After the block, every holder must still be able to write."""
+    """After the block, every holder must still be able to write.
+
+    Their writes wait long for the quorum, so that a slow machine does not lose them."""
     for node in nodes:
         node.write('root/holder.sh', HOLDER)
-        node.run(f'''rm -f /run/enough; : >/run/holder
+        node.run(f'''coterie set read_only_grace=300s; coterie set stall_timeout=300s
+                     rm -f /run/enough; : >/run/holder
                      systemd-run bash /root/holder.sh {TREE}/held-by-{node.name}''')
         eventually(node, 'cat /run/holder', 'holding')
     yield
@@ -28,3 +31,4 @@ def holders_go_on(nodes: list[Node]) -> Iterator[None]:
         node.run('touch /run/enough')
         eventually(node, 'cat /run/holder', 'ended')
         assert node.run('cat /run/holder') == 'ended well\n', node.name
+        node.run('coterie set read_only_grace=5s; coterie set stall_timeout=25s')

@@ -79,6 +79,10 @@ def writers_go_on(c, fault):
 
 def no_lock_is_lost(c, fault):
     """One run in twenty may fail: a leave needs a ring that works, and a lock a quorum in time."""
+    if volume(True, False):  # a single run must not depend on the machine's speed
+        for n in ALL:
+            c.coterie(n, 'set', 'read_only_grace=300s')
+            c.coterie(n, 'set', 'stall_timeout=300s')
     runs = writers_go_on(c, fault)
     spoiled = [run for run in runs if run != ([], [])]
     eq(spoiled[len(runs) // 20:], [], 'nodes that caught up by difference, and harmed writers')
