@@ -710,7 +710,8 @@ void net_corosync_set_witnesses(struct net *n, const struct witnesses *w) {
         struct net_corosync *c = corosync_of(n);
 
         lock(c);
-        if (c->witnesses.enabled != w->enabled || memcmp(&c->witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
+        if (c->witnesses.enabled != w->enabled || c->witnesses.empty != w->empty ||
+            memcmp(&c->witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
             memcmp(&c->witnesses.foreign, &w->foreign, sizeof(w->foreign)) != 0) {
                 c->witnesses = *w;
                 atomic_store(&c->witnesses_changed, true);

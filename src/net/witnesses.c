@@ -34,7 +34,7 @@ void witnesses_count(const struct witnesses *w, const struct net_nodelist *nodes
         if (!w->enabled)
                 return;
         q->has_witnesses = true;
-        q->partner = find_partner(w, nodes, self, q);
+        q->partner = w->empty ? 0 : find_partner(w, nodes, self, q);
         for (const struct net_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
                 if (n->id == self || !is_in_ring(q, n->id))
                         continue;

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from faulty_cluster import DEVICE, NOTHING, PMXCFS, READS, WAITS, WRITES, Cluster, Layout
 from harness import eq, group_options, test
+from hosts import DATABASE, PATIENCE, wait_until
 
 group_options(__name__, seconds=220)
 
@@ -254,6 +255,40 @@ def add_test(name, layout, cells):
         eq(wrong, [])
     function.__name__ = name
     test(function, timeout=900)
+
+
+@test(timeout=300)
+def an_empty_host_of_a_pair_founds_no_second_cluster(t):
+    cluster = Cluster(t.dir, Layout((1, 1)))
+    holder, reinstalled = cluster.hosts
+    cluster.stop(reinstalled)
+    cluster.stop(holder)
+    reinstalled.run('sh', '-c', 'rm -r %s*' % DATABASE)
+    cluster.start(reinstalled)
+    wait_until(lambda: reinstalled.coterie('cluster', 'init', check=False).returncode == 0,
+               PATIENCE, 'the command that status suggests')
+    wait_until(lambda: 'enough votes' in reinstalled.status()['reason'], PATIENCE, 'it waits')
+    cluster.start(holder)
+    cluster.converge()
+
+
+@test(timeout=300)
+def the_survivor_goes_on_when_the_voter_gets_a_daemon(t):
+    cluster = Cluster(t.dir, Layout((1, 1, 1), voter=True))
+    absent, survivor, voter = cluster.nodes
+    cluster.stop(absent)
+    eq(cluster.outcome(survivor, WRITES), WRITES)
+    cluster.hosts = cluster.nodes
+    cluster.set_forgetful_wait('never')
+    cluster.start(voter)
+    eq([cluster.outcome(host, WRITES) for host in (voter, survivor)], [WRITES, WRITES])
+
+    # The voter has the tree now, and could go on with the other host.
+    cluster.stop(voter)
+    wait_until(lambda: 'enough votes' in survivor.status()['reason'], PATIENCE, 'it waits')
+    cluster.start(voter)
+    cluster.start(absent)
+    cluster.converge()
 
 
 @test(needs_fuse=False)

@@ -21,6 +21,7 @@ struct pmxcfs_nodes {
         const struct extension_host *host;
         struct group_watch *watch;
         struct net_ids new_nodes; /* of those that run pmxcfs */
+        struct net_ids receiving; /* members that may be getting the tree */
         _Atomic int64_t obstacle;
         _Atomic bool submitted, any_is_new;
         /* Protected by the state's lock; the main thread may change them under the read lock: */
@@ -192,7 +193,10 @@ static void on_recorded(void *ctx, const struct op_result *result) {
 static void publish_witnesses(const struct pmxcfs_nodes *p, const struct tree *t,
                               const struct net_ids *foreign) {
         struct witnesses w = {.enabled = true, .treeless = *foreign, .foreign = *foreign};
+        struct tree_usage usage;
 
+        tree_usage(t, &usage);
+        w.empty = usage.next_ino == INO_ROOT + 1;
         for (size_t i = 0; i < p->conf.n && w.treeless.n < NET_NODES_MAX; i++) {
                 const struct conf_node *node = &p->conf.nodes[i];
                 cleanup_free char *name = conf_span_text(&p->conf, node->name);
@@ -229,6 +233,25 @@ static void omit_members(struct net_ids *running, const struct repl_status *s) {
                         running->id[running->n++] = listed.id[i];
 }
 
+/* A member that waits with us, for a node that may be newer, gets no tree meanwhile. And while a
+ * node is absent, the epoch that gives a new member the tree may need that member as a witness. */
+static void note_members(struct pmxcfs_nodes *p, const struct tree *t,
+                         const struct repl_status *s) {
+        const struct net_ids before = p->receiving;
+
+        p->receiving.n = 0;
+        for (size_t i = 0; i < before.n; i++)
+                if (!is_member(s, before.id[i]))
+                        note_old(p, t, before.id[i]);
+        for (size_t i = 0; i < s->n_members; i++) {
+                const uint32_t node = s->members[i].node;
+                if (s->chosen && (s->members[i].synced || s->n_members >= p->conf.n))
+                        note_old(p, t, node);
+                else if (s->chosen || net_ids_has(&before, node))
+                        p->receiving.id[p->receiving.n++] = node;
+        }
+}
+
 void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
         struct net_ids running, new_nodes = {0};
         struct net_cluster_info info;
@@ -244,9 +267,7 @@ void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
         omit_members(&running, &s.repl);
         const struct tree *t = shared_state_read(p->host->state)->tree;
         note_directories(p, t, &running);
-        /* A member that waits with us, for a node that may be newer, gets no tree meanwhile. */
-        for (size_t i = 0; s.repl.chosen && i < s.repl.n_members; i++)
-                note_old(p, t, s.repl.members[i].node);
+        note_members(p, t, &s.repl);
         for (size_t i = 0; i < running.n; i++)
                 if (is_new_id(p, t, running.id[i], name))
                         new_nodes.id[new_nodes.n++] = running.id[i];

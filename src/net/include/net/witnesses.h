@@ -16,6 +16,7 @@
 
 struct witnesses {
         bool enabled;            /* without it, only daemons and a quorum device count */
+        bool empty;              /* this node's tree has no files, and may not be the cluster's */
         struct net_ids treeless; /* the nodes that have never had the tree */
         struct net_ids foreign;  /* those of them that run another filesystem; only for reports */
 };
