@@ -521,12 +521,24 @@ static bool runner_reserves(struct engine *e, uint64_t bytes) {
         return bytes >= STORE_RESERVE_UNIT && disk_wait_is_avoided() && !e->waits_for_room;
 }
 
+/* Keeps what the operation needs of its caller's reservation, or nothing if that is too small. If all were released and reserved again,
+ * another write or a compaction could take the room of a write that has been accepted. */
+static void trim_reservation(struct engine *e, struct request *q, uint64_t bytes) {
+        const uint64_t needed = (bytes + STORE_RESERVE_UNIT - 1) / STORE_RESERVE_UNIT * STORE_RESERVE_UNIT;
+        const uint64_t kept = bytes >= STORE_RESERVE_UNIT && q->reserved >= needed ? needed : 0;
+
+        if (q->reserved > kept)
+                e->config.store->ops->release(e->config.store, q->reserved - kept);
+        q->reserved = kept;
+}
+
 static void submit(struct engine *e, struct request *q, const struct op *op) {
         CLEANUP(enc_done) struct enc head;
 
         enc_init(&head, OP_HEAD_MAX);
         errint_t error = encode_widest(op, &head);
         uint64_t room = head.len + op->payload.len;
+        trim_reservation(e, q, room);
         q->is_unlock = op->kind == OP_UNLOCK;
         if (error == 0 && e->hooks.admit)
                 error = e->hooks.admit(e->hooks.ctx, op);
@@ -534,7 +546,9 @@ static void submit(struct engine *e, struct request *q, const struct op *op) {
                 disk_watch_refuse(e->watch, request_event(q, &head, op));
                 return;
         }
-        if (error == 0 && !runner_reserves(e, room))
+        if (error == 0 && q->reserved)
+                error = reserve(e, 0, frees_room(op)); /* the store must still take writes */
+        else if (error == 0 && !runner_reserves(e, room))
                 error = reserve_for(e, q, op, room);
         if (error < 0) {
                 engine_finish(e, q, &(struct op_result){.error = error});
@@ -648,11 +662,12 @@ bool engine_can_write(const struct engine *e) {
 
 /* --- the request layer's backend */
 
-static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, void (*done)(void *, const struct op_result *),
-                           void *done_ctx, uint64_t *ret_token) {
+static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, uint64_t reserved,
+                           void (*done)(void *, const struct op_result *), void *done_ctx, uint64_t *ret_token) {
         struct request *q = request_new(ctx, REQUEST_OPERATION, done, done_ctx);
 
         q->from_backend = true;
+        q->reserved = reserved;
         q->flags = flags;
         q->fence = fence_ref(fence);
         if (ret_token)

@@ -78,8 +78,12 @@ static void break_write(const struct node *x, struct op *op) {
         op->write.keep = op->write.size = BLOB_KEEP_ALL;
 }
 
-static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, void (*done)(void *, const struct op_result *),
-                           void *done_ctx, uint64_t *ret_token) {
+static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, uint64_t reserved,
+                           void (*done)(void *, const struct op_result *), void *done_ctx, uint64_t *ret_token) {
+        struct node *x = ctx;
+
+        if (reserved > 0)
+                x->store->ops->release(x->store, reserved);
         if (op->kind == OP_ADOPT)
                 break_adoption(op);
         if (op->kind == OP_WRITE)

@@ -262,10 +262,10 @@ static void launch_to_backend(struct flight *f) {
                 (void)pthread_mutex_unlock(&f->node->lock);
                 flight_ref(f);
         }
-        if (f->reserved > 0)
-                b->release(b->ctx, f->reserved);
         f->submitted = r == 0;
         if (r < 0) {
+                if (f->reserved > 0)
+                        b->release(b->ctx, f->reserved);
                 flight_done(f, &(struct op_result){.error = r});
                 return;
         }
@@ -275,7 +275,7 @@ static void launch_to_backend(struct flight *f) {
                          (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u) | retry_flags(f);
         f->use_mark = path_uses_mark(fs);
         f->sent_ms = fs_can_lag(fs) ? fs_now_ms(fs) : 0;
-        b->submit(b->ctx, &op, fence_of(f), flags, flight_done, f, &token);
+        b->submit(b->ctx, &op, fence_of(f), flags, f->reserved, flight_done, f, &token);
         waiting_launched(fs, &f->w, token);
         payload_done(fs, &payload);
 }

@@ -244,7 +244,7 @@ START_TEST(hooks_in_order) {
                 struct mkdir_op m;
                 uint64_t token = 0;
                 mkdir_op(&m, 0, i);
-                backend.submit(backend.ctx, &m.op, NULL, false, answered, &a, &token);
+                backend.submit(backend.ctx, &m.op, NULL, false, 0, answered, &a, &token);
                 ck_assert_uint_ne(token, 0);
                 ck_assert_int_eq(wait_answer(&a), 0);
                 backend.withdraw(backend.ctx, token); /* too late: ignored */

@@ -216,10 +216,12 @@ static void hand_over(struct fake *k, struct fake_item *i) {
         (void)pthread_mutex_unlock(&k->lock);
 }
 
-static void b_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags,
+static void b_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, uint64_t reserved,
                      void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token) {
         struct fake *k = ctx;
         (void)pthread_mutex_lock(&k->lock);
+        k->reserved -= (int64_t)reserved;
+        ck_assert_int_ge(k->reserved, 0);
         k->synced += (flags & SUBMIT_SYNCED) != 0;
         k->ordinary += (flags & SUBMIT_ORDINARY) != 0;
         struct fake_item *i = item_new(k, op);

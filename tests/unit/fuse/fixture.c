@@ -98,11 +98,11 @@ static void held_done(struct held *h) {
         free(h->payload);
 }
 
-static void submit(void *ctx, struct op *op, struct fence *fence, unsigned flags,
-                           void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx,
+static void submit(void *ctx, struct op *op, struct fence *fence, unsigned flags, uint64_t reserved,
+                   void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx,
                    uint64_t *ret_token) {
         (void)fence; /* no lock is lost here */
-        (void)flags;
+        (void)flags, (void)reserved;
         struct fixture *f = ctx;
         struct held h = held_of(f, op);
         h.done = done;

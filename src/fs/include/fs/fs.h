@@ -139,11 +139,12 @@ struct fs_backend {
         /* Hands over an operation: encodes it under the next origin, steps the machine. The op and all it points to are copied before
          * the call returns. done is called once, from any thread, without locks, when it is stable or refused (possibly before submit
          * returns). token names it for withdraw, which knows only those that wait and ignores others. Calls in order are applied in
-         * order. submit reserves the room in the store that the operation needs by itself; what the request layer reserved for gathered
-         * writes is released right before. When the operation has been applied, and before done, fs_applied is called with done_ctx.
+         * order. submit reserves the room in the store that the operation needs by itself; `reserved`, which the request layer reserved
+         * for gathered writes, passes to it. When the operation has been applied, and before done, fs_applied is called with done_ctx.
          * fence: may be NULL; -ENOLCK if it is closed before the operation is sent, -ESTALE if it does not allow the epoch.
          * flags: enum submit_flag, of which some let done come before the operation is stable. */
-        void (*submit)(void *ctx, struct op *op, struct fence *fence, unsigned flags, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
+        void (*submit)(void *ctx, struct op *op, struct fence *fence, unsigned flags, uint64_t reserved,
+                       void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx, uint64_t *ret_token);
         /* For the operations up to `upto` if its epoch is still the current one, otherwise for all that have been applied.
          * ordered: one of them was submitted after the caller began, and so follows all that other nodes had answered by then. */
         void (*barrier)(void *ctx, struct position upto, bool ordered, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
