@@ -236,7 +236,6 @@ OTHERS = (
     (r'usermod -a -G coterie monitor$', 'it changes the users of a machine; package.units has one in that group'),
     (r'tests/amplification/amplify\.py ', 'the tests of amplification.* run it'),
     (r'bench/', 'a benchmark takes minutes of a quiet machine'),
-    (r'tests/kernels/boot\.sh ', 'the entries kernel.* run it'),
     (r'coterie-sim ', 'the entries sim.* run it'),
     (rf'ln -s {TREE}/.coterie/metrics ', 'another program looks there'),
     (r'(mkdir \S+ && )?(age|ssh|restic) .*\| coterie ', 'cli.backups.repo_pipes runs it'),
