@@ -385,6 +385,51 @@ START_TEST(no_checkpoint_beside_an_exclusive_job) {
 }
 END_TEST
 
+/* A store whose last room belongs to a write that the request layer has accepted. */
+static _Atomic uint64_t released;
+static errint_t reserve_nothing(struct store *store, uint64_t bytes, bool frees) {
+        (void)store, (void)frees;
+        return bytes < STORE_RESERVE_UNIT ? 0 : -ENOSPC;
+}
+static void count_released(struct store *store, uint64_t bytes) {
+        (void)store;
+        if (bytes >= STORE_RESERVE_UNIT)
+                atomic_fetch_add(&released, bytes);
+}
+static bool all_is_released(void) {
+        return atomic_load(&released) == 64 * KIB;
+}
+
+START_TEST(an_accepted_write_keeps_its_room) {
+        static uint8_t bytes[20000];
+        struct op create = {.kind = OP_CREATE,
+                            .create = {.parent = INO_ROOT, .name = {"f", 1}, .mode = S_IFREG}};
+        struct extent x = {.length = sizeof(bytes)};
+        struct answer made = ANSWER, written = ANSWER;
+
+        rig_open();
+        struct store_ops ops = *rig.store->ops;
+        ops.reserve = reserve_nothing;
+        ops.release = count_released;
+        rig.store->ops = &ops;
+        rig_start();
+        engine_submit(rig.engine, &create, answered, &made, NULL);
+        ck_assert_int_eq(wait_answer(&made), 0);
+        struct op op = {.kind = OP_WRITE,
+                        .write = {.ino = made.result.ino,
+                                  .keep = BLOB_KEEP_ALL,
+                                  .size = BLOB_KEEP_ALL,
+                                  .extents = &x,
+                                  .n_extents = 1},
+                        .payload = {.raw_len = sizeof(bytes), .data = bytes, .len = sizeof(bytes)}};
+        const struct fs_backend backend = engine_backend(rig.engine);
+        backend.submit(backend.ctx, &op, NULL, 0, 64 * KIB, answered, &written, NULL);
+        ck_assert_int_eq(wait_answer(&written), 0);
+        ck_assert(rig_wait_for(all_is_released));
+        ck_assert_int_eq(rig_stop(), 0);
+}
+END_TEST
+
 static Suite *suite(void) {
         Suite *s = suite_create("engine_store");
         TCase *t = tcase_create("engine_store");
@@ -397,6 +442,7 @@ static Suite *suite(void) {
         tcase_add_loop_test(t, trouble_waits_for_room, 0, 3);
         tcase_add_test(t, a_checkpoint_that_became_a_rescue);
         tcase_add_test(t, reservations);
+        tcase_add_test(t, an_accepted_write_keeps_its_room);
         tcase_add_test(t, a_small_log_makes_writers_wait);
         tcase_add_test(t, a_full_disk_is_not_asked_all_the_time);
         tcase_add_test(t, checkpoint_and_level_on_request);
