@@ -199,9 +199,9 @@ def main() -> None:
                 columns |= compare(chosen, work / name, library)
     finally:
         harness.remove_work()
-    text = (f'{report.table(lines_of(columns))}\n\nThe run took {time.monotonic() - began:.0f} s, '
-            f'and ended with a 15-minute load average of {os.getloadavg()[2]:.1f}.')
-    print(text)
+    text = report.table(lines_of(columns))
+    print(f'{text}\n\nThe run took {time.monotonic() - began:.0f} s, '
+          f'and ended with a 15-minute load average of {os.getloadavg()[2]:.1f}.')
     if options.update_docs:
         report.update(PAGE, {'aged-trees': text}, 'ageing/run.py')
 
