@@ -2,11 +2,10 @@
 #include "selection.h"
 #include "answer.h"
 #include "caveats.h"
+#include "confirm.h"
 #include "obstacles.h"
 #include "parts.h"
 #include "show.h"
-
-#include "txn/submit.h"
 
 #define OBSTACLES_SHOWN 10u
 
@@ -97,31 +96,6 @@ static void show_parts(struct menu *m, uint32_t numbers) {
         }
 }
 
-static int confirm_and_revert(struct session *s, uint32_t numbers, struct revert_request request) {
-        g_autofree char *names = numbers_text(numbers);
-        g_autofree char *question = g_strdup_printf("Undo %s?", names);
-        size_t count = 0;
-
-        (void)printf("\nTo undo %s:\n", names);
-        request.dry_run = true;
-        request.ret_count = &count;
-        int exit = revert_run(s, &request);
-        if (exit != 0 && !(request.partial && exit == CTL_FAILED))
-                return exit;
-        if (count == 0) {
-                (void)cli_done(s->cli, "Nothing to undo."); /* returns 0 */
-                return exit;
-        }
-        if (!cli_confirm(question, UNATTENDED_NO))
-                return cli_fail(s->cli, CTL_FAILED, "canceled; nothing was changed");
-        request.dry_run = false;
-        request.confirmed = request.listed = true;
-        exit = submit_catch_up(s->cli);
-        if (exit != 0)
-                return exit;
-        return revert_run(s, &request);
-}
-
 /* Makes `all`, which begins as the newest part, stand for each of them. */
 static void join_parts(const struct recent *r, const GPtrArray *parts, struct user_change *all) {
         for (guint i = 0; i < parts->len; i++) {
@@ -161,5 +135,8 @@ int selection_undo(struct menu *m, uint32_t numbers, const struct revert_request
                                                .seen = options->seen,
                                                .from = beginning,
                                                .to = all.last->version.at.pos};
-        return confirm_and_revert(r->listing.session, numbers, request);
+        g_autofree char *names = numbers_text(numbers);
+        g_autofree char *question = g_strdup_printf("Undo %s?", names);
+        (void)printf("\nTo undo %s:\n", names);
+        return confirm_and_revert(r->listing.session, request, question);
 }

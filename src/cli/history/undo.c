@@ -2,6 +2,7 @@
 #include "answer.h"
 #include "caveats.h"
 #include "commands.h"
+#include "confirm.h"
 #include "grouper.h"
 #include "list.h"
 #include "menu.h"
@@ -18,6 +19,7 @@
 #include <unistd.h>
 
 #define ADJOINING_SHOWN 10u
+#define QUESTION        "Undo this change?"
 
 static int refuse_no_change(const struct recent *r, const char *choice) {
         const struct session *s = r->listing.session;
@@ -227,45 +229,6 @@ static void show_content(struct session *s, const struct revert_request *request
                 (void)show_change(s, request->only, request->to, true); /* the revert fails too */
 }
 
-/* Prints what the undo would change. Returns whether it can be made; *ret_exit is set anyway. */
-static bool list_paths(struct session *s, struct revert_request request, size_t *ret_count,
-                       int *ret_exit) {
-        request.dry_run = true;
-        request.ret_count = ret_count;
-        *ret_exit = revert_run(s, &request);
-        return *ret_exit == 0 || (request.partial && *ret_exit == CTL_FAILED);
-}
-
-static int revert_as_listed(struct session *s, struct revert_request request) {
-        const int exit = submit_catch_up(s->cli);
-
-        if (exit != 0)
-                return exit;
-        request.confirmed = request.listed = true;
-        return revert_run(s, &request);
-}
-
-static int ask_and_revert(struct session *s, struct revert_request request) {
-        const struct cli *cli = s->cli;
-        size_t count = 0;
-        int exit = 0;
-
-        if (request.dry_run || request.confirmed)
-                return revert_run(s, &request);
-        if (!list_paths(s, request, &count, &exit))
-                return exit;
-        if (!isatty(STDIN_FILENO))
-                return cli_fail(cli, CTL_USAGE,
-                                "nothing was changed; without a terminal, give --yes to undo this");
-        if (count == 0) {
-                (void)cli_done(cli, "Nothing to undo."); /* returns 0 */
-                return exit;
-        }
-        if (!cli_confirm("Undo this change?", UNATTENDED_NO))
-                return cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
-        return revert_as_listed(s, request);
-}
-
 /* `refusal`: the exit status with which the last change was refused, or 0. Other changes, or the
  * last together with others, may still be possible then. */
 static int ask_with_menu(struct session *s, struct revert_request request, struct menu *menu,
@@ -275,7 +238,7 @@ static int ask_with_menu(struct session *s, struct revert_request request, struc
         g_autofree char *prompt = NULL;
         uint32_t numbers = 0;
 
-        if (refusal == 0 && list_paths(s, request, NULL, &refusal))
+        if (refusal == 0 && confirm_list_paths(s, request, NULL, &refusal))
                 refusal = 0; /* --partial accepts what is missing */
         if (refusal != 0 && refusal != CTL_FAILED)
                 return refusal;
@@ -292,7 +255,7 @@ static int ask_with_menu(struct session *s, struct revert_request request, struc
         if (answer == ANSWER_NUMBERS)
                 return selection_undo(menu, numbers, &request);
         if (answer == ANSWER_YES && refusal == 0)
-                return revert_as_listed(s, request);
+                return confirm_revert_as_listed(s, request);
         if (answer == ANSWER_NO)
                 return cli_fail(s->cli, CTL_FAILED, "canceled; nothing was changed");
         return cli_fail(
@@ -323,7 +286,7 @@ static int undo_range(struct session *s, struct revert_request request) {
         request.only = &(struct user_change){.paths = paths, .before = request.from};
         request.seen = s->span.end.pos;
         show_content(s, &request);
-        return ask_and_revert(s, request);
+        return confirm_and_revert(s, request, QUESTION);
 }
 
 /* POSITION, or FIRST..LAST. */
@@ -411,7 +374,7 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
                 return ask_with_menu(s, request, menu, exit);
         if (exit != 0)
                 return exit;
-        return ask_and_revert(s, request);
+        return confirm_and_revert(s, request, QUESTION);
 }
 
 /* `choice`: as --change takes it, or NULL for the last change. */

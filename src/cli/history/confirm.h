@@ -1,0 +1,13 @@
+/* confirm.h: an undo that first lists its paths, and then asks. Main thread only. */
+#pragma once
+
+#include "revert.h"
+
+/* Prints what the undo would change. Returns whether it can be made; *ret_exit is set anyway.
+ * `ret_count` may be NULL. */
+bool confirm_list_paths(struct session *s, struct revert_request request, size_t *ret_count,
+                        int *ret_exit);
+/* After that list and a yes. Prints the result, and returns the exit status. */
+int confirm_revert_as_listed(struct session *s, struct revert_request request);
+/* Both, with the question between them. A dry run or a confirmed request asks nothing. */
+int confirm_and_revert(struct session *s, struct revert_request request, const char *question);
