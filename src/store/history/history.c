@@ -46,7 +46,10 @@
 #define MEMORY_WHILE_STORING (3 * MIB / 2)
 #define MEMORY_WHILE_DELAYED (16 * MIB)
 #define MEMORY_PER_LOG_BYTE  4u         /* besides */
-#define MEMORY_OF_CONTENTS   (16 * MIB) /* likewise; these were in the tree's memory before */
+
+/* A further allowance for old contents, which were in the tree's memory before. Those that a
+ * checkpoint is storing count against it. */
+#define MEMORY_OF_CONTENTS (16 * MIB)
 
 struct timestamp history_now(void) {
         struct timestamp t;
@@ -141,7 +144,7 @@ struct history_backlog history_backlog(struct history *h) {
 
 bool history_outgrows_log(struct history *h, uint64_t log_bytes, bool storing) {
         uint64_t allowed = storing ? MEMORY_WHILE_STORING : MEMORY_WHILE_DELAYED;
-        uint64_t memory = 0, contents = 0;
+        uint64_t memory = 0, contents = 0, being_stored = 0;
 
         if (!h)
                 return false;
@@ -153,9 +156,12 @@ bool history_outgrows_log(struct history *h, uint64_t log_bytes, bool storing) {
                         contents += b->content_memory;
                 } else if (b->forget[0]) {
                         allowed = MEMORY_WHILE_DELAYED;
+                } else if (storing) {
+                        being_stored += b->content_memory;
                 }
         }
-        allowed += MEMORY_PER_LOG_BYTE * log_bytes + MIN_OF(contents, MEMORY_OF_CONTENTS);
+        const uint64_t left = MEMORY_OF_CONTENTS - MIN_OF(being_stored, MEMORY_OF_CONTENTS);
+        allowed += MEMORY_PER_LOG_BYTE * log_bytes + MIN_OF(contents, left);
         return memory > allowed;
 }
 

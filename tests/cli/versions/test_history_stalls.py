@@ -2,6 +2,7 @@
 import os
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pauses
 from daemon import BIN
@@ -10,7 +11,7 @@ from history_queries import now, shown
 
 group_options(__name__, tier='standard', labels=['tsan'])
 
-KIB = 1 << 10
+KIB, MIB = 1 << 10, 1 << 20
 
 
 def start(t, *options):
@@ -130,3 +131,21 @@ def a_file_that_is_overwritten_during_a_checkpoint_is_stored_once(t):
     d.kill()
     d.start()
     eq({path: shown(d, path, at) for path in old} == old, True)
+
+
+@test
+def a_slow_checkpoint_bounds_the_old_contents_in_memory(t):
+    """Contents that compress well stay in the log, so the history has to keep them in memory."""
+    def create_and_remove(size):
+        (d.mnt / 'large').write_bytes(b'x' * size)
+        (d.mnt / 'large').unlink()
+
+    d = start(t)
+    save(d.mnt / 'in the log', os.urandom(8 * KIB))
+    with ThreadPoolExecutor(1) as pool:
+        with pauses.paused(t.dir, d.log, 'store.content.sync', lambda: create_and_remove(16 * MIB)):
+            save(d.mnt / 'small', b'text')
+            removals = [pool.submit(create_and_remove, 8 * MIB) for _ in range(4)]
+            time.sleep(2)
+            at_most(sum(removal.done() for removal in removals), 1, 'removals beside it')
+    eq([removal.exception() for removal in removals], [None] * 4)
