@@ -1,5 +1,5 @@
-# Every entry has one tier label: quick, standard, full or nightly. Further labels choose its build
-# in the full tier; docs/CONTRIBUTING.md lists them.
+# Every entry has one tier label: quick, standard, full, nightly or soak. Further labels choose its
+# build in the full tier; docs/CONTRIBUTING.md lists them.
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 
 # coterie_python_tests(): the entries that this folder's run.py derives from its tests (lib/registry.py).
@@ -8,15 +8,20 @@ function(coterie_python_tests)
   set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/entries.cmake)
 endfunction()
 
-# coterie_background(): this folder's entries so far only compute, so tools/test.sh gives them the processor time that the others leave.
-# They may have to wait for it. Nightly entries are too long for that.
+# coterie_background([ENTRY...]): these entries, by default this folder's so far, only compute. So tools/test.sh gives them the
+# processor time that the others leave. They may have to wait for it, at night for hours.
 function(coterie_background)
-  get_directory_property(entries TESTS)
+  set(entries ${ARGN})
+  if(NOT entries)
+    get_directory_property(entries TESTS)
+  endif()
   foreach(entry ${entries})
     get_test_property(${entry} LABELS labels)
-    if(NOT nightly IN_LIST labels)
-      set_tests_properties(${entry} PROPERTIES LABELS "${labels};background" TIMEOUT 3600)
+    set(seconds 3600)
+    if(nightly IN_LIST labels OR soak IN_LIST labels)
+      set(seconds 21600)
     endif()
+    set_tests_properties(${entry} PROPERTIES LABELS "${labels};background" TIMEOUT ${seconds})
   endforeach()
 endfunction()
 

@@ -5,6 +5,7 @@
 # usage: tools/test.sh [--strict] [quick|standard|full|nightly]       standard is the default; .ci/run runs --strict full
 #        tools/test.sh [--strict] changed COMMIT                      static checks, then the tests of what differs from COMMIT
 #        tools/test.sh [--strict] nightly --minutes N                 the nightly entries that passed longest ago
+#        tools/test.sh [--strict] soak [--minutes N]                  the long runs: the nightly scenarios at their largest volume
 #        tools/test.sh [--strict] release                             what a release needs besides the full tier; can be continued
 # Objects, old releases, lint results and the dates of passes are kept in COTERIE_CACHE, by default ~/.cache/coterie.
 set -uo pipefail
@@ -17,7 +18,7 @@ if [ "${1:-}" = --strict ]; then
         shift
 fi
 usage() {
-        echo "usage: tools/test.sh [--strict] [quick|standard|full|nightly [--minutes N]|release|changed COMMIT]" >&2
+        echo "usage: tools/test.sh [--strict] [quick|standard|full|nightly [--minutes N]|soak [--minutes N]|release|changed COMMIT]" >&2
         exit 2
 }
 tier=${1:-standard} packages=${1:-standard} labels='' sanitizers=no elsewhere='none' minutes=''
@@ -26,9 +27,10 @@ quick,1) labels='quick' ;;
 standard,[01]) labels='quick|standard' ;;
 full,1) labels='quick|standard|full' sanitizers=yes elsewhere='asan' ;;
 nightly,1) labels='quick|standard|full' sanitizers=yes ;;
-nightly,3)
+soak,1) packages=nightly ;;
+nightly,3 | soak,3)
         [[ $2 = --minutes && $3 =~ ^[0-9]+$ ]] || usage
-        minutes=$((10#$3))
+        packages=nightly minutes=$((10#$3))
         ;;
 release,1) packages=nightly skips=(--allowed-skips tests/allowed-skips.toml) ;;
 changed,2)
@@ -154,7 +156,7 @@ run_changed() {
 run_rotation() {
         local limit=()
         if [ -n "$minutes" ]; then
-                build_sanitized
+                [ "$tier" != nightly ] || build_sanitized
                 limit=("--seconds=$((60 * minutes - SECONDS))")
         fi
         phase "tests: oldest first" python3 -B tests/schedule/rotation.py "${limit[@]}" "$tier" "${ctest_options[@]}" ||
@@ -168,12 +170,12 @@ run_tier() {
                 mkdir -p build/python && ln -sf /usr/bin/python3 build/python && PATH=$PWD/build/python:$PATH
         fi
         phase "build: release" build default build all "${werror[@]}" || return
-        unlabelled=$(ctest --test-dir build -N -LE '^(quick|standard|full|nightly|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
-        [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, standard, full or nightly: $unlabelled"
+        unlabelled=$(ctest --test-dir build -N -LE '^(quick|standard|full|nightly|soak|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
+        [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, standard, full, nightly or soak: $unlabelled"
         [ -z "$labels" ] || run_labels
         case $tier in
         changed) run_changed ;;
-        nightly | release) run_rotation ;;
+        nightly | soak | release) run_rotation ;;
         esac
 }
 

@@ -18,7 +18,7 @@ from machine import need_program
 group_options(__name__, long=['nothing_is_stale_under_hostile_load'], serial=True)
 
 ALL = (1, 2, 3)
-ROUNDS = volume(300, 50000)
+ROUNDS = volume(300, 3000, soak=50000)
 BUSY_ROUNDS = 25
 HANGS = 60  # seconds after which something hangs: what is waited for takes one at most, on a machine that has nothing else to do
 LIMIT = 300  # of a test, likewise

@@ -5,11 +5,11 @@ import subprocess
 from cluster import NO_QUORUM
 from harness import at_least, eq, group_options, test, volume
 
-group_options(__name__, long=True, serial_if_long=True)
+group_options(__name__, long=True, serial_if_soak=True)
 
 ALL = (1, 2, 3)
 WORKERS = 2  # on each node
-ROUNDS = volume(1, 10)
+ROUNDS = volume(1, 3, soak=10)
 TTL = '6s'  # a machine that stands still for longer may have two holders (docs/reference/guarantees.md)
 
 # Who is in says so in a log that all nodes see, outside of the tree, and has a lock of the machine's kernel meanwhile: if that is

@@ -16,7 +16,7 @@ from harness import group_options, test, volume
 from nemesis import ALL, NEMESES
 from witness import writable_is_true
 
-group_options(__name__, long=True, serial_if_long=True, seconds=250)
+group_options(__name__, long=True, serial_if_soak=True, seconds=250)
 
 HERE = Path(__file__).resolve().parent
 # The workloads of a short run. Any other nemesis strikes once, at `fsynced`.
@@ -91,7 +91,7 @@ def pair(c, workloads, nemesis, seed):
     try:
         try:
             with writable_is_true(c, ALL):
-                NEMESES[nemesis](c, random.Random(seed)).run(volume(5 if nemesis in SHORT else 0.5, 60))
+                NEMESES[nemesis](c, random.Random(seed)).run(volume(5 if nemesis in SHORT else 0.5, 5, soak=60))
                 c.wait_primary(ALL, 90, synced=3)
             for w in workloads:
                 c.wait(lambda: acknowledged(history.load(logs[w])) >= ENOUGH, 60, lambda: '%s: hardly anything was acknowledged: %d' % (w, acknowledged(history.load(logs[w]))))

@@ -16,7 +16,7 @@ from full_history import full_history
 from harness import at_least, eq, group_options, test, volume
 from test_faults import Writer
 
-group_options(__name__, tier='standard', seconds=50, long=True, serial_if_long=True, release=True)
+group_options(__name__, tier='standard', seconds=50, long=True, serial_if_soak=True, release=True)
 
 ALL = (1, 2, 3)
 TOKEN_MS = 1000  # a cut is noticed soon
@@ -128,7 +128,7 @@ def draw_seed(c):
 
 
 def run_faults(c, seed, writers, keepers):
-    seconds = volume(15, 180)
+    seconds = volume(15, 90, soak=180)
     r = random.Random(seed)
     began = time.monotonic()
     due = r.sample(IN_EVERY_RUN, len(IN_EVERY_RUN))

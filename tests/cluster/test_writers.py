@@ -9,14 +9,14 @@ from pathlib import Path
 from harness import at_least, eq, group_options, test, volume
 from shared_files import line
 
-group_options(__name__, labels=['tsan'], long=True, serial_if_long=True)
+group_options(__name__, labels=['tsan'], long=True, serial_if_soak=True)
 
 ALL = (1, 2, 3)
 # However slow the machine is: a file that is open for long is not written before it is closed, and nobody is expelled.
 OPTIONS = ['--gather-time=60s', '--ack-timeout=60s']
-APPENDS = volume(150, 10000)
-CLAIMS = volume(150, 2000)
-READS = volume(750, 100000)
+APPENDS = volume(150, 1500, soak=10000)
+CLAIMS = volume(150, 600, soak=2000)
+READS = volume(750, 10000, soak=100000)
 PROGRAM = Path(__file__).parent / 'shared_files.py'
 
 

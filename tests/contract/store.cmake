@@ -30,5 +30,6 @@ set_tests_properties(store.faults store.flip store.lives store.powercut store.re
 set_tests_properties(store.lives-short store.powercut-short PROPERTIES LABELS quick)
 target_include_directories(store_lives PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # what the content file holds
 target_include_directories(store_flip PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # the database's page size
-add_test(NAME store.lives-long COMMAND store_lives nightly)
-set_tests_properties(store.lives-long PROPERTIES LABELS nightly TIMEOUT 7200)
+add_test(NAME store.lives-soak COMMAND store_lives soak)
+set_tests_properties(store.lives-soak PROPERTIES LABELS soak)
+coterie_background(store.faults store.flip store.lives store.powercut store.repair store.lives-soak)

@@ -229,10 +229,10 @@ static const uint64_t failed_once[] = {
         16592, /* likewise */
 };
 
-/* store_lives short|full|nightly [SEED] */
+/* store_lives short|full|soak [SEED] */
 int main(int argc, char **argv) {
         const char *tier = argc > 1 ? argv[1] : "short";
-        uint64_t seeds = strcmp(tier, "nightly") == 0 ? 20000 : strcmp(tier, "full") == 0 ? 2000 : 300;
+        uint64_t seeds = strcmp(tier, "soak") == 0 ? 20000 : strcmp(tier, "full") == 0 ? 2000 : 300;
         uint64_t first = argc > 2 ? strtoull(argv[2], NULL, 10) : 1, n = argc > 2 ? 1 : seeds;
         log_set_level(LOG_LEVEL_ERROR);
         (void)mallopt(M_MMAP_THRESHOLD, 64 << 20); /* disks come and go by the thousand: their memory stays */

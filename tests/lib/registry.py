@@ -2,7 +2,7 @@
 
 A group is a module with functions marked @test, which run in the order of their definition. It
 becomes the entry FOLDER.GROUP for the tests of its lowest tier, FOLDER.GROUP_TIER for those of each
-further tier, and FOLDER.GROUP_long if it asks for a nightly run at large volume.
+further tier, and FOLDER.GROUP_long and FOLDER.GROUP_soak if it asks for runs at larger volumes.
 """
 import argparse
 import collections
@@ -15,7 +15,8 @@ from pathlib import Path
 
 TIERS = ('quick', 'standard', 'full', 'nightly')
 # Limits for a whole entry. They only end a runner that hangs: each test has its own limit.
-ENTRY_SECONDS = {'quick': 900, 'standard': 1800, 'full': 1800, 'nightly': 4 * 3600}
+ENTRY_SECONDS = {'quick': 900, 'standard': 1800, 'full': 1800, 'nightly': 4 * 3600,
+                 'soak': 4 * 3600}
 SECONDS_PER_TEST = 5  # assumed where nothing else is known
 # A group that imports one of these starts when the releases are built, so that it wastes no slot.
 RELEASE_HELPERS = {'releases', 'released', 'build_release', 'start_released'}
@@ -40,7 +41,7 @@ class Group:
     labels: Sequence[str] = ()  # sanitizer builds; docs/CONTRIBUTING.md lists them
     long: bool | Sequence[str] = False  # all tests, or the named ones, also run at large volume
     serial: bool = False  # it affects the whole machine, so nothing runs beside it
-    serial_if_long: bool = False
+    serial_if_soak: bool = False
     release: bool = False  # `tools/test.sh release` runs its long entry
     seconds: int = 0  # about how long it takes, until tests/schedule/costs.txt has a measurement
     steps: bool = False  # each test needs those before it
@@ -50,7 +51,7 @@ class Group:
 
 _tests = collections.defaultdict(list)  # by the name of their module
 _groups = collections.defaultdict(Group)
-_long = False
+_long = _soak = False
 
 
 def test(function=None, **fields):
@@ -77,8 +78,11 @@ def group_options(module_name, **fields):
     _groups[module_name] = Group(**fields)
 
 
-def volume(small, large):
-    """`large` under --long, else `small`. Use it for amounts, never to leave out a scenario."""
+def volume(small, large, soak=None):
+    """`large` under --long, else `small`. --soak is like --long, but takes `soak` if it is given.
+    Use it for amounts, never to leave out a scenario."""
+    if _soak and soak is not None:
+        return soak
     return large if _long else small
 
 
@@ -115,9 +119,10 @@ def entries_of(module, common_labels):
             yield '_' + tier, ['--tier', tier], properties(tier, (), group.serial)
     if group.long:
         only = [] if group.long is True else ['--only=' + name for name in group.long]
-        serial = group.serial or group.serial_if_long
         labels = ['release'] if group.release else []
-        yield '_long', ['--long', *only], properties('nightly', labels, serial)
+        yield '_long', ['--long', *only], properties('nightly', labels, group.serial)
+        yield '_soak', ['--soak', *only], properties('soak', (),
+                                                     group.serial or group.serial_if_soak)
 
 
 def print_entries(modules, binaries, labels):
@@ -146,6 +151,7 @@ def argument_parser(description):
     parser.add_argument('--without', action='append', default=[], metavar='TEST')
     parser.add_argument('--tier', choices=TIERS, help='only the tests of this tier')
     parser.add_argument('--long', action='store_true', help='run at the nightly volume')
+    parser.add_argument('--soak', action='store_true', help='run at the largest volume')
     parser.add_argument('--ctest', action='store_true', help=argparse.SUPPRESS)
     parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     return parser
@@ -166,8 +172,9 @@ def groups_in(folder):
 def select(options, groups, labels=()):
     """Returns (group, module, tests) for what the options choose. Exits after --list.
     All CTest entries get `labels`."""
-    global _long
-    _long = options.long  # before the imports: modules call volume() as they load
+    global _long, _soak
+    # Before the imports: modules call volume() as they load.
+    _long, _soak = options.long or options.soak, options.soak
     for name in options.groups:
         if name not in groups:
             sys.exit(f'unknown group {name}; there are: {" ".join(groups)}')

@@ -9,7 +9,7 @@ target_link_libraries(model_core PRIVATE coterie_reftree)
 add_test(NAME model.core COMMAND model_core 1 2 50000)
 set_tests_properties(model.core PROPERTIES LABELS full)
 add_test(NAME model.core_long COMMAND model_core 1 5 50000)
-set_tests_properties(model.core_long PROPERTIES LABELS nightly TIMEOUT 600)
+set_tests_properties(model.core_long PROPERTIES LABELS nightly)
 add_test(NAME model.txn COMMAND model_core 1 2 10000 txn)
 set_tests_properties(model.txn PROPERTIES LABELS "quick;asan-nightly")
 

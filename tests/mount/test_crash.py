@@ -18,7 +18,7 @@ from workload import difference, snapshot
 
 group_options(__name__, tier='standard', seconds=50, long=True)
 
-KILLS = volume(30, 3000)
+KILLS = volume(30, 300, soak=3000)
 
 
 @test(timeout=900)

@@ -6,7 +6,7 @@ from workload import Generator, carry_out, difference, snapshot
 
 group_options(__name__, tier='standard', labels=['asan'], long=True)
 
-ROUNDS = volume(4000, 200000)
+ROUNDS = volume(4000, 30000, soak=200000)
 
 
 @test(timeout=240)

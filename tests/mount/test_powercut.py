@@ -20,7 +20,7 @@ from workload import Generator, Journal, Stopped, carry_out, difference, outcome
 
 group_options(__name__, tier='standard', long=True)
 
-ROUNDS = volume(5, 50)
+ROUNDS = volume(5, 15, soak=50)
 SEQUENCE = 'user.sequence'
 
 

@@ -15,7 +15,7 @@ from transactions import assert_equal
 
 group_options(__name__, long=True)
 
-ROUNDS = volume(2, 30)
+ROUNDS = volume(2, 10, soak=30)
 
 
 def generation(root: Path, number: int) -> Path:

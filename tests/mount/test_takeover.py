@@ -24,7 +24,7 @@ from model_worker import Worker
 group_options(__name__, labels=['asan-nightly'], long=True)
 
 QUICK_S = 2  # a daemon that dies sooner after its start has crashed quickly
-KILLS = volume(3, 200)
+KILLS = volume(3, 20, soak=200)
 TOOK_OVER = 'took over the mount of the crashed daemon'
 WATERMARK_RECORD = struct.pack('<BBHI', 14, 0, 24, 32)
 # Dirty data of a test must stay in the daemon's memory.

@@ -11,7 +11,7 @@ from harness import at_least, eq, group_options, test, volume
 
 group_options(__name__, labels=['asan', 'tsan'], long=True)
 
-ROUNDS = volume(150, 10000)
+ROUNDS = volume(150, 1500, soak=10000)
 LOG_ROUNDS = 500  # in one log, which must stay below the default file_size_max
 Process = multiprocessing.get_context('fork').Process
 

@@ -10,7 +10,7 @@ from workload import difference, snapshot
 
 group_options(__name__, labels=['asan-nightly'], long=True)
 
-CALLS = volume(2500, 200000)
+CALLS = volume(2500, 25000, soak=200000)
 ROUND = 2500  # calls per process between two cleanups of the tree
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""Runs the entries of `tools/test.sh nightly` or `release`, those that passed longest ago first.
+"""Runs the entries of `tools/test.sh nightly`, `soak` or `release`.
 
+With a time limit, those that passed longest ago start first, and otherwise the longest.
 Each pass is recorded in the cache at once, so an interruption loses only the running entries.
 `release` leaves out what has passed on the same source, and counts its earlier report.
 """
@@ -26,7 +27,10 @@ import count_junit  # noqa: E402
 BUILD = ROOT / 'build'
 RESULTS = BUILD / 'results'
 SOURCE = ('CMakeLists.txt', 'cmake', 'docs', 'src', 'systemd', 'tests', 'tools')
-SLOTS = min(len(os.sched_getaffinity(0)) + 1, 8)  # most of these entries keep a processor busy
+PROCESSORS = len(os.sched_getaffinity(0))
+# Entries in the foreground often wait for daemons. Those in the background get the time they leave.
+SLOTS = {'foreground': min(2 * PROCESSORS + 1, 8), 'background': PROCESSORS}
+NICENESS = {'foreground': 0, 'background': 19}
 # The labels with which an entry runs under a sanitizer at night.
 SANITIZED = {'asan': {'quick', 'asan-nightly'}, 'tsan': {'tsan-nightly'}}
 
@@ -37,9 +41,18 @@ class Job:
     entry: entries.Entry
 
     @property
+    def lane(self):
+        return 'background' if 'background' in self.entry.labels else 'foreground'
+
+    @property
     def slots(self):
-        wanted = SLOTS if self.entry.get('RUN_SERIAL') else self.entry.get('PROCESSORS') or 1
-        return min(wanted, SLOTS)
+        if self.entry.get('RUN_SERIAL'):
+            return SLOTS[self.lane]
+        return min(self.entry.get('PROCESSORS') or 1, SLOTS[self.lane])
+
+    @property
+    def seconds(self):
+        return self.entry.get('COST') or 0
 
     @property
     def report(self):
@@ -67,8 +80,7 @@ def jobs_of(label):
                     e.command = [shutil.which('setarch'), '--addr-no-randomize', *e.command]
                 jobs.append(Job(f'{e.name}-{kind}', e.with_environment(COTERIE_TIMEOUT_FACTOR=8)))
     # Those that never passed are mixed, so that a short run sees many subjects.
-    return sorted(jobs, key=lambda job: (job.last_pass()['date'], job.slots == SLOTS,
-                                         cache.key(job.name)))
+    return sorted(jobs, key=lambda job: (job.last_pass()['date'], cache.key(job.name)))
 
 
 def identify_source():
@@ -85,7 +97,7 @@ class Rotation:
         self.jobs, self.ctest = jobs, ctest
         self.identity = identify_source()
         self.running = {}  # (process, job) by pid
-        self.started = set()
+        self.waiting = []
 
     def stamp(self, job):
         """Exists while the build directory has what this job made from the present source."""
@@ -96,12 +108,11 @@ class Rotation:
         shutil.rmtree(directory, ignore_errors=True)
         entries.write(directory, [job.entry])
         seed = {'COTERIE_SIM_FIRST': str(random.getrandbits(40))}
+        command = ['nice', f'-n{NICENESS[job.lane]}', *self.ctest, '--output-junit', job.report]
         with open(directory / 'output', 'w') as output:
-            process = subprocess.Popen([*self.ctest, '--output-junit', job.report], cwd=directory,
-                                       stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-                                       env={**seed, **os.environ})
+            process = subprocess.Popen(command, cwd=directory, stdin=subprocess.DEVNULL,
+                                       stdout=output, stderr=output, env={**seed, **os.environ})
         self.running[process.pid] = process, job
-        self.started.add(job.name)
         print(f'started  {job.name}', flush=True)
 
     def finish_one(self):
@@ -125,30 +136,46 @@ class Rotation:
     def has_passed(self, job):
         return job.last_pass()['source'] == self.identity['source']
 
-    def make_room(self, slots):
-        while slots + sum(job.slots for _, job in self.running.values()) > SLOTS:
-            self.finish_one()
+    def setups_of(self, job):
+        return [setup for setup in self.jobs
+                if set(setup.entry.get('FIXTURES_SETUP')) & set(job.entry.get('FIXTURES_REQUIRED'))]
 
-    def start_with_fixtures(self, job):
-        for setup in self.jobs:
-            if set(setup.entry.get('FIXTURES_SETUP')) & set(job.entry.get('FIXTURES_REQUIRED')):
-                if setup.name not in self.started and not self.stamp(setup).exists():
-                    self.start(setup)
-                self.started.add(setup.name)  # a later run would take its files from under `job`
-                while any(other is setup for _, other in self.running.values()):
-                    self.finish_one()
-        self.start(job)
+    def with_setups(self, jobs):
+        """Puts the setup of a fixture before its first user, unless its files are there. It is
+        then left out, because a later run would take them from under that user."""
+        ordered, seen = [], set()
+        for job in jobs:
+            for setup in self.setups_of(job):
+                if setup.name not in seen and not self.stamp(setup).exists():
+                    ordered.append(setup)
+                seen.add(setup.name)
+            if job.name not in seen:
+                ordered.append(job)
+            seen.add(job.name)
+        return ordered
+
+    def can_start(self, job):
+        running = [other for _, other in self.running.values()]
+        if any(setup in running or setup in self.waiting for setup in self.setups_of(job)):
+            return False
+        taken = sum(other.slots for other in running if other.lane == job.lane)
+        return taken + job.slots <= SLOTS[job.lane]
 
     def run(self, jobs, until):
-        for job in jobs:
-            if job.name not in self.started:
-                self.make_room(job.slots)
-                if self.started and time.monotonic() >= until:
-                    break
-                self.start_with_fixtures(job)
-        self.make_room(SLOTS)
-        if left := sum(job.name not in self.started for job in jobs):
-            print(f'the time is up; {left} entries are left for the next run')
+        """Starts the first job that has room, so one that must wait holds up no other."""
+        self.waiting = self.with_setups(jobs)
+        is_first = True
+        while self.waiting and (is_first or time.monotonic() < until):
+            if job := next(filter(self.can_start, self.waiting), None):
+                self.waiting.remove(job)
+                self.start(job)
+                is_first = False
+            else:
+                self.finish_one()
+        while self.running:
+            self.finish_one()
+        if self.waiting:
+            print(f'the time is up; {len(self.waiting)} entries are left for the next run')
 
 
 def main():
@@ -156,7 +183,7 @@ def main():
     parser.add_argument('--seconds', type=float, default=math.inf,
                         help='start no further entry after this time')
     parser.add_argument('--list', action='store_true', help='print when each entry last passed')
-    parser.add_argument('label', choices=('nightly', 'release'))
+    parser.add_argument('label', choices=('nightly', 'soak', 'release'))
     parser.add_argument('options', nargs=argparse.REMAINDER, help='for CTest')
     options = parser.parse_args()
     until = time.monotonic() + options.seconds
@@ -166,6 +193,8 @@ def main():
             last = job.last_pass()
             print(f'{last["date"][:16] or "never":17}{last["commit"]:15}{job.name}')
         return
+    if options.seconds == math.inf:
+        jobs.sort(key=lambda job: -job.seconds)
     rotation = Rotation(jobs, ['ctest', *options.options])
     done = list(filter(rotation.has_passed, jobs)) if options.label == 'release' else []
     for job in done:

@@ -16,7 +16,18 @@ target_link_options(coterie-sim PRIVATE -Wl,--wrap=getrandom) # sim.c
 set_source_files_properties(main.c PROPERTIES COMPILE_DEFINITIONS "COTERIE_REVISION=\"${revision}\"")
 
 # Tests: docs/internals/simulation.md says what each tier runs.
-set(seeded ${CMAKE_CURRENT_SOURCE_DIR}/seeded.sh $<TARGET_FILE:coterie-sim>)
+
+# sim_long(NAME NIGHTLY AMOUNT SOAK AMOUNT OPTIONS OPTION...): sim.NAME_long and sim.NAME_soak, which run new seeds. The amount is
+# the value of the last option.
+function(sim_long name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "NIGHTLY;SOAK" OPTIONS)
+  set(command ${CMAKE_CURRENT_SOURCE_DIR}/seeded.sh $<TARGET_FILE:coterie-sim> --jobs 2 --keep-going ${arg_OPTIONS})
+  add_test(NAME sim.${name}_long COMMAND ${command} ${arg_NIGHTLY})
+  add_test(NAME sim.${name}_soak COMMAND ${command} ${arg_SOAK})
+  set_tests_properties(sim.${name}_long PROPERTIES LABELS nightly PROCESSORS 2)
+  set_tests_properties(sim.${name}_soak PROPERTIES LABELS soak PROCESSORS 2)
+endfunction()
+
 add_test(NAME sim.quick COMMAND coterie-sim --plan mem:6,sqlite:2,script:16,cluster:30 --seed 1 --jobs 2 --keep-going)
 set_tests_properties(sim.quick PROPERTIES LABELS "quick;asan")
 add_test(NAME sim.same-hash COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/same-hash.sh $<TARGET_FILE:coterie-sim>)
@@ -24,7 +35,7 @@ set_tests_properties(sim.same-hash PROPERTIES LABELS quick)
 if(NOT COTERIE_SANITIZE)
   add_test(NAME sim.compilers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compilers.sh $<TARGET_FILE:coterie-sim> ${CMAKE_C_COMPILER} ${CMAKE_SOURCE_DIR}
     ${CMAKE_CURRENT_BINARY_DIR}/other-compiler ${CMAKE_GENERATOR})
-  set_tests_properties(sim.compilers PROPERTIES LABELS nightly TIMEOUT 1200 PROCESSORS 2 SKIP_RETURN_CODE 77)
+  set_tests_properties(sim.compilers PROPERTIES LABELS nightly PROCESSORS 2 SKIP_RETURN_CODE 77)
 endif()
 add_test(NAME sim.full COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tier.sh $<TARGET_FILE:coterie-sim> full 2)
 add_test(NAME sim.seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds.sh $<TARGET_FILE:coterie-sim>)
@@ -33,67 +44,71 @@ set_tests_properties(sim.full sim.seeds sim.variants PROPERTIES LABELS full)
 set_tests_properties(sim.seeds PROPERTIES LABELS standard)
 set_tests_properties(sim.full PROPERTIES PROCESSORS 2)
 add_test(NAME sim.long COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tier.sh $<TARGET_FILE:coterie-sim> long 2)
-set_tests_properties(sim.long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+set_tests_properties(sim.long PROPERTIES LABELS nightly PROCESSORS 2)
 foreach(slice RANGE 1 20)
-  add_test(NAME sim.nightly_${slice} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tier.sh $<TARGET_FILE:coterie-sim> nightly 2 ${slice})
-  set_tests_properties(sim.nightly_${slice} PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+  add_test(NAME sim.soak_${slice} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tier.sh $<TARGET_FILE:coterie-sim> soak 2 ${slice})
+  set_tests_properties(sim.soak_${slice} PROPERTIES LABELS soak PROCESSORS 2)
 endforeach()
 add_test(NAME sim.temp_names COMMAND coterie-sim --temp-names --plan mem:12,sqlite:2,script:16,cluster:60 --seed 1 --keep-going)
 set_tests_properties(sim.temp_names PROPERTIES LABELS full)
-add_test(NAME sim.temp_names_long COMMAND ${seeded} --temp-names --plan mem:1000,sqlite:300,script:700,cluster:3000 --jobs 2 --keep-going)
-set_tests_properties(sim.temp_names_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(temp_names NIGHTLY mem:100,sqlite:30,script:70,cluster:300 SOAK mem:1000,sqlite:300,script:700,cluster:3000
+  OPTIONS --temp-names --plan)
 add_test(NAME sim.slow_writers COMMAND coterie-sim --slow-writers --plan mem:15,sqlite:2,script:10,cluster:30 --seed 1 --keep-going)
 set_tests_properties(sim.slow_writers PROPERTIES LABELS full)
-add_test(NAME sim.slow_writers_long COMMAND ${seeded} --slow-writers --plan mem:1500,sqlite:100,script:400,cluster:3000 --jobs 2 --keep-going)
-set_tests_properties(sim.slow_writers_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(slow_writers NIGHTLY mem:150,sqlite:10,script:40,cluster:300 SOAK mem:1500,sqlite:100,script:400,cluster:3000
+  OPTIONS --slow-writers --plan)
 add_test(NAME sim.repeats COMMAND coterie-sim --repeats --plan mem:15,sqlite:2,script:10,cluster:30 --seed 1 --keep-going)
 add_test(NAME sim.repeats_local COMMAND coterie-sim --repeats --local --plan mem:8,sqlite:1,script:8,cluster:10,unheard:6 --seed 1 --keep-going)
 # A daemon is killed after a takeover, before it can send an unanswered write again.
 add_test(NAME sim.killed_before_resending COMMAND coterie-sim --repeats --store mem --seed 942258456709)
 set_tests_properties(sim.repeats sim.repeats_local sim.killed_before_resending PROPERTIES LABELS full)
-add_test(NAME sim.repeats_long COMMAND ${seeded} --repeats --plan mem:1000,sqlite:100,script:400,cluster:2000 --jobs 2 --keep-going)
-add_test(NAME sim.repeats_local_long COMMAND ${seeded} --repeats --local --slow-writers --txn --plan mem:500,sqlite:50,script:300,cluster:1000,unheard:300 --jobs 2 --keep-going)
-set_tests_properties(sim.repeats_long sim.repeats_local_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(repeats NIGHTLY mem:100,sqlite:10,script:40,cluster:200 SOAK mem:1000,sqlite:100,script:400,cluster:2000
+  OPTIONS --repeats --plan)
+sim_long(repeats_local NIGHTLY mem:50,sqlite:5,script:30,cluster:100,unheard:30 SOAK mem:500,sqlite:50,script:300,cluster:1000,unheard:300
+  OPTIONS --repeats --local --slow-writers --txn --plan)
 add_test(NAME sim.txn COMMAND coterie-sim --txn --plan mem:8,sqlite:2,script:10,cluster:30 --seed 1 --keep-going)
 set_tests_properties(sim.txn PROPERTIES LABELS standard)
-add_test(NAME sim.txn_long COMMAND ${seeded} --txn --plan mem:300,sqlite:300,script:300,cluster:3000 --jobs 2 --keep-going)
-set_tests_properties(sim.txn_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(txn NIGHTLY mem:30,sqlite:30,script:30,cluster:300 SOAK mem:300,sqlite:300,script:300,cluster:3000
+  OPTIONS --txn --plan)
 add_test(NAME sim.local COMMAND coterie-sim --local --plan mem:10,sqlite:1,script:16,cluster:30,unheard:12 --seed 1 --keep-going)
 add_test(NAME sim.local_calm COMMAND coterie-sim --local --faults none --store mem --ticks 8000 --count 6 --keep-going)
 add_test(NAME sim.local_files COMMAND coterie-sim --local --temp-names --slow-writers --txn --script unheard --count 12 --keep-going)
 # One side moves a directory, and the other sets the access time of a file in it.
 add_test(NAME sim.local_moved COMMAND coterie-sim --local --temp-names --txn --cluster weighted --seed 122)
 set_tests_properties(sim.local sim.local_calm sim.local_files sim.local_moved PROPERTIES LABELS full)
-add_test(NAME sim.local_long COMMAND ${seeded} --local --temp-names --txn --plan mem:500,sqlite:50,script:500,cluster:2000,unheard:500 --jobs 2 --keep-going)
-set_tests_properties(sim.local_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(local NIGHTLY mem:50,sqlite:5,script:50,cluster:200,unheard:50 SOAK mem:500,sqlite:50,script:500,cluster:2000,unheard:500
+  OPTIONS --local --temp-names --txn --plan)
 add_test(NAME sim.direct COMMAND coterie-sim --direct --plan mem:10,sqlite:1,script:16,cluster:30 --seed 1 --keep-going)
 add_test(NAME sim.direct_local COMMAND coterie-sim --direct --local --repeats --plan mem:4,sqlite:1,script:4,cluster:10,unheard:4 --seed 1 --keep-going)
 add_test(NAME sim.direct_calm COMMAND coterie-sim --direct --local --nodes 3 --faults slow-node --store mem --ticks 20000 --count 12 --keep-going)
 set_tests_properties(sim.direct sim.direct_local sim.direct_calm PROPERTIES LABELS full)
-add_test(NAME sim.direct_long COMMAND ${seeded} --direct --slow-writers --plan mem:500,sqlite:50,script:500,cluster:2000 --jobs 2 --keep-going)
-add_test(NAME sim.direct_local_long COMMAND ${seeded} --direct --local --repeats --txn --plan mem:300,sqlite:30,script:200,cluster:1000,unheard:200 --jobs 2 --keep-going)
-set_tests_properties(sim.direct_long sim.direct_local_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(direct NIGHTLY mem:50,sqlite:5,script:50,cluster:200 SOAK mem:500,sqlite:50,script:500,cluster:2000
+  OPTIONS --direct --slow-writers --plan)
+sim_long(direct_local NIGHTLY mem:30,sqlite:3,script:20,cluster:100,unheard:20 SOAK mem:300,sqlite:30,script:200,cluster:1000,unheard:200
+  OPTIONS --direct --local --repeats --txn --plan)
 add_test(NAME sim.lazy COMMAND coterie-sim --lazy --store sqlite --count 4 --keep-going)
 set_tests_properties(sim.lazy PROPERTIES LABELS full)
-add_test(NAME sim.lazy_long COMMAND ${seeded} --lazy --store sqlite --count 500 --jobs 2 --keep-going)
-set_tests_properties(sim.lazy_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(lazy NIGHTLY 50 SOAK 500
+  OPTIONS --lazy --store sqlite --count)
 add_test(NAME sim.witnesses COMMAND coterie-sim --cluster witnesses --seed 1 --count 60 --keep-going)
 add_test(NAME sim.witnesses_stale COMMAND coterie-sim --cluster witnesses --variant stale-writes --seed 1 --count 200)
 set_tests_properties(sim.witnesses_stale PROPERTIES PASS_REGULAR_EXPRESSION "cluster witnesses: (acknowledged|fork|real-time|shared):")
 set_tests_properties(sim.witnesses sim.witnesses_stale PROPERTIES LABELS full)
-add_test(NAME sim.witnesses_long COMMAND ${seeded} --cluster witnesses --count 3000 --jobs 2 --keep-going)
-set_tests_properties(sim.witnesses_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(witnesses NIGHTLY 300 SOAK 3000
+  OPTIONS --cluster witnesses --count)
 add_test(NAME sim.flood COMMAND coterie-sim --flood --faults none --ticks 7000 --count 6 --keep-going)
 add_test(NAME sim.many COMMAND coterie-sim --nodes 32 --store mem --ticks 8000)
 add_test(NAME sim.hung_disk COMMAND coterie-sim --hung-disk --store mem --ticks 14000 --count 30 --keep-going)
 add_test(NAME sim.hung_disk_many COMMAND coterie-sim --hung-disk --nodes 32 --store mem --ticks 12000 --count 1 --keep-going)
 set_tests_properties(sim.flood sim.many sim.hung_disk sim.hung_disk_many PROPERTIES LABELS full)
-add_test(NAME sim.flood_long COMMAND ${seeded} --flood --count 200 --jobs 2 --keep-going)
-add_test(NAME sim.many_long COMMAND ${seeded} --nodes 32 --count 20 --jobs 2 --keep-going)
-add_test(NAME sim.hung_disk_long COMMAND ${seeded} --hung-disk --count 1000 --jobs 2 --keep-going)
-set_tests_properties(sim.hung_disk_long sim.flood_long sim.many_long PROPERTIES LABELS nightly TIMEOUT 7200 PROCESSORS 2)
+sim_long(flood NIGHTLY 20 SOAK 200
+  OPTIONS --flood --count)
+sim_long(many NIGHTLY 2 SOAK 20
+  OPTIONS --nodes 32 --count)
+sim_long(hung_disk NIGHTLY 100 SOAK 1000
+  OPTIONS --hung-disk --count)
 # The protocol's model, exhaustively within its bounds: about a minute of one processor, and 2 GB.
 add_test(NAME model.spin COMMAND ${CMAKE_SOURCE_DIR}/docs/model/run.sh ${CMAKE_CURRENT_BINARY_DIR}/model)
-set_tests_properties(model.spin PROPERTIES LABELS nightly TIMEOUT 3600 SKIP_RETURN_CODE 77)
+set_tests_properties(model.spin PROPERTIES LABELS nightly SKIP_RETURN_CODE 77)
 
 coterie_background()

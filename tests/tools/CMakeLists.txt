@@ -7,7 +7,7 @@ foreach(what shell clang cppcheck)
     COMMAND ${CMAKE_SOURCE_DIR}/cmake/lint.sh ${what} ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR})
 endforeach()
 set_tests_properties(lint.sources lint.shell PROPERTIES LABELS full)
-set_tests_properties(lint.deep lint.clang lint.cppcheck PROPERTIES LABELS nightly TIMEOUT 3600)
+set_tests_properties(lint.deep lint.clang lint.cppcheck PROPERTIES LABELS nightly)
 
 coterie_background()
 

@@ -244,6 +244,28 @@ class Rotation(SmallSuite):
                                               '--list', 'nightly'))
         self.ran(2, 'usage', 'nightly', '--minutes', '2h')
 
+    def test_entries_pass_one_that_must_wait(self):
+        """The first ends only when the last has run, and those between wait for the first."""
+        self.prepare('true')
+        ran = self.cache / 'ran'
+        self.add_entry('first', 'nightly;release', f'until grep -q last {ran}; do sleep 0.1; done',
+                       'COST 4 FIXTURES_SETUP p TIMEOUT 300')
+        self.add_entry('serial', 'nightly;release', properties='COST 3 RUN_SERIAL ON')
+        self.add_entry('user', 'nightly;release', properties='COST 2 FIXTURES_REQUIRED p')
+        self.add_entry('last', 'nightly;release', properties='COST 1')
+        order = self.ran(0, '\n4 passed, 0 failed', 'release')
+        self.assertCountEqual(order[2:], ['serial', 'user'])
+
+    def test_background_entry_is_nice_and_runs_beside_a_serial_one(self):
+        self.prepare('true')
+        nice = self.cache / 'nice'
+        self.add_entry('serial', 'soak', f'until test -s {nice}; do sleep 0.1; done',
+                       'COST 2 RUN_SERIAL ON TIMEOUT 300')
+        self.add_entry('computes', 'soak;background', f'nice >{nice}', 'COST 1')
+        self.add_entry('other', 'nightly')
+        self.assertCountEqual(self.ran(0, '\n2 passed, 0 failed', 'soak'), ['serial', 'computes'])
+        self.assertEqual(nice.read_text(), '19\n')
+
     def test_release_goes_on_after_an_interruption(self):
         self.prepare('true')
         step = self.cache / 'step'
@@ -368,15 +390,16 @@ class Registry(Project):
                    '    print("ran", *(t.function() for t in tests), end=".")\n')
         self.write('tests/lib/test_g.py',
                    f'from registry import *\ngroup_options(__name__, {options})\n'
-                   '@test\ndef a(): return volume("small", "large")\n'
+                   '@test\ndef a(): return volume("small", "large", soak="largest")\n'
                    f'@test(tier="{tier}")\ndef b(): return "b"\n')
 
     def test_each_tier_runs_its_tests(self):
-        for options, nightly in (('', ['b']), ('long=True', ['large b']),
-                                 ('long=["a"]', ['b', 'large']), ('steps=True', ['small b'])):
+        for options, nightly, soak in (('', ['b'], []), ('long=True', ['large b'], ['largest b']),
+                                       ('long=["a"]', ['b', 'large'], ['largest']),
+                                       ('steps=True', ['small b'], [])):
             self.prepare(options)
             self.write('CTestTestfile.cmake', self.expect(0, '', *self.RUN, '--ctest'))
-            for tier, wanted in ('full', ['small']), ('nightly', nightly):
+            for tier, wanted in ('full', ['small']), ('nightly', nightly), ('soak', soak):
                 said = self.expect(0, '', 'ctest', '-V', '-L', tier)
                 self.assertEqual(re.findall(r': ran (.*)\.', said), wanted)
 

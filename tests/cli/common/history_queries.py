@@ -5,7 +5,7 @@ from daemon import BIN
 from harness import volume
 from versions import position
 
-SEEDS = volume(2, 40)
+SEEDS = volume(2, 10, soak=40)
 
 
 def now(d):

@@ -16,7 +16,7 @@ from workload import difference, snapshot
 
 group_options(__name__, labels=['asan-nightly'], long=True)
 
-ROUNDS = volume(5, 300)
+ROUNDS = volume(5, 30, soak=300)
 LONG = volume(False, True)
 SMALL_LOG = ['--log-size', '1M']
 DATA = Path(__file__).resolve().parents[2] / 'data'

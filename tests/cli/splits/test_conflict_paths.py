@@ -317,7 +317,7 @@ def random_operations(rng, top, count):
 
 @test(timeout=900)
 def random_operations_fold_to_their_result(t):
-    for seed in range(volume(4, 100)):
+    for seed in range(volume(4, 25, soak=100)):
         d, loser = t.daemon('d%d' % seed), t.daemon('loser%d' % seed)
         for side in (d, loser):
             (side.mnt / 'top').mkdir()

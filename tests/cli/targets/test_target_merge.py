@@ -321,7 +321,7 @@ def random_turns_lose_nothing(t):
         s.change(installed)
         with s.runner():
             s.wait()
-            for turn in range(volume(8, 100)):
+            for turn in range(volume(8, 30, soak=100)):
                 for i in range(3):
                     edit_at_random(source, rng, f'tree {mode} {turn} {i}')
                 write(source, {'conf': rng.choice(('SICK', 'fine', 'fine')) + f' {mode} {turn}'})

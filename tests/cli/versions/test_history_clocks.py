@@ -18,7 +18,7 @@ from workload import Generator, carry_out, difference
 group_options(__name__, long=True)
 
 HOUR, YEAR = 3600, 365 * 86400
-SEEDS = volume(1, 20)
+SEEDS = volume(1, 5, soak=20)
 BOOT_ID = '/proc/sys/kernel/random/boot_id'
 
 

@@ -12,7 +12,7 @@ from versions import listing, refused
 
 group_options(__name__, labels=['asan-nightly'], long=True)
 
-FLIPS = volume(4, 500)
+FLIPS = volume(4, 50, soak=500)
 PAGE = 2048
 
 

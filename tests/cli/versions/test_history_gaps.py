@@ -71,7 +71,7 @@ def model_a_position_has_its_content_or_is_refused(t):
     d = c.d
     c.start()
     d.coterie('set', 'history_versions_max=11')
-    for seed in range(volume(6, 60)):
+    for seed in range(volume(6, 20, soak=60)):
         r, path, missing = random.Random(seed), d.mnt / str(seed), 0
         states, stood = bursts(c, r, path, mixes[seed % 5], (400, 24 * KIB)[seed % 2],
                                (4, 25, 1000)[seed % 3])

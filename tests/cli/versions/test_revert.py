@@ -15,7 +15,7 @@ from workload import difference
 
 group_options(__name__, tier='standard', labels=['asan-nightly'], long=True)
 
-SEEDS = volume(1, 60)
+SEEDS = volume(1, 10, soak=60)
 
 
 def now(d):

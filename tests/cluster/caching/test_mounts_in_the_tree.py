@@ -21,7 +21,7 @@ from mount_users import RANDOM_NAMES
 from syscalls import RENAME_EXCHANGE, renameat2
 from watching import herald_of, stop_herald
 
-group_options(__name__, seconds=70, long=True, serial_if_long=True)
+group_options(__name__, seconds=70, long=True, serial_if_soak=True)
 
 ALL = (1, 2, 3)
 HANGS = 60
@@ -132,26 +132,28 @@ def quiet_paths_are_cached(c):
 
 @test(timeout=LIMIT)
 def replaces_in_one_directory(c):
-    contend(c, 'own', 'replace', ('a', 'b', 'c'), volume(ROUNDS, 3334))
+    contend(c, 'own', 'replace', ('a', 'b', 'c'), volume(ROUNDS, 400, soak=3334))
     for n in ALL:
         eq([c.read(n, 'own/' + name) for name in 'abc'], [c.read(1, 'own/a')] * 3)
 
 
 @test(timeout=LIMIT)
 def replaces_of_one_file(c):
-    contend(c, 'one', 'replace_and_read', ('f',) * 3, volume(ROUNDS // 2, 1667), per_node=2)
+    contend(c, 'one', 'replace_and_read', ('f',) * 3, volume(ROUNDS // 2, 200, soak=1667),
+            per_node=2)
     eq(len({os.stat(c.mnt(n) / 'one/f').st_ino for n in ALL}), 1, 'inodes under the name')
 
 
 @test(timeout=LIMIT)
 def lock_directories(c):
-    contend(c, 'dirs', 'lock_directory', ('lock',) * 3, volume(ROUNDS // 2, 1667), per_node=2)
+    contend(c, 'dirs', 'lock_directory', ('lock',) * 3, volume(ROUNDS // 2, 200, soak=1667),
+            per_node=2)
     eq([os.path.exists(c.mnt(n) / 'dirs/lock') for n in ALL], [False] * 3)
 
 
 @test(timeout=LIMIT)
 def racing_creates_give_no_error(c):
-    contend(c, 'files', 'lock_file', ('lock',) * 3, volume(2 * ROUNDS, 6667))
+    contend(c, 'files', 'lock_file', ('lock',) * 3, volume(2 * ROUNDS, 800, soak=6667))
 
 
 @test(timeout=LIMIT)
@@ -165,7 +167,7 @@ def mounts_move_with_their_directory(c):
         parts = services(stack, c, names[0], *names)
         lookers = [Part(stack, c, n, 'look', *('/mnt/' + name for name in names))
                    for n in ALL for _ in range(2)]
-        moves = volume(ROUNDS // 2, 1000)
+        moves = volume(ROUNDS // 2, 100, soak=1000)
         for i in range(moves):
             old, new = names[i % 4], names[(i + 1) % 4]
             mover = c.mnt(ALL[i // 3 % 3])
@@ -213,7 +215,7 @@ def callers_outside_the_pid_namespace_get_no_error(c):
             os.rename(temporary, path)
             int(path.read_text())
             os.listdir(path.parent)
-    for i in range(volume(3, 100)):
+    for i in range(volume(3, 15, soak=100)):
         name = 'outside/%d/f' % i
         os.mkdir((c.mnt(1) / name).parent)
         c.write(1, name, '0')
@@ -291,7 +293,7 @@ def mounts_follow_moves_that_pile_up(c):
     prepare(c, 'pile')
     for i, steps in enumerate((move_and_list, move_with_parents, move_and_remove_parent,
                                move_through_a_new_directory, exchange_back_and_forth)
-                              * volume(1, 12)):
+                              * volume(1, 3, soak=12)):
         top, mover = 'pile/%d' % i, ALL[i // 5 % 3]
         others = [n for n in ALL if n != mover]
         here = c.mnt(mover) / top
@@ -318,7 +320,7 @@ def mounts_survive_racing_moves(c):
     with contextlib.ExitStack() as stack:
         parts = services(stack, c, 'race/a', 'race/a', 'race/b')
         movers = [Part(stack, c, n, 'repeat', 'move_there_and_back', '/mnt/race',
-                       volume(ROUNDS, 2000)) for n in ALL]
+                       volume(ROUNDS, 250, soak=2000)) for n in ALL]
         for mover in movers:
             mover.signal()
         judge(c, [m.result() for m in movers], 0.3, STALE_RATE_RACING)
@@ -338,7 +340,7 @@ def mounts_survive_exchanges_beside_writers(c):
         parts = services(stack, c, 'busy/a', 'busy/a', 'busy/b')
         others = [Part(stack, c, n, *role) for n in (1, 3) for role in (
             ('look', '/mnt/busy/a', '/mnt/busy/b'), ('keep_replacing', '/mnt/busy/file%d' % n))]
-        for i in range(volume(ROUNDS, 1000)):
+        for i in range(volume(ROUNDS, 125, soak=1000)):
             renameat2(here / 'a', here / 'b', RENAME_EXCHANGE)
             eq([os.path.exists(c.mnt(n) / 'busy' / 'ba'[i % 2] / 'private') for n in ALL],
                [True] * 3, 'after exchange %d' % i)
@@ -354,7 +356,7 @@ def mounts_move_into_new_directories(c):
     """The new parent is unknown to the other kernels, and the old one is removed at once.
     Nodes collide in the directory above, so new directories there are not cached by default."""
     prepare(c, 'fresh')
-    rounds = volume(ROUNDS, 1000)
+    rounds = volume(ROUNDS, 125, soak=1000)
     with contextlib.ExitStack() as stack:
         parts = services(stack, c, 'fresh/0/d')
         Part(stack, c, 3, 'watch', '/mnt/fresh')  # the herald replays mkdir and rmdir as well
@@ -406,7 +408,7 @@ def mounts_survive_moves_onto_a_name_being_removed(c):
     prepare(c, 'onto')
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
         parts = services(stack, c, 'onto/d')
-        for i in range(volume(ROUNDS, 1000)):
+        for i in range(volume(ROUNDS, 125, soak=1000)):
             here, there = (c.mnt(ALL[j % 3]) / 'onto' for j in (i, i + 1))
             os.mkdir(there / 'x')
             os.stat(here / 'x')
@@ -427,7 +429,7 @@ def mounts_survive_a_switch_split_over_two_nodes(c):
     prepare(c, 'switch')
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
         parts = [services(stack, c, 'switch/' + name) for name in ('current', 'new')]
-        for i in range(volume(ROUNDS // 2, 1000)):
+        for i in range(volume(ROUNDS // 2, 100, soak=1000)):
             here, there = (c.mnt(ALL[j % 3]) / 'switch' for j in (i, i + 1))
             away = pool.submit(os.rename, there / 'current', there / 'old')
             time.sleep(i % 10 / 10000)
@@ -459,7 +461,7 @@ def mounts_survive_random_work(c):
     with contextlib.ExitStack() as stack:
         parts = {top: services(stack, c, 'random/' + top) for top in tops}
         before = inodes_on(1)
-        for burst in range(volume(ROUNDS // 20, 80)):
+        for burst in range(volume(ROUNDS // 20, 10, soak=80)):
             workers = [Part(stack, c, n, 'repeat', 'random_step', '/mnt/random', 50) for n in ALL]
             for worker in workers:
                 worker.signal()

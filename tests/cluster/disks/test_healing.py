@@ -122,7 +122,7 @@ def a_cut_log_does_not_vouch(c):
 
 @test(timeout=1200)
 def flipped_bits(c):
-    count = volume(6, 500)
+    count = volume(6, 30, soak=500)
     campaign(c, count, int(os.environ.get('COTERIE_SEED', 1)))
 
 

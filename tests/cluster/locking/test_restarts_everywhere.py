@@ -11,8 +11,9 @@ from harness import eq, group_options, test, volume
 from nemesis import (ALL, CorosyncEverywhere, CorosyncInALoop, CorosyncUnitEverywhere,
                      CorosyncUnitInAFastLoop, CorosyncUnitInALoop)
 
-group_options(__name__, seconds=30, long=True, serial_if_long=True)
+group_options(__name__, seconds=30, long=True, serial_if_soak=True)
 
+RUNS = volume(1, 3, soak=20)
 OPTIONS = ['--ack-timeout=60s']
 KINDS = ('sqlite', 'sqlite', 'holder', 'unlocker', 'closer', 'plain')
 
@@ -69,7 +70,7 @@ def run_once(c, nemesis, run):
 
 def writers_go_on(c, fault):
     nemesis = fault(c, random.Random(1))
-    runs = [run_once(c, nemesis, f'{fault.__name__}{i}') for i in range(volume(1, 20))]
+    runs = [run_once(c, nemesis, f'{fault.__name__}{i}') for i in range(RUNS)]
     c.notes.append(f'{len(runs)} runs, {sum(bool(r) for r, _ in runs)} with a catch-up by '
                    f'difference, {sum(bool(h) for _, h in runs)} with lost locks')
     eq([h for replaced, harmed in runs for h in harmed if h[0] not in replaced or h[1] == 'plain'],
@@ -79,7 +80,7 @@ def writers_go_on(c, fault):
 
 def no_lock_is_lost(c, fault):
     """One run in twenty may fail: a leave needs a ring that works, and a lock a quorum in time."""
-    if volume(True, False):  # a single run must not depend on the machine's speed
+    if RUNS < 20:  # none of these may fail, so they must not depend on the machine's speed
         for n in ALL:
             c.coterie(n, 'set', 'read_only_grace=300s')
             c.coterie(n, 'set', 'stall_timeout=300s')

@@ -7,7 +7,7 @@ import time
 from harness import group_options, test, volume
 from upgrades import daemon_log, released, restart, start_released
 
-group_options(__name__, seconds=50, long=True, serial_if_long=True)
+group_options(__name__, seconds=50, long=True, serial_if_soak=True)
 
 OPTIONS = ['--ack-timeout=60s']  # no attempt is given up only because the machine is slow
 MIB = 2**20

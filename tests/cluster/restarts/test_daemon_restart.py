@@ -22,7 +22,7 @@ group_options(__name__, seconds=90, long=True)
 
 # A restart that a loaded machine drags out must not count as a failure of the node.
 OPTIONS = ('--ack-timeout', '60s', '--read-only-grace', '120s')
-RESTARTS = volume(5, 100)
+RESTARTS = volume(5, 20, soak=100)
 
 
 def nodes(c):

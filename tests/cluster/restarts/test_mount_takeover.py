@@ -19,7 +19,7 @@ from workload import difference, snapshot
 group_options(__name__, long=True)
 
 ALL = (1, 2, 3)
-KILLS = int(os.environ.get('COTERIE_KILLS') or volume(4, 200))
+KILLS = int(os.environ.get('COTERIE_KILLS') or volume(4, 15, soak=200))
 SEED = int(os.environ.get('COTERIE_SEED', '1'))
 # The load's priority from the kill to the takeover: on one emulated processor it starves the start.
 LOAD_NICE = int(os.environ.get('COTERIE_LOAD_NICE', '0'))

@@ -302,7 +302,7 @@ def play(c, seed, actions, variant=':'):
 @test(timeout=1800)
 def the_rules_hold_in_any_order(c):
     first = int(os.environ.get('COTERIE_SEED', 1))
-    for seed in range(first, first + volume(1, 8)):
+    for seed in range(first, first + volume(1, 3, soak=8)):
         play(c, seed, ACTIONS)
 
 

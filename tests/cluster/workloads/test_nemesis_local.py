@@ -14,7 +14,7 @@ from test_faults import Writer
 from test_nemesis import ALL, Keepers, Register, draw_seed, run_faults
 from upgrades import released, start_at_level_of
 
-group_options(__name__, seconds=70, long=True, serial_if_long=True, release=True)
+group_options(__name__, seconds=70, long=True, serial_if_soak=True, release=True)
 
 TOKEN_MS = 1000
 

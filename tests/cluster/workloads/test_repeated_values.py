@@ -24,10 +24,10 @@ from repeats_client import SOURCES, Client, final_step, make_directory, make_sou
 from repeats_model import CHANGES, DONE, REFUSED, UNKNOWN, PowerCut, apply_promises
 from repeats_search import explain
 
-group_options(__name__, long=True, serial_if_long=True, seconds=80)
+group_options(__name__, long=True, serial_if_soak=True, seconds=80)
 
 TOKEN_MS = 1000
-SECONDS = volume(25, 900)
+SECONDS = volume(25, 90, soak=900)
 ROUNDS_MAX = 12  # to which a short run is extended until each kind of call has succeeded
 # How the clients of a directory work. `pause`: the mean seconds between their actions.
 Pace = collections.namedtuple('Pace', 'pause actions name_weights on_cue',
