@@ -465,6 +465,11 @@ static bool frees_room(const struct op *op) {
         return op_kind_has(op->kind, OP_USES_BALLAST) || (op->kind == OP_WRITE && op->write.n_extents == 0) || txn_only_deletes(op);
 }
 
+/* A write that was accepted must not be lost because the ballast has gone since. */
+static bool needs_no_ballast(const struct request *q, const struct op *op) {
+        return q->accepted || frees_room(op);
+}
+
 /* Is the head within bounds whatever its origin will be? An operation that takes a number must be sent. */
 static errint_t encode_widest(const struct op *op, struct enc *ret) {
         struct op widest = *op;
@@ -510,7 +515,7 @@ static errint_t reserve(struct engine *e, uint64_t bytes, bool frees) {
 }
 
 static errint_t reserve_for(struct engine *e, struct request *q, const struct op *op, uint64_t bytes) {
-        errint_t error = reserve(e, bytes, frees_room(op));
+        errint_t error = reserve(e, bytes, needs_no_ballast(q, op));
 
         q->reserved = error < 0 ? 0 : bytes;
         return error;
@@ -547,7 +552,7 @@ static void submit(struct engine *e, struct request *q, const struct op *op) {
                 return;
         }
         if (error == 0 && q->reserved)
-                error = reserve(e, 0, frees_room(op)); /* the store must still take writes */
+                error = reserve(e, 0, needs_no_ballast(q, op)); /* the store must still take writes */
         else if (error == 0 && !runner_reserves(e, room))
                 error = reserve_for(e, q, op, room);
         if (error < 0) {
@@ -667,6 +672,7 @@ static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsign
         struct request *q = request_new(ctx, REQUEST_OPERATION, done, done_ctx);
 
         q->from_backend = true;
+        q->accepted = reserved > 0;
         q->reserved = reserved;
         q->flags = flags;
         q->fence = fence_ref(fence);

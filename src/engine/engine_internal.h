@@ -32,6 +32,7 @@ struct request {
         bool applied;      /* as this node's own, of which the kernel is not told */
         bool is_unlock;
         bool detached;     /* an unlock whose caller was answered while the disk hung */
+        bool accepted;     /* a gathered write, for which write(2) has found room */
         uint64_t reserved; /* bytes of the store */
         struct fence *fence;
         unsigned flags;

@@ -4,7 +4,7 @@ import os
 
 from daemon import wait_until
 from filler import leave_free, release
-from harness import at_least, at_most, eq, group_options, test, volume
+from harness import at_least, at_most, eq, fails, group_options, test, volume
 from machine import syncfs
 from workload import difference, snapshot
 
@@ -122,6 +122,30 @@ def deleting_files_restores_the_ballast(t):
         wait_until(lambda: fits(d.mnt / 'small', b'x'), 60, 'more space on ' + fs)
         at_least(os.stat(str(d.db) + '-ballast').st_blocks * 512, 4 * MIB, 'bytes of ballast')
         survives_a_kill(d)
+
+
+@test
+def accepted_writes_outlast_the_ballast(t):
+    """Checkpoints use up the ballast's room between write(2) and close(2)."""
+    t.on_coterie()
+    image = t.image(size=24 * MIB, mkfs_options=('-m', '0'))
+    d = t.daemon(db=image.directory + '/tree.db', options=['--log-size', '1M', '--gather-time=60s'])
+    wanted = {d.mnt / 'small': b'text', d.mnt / 'large': os.urandom(700 * KIB)}
+    files = {path: open(path, 'wb', buffering=0) for path in wanted}
+    for path, data in wanted.items():
+        eq(files[path].write(data), len(data))
+    filler = leave_free(image.directory, 0)
+
+    def fill():  # without a sync, which would send the gathered writes
+        for i in range(100000):
+            (d.mnt / ('f%d' % i)).write_bytes(os.urandom(900))
+    fails(errno.ENOSPC, fill)
+    for f in files.values():
+        f.close()
+    os.unlink(filler)
+    survives_a_kill(d)
+    d.start()
+    eq({path: path.read_bytes() for path in wanted} == wanted, True)
 
 
 @test(timeout=280)
