@@ -29,7 +29,7 @@ RESULTS = BUILD / 'results'
 SOURCE = ('CMakeLists.txt', 'cmake', 'docs', 'src', 'systemd', 'tests', 'tools')
 PROCESSORS = len(os.sched_getaffinity(0))
 # Entries in the foreground often wait for daemons. Those in the background get the time they leave.
-SLOTS = {'foreground': min(2 * PROCESSORS + 1, 8), 'background': PROCESSORS}
+SLOTS = {'foreground': min(2 * PROCESSORS, 8), 'background': PROCESSORS}
 NICENESS = {'foreground': 0, 'background': 19}
 # The labels with which an entry runs under a sanitizer at night.
 SANITIZED = {'asan': {'quick', 'asan-nightly'}, 'tsan': {'tsan-nightly'}}

@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import sys
 
+from cluster import FACTOR
 from harness import at_least, eq, test
 from machine import need_program
 from rollout import ALL, Rollout
@@ -67,7 +68,7 @@ def prepare(r):
         for n in ALL:
             r.define(n, name, f'path = /mnt/{name}\ncheck = {check}\nreload = {reload}\n'
                      f'health = curl -fsS --noproxy "*" http://127.0.0.1:{port}/\n'
-                     'settle = 300ms\ntimeout = 3s\non_failure = revert\n')
+                     f'settle = 300ms\ntimeout = {3 * FACTOR:.0f}s\non_failure = revert\n')
     for n in ALL:
         r.c.inside(n, 'sh', '-c', 'exec >/dev/null 2>&1; nginx -c /mnt/nginx/conf && '
                    'haproxy -D -f /mnt/haproxy/conf -p /run/haproxy.pid')
