@@ -239,6 +239,7 @@ class Sequence:
         require(3, status == 1 and 'FATAL' in said and len(ended) == 1, ended, said)
         self.path(ended[0], ENDED).unlink()
         self.change(n, name)
+        self.can_undo = False  # that would rightly end the service again
 
     # --- The rules
 
