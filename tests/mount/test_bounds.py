@@ -172,8 +172,6 @@ def unlinked_files_held_by_o_path(t):
             put(d.mnt / 'f', DATA * 8)
             fds.append(os.open(d.mnt / 'f', os.O_PATH))
             os.unlink(d.mnt / 'f')
-    at_most(memory(d) - before, 90 * MIB, 'bytes of memory')
-    eq(len(get('/proc/self/fd/%d' % fds[0])), 8 * MIB)
 
     def is_dropped():  # it counts as open until the release that follows close(2) has arrived
         try:
@@ -183,6 +181,9 @@ def unlinked_files_held_by_o_path(t):
             return True
         return False
     wait_until(is_dropped, 60, 'ESTALE for the file beyond the limit')
+    at_most(memory(d) - before, 90 * MIB, 'bytes of memory')
+    # Only now: while this file is open, its place within the limit is free for another.
+    eq(len(get('/proc/self/fd/%d' % fds[0])), 8 * MIB)
 
 
 def put_sparse(path, size, *parts):

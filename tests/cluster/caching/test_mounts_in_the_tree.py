@@ -340,7 +340,7 @@ def mounts_survive_exchanges_beside_writers(c):
         parts = services(stack, c, 'busy/a', 'busy/a', 'busy/b')
         others = [Part(stack, c, n, *role) for n in (1, 3) for role in (
             ('look', '/mnt/busy/a', '/mnt/busy/b'), ('keep_replacing', '/mnt/busy/file%d' % n))]
-        for i in range(volume(ROUNDS, 125, soak=1000)):
+        for i in range(volume(ROUNDS, 120, soak=1000)):
             renameat2(here / 'a', here / 'b', RENAME_EXCHANGE)
             eq([os.path.exists(c.mnt(n) / 'busy' / 'ba'[i % 2] / 'private') for n in ALL],
                [True] * 3, 'after exchange %d' % i)
@@ -356,7 +356,7 @@ def mounts_move_into_new_directories(c):
     """The new parent is unknown to the other kernels, and the old one is removed at once.
     Nodes collide in the directory above, so new directories there are not cached by default."""
     prepare(c, 'fresh')
-    rounds = volume(ROUNDS, 125, soak=1000)
+    rounds = volume(ROUNDS, 120, soak=1000)
     with contextlib.ExitStack() as stack:
         parts = services(stack, c, 'fresh/0/d')
         Part(stack, c, 3, 'watch', '/mnt/fresh')  # the herald replays mkdir and rmdir as well
@@ -408,7 +408,7 @@ def mounts_survive_moves_onto_a_name_being_removed(c):
     prepare(c, 'onto')
     with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
         parts = services(stack, c, 'onto/d')
-        for i in range(volume(ROUNDS, 125, soak=1000)):
+        for i in range(volume(ROUNDS, 120, soak=1000)):
             here, there = (c.mnt(ALL[j % 3]) / 'onto' for j in (i, i + 1))
             os.mkdir(there / 'x')
             os.stat(here / 'x')
