@@ -45,7 +45,7 @@
  * slowed down early. While other work delays them, it gets the larger allowance. */
 #define MEMORY_WHILE_STORING (3 * MIB / 2)
 #define MEMORY_WHILE_DELAYED (16 * MIB)
-#define MEMORY_PER_LOG_BYTE  4u         /* besides */
+#define MEMORY_PER_LOG_BYTE  4u /* besides */
 
 /* A further allowance for old contents, which were in the tree's memory before. Those that a
  * checkpoint is storing count against it. */
