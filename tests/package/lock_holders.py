@@ -8,7 +8,9 @@ from network import Node
 
 HOLDER = '''exec 9>>"$1.lock"
 flock 9 && echo holding >/run/holder
-until [ -e /run/enough ]; do echo line >>"$1" || sleep 0.2; done 2>/dev/null
+until [ -e /run/enough ]; do
+    echo line >>"$1" && [ ! -e /run/slowly ] || sleep 0.2
+done 2>/dev/null
 if touch "$1.done"; then echo ended well; else echo ended fenced; fi >/run/holder
 '''
 
@@ -21,7 +23,7 @@ def holders_go_on(nodes: list[Node]) -> Iterator[None]:
     for node in nodes:
         node.write('root/holder.sh', HOLDER)
         node.run(f'''coterie set read_only_grace=300s; coterie set stall_timeout=300s
-                     rm -f /run/enough; : >/run/holder
+                     rm -f /run/enough /run/slowly; : >/run/holder
                      systemd-run bash /root/holder.sh {TREE}/held-by-{node.name}''')
         eventually(node, 'cat /run/holder', 'holding')
     yield
@@ -32,3 +34,11 @@ def holders_go_on(nodes: list[Node]) -> Iterator[None]:
         eventually(node, 'cat /run/holder', 'ended')
         assert node.run('cat /run/holder') == 'ended well\n', node.name
         node.run('coterie set read_only_grace=5s; coterie set stall_timeout=25s')
+
+
+def slow_down(*nodes: Node) -> None:
+    """Keeps their holders from writing more than a log holds while another node is away.
+
+    That node would have to catch up by difference, which costs it its locks."""
+    for node in nodes:
+        node.run('touch /run/slowly')

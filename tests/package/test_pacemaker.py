@@ -9,7 +9,7 @@ import pacemaker
 import servers
 from examples import eventually
 from hosts import TREE
-from lock_holders import holders_go_on
+from lock_holders import holders_go_on, slow_down
 from network import Network, Node
 from roots import Tests, group_options, need_programs, test
 
@@ -97,9 +97,11 @@ def the_daemon_returns_when_pacemaker_refuses_a_shutdown(net: Network, one: Node
 
 
 @test
-def the_daemon_leaves_when_pcs_stops_a_node(net: Network, _: Node, __: Node, three: Node) -> None:
-    with holders_go_on(list(net.nodes.values())):
-        three.run('pcs cluster stop; pcs cluster start')
+def the_daemon_leaves_when_pcs_stops_a_node(_: Network, one: Node, two: Node, three: Node) -> None:
+    with holders_go_on([one, two, three]):
+        three.run('pcs cluster stop')
+        slow_down(one, two)
+        three.run('pcs cluster start')
     assert three.run('journalctl -u coterie').count(LEFT) == 1
     pacemaker.wait_online(three, 3)
 
