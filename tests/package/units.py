@@ -241,7 +241,7 @@ def has_no_network_but_for_corosync(m):
     seen = {}
     for task in Path('/proc/%d/task' % pid).iterdir():
         seen.setdefault(os.readlink(task / 'ns/net') == system, []).append((task / 'comm').read_text().strip())
-    assert seen[True] == ['corosync'], seen
+    assert sorted(seen[True]) == ['corosync', 'shutdown-watch'], seen
     assert len(seen[False]) > 3, seen
     said = [line['MESSAGE'] for line in m.journal() if 'network namespace' in line['MESSAGE'] or 'FileDescriptorStoreMax' in line['MESSAGE']]
     assert not said, said
