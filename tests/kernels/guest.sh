@@ -1,9 +1,14 @@
 #!/bin/bash
-# The tests that depend on the kernel, run by boot.sh in its guest. usage: guest.sh BIN-DIR
+# The tests that depend on the kernel, run by boot.sh in its guest.
+# usage: guest.sh BIN-DIR [brief]    With brief, the same tests make fewer repetitions.
 set -u
 bin=$1
 status=0
 export COTERIE_TIMEOUT_FACTOR=20
+if [ "${2:-}" = brief ]; then
+        # Each node is killed once. Loops pause longer, because emulation makes each round slower.
+        export COTERIE_KILLS=${COTERIE_KILLS:-3} COTERIE_RESIZES=100 COTERIE_PAUSE_MS=30
+fi
 
 for suite in notify pause create_race sizes; do
         CK_RUN_SUITE=$suite CK_TIMEOUT_MULTIPLIER=20 "$bin/unit_fuse" || status=1

@@ -18,6 +18,7 @@ CLONE_NEWNS, MS_RDONLY, MS_REMOUNT, MS_BIND = 0x20000, 1, 32, 4096
 AT_FDCWD, RENAME_EXCHANGE = -100, 2
 RANDOM_NAMES = ('p/a', 'p/b', 'p/c', 'q/a', 'q/b')
 EVENTS = {0x40: 'MOVED_FROM', 0x80: 'MOVED_TO'}
+PAUSE = int(os.environ.get('COTERIE_PAUSE_MS', 1)) / 1000  # between the rounds of a role that loops
 
 
 def call(function, *arguments):
@@ -51,7 +52,7 @@ def confine(top, *probes):
     call(LIBC.mount, b'none', private, b'tmpfs', MS_RDONLY, None)
     ready()
     errors = collections.Counter()
-    while not told_to_end(0.001):
+    while not told_to_end(PAUSE):
         for probe in (os.getcwd, *(lambda p=p: os.stat(p) for p in probes)):
             try:
                 probe()
@@ -90,7 +91,7 @@ def look(*paths):
     """Keeps listing the paths' parents, and making the directory app, which exists, in each."""
     ready()
     tally = Tally()
-    while not told_to_end(0.001):
+    while not told_to_end(PAUSE):
         for path in paths:
             tally.attempt(look_at, path)
     return tally
@@ -106,7 +107,7 @@ def replace(path, i):
 def keep_replacing(path):
     ready()
     tally = Tally()
-    while not told_to_end(0.001):
+    while not told_to_end(PAUSE):
         tally.attempt(replace, path, 0)
     return tally
 
