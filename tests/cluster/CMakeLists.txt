@@ -25,14 +25,15 @@ coterie_python_tests()
 
 # Debian's kernels under qemu. Beside other clusters, a guest would get a fraction of a processor.
 foreach(series 6.1 6.12)
-  add_test(NAME kernel.${series} COMMAND ${CMAKE_SOURCE_DIR}/tests/kernels/boot.sh ${series} ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+  add_test(NAME kernel.${series} COMMAND ${CMAKE_SOURCE_DIR}/tests/kernels/boot.sh ${series} ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
+    ${CMAKE_SOURCE_DIR}/tests/kernels/guest.sh brief)
   add_test(NAME kernel.${series}_permissions COMMAND ${CMAKE_SOURCE_DIR}/tests/kernels/boot.sh ${series} ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
     ${CMAKE_SOURCE_DIR}/tests/kernels/permissions.sh)
-  set_tests_properties(kernel.${series} kernel.${series}_permissions PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
+  set_tests_properties(kernel.${series} kernel.${series}_permissions PROPERTIES LABELS "nightly;guest" SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
   add_test(NAME kernel.${series}_soak COMMAND ${CMAKE_SOURCE_DIR}/tests/kernels/boot.sh ${series} ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
-  set_tests_properties(kernel.${series}_soak PROPERTIES LABELS soak ENVIRONMENT COTERIE_KILLS=200 SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
+  set_tests_properties(kernel.${series}_soak PROPERTIES LABELS "soak;guest" ENVIRONMENT COTERIE_KILLS=200 SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
 endforeach()
-set_tests_properties(kernel.6.1_permissions PROPERTIES LABELS "nightly;release")
+set_tests_properties(kernel.6.1_permissions PROPERTIES LABELS "nightly;release;guest")
 add_test(NAME kernel.zfs COMMAND ${CMAKE_SOURCE_DIR}/tests/kernels/boot.sh --zfs 6.1 ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
   ${CMAKE_SOURCE_DIR}/tests/kernels/zfs.sh test)
-set_tests_properties(kernel.zfs PROPERTIES LABELS nightly SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
+set_tests_properties(kernel.zfs PROPERTIES LABELS "nightly;guest" SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)

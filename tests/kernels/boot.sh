@@ -37,14 +37,18 @@ kernel=$cache/$version
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+mkdir -p "$cache"
+# Two guests may want the same kernel at the same time.
+exec 3>"$kernel.lock"
+flock 3
 if [ ! -d "$kernel" ]; then
         (cd "$work" && apt-get -qq -o APT::Sandbox::User=root download "$package" busybox-static)
         for deb in "$work"/*.deb; do dpkg-deb -x "$deb" "$work/kernel"; done
         [ -d "$work/kernel/lib" ] || ln -s usr/lib "$work/kernel/lib"
         depmod -b "$work/kernel" "$version"
-        mkdir -p "$cache"
         mv "$work/kernel" "$kernel"
 fi
+exec 3>&-
 openzfs=$kernel-openzfs
 if $zfs && [ ! -d "$openzfs" ]; then
         "$source/tests/kernels/build-openzfs.sh" "$version" "$openzfs"

@@ -30,6 +30,7 @@ SOURCE = ('CMakeLists.txt', 'cmake', 'docs', 'src', 'systemd', 'tests', 'tools')
 PROCESSORS = len(os.sched_getaffinity(0))
 # Entries in the foreground often wait for daemons. Those in the background get the time they leave.
 SLOTS = {'foreground': min(2 * PROCESSORS, 8), 'background': PROCESSORS}
+GUESTS_MAX = 2  # each may take 4 GiB of memory
 NICENESS = {'foreground': 0, 'background': 19}
 # The labels with which an entry runs under a sanitizer at night.
 SANITIZED = {'asan': {'quick', 'asan-nightly'}, 'tsan': {'tsan-nightly'}}
@@ -45,7 +46,15 @@ class Job:
         return 'background' if 'background' in self.entry.labels else 'foreground'
 
     @property
+    def is_guest(self):
+        """An emulated machine needs one whole processor. Beside a cluster, whose daemons each have
+        a session of their own, it would get a fraction. So it runs beside another guest only."""
+        return 'guest' in self.entry.labels
+
+    @property
     def slots(self):
+        if self.is_guest:
+            return SLOTS[self.lane] // min(PROCESSORS, GUESTS_MAX)
         if self.entry.get('RUN_SERIAL'):
             return SLOTS[self.lane]
         return min(self.entry.get('PROCESSORS') or 1, SLOTS[self.lane])
@@ -158,8 +167,10 @@ class Rotation:
         running = [other for _, other in self.running.values()]
         if any(setup in running or setup in self.waiting for setup in self.setups_of(job)):
             return False
-        taken = sum(other.slots for other in running if other.lane == job.lane)
-        return taken + job.slots <= SLOTS[job.lane]
+        beside = [other for other in running if other.lane == job.lane]
+        if any(other.is_guest != job.is_guest for other in beside):
+            return False
+        return sum(other.slots for other in beside) + job.slots <= SLOTS[job.lane]
 
     def run(self, jobs, until):
         """Starts the first job that has room, so one that must wait holds up no other."""

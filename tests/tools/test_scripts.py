@@ -266,6 +266,19 @@ class Rotation(SmallSuite):
         self.assertCountEqual(self.ran(0, '\n2 passed, 0 failed', 'soak'), ['serial', 'computes'])
         self.assertEqual(nice.read_text(), '19\n')
 
+    def test_guests_run_beside_each_other_only(self):
+        """Each guest ends only when the other has begun, unless there is one processor."""
+        self.prepare('true')
+        ran, has_two = self.cache / 'ran', len(os.sched_getaffinity(0)) > 1
+        for name, other, cost in ('guest1', 'guest2', 4), ('guest2', 'guest1', 3):
+            wait = f'until grep -q {other} {ran}; do sleep 0.1; done' if has_two else ''
+            self.add_entry(name, 'soak;guest', f'{wait}\nsleep 1\n! grep -q cluster {ran}',
+                           f'COST {cost} RUN_SERIAL ON TIMEOUT 60')
+        self.add_entry('guest3', 'soak;guest', f'sleep 3\n! grep -q cluster {ran}',
+                       'COST 2 RUN_SERIAL ON')
+        self.add_entry('cluster', 'soak', properties='COST 1')
+        self.assertEqual(self.ran(0, '\n4 passed, 0 failed', 'soak')[-1], 'cluster')
+
     def test_release_goes_on_after_an_interruption(self):
         self.prepare('true')
         step = self.cache / 'step'
