@@ -226,6 +226,7 @@ static enum later_change of_path(struct later *l, const struct conflict_record *
         if (change == LATER_CHANGED || r->base.requested.sec == 0)
                 return change;
         const enum later_change earlier = during_outage(l, r, path);
+        /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): both have that type */
         return MAX_OF(change, earlier);
 }
 
