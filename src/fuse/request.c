@@ -239,7 +239,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
         struct edge_req q;
         edge_sync_begin(&q, req);
         struct fs_caller c = caller_of(req);
-        if (pause_active(q.edge->pauses, ino) && !replay_is_caller(q.edge, c.pid) && !refresher_is_caller(q.edge->refresher, c.pid)) {
+        if (pause_active(q.edge->pauses, ino) && !replay_is_caller(q.edge, c.pid) && !refresher_passes_pauses(q.edge->refresher, c.pid)) {
                 getattr_paused(req, ino, &c);
                 return;
         }

@@ -220,11 +220,10 @@ static void keep_name(void *ctx, struct dentry_name name, struct dentry_value va
         old->text[name.len] = '\0';
 }
 
-bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir,
+static bool find_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir,
                           char ret_name[LIMIT_NAME + 1]) {
         struct notify *n = e->notify;
         struct old_name old = {0};
-        moved_wait_for_tasks(e, ino);
         dentries_old_name(e->dentries, ino, keep_name, &old);
         (void)pthread_mutex_lock(&n->lock);
         const struct task *t = old.dir == 0 ? first_move(n, ino) : NULL;
@@ -236,6 +235,31 @@ bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir,
         *ret_dir = old.dir;
         memcpy(ret_name, old.text, sizeof(old.text));
         return true;
+}
+
+bool fuse_replay_old_name(struct fuse_edge *e, uint64_t ino, uint64_t *ret_dir,
+                          char ret_name[LIMIT_NAME + 1]) {
+        moved_wait_for_tasks(e, ino);
+        return find_old_name(e, ino, ret_dir, ret_name);
+}
+
+/* Old and new names together can form a cycle, which the limit on the length ends. */
+char *moved_old_path(struct fuse_edge *e, uint64_t ino) {
+        g_autoptr(GString) path = g_string_new(NULL);
+        char name[LIMIT_NAME + 1];
+        bool moved = false;
+
+        for (uint64_t dir = 0; ino != INO_ROOT; ino = dir) {
+                if (find_old_name(e, ino, &dir, name))
+                        moved = true;
+                else if (fs_name_of(e->config.fs, ino, &dir, name) < 0)
+                        return NULL;
+                g_string_prepend(path, name);
+                g_string_prepend_c(path, '/');
+                if (path->len >= LIMIT_PATH)
+                        return NULL;
+        }
+        return moved ? g_strdup(path->str) : NULL;
 }
 
 uint64_t fuse_replay_path_version(struct fuse_edge *e) {

@@ -20,6 +20,9 @@ void moved_wait_for_tasks(struct fuse_edge *e, uint64_t ino);
 bool moved_is_unsettled(struct fuse_edge *e, struct dentry_name name, struct dentry_value now);
 /* The directory that the kernel may still have under `name`, where the tree has `now`; 0: none. */
 uint64_t moved_from(struct fuse_edge *e, struct dentry_name name, uint64_t now);
+/* The path by which the kernel finds an inode, if that leads through the old name of a directory.
+ * Otherwise NULL. The caller frees it with g_free. */
+char *moved_old_path(struct fuse_edge *e, uint64_t ino);
 /* The directory that the table has under `name`, if that is still in the tree; 0: none. */
 uint64_t moved_cached_directory(struct fuse_edge *e, struct dentry_name name);
 /* The directory that the kernel has under a name that it has just looked up, if that is still in

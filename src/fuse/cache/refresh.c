@@ -3,6 +3,7 @@
 
 #include "base/thread.h"
 #include "hold.h"
+#include "moved.h"
 #include "revalidate.h"
 
 #include <fcntl.h>
@@ -25,6 +26,7 @@ struct refresher {
         struct known *known; /* marks the inodes that the helper could not refresh */
         _Atomic int32_t threads[HELPER + 1];
         _Atomic unsigned n_threads;
+        _Atomic int32_t on_old_path; /* the helper's thread, during walk_old_path */
         _Atomic bool no_handles;
         _Atomic bool helping, late; /* the helper runs; nobody waits for it any more */
         pthread_mutex_t lock;       /* guards the rest, and changes of `helping` */
@@ -78,6 +80,10 @@ bool refresher_is_caller(const struct refresher *r, int32_t pid) {
                 if (r->threads[i] == pid)
                         return true;
         return false;
+}
+
+bool refresher_passes_pauses(const struct refresher *r, int32_t pid) {
+        return refresher_is_caller(r, pid) || (pid != 0 && r->on_old_path == pid);
 }
 
 /* The working directory tells open_by_handle_at(2) the mount. A descriptor could do that only after
@@ -163,6 +169,19 @@ static bool refresh_by_handle(struct refresher *r, uint64_t ino, bool may_lock) 
 
 /* --- the helper, which may wait for the kernel's locks */
 
+/* The parents of a moved directory are paused until the herald has replayed the move. The herald
+ * begins when the change is notified, which includes this refresh, so the walk must not wait. */
+static bool walk_old_path(struct refresher *r, uint64_t ino, int *ret) {
+        g_autofree char *path = moved_old_path(r->edge, ino);
+
+        if (!path)
+                return false;
+        r->on_old_path = gettid();
+        const errint_t error = open_in_mount_at(r->edge, ino, path, ret);
+        r->on_old_path = 0;
+        return error == 0;
+}
+
 /* It walks as any program does. The kernel may not have the names of the same change yet. */
 static bool walk(const struct fuse_edge *e, uint64_t ino, unsigned *retries, int *ret) {
         errint_t error = 0;
@@ -178,7 +197,7 @@ static bool walk(const struct fuse_edge *e, uint64_t ino, unsigned *retries, int
 static bool help(struct refresher *r, uint64_t ino, unsigned *retries) {
         cleanup_fd int fd = -1;
 
-        if (r->no_handles && !walk(r->edge, ino, retries, &fd))
+        if (r->no_handles && !walk_old_path(r, ino, &fd) && !walk(r->edge, ino, retries, &fd))
                 return false;
         r->threads[HELPER] = gettid();
         const bool done =

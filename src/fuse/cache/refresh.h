@@ -24,6 +24,8 @@ void refresher_free(struct refresher *r);
 void refresher_join(struct refresher *r);
 /* Any thread. The requests of such a thread must not wait, and only GETATTR may succeed. */
 bool refresher_is_caller(const struct refresher *r, int32_t pid);
+/* Any thread. No pause may hold up that thread's requests. */
+bool refresher_passes_pauses(const struct refresher *r, int32_t pid);
 
 /* Waits for a worker. False: the kernel may still have other values than the tree. */
 bool refresh_inode(struct refresher *r, uint64_t ino);

@@ -66,12 +66,8 @@ static void unref(struct revalidation *v) {
         free(v);
 }
 
-errint_t open_in_mount(const struct fuse_edge *e, uint64_t ino, int *ret) {
-        char inside[LIMIT_PATH];
+errint_t open_in_mount_at(const struct fuse_edge *e, uint64_t ino, const char *inside, int *ret) {
         struct statx st;
-        errint_t error = fs_path_now(e->config.fs, ino, inside, sizeof(inside));
-        if (error < 0)
-                return error;
         g_autofree char *path = g_strconcat(e->mountpoint, inside, NULL);
         cleanup_fd int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
         if (fd < 0 || statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
@@ -81,6 +77,12 @@ errint_t open_in_mount(const struct fuse_edge *e, uint64_t ino, int *ret) {
                 return -EXDEV; /* something is mounted over it */
         *ret = steal_fd(&fd);
         return 0;
+}
+
+errint_t open_in_mount(const struct fuse_edge *e, uint64_t ino, int *ret) {
+        char inside[LIMIT_PATH];
+        errint_t error = fs_path_now(e->config.fs, ino, inside, sizeof(inside));
+        return error < 0 ? error : open_in_mount_at(e, ino, inside, ret);
 }
 
 static errint_t look_up(struct revalidation *v) {

@@ -29,3 +29,5 @@ enum revalidator_answer revalidator_getattr(struct revalidator *r, int32_t pid, 
 
 /* Opens an inode by its path, with O_PATH. That can wait like any program's call. */
 errint_t open_in_mount(const struct fuse_edge *e, uint64_t ino, int *ret);
+/* The same by the given path of the tree. -EXDEV: it leads to something else. */
+errint_t open_in_mount_at(const struct fuse_edge *e, uint64_t ino, const char *inside, int *ret);

@@ -10,6 +10,7 @@ import contextlib
 import functools
 import os
 import random
+import signal
 import subprocess
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
@@ -23,7 +24,7 @@ from machine import Image
 from rights_cases import CALLS, CHANGES, CONTENT, FD, FILE, MAGIC, NEW, USERS, WRITES, all_cases
 from syscalls import as_user
 from versions import position
-from watching import herald_of
+from watching import herald_of, stop_herald
 
 group_options(__name__, long=True, seconds=45)
 
@@ -303,6 +304,23 @@ def after_a_revert(c):
 def after_a_rule(c):
     for caller in (1, 2):
         by_rules(c, member(c, 1), member(c, caller))
+
+
+@test(timeout=TIMEOUT)
+def after_a_move_that_the_herald_has_yet_to_replay(c):
+    """Calls by path wait for the replay, but calls on a descriptor do not."""
+    trial = remote(c, select(c, 'change call kind decided', where=lambda case: (
+        can_be_forced(case) and case.form == FD and case.call in ('chmod', 'set times'))))
+    with trial.callers() as call:
+        old, trial.name = trial.name, trial.name + '-moved'
+        add_rule(trial, trial.name)
+        herald = stop_herald(c, 2)[1]
+        os.rename(c.mnt(1) / old, c.mnt(1) / trial.name)
+        c.coterie(1, 'rule', 'remove', 'forced')
+        results = call(trial.cases)
+        with contextlib.suppress(ProcessLookupError):  # the daemon replaces one that hangs
+            os.kill(herald, signal.SIGCONT)
+    trial.compare(results)
 
 
 @test(timeout=TIMEOUT)
