@@ -245,11 +245,15 @@ def what_is_known_is_not_asked_for(c):
         elsewhere = here / 'elsewhere' / str(i)
         os.makedirs(elsewhere / 'd')
         os.listdir(there / 'elsewhere' / str(i) / 'd')
+        parent = os.open(there / 'elsewhere' / str(i), os.O_PATH)
         learn(b'cached')
         (elsewhere / 'd' / 'a').write_text('x')
         os.rename(elsewhere / 'd' / 'a', elsewhere / 'd' / 'b')
         os.rename(elsewhere / 'd', elsewhere / 'moved')
         os.mkdir(elsewhere / 'd')
+        # The herald replays the move later, and its requests are counted too. This waits for it, and touches nothing that is measured.
+        os.stat('moved', dir_fd=parent)
+        os.close(parent)
         measure(' after unrelated changes elsewhere')
 
     def after_a_change_in_place(i):
