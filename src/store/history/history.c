@@ -43,7 +43,7 @@
 
 /* What new versions may take before operations wait. A writer that outruns the checkpoints is
  * slowed down early. While other work delays them, it gets the larger allowance. */
-#define MEMORY_WHILE_STORING (3 * MIB / 2)
+#define MEMORY_WHILE_STORING (1 * MIB)
 #define MEMORY_WHILE_DELAYED (16 * MIB)
 #define MEMORY_PER_LOG_BYTE  4u /* besides */
 
