@@ -6,6 +6,7 @@ It uses ever new names, but leaves a tree of the same size behind. When it is ca
 succeed. Under a fault any may fail, and the next calm run removes what is left over.
 """
 import fcntl
+import json
 import os
 import random
 import shutil
@@ -95,9 +96,15 @@ class Work:
     def lease(self):
         self.coterie('lock', self.new_name(), '--ttl', '10s', '--', 'true')
 
+    def abandon_undo(self, path):
+        """An undo that a fault has interrupted suspends pruning, and the next one is refused."""
+        status = json.loads(self.coterie('status', '--json').stdout)
+        self.coterie('revert', path, '--to', '{epoch}.{sequence}'.format(**status))
+
     def put_and_undo(self):
         for _ in range(2):
             self.coterie('put', self.own / 'put', data=self.r.randbytes(500))
+        self.abandon_undo(self.own / 'put')
         self.coterie('undo', self.own / 'put', '--yes')
 
     def apply(self):
