@@ -171,10 +171,11 @@ def filled_and_freed_by_others(t, cases=FILLINGS):
         image = t.image('disk-%s-%s-%s' % (level, how, fs), size=size << 20, fs=fs)
         d = t.daemon('%s-%s-%s' % (level, how, fs), db=image.directory + '/tree.db', level=level, options=['--commit-interval', '100ms'])
         filler = Filler(image.directory + '/filler', how)
-        filler.start()
         seen, content = {'done': 0, 'refused': 0}, {}
         end = time.monotonic() + 4
         for i in itertools.count():
+            if i == 1:  # the loop needs a success, and on ZFS the filler can take all that it frees
+                filler.start()
             # What there is room for was made in time, perhaps: then more than the disk has.
             name = 'more%d' % i if time.monotonic() > end else 'f%d' % (i % 20)
             data = os.urandom((10, 3000, 5000, 40000, 300000)[i % 5])
