@@ -2,6 +2,7 @@
 import os
 import re
 import time
+from contextlib import ExitStack
 
 from daemon import wait_until
 from harness import at_most, group_options, test
@@ -82,6 +83,23 @@ def a_scrub_returns_its_memory(t):
     d.coterie('scrub')
     t.note('%d bytes kept' % (memory(d) - before))
     at_most(memory(d) - before, 1 << 20, 'bytes of memory that a scrub has kept')
+
+
+@test(tier='full')
+def files_forgotten_after_a_checkpoint_return_their_memory(t):
+    t.on_coterie()
+    d = t.daemon()
+    need_plain_build(d, 'a build with sanitizers needs memory of its own')
+    files, size = 500, 64 << 10
+    create(d, 1, files, size)
+    paths = list((d.mnt / 'd0').iterdir())
+    with ExitStack() as references:  # the kernel forgets the files when these are closed
+        for path in paths:
+            references.callback(os.close, os.open(path, os.O_PATH))
+            path.unlink()
+        d.sync(checkpoint=True)
+        bound = memory(d) - files * size + (2 << 20)
+    wait_until(lambda: memory(d) <= bound, 10, 'memory of at most %d bytes' % bound)
 
 
 @test(timeout=200)

@@ -1,7 +1,10 @@
 /* unlinked.c: see unlinked.h. */
 #include "internal.h"
 
+#include <malloc.h>
+
 #define ORPHAN_OVERHEAD KIB /* the inode, its node and a handle */
+#define TRIM_MIN        MIB
 
 struct holder {
         uint32_t uid;
@@ -13,12 +16,14 @@ struct kept {
         uint64_t ino;
         struct budget *budget;
         uint32_t uid;
-        uint64_t bytes; /* charged to uid; 0 while the file is open */
+        uint64_t bytes;       /* charged to uid; 0 while the file is open */
+        uint64_t checkpoints; /* their number when the file was removed */
 };
 
 struct unlinked {
         GHashTable *kept;        /* by inode number; protected by the state's lock */
         _Atomic unsigned n_kept; /* read without it */
+        uint64_t untrimmed;      /* bytes, see needs_trim(); protected by the state's lock */
 };
 
 static struct budget_pool pool_of(const struct tree *t, enum budget_kind kind) {
@@ -179,7 +184,9 @@ static void kept_add(struct fs *fs, uint64_t ino) {
         if (g_hash_table_contains(fs->unlinked->kept, &ino))
                 return;
         struct kept *k = NEW(struct kept);
-        *k = (struct kept){.ino = ino, .budget = fs->budget};
+        *k = (struct kept){.ino = ino,
+                           .budget = fs->budget,
+                           .checkpoints = metric_get(fs->config.metrics, METRIC_CHECKPOINTS)};
         (void)g_hash_table_insert(fs->unlinked->kept, &k->ino, k);
         (void)atomic_fetch_add(&fs->unlinked->n_kept, 1);
 }
@@ -267,6 +274,22 @@ void unlinked_removed(struct fs *fs, uint64_t ino) {
         fs_log_refusals(fs);
 }
 
+/* A checkpoint returns free memory to the system, but not that of the files which the kernel
+ * forgets after it. Counts such a file, before it is dropped. Trimming takes longer in a large
+ * heap, so it is put off while the owner's kept files hold more than it would return. */
+static bool needs_trim(struct fs *fs, uint64_t ino) {
+        struct unlinked *u = fs->unlinked;
+        const struct kept *k = g_hash_table_lookup(u->kept, &ino);
+        if (!k || k->checkpoints == metric_get(fs->config.metrics, METRIC_CHECKPOINTS))
+                return false;
+        u->untrimmed += k->bytes;
+        uint64_t still_kept = budget_used(fs->budget, BUDGET_REFERENCED, k->uid) - k->bytes;
+        if (u->untrimmed < MAX_OF(still_kept, TRIM_MIN))
+                return false;
+        u->untrimmed = 0;
+        return true;
+}
+
 /* Called after the removal and after the kernel's FORGET; the later call drops the inode. */
 void unlinked_forgotten(struct fs *fs, uint64_t ino) {
         const struct fs_backend *b = backend_of(fs);
@@ -277,6 +300,10 @@ void unlinked_forgotten(struct fs *fs, uint64_t ino) {
         shared_state_done_read(fs->config.state);
         if (!kept || b->kernel_knows(b->ctx, ino))
                 return;
-        kept_drop(fs->unlinked, shared_state_write(fs->config.state)->tree, ino);
+        struct tree *t = shared_state_write(fs->config.state)->tree;
+        bool trim = needs_trim(fs, ino);
+        kept_drop(fs->unlinked, t, ino);
         shared_state_done_write(fs->config.state);
+        if (trim)
+                (void)malloc_trim(0);
 }
