@@ -6,14 +6,11 @@ done for them: the filesystem commits after each turn, and the daemon flushes as
 A checkpoint takes far less than the 5 s between two commits, so each commit waits until the daemon
 is idle. Otherwise several would fall into one checkpoint, and each would add 16 KiB or more.
 """
-import contextlib
 import os
 import random
 import time
-from pathlib import Path
 
 import peer
-from daemon import wait_until
 from machine import syncfs
 from measure import KIB, MIB, PARTS, Place, Result, write_file
 
@@ -47,20 +44,6 @@ def turn(place, number, seconds=0):
         time.sleep(seconds / len(writers))
 
 
-def all_threads_sleep(pid):
-    """A thread that waits for the disk has the state D, not S."""
-    states = set()
-    for task in Path(f'/proc/{pid}/task').iterdir():
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended
-            states.add((task / 'stat').read_text().rpartition(')')[2].split()[0])
-    return states == {'S'}
-
-
-def wait_until_idle(pid):
-    """Looks twice, because a thread can pass its work to one that was already looked at."""
-    wait_until(lambda: all_threads_sleep(pid) and all_threads_sleep(pid), 100, 'an idle daemon')
-
-
 def pmxcfs_per_day(program, directory):
     """Five minutes at their real pace, because its bytes depend on the kernel's timers."""
     result = peer.measure(program, directory, 'ext4', 60, KIB,
@@ -78,7 +61,7 @@ def day(directory, cycles, pmxcfs=None):
         while last['checkpoints'] < first['checkpoints'] + cycles:
             n += 1
             turn(place, n)
-            wait_until_idle(place.daemon.pid)
+            place.daemon.wait_idle()
             if n * TURN_SECONDS % FLUSH_SECONDS < TURN_SECONDS:
                 os.fsync(place.fd)
                 last = place.reading()

@@ -11,6 +11,8 @@ import time
 from pathlib import Path
 from signal import SIGKILL
 
+from threads import threads_of
+
 BIN = Path(os.environ.get('COTERIE_BIN', Path(__file__).resolve().parents[2] / 'build' / 'bin'))
 CONFINED = str(Path(__file__).resolve().parents[2] / 'tools/confined.sh')
 
@@ -193,18 +195,14 @@ class Daemon(Control):
     def freeze(self):
         """SIGSTOP; returns when none of its threads runs any more."""
         self.signal(signal.SIGSTOP)
-        tasks = '/proc/%d/task' % self.pid
+        wait_until(lambda: self.thread_states() == {'T'}, 100, 'stop of every thread of coteried %d' % self.pid)
 
-        def stopped():
-            states = set()
-            for task in os.listdir(tasks):
-                try:
-                    with open('%s/%s/stat' % (tasks, task)) as f:
-                        states.add(f.read().rpartition(')')[2].split()[0])
-                except (FileNotFoundError, ProcessLookupError):  # one that has ended
-                    pass
-            return states == {'T'}
-        wait_until(stopped, 100, 'stop of every thread of coteried %d' % self.pid)
+    def thread_states(self):
+        return {thread.state for thread in threads_of(self.pid)}
+
+    def wait_idle(self):
+        """Until every thread sleeps. Looks twice, because a thread can pass its work to one that was already looked at."""
+        wait_until(lambda: self.thread_states() == self.thread_states() == {'S'}, 100, 'idle coteried %d' % self.pid)
 
     def wait_gone(self, timeout=100):
         wait_until(lambda: not self.alive(), timeout, 'end of coteried %d' % self.pid)

@@ -14,6 +14,7 @@ from harness import eq, group_options, test, volume
 from machine import run
 from test_crash import datagrams
 from test_takeover import PATIENT, QUICK_S, TOOK_OVER, crash_and_start, is_disconnected, logged
+from threads import threads_of
 
 group_options(__name__, labels=['asan-nightly'], long=True)
 
@@ -47,8 +48,8 @@ def command(d, *words):
 
 
 def threads(d, name):
-    return [int(task.name) for task in Path('/proc/%d/task' % d.pid).iterdir()
-            if (task / 'comm').read_text().strip() == name]
+    """A new thread has its name only once it has run."""
+    return [thread.id for thread in threads_of(d.pid) if thread.name == name]
 
 
 def through_a_freeze(t, seconds, options, *commands):
@@ -119,6 +120,7 @@ def the_guardian_stands_in_for_a_blocked_manager(t):
 def hung_threads_are_noticed(t):
     for name, part in ('fuse', 'request handling'), ('engine', 'engine'):
         d = t.daemon(name, options=STRICT + PATIENT)
+        d.wait_idle()
         stopped = threads(d, name)
         for thread in stopped:
             for request in PTRACE_SEIZE, PTRACE_INTERRUPT:
@@ -134,6 +136,7 @@ def hung_threads_are_noticed(t):
 @test
 def a_pause_of_the_whole_machine_is_no_hang(t):
     d = t.daemon(options=STRICT)
+    d.wait_idle()
     link, = threads(d, 'guardian-link')
     guardian = int(Path('/proc/%d/task/%d/children' % (d.pid, link)).read_text())
     d.freeze()

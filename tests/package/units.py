@@ -1,4 +1,5 @@
 """The units under a real systemd: the packages are installed into a copy of this system's root, and systemd boots there in namespaces of its own."""
+import contextlib
 import json
 import os
 import pty
@@ -240,7 +241,9 @@ def has_no_network_but_for_corosync(m):
     system = os.readlink('/proc/%d/ns/net' % m.pid)
     seen = {}
     for task in Path('/proc/%d/task' % pid).iterdir():
-        seen.setdefault(os.readlink(task / 'ns/net') == system, []).append((task / 'comm').read_text().strip())
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a thread that has ended
+            network, name = os.readlink(task / 'ns/net'), (task / 'comm').read_text().strip()
+            seen.setdefault(network == system, []).append(name)
     assert sorted(seen[True]) == ['corosync', 'shutdown-watch'], seen
     assert len(seen[False]) > 3, seen
     said = [line['MESSAGE'] for line in m.journal() if 'network namespace' in line['MESSAGE'] or 'FileDescriptorStoreMax' in line['MESSAGE']]
