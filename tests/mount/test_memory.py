@@ -102,6 +102,20 @@ def files_forgotten_after_a_checkpoint_return_their_memory(t):
     wait_until(lambda: memory(d) <= bound, 10, 'memory of at most %d bytes' % bound)
 
 
+@test(tier='full')
+def copies_of_large_files_are_released(t):
+    """Without a checkpoint. Once malloc has unmapped one such buffer, it takes the next from the heap."""
+    t.on_coterie()
+    d = t.daemon()
+    need_plain_build(d, 'a build with sanitizers needs memory of its own')
+    files, size = 3, 12 << 20
+    bound = memory(d) + files * size + size // 2
+    for number in range(files):
+        (d.mnt / str(number)).write_bytes(b'x' * size)
+    d.wait_idle()
+    at_most(memory(d), bound, 'bytes of memory')
+
+
 @test(timeout=200)
 def large_files(t):
     bounded(t, 1, 200, 1 << 20)

@@ -1,6 +1,7 @@
 /* flight.c: operations on their way: queued per inode, launched in order, applied, answered. */
 #include "internal.h"
 
+#include "base/large_buffer.h"
 #include "base/log.h"
 #include "call/admit.h"
 #include "core/op_traits.h"
@@ -185,7 +186,7 @@ static struct room *room_take(struct fs *fs, size_t n) {
 
 static void room_give(struct fs *fs, struct room *room) {
         bool keep = room && room->size >= ROOM_KEPT_MIN && room->size <= ROOM_KEPT_MAX;
-        free(keep ? atomic_exchange(&fs->spare, room) : room);
+        large_buffer_free(keep ? atomic_exchange(&fs->spare, room) : room);
 }
 
 void flight_spare_drop(struct fs *fs) {

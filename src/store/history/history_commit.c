@@ -4,6 +4,7 @@
 
 #include "base/env.h"
 #include "base/failpoint.h"
+#include "base/large_buffer.h"
 
 #define FLUSH_EVERY   16384u /* versions of a move; bounds the list of those that they push out */
 #define MANY_MOVED    2048u  /* files; each may touch another page of the index of contents */
@@ -128,7 +129,7 @@ static errint_t write_content(struct history *h, struct pending_content *c) {
         if (r < 0)
                 return r;
         if (place->form == FORM_RAW && compress_zstd(c->data, place->raw_len, &packed, &len) == 0) {
-                free(c->data);
+                large_buffer_free(c->data);
                 c->data = packed;
                 place->form = FORM_ZSTD;
                 place->stored_len = len;
@@ -140,7 +141,7 @@ static errint_t write_content(struct history *h, struct pending_content *c) {
                 if (r < 0 && !disk_is_full(r))
                         return r;
                 place->kind = r < 0 ? CONTENT_NONE : place->kind;
-                free(steal_pointer(&c->data));
+                large_buffer_free(steal_pointer(&c->data));
         }
         c->written = true;
         return 0;
