@@ -9,13 +9,13 @@ import shutil
 import signal
 import subprocess
 import time
-from pathlib import Path
 
 import daemon
 from daemon import BIN, wait_until
 from harness import eq, group_options, test
 from machine import Skip, need_plain_build
 from metrics import ROOT, parse, pinned
+from threads import threads_of
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
@@ -283,16 +283,12 @@ def crash_by_fault_in_every_thread(t):
 def find_lasting_threads(pid, tids):
     """False while one is busy, or while one of those runs that end after a single job."""
     try:
-        tids[:] = sorted(int(x) for x in os.listdir('/proc/%d/task' % pid) if not is_guardians(pid, int(x)))
-        return all(sleeps(pid, tid) and Path('/proc/%d/task/%d/comm' % (pid, tid)).read_text().strip() not in (
-            'cmdline', 'owner-lookup', 'group-lookup', 'refresh', 'revalidate') for tid in tids)
+        found = [thread for thread in threads_of(pid) if not is_guardians(pid, thread.id)]
     except (FileNotFoundError, ProcessLookupError):
         return False
-
-
-def sleeps(pid, tid):
-    with open('/proc/%d/task/%d/stat' % (pid, tid)) as f:
-        return f.read().rsplit(')', 1)[1].split()[0] == 'S'
+    tids[:] = sorted(thread.id for thread in found)
+    return all(thread.state == 'S' and thread.name not in (
+        'cmdline', 'owner-lookup', 'group-lookup', 'refresh', 'revalidate') for thread in found)
 
 
 def is_guardians(pid, tid):

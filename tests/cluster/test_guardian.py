@@ -7,6 +7,7 @@ import sys
 
 from harness import eq, test
 from machine import Skip
+from threads import threads_of
 
 ALL = (1, 2, 3)
 # Says with which errno it ended.
@@ -30,13 +31,7 @@ def processes(c, node):
                 continue
             with open('/proc/%s/comm' % pid) as f:
                 name = f.read().strip()
-            states = ''
-            for task in os.listdir('/proc/%s/task' % pid):
-                try:
-                    with open('/proc/%s/task/%s/stat' % (pid, task)) as f:
-                        states += f.read().rpartition(')')[2].split()[0]
-                except (FileNotFoundError, ProcessLookupError):
-                    pass  # only this thread has ended
+            states = ''.join(thread.state for thread in threads_of(pid))
             found.append((int(pid), name, states))
         except OSError:
             continue
