@@ -3,7 +3,8 @@
 
 #include <signal.h>
 
-#define WRAPPERS_MAX 8u
+#define WRAPPERS_MAX  8u
+#define ANCESTORS_MAX 32u
 
 static bool ignores(const struct proc_status *p, int number) {
         return (p->ignored_signals >> (number - 1) & 1) != 0;
@@ -11,6 +12,20 @@ static bool ignores(const struct proc_status *p, int number) {
 
 static bool controls_jobs(const struct proc_status *p) {
         return p->thread_group == p->group && ignores(p, SIGTTOU) && ignores(p, SIGTSTP);
+}
+
+/* Whether `process` is, or descends from, another child of the parent of `leader`. */
+static bool runs_beside(const struct proc_status *process, const struct proc_status *leader) {
+        struct proc_status p = *process;
+
+        for (unsigned i = 0; i < ANCESTORS_MAX; i++) {
+                if (p.thread_group == leader->thread_group || p.parent == 0)
+                        return false;
+                if (p.parent == leader->parent)
+                        return true;
+                p = proc_peek(p.parent);
+        }
+        return false;
 }
 
 /* The group from which a wrapper has made that of `leader`, or 0. */
@@ -36,7 +51,8 @@ struct proc_job proc_job_of(const struct proc_status *process) {
         for (unsigned i = 0; i <= WRAPPERS_MAX && next > 0 && !job.at_prompt; i++) {
                 const struct proc_status leader =
                         next == process->thread_group ? *process : proc_peek(next);
-                job = (struct proc_job){next, controls_jobs(&leader)};
+                job.group = next;
+                job.at_prompt = controls_jobs(&leader) && !runs_beside(process, &leader);
                 next = calling_group(&leader);
         }
         return job;

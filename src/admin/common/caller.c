@@ -99,7 +99,7 @@ void caller_program(int32_t pid, char program[LIMIT_PROGRAM]) {
 #define JOB_KEPT_MS 1000u /* too short for an id to be used again */
 
 /* The many short processes of a script share one answer. */
-static struct proc_job job_of_group(pid_t group) {
+static struct proc_job job_of_group(pid_t group, pid_t member) {
         static struct known_job {
                 pid_t group;
                 struct proc_job job;
@@ -113,7 +113,9 @@ static struct proc_job job_of_group(pid_t group) {
         (void)pthread_mutex_unlock(&known_lock);
         if (kept.group == group && now_ms < kept.until_ms)
                 return kept.job;
-        const struct proc_job job = proc_job_of(&(struct proc_status){.group = group});
+        struct proc_status process = proc_peek(member);
+        process.group = group; /* also if the member is gone */
+        const struct proc_job job = proc_job_of(&process);
         HOLD(&known_lock);
         *slot = (struct known_job){group, job, now_ms + JOB_KEPT_MS};
         return job;
@@ -126,7 +128,7 @@ static struct op_caller read_process(const struct known_thread *t) {
         const pid_t group = getpgid(t->id);
 
         if (group > 0) {
-                const struct proc_job job = job_of_group(group);
+                const struct proc_job job = job_of_group(group, t->id);
                 p.facts = (struct author_facts){
                         .group = group, .job = job.group, .at_prompt = job.at_prompt};
         }

@@ -52,6 +52,9 @@ chmod +x bin/*
 '''
 GIT = 'git init -q; git add .; git commit -qm 1'
 
+# The first process of a pipeline ignores these signals, like its shell, until it gets to run.
+NOT_YET_RUNNING = "(trap '' TTOU TSTP; yes)"
+
 # What stands before " ## " is typed a minute earlier, and stays. So does the file `beside`.
 WHOLE = rf'''
 echo new >a
@@ -77,6 +80,9 @@ ln -sfn b link
 chmod -R go-r .
 tar -xf $T/new.tar
 echo x | tee a | tee b >c
+{NOT_YET_RUNNING} | (read; rm a; rm b; echo x >c)
+{NOT_YET_RUNNING} | (read; sudo rm a; sudo rm b; :)
+{NOT_YET_RUNNING} | (read; timeout 900 rm a; rm b; :)
 find . -type f -exec sed -i s/80/81/ {{}} \;
 find . -type f -exec mv {{}} {{}}.off \;
 ls a b c | xargs -I@ cp $T/new/a @
@@ -265,6 +271,8 @@ def try_situation(c, terminal, number, line, expected):
     """Returns what went wrong, if anything did."""
     earlier, _, command = line.rpartition(' ## ')
     undo = ('coterie undo .', 'coterie undo . --yes', f'sudo -E {c.bin}/coterie undo .')[number % 3]
+    if expected == 'warned':  # a question lists the earlier change instead
+        undo = 'coterie undo . --yes'
     for attempt in range(8):
         name = f'{number}-{attempt}'
         if attempt > 0:

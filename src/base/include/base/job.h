@@ -7,7 +7,10 @@
  * - one that leads a new session and runs the program in a further group, as sudo(8) with use_pty.
  *
  * Both stay in the background of a terminal, so they ignore SIGTTOU. An interactive shell ignores
- * SIGTSTP as well. Every other new group or session is a job of its own. */
+ * SIGTSTP as well. Every other new group or session is a job of its own.
+ *
+ * The first process of a pipeline ignores both signals too, from fork(2) until it first runs. The
+ * other members of its group are its siblings, whereas those of a shell's are its descendants. */
 #pragma once
 
 #include "base/proc.h"
