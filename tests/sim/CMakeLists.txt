@@ -61,7 +61,9 @@ add_test(NAME sim.repeats COMMAND coterie-sim --repeats --plan mem:15,sqlite:2,s
 add_test(NAME sim.repeats_local COMMAND coterie-sim --repeats --local --plan mem:8,sqlite:1,script:8,cluster:10,unheard:6 --seed 1 --keep-going)
 # A daemon is killed after a takeover, before it can send an unanswered write again.
 add_test(NAME sim.killed_before_resending COMMAND coterie-sim --repeats --store mem --seed 942258456709)
-set_tests_properties(sim.repeats sim.repeats_local sim.killed_before_resending PROPERTIES LABELS full)
+# A write waits for the quorum behind a change that was answered early, and is lost.
+add_test(NAME sim.waiting_behind_a_loss COMMAND coterie-sim --repeats --local --slow-writers --txn --script corosync --seed 932078526383)
+set_tests_properties(sim.repeats sim.repeats_local sim.killed_before_resending sim.waiting_behind_a_loss PROPERTIES LABELS full)
 sim_long(repeats NIGHTLY mem:100,sqlite:10,script:40,cluster:200 SOAK mem:1000,sqlite:100,script:400,cluster:2000
   OPTIONS --repeats --plan)
 sim_long(repeats_local NIGHTLY mem:50,sqlite:5,script:30,cluster:100,unheard:30 SOAK mem:500,sqlite:50,script:300,cluster:1000,unheard:300

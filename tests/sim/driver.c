@@ -310,7 +310,8 @@ static void under_lock(struct node *x, const struct repl_effects *fx) {
                                 fs_applied(x->fs, q->ctx, &f->commit.result);
                 } else if (f->kind == EFFECT_REPLACE && f->replace.old) {
                         fs_replaced(x->fs, f->replace.old, f->replace.lost_ino);
-                        if (f->replace.n_lost > 0)
+                        x->losing = f->replace.n_lost > 0;
+                        if (x->losing)
                                 fs_lost_changes(x->fs, f->replace.lost, f->replace.n_lost);
                 }
         }
@@ -330,6 +331,7 @@ static void step(struct node *x, const struct repl_event *ev) {
                 for (size_t k = 0; k < fx.n; k++)
                         if (!x->sim->ended || fx.items[k].kind == EFFECT_SAVE) /* its list is ours to free */
                                 effect_run(x, &fx.items[k]);
+                x->losing = false;
                 takeovers_stepped(x);
                 sim_mix(x->sim, x->state->history.lo);
                 e = (struct repl_event){.kind = REPL_MORE};

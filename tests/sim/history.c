@@ -301,7 +301,8 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
         struct record *r;
         int32_t error = f->reply.result.error;
 
-        if (error == -EROFS && q->flags & SUBMIT_PATIENT && script_only_restarts_corosync(s->config.script))
+        /* A request must not follow a lost change, so a takeover that loses one refuses it. */
+        if (error == -EROFS && q->flags & SUBMIT_PATIENT && !x->losing && script_only_restarts_corosync(s->config.script))
                 sim_violation(s, VERDICT_SAFETY, "patient", "node %u refuses a write that had to wait for the quorum", x->i + 1);
         if (q->kind == REQUEST_ECHO && q->is_member && error == 0)
                 (void)early_barrier_covers(x, q); /* for its check */

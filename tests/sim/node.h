@@ -99,6 +99,7 @@ struct node {
         uint64_t appended, written, flushed, dirty_since;
         uint64_t timer_at[4], tick_at;
         bool primary, settling, patient;
+        bool losing; /* in this step, a takeover discards changes that it has answered early */
         uint64_t primary_epoch;
         uint64_t epoch;
         struct record *record; /* of the state */
