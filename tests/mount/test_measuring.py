@@ -1,4 +1,5 @@
 """`coterie bench write` and `coterie probe-sync`, on filesystems in images, where nobody else writes."""
+import ctypes
 import json
 import os
 import re
@@ -151,8 +152,24 @@ def probe_warns(t):
         if fs != 'ext4':
             need_program('mkfs.' + fs)
         image = t.image(fs + words[:4], size=512 * MIB, fs=fs, mount_options=options)
-        warned_of(probe(image, 2), fs, options, words)
+        report = probe(image, 2)
+        if fs == 'xfs' and syncfs_always_flushes(image):
+            eq([w for w in report['warnings'] if words in w], [], 'warnings about flushes')
+            eq([r for r in report['results'] if r['no_flush']], [], 'methods without a flush')
+            eq(report['recommended']['sync_method'] == 'syncfs', False)
+        else:
+            warned_of(report, fs, options, words)
         image.close()
+
+
+def syncfs_always_flushes(image, calls=100):
+    """On XFS this depends on the kernel: older ones flush only if the log has something to write."""
+    fd = os.open(image.directory, os.O_RDONLY)
+    before = image.counters()
+    for _ in range(calls):
+        eq(ctypes.CDLL(None).syncfs(fd), 0, 'syncfs')
+    os.close(fd)
+    return (image.counters() - before).flushes >= calls
 
 
 def warned_of(report, fs, options, words):
