@@ -1,5 +1,4 @@
 """`coterie bench write` and `coterie probe-sync`, on filesystems in images, where nobody else writes."""
-import ctypes
 import json
 import os
 import re
@@ -8,7 +7,7 @@ import subprocess
 
 from daemon import BIN, wait_until
 from harness import at_least, at_most, eq, group_options, test
-from machine import need_program, run
+from machine import need_program, run, syncfs
 
 group_options(__name__, tier='nightly')
 
@@ -164,11 +163,9 @@ def probe_warns(t):
 
 def syncfs_always_flushes(image, calls=100):
     """On XFS this depends on the kernel: older ones flush only if the log has something to write."""
-    fd = os.open(image.directory, os.O_RDONLY)
     before = image.counters()
     for _ in range(calls):
-        eq(ctypes.CDLL(None).syncfs(fd), 0, 'syncfs')
-    os.close(fd)
+        syncfs(image.directory)
     return (image.counters() - before).flushes >= calls
 
 
