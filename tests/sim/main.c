@@ -3,6 +3,7 @@
 #include "nemesis.h"
 #include "sim.h"
 
+#include "base/invariant.h"
 #include "base/log.h"
 
 #include "variant.h"
@@ -20,6 +21,8 @@
 #ifndef COTERIE_REVISION
 #define COTERIE_REVISION "unknown"
 #endif
+
+const bool invariants_are_checked = true;
 
 static enum repl_variant variant = VARIANT_NONE;
 bool repl_variant(enum repl_variant v) {

@@ -1,6 +1,8 @@
 /* unit.c: see unit.h. */
 #include "unit.h"
 
+#include "base/invariant.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +13,8 @@
 
 static Suite *(*makers[SUITES_MAX])(void);
 static size_t n_makers;
+
+const bool invariants_are_checked = true;
 
 /* Every assertion that holds writes its place to a file, for the report of a crash. In long loops that takes most of the time, so
  * there only one in MARKS_APART does. */
