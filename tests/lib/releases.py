@@ -21,6 +21,7 @@ COMMITS = {
     '0.5.0': '13c9ca07',
     '0.6.0': '2760ebe6',
     '0.7.0': '8df750c7',
+    '0.8.0': '8b59b19c',
 }
 LAST = list(COMMITS)[-1]
 PRECOMPILE = ROOT / 'tests/lib/precompile_release.cmake'

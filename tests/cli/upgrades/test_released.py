@@ -57,6 +57,7 @@ CHECKS = {
     # tests/profile/test_released.py has the files of the pmxcfs profile.
     '0.7.0': [level_4.a_history_keeps_more_versions_than_its_limit,
               backups.a_backup_and_a_repository_are_restored],
+    '0.8.0': [backups.a_backup_and_a_repository_are_restored],
 }
 
 for version in COMMITS:  # so every release needs its row
