@@ -1,6 +1,6 @@
 /* store_sqlite.c: the store of store.h: log, content file and home put together; see store_private.h for how. Opening. */
 #include "files/cut_copy.h"
-#include "history/history_scan.h"
+#include "history/repair/history_scan.h"
 #include "oplog/oplog_lazy.h"
 #include "store_private.h"
 

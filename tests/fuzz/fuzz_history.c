@@ -4,8 +4,8 @@
  * Checked: what is decoded encodes to something that decodes again; a patch between the input's
  * halves gives the first from the second; a flipped bit in a block is corrected. */
 #include "history/history_format.h"
-#include "history/history_patches.h"
 #include "history/history_usage.h"
+#include "history/prune/history_patches.h"
 
 /* A joined patch does what its two parts do. */
 static void check_join(const uint8_t *data, size_t size) {

@@ -3,13 +3,13 @@
 #pragma once
 
 #include "base/hold.h"
+#include "history/prune/history_survey.h"
+#include "history/record/history_saves.h"
+#include "history/repair/history_scan.h"
 #include "history_holds.h"
 #include "history_rows.h"
-#include "history_saves.h"
-#include "history_scan.h"
 #include "history_skew.h"
 #include "history_store.h"
-#include "history_survey.h"
 
 #include "core/moved_paths.h"
 #include "store/timeline.h"

@@ -2,8 +2,8 @@
  * neighbors have most of their bytes in common. The caller holds home_lock. */
 #pragma once
 
+#include "history/prune/history_thin.h"
 #include "history_db.h"
-#include "history_thin.h"
 
 /* The costs by which maintenance bounds its steps. */
 #define EFFORT_ROW     UINT64_C(1)  /* reading a row */

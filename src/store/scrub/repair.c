@@ -17,7 +17,7 @@
 #include "base/hold.h"
 #include "content/content_move.h"
 #include "file_watch.h"
-#include "history/history_move.h"
+#include "history/repair/history_move.h"
 #include "home/home_move.h"
 #include "oplog/oplog_move.h"
 #include "store/exchange.h"

@@ -2,7 +2,7 @@
 #include "core/clusterlog.h"
 #include "core/conflict_record.h"
 #include "history/history_format.h"
-#include "history/history_gaps.h"
+#include "history/prune/history_gaps.h"
 #include "unit.h"
 
 #include <glib.h>

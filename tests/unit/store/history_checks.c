@@ -1,6 +1,6 @@
 /* history_checks.c: each check of the history's tables, with damage that no other check sees. */
-#include "history/history_probe.h"
-#include "history/history_scan.h"
+#include "history/repair/history_probe.h"
+#include "history/repair/history_scan.h"
 #include "home/home_private.h"
 #include "store_helper.h"
 #include "store_private.h"

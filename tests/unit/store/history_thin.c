@@ -1,5 +1,5 @@
 /* history_thin.c: which versions a busy path keeps. */
-#include "history/history_thin.h"
+#include "history/prune/history_thin.h"
 #include "unit.h"
 
 #define SECOND INT64_C(1000000000)

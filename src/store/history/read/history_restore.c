@@ -1,6 +1,6 @@
 /* history_restore.c: puts an old content together from the steps that the history has of its inode.
  * Holds home_lock for one content at a time. */
-#include "history_private.h"
+#include "history/history_private.h"
 
 #include <unistd.h>
 

@@ -18,7 +18,7 @@
  * on files that do not change. No transaction may be open. */
 #pragma once
 
-#include "history_db.h"
+#include "history/history_db.h"
 
 /* There can be millions. Before GLib 2.76, a GTree node or a GArray for each would never be
  * returned to the system, nor would the memory between them. */

@@ -1,7 +1,7 @@
 /* history_read.c: views of the history. Holds home_lock for one path at a time. */
-#include "history_contents.h"
-#include "history_gaps.h"
-#include "history_probe.h"
+#include "history/prune/history_contents.h"
+#include "history/prune/history_gaps.h"
+#include "history/repair/history_probe.h"
 
 #include "base/env.h"
 #include "base/failpoint.h"

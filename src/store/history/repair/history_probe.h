@@ -5,7 +5,7 @@
  * same rows and pages, but compares the tables by sums of hashes of the ids that they share. */
 #pragma once
 
-#include "history_format.h"
+#include "history/history_format.h"
 #include "home/home.h"
 
 /* So small that checking all of it delays no command noticeably. */

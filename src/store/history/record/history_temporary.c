@@ -1,6 +1,6 @@
 /* history_temporary.c: folds the versions of a temporary file into the version of the file that it
  * replaces, so that its name needs no row, and unfolds them when that name is asked for. */
-#include "history_private.h"
+#include "history/history_private.h"
 
 #include "base/scratch.h"
 #include "store/timeline.h"

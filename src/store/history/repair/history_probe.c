@@ -1,7 +1,7 @@
 /* history_probe.c: see history_probe.h. */
 #include "history_probe.h"
 
-#include "history_db.h"
+#include "history/history_db.h"
 
 #include "base/hash.h"
 

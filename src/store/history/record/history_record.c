@@ -1,6 +1,6 @@
 /* history_record.c: turns operations and takeovers into pending versions. See history.c. */
-#include "history_patches.h"
-#include "history_private.h"
+#include "history/history_private.h"
+#include "history/prune/history_patches.h"
 
 #include "base/scratch.h"
 

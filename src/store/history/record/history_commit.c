@@ -1,6 +1,6 @@
 /* history_commit.c: the history's part of a checkpoint. */
-#include "history_contents.h"
-#include "history_gaps.h"
+#include "history/prune/history_contents.h"
+#include "history/prune/history_gaps.h"
 
 #include "base/env.h"
 #include "base/failpoint.h"

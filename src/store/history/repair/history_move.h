@@ -2,7 +2,7 @@
  * caller holds home_lock throughout, and nothing is recorded meanwhile. `h` may be NULL. */
 #pragma once
 
-#include "history_store.h"
+#include "history/history_store.h"
 
 struct history_copy {
         bool tables; /* they were copied */
