@@ -87,8 +87,8 @@ coterie_unit(doctor base) # a part of the command, which is no library
 target_sources(unit_doctor PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/doctor/ring_suspect.c)
 target_include_directories(unit_doctor PRIVATE ${CMAKE_SOURCE_DIR}/src/cli ${CMAKE_SOURCE_DIR}/src/cli/doctor)
 coterie_unit(undo base) # likewise
-target_sources(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history/answer.c)
-target_include_directories(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history)
+target_sources(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history/undo/answer.c)
+target_include_directories(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history/undo)
 coterie_unit(service rollout)
 coterie_unit(arguments arguments_rig)
 coterie_unit(admin admin memstore)

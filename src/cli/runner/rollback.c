@@ -4,7 +4,7 @@
 
 #include "base/resolve.h"
 #include "core/feed.h"
-#include "history/restoration.h"
+#include "history/revert/restoration.h"
 #include "mounted/mounted.h"
 #include "txn/plan.h"
 #include "txn/submit.h"

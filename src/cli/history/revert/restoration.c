@@ -1,6 +1,6 @@
 /* restoration.c: see restoration.h. */
 #include "restoration.h"
-#include "gaps.h"
+#include "history/gaps.h"
 
 #include "base/scratch.h"
 #include "mounted/mounted.h"

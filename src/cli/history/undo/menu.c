@@ -1,7 +1,7 @@
 /* menu.c: see menu.h. */
 #include "menu.h"
 #include "answer.h"
-#include "list.h"
+#include "history/list/list.h"
 
 #include <sys/stat.h>
 

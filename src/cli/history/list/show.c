@@ -1,7 +1,7 @@
 /* show.c: `coterie show` and `coterie diff`. */
 #include "show.h"
 #include "commands.h"
-#include "gaps.h"
+#include "history/gaps.h"
 #include "list.h"
 #include "recent.h"
 #include "renamed.h"

@@ -2,7 +2,7 @@
  * versions that are gone, and work beside the user's path. Main thread only. */
 #pragma once
 
-#include "recent.h"
+#include "history/list/recent.h"
 
 /* Whether an option or a number selects the change, so that there may be later ones. */
 bool caveats_is_chosen(const struct recent *r);

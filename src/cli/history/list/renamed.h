@@ -4,7 +4,7 @@
  * place of another, the reader wants to see how the files at that path differ. Main thread only. */
 #pragma once
 
-#include "session.h"
+#include "history/session.h"
 
 struct renamed;
 /* `changes` is the session's last comparison, and must outlive the result. Also asks for the other

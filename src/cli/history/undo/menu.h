@@ -5,7 +5,7 @@
  * Main thread only. */
 #pragma once
 
-#include "recent.h"
+#include "history/list/recent.h"
 
 struct menu;
 /* `last` has read the change that gets number 1, and nothing after `seen` is listed. Returns an

@@ -1,8 +1,8 @@
 /* recent.c: see recent.h. */
 #include "recent.h"
-#include "grouper.h"
+#include "history/grouper.h"
+#include "history/unfinished.h"
 #include "list.h"
-#include "unfinished.h"
 
 #include "base/scratch.h"
 #include "common/nodes.h"

@@ -5,7 +5,7 @@
  * back. Main thread only. */
 #pragma once
 
-#include "grouping.h"
+#include "history/grouping.h"
 
 /* Gives the `paths` of a struct user_change; of their rows, only `version.what` is set. Fails if
  * undoing them would lose a later change, up to the end of the session's span. Returns an exit

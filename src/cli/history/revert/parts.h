@@ -7,7 +7,7 @@
  * `parts` is an array of struct user_change, sorted by `before`. No I/O. */
 #pragma once
 
-#include "grouping.h"
+#include "history/grouping.h"
 
 void parts_sort(GPtrArray *parts);
 /* The first that concerns the path, or NULL. */

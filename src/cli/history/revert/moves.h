@@ -5,7 +5,7 @@
  * Main thread only. */
 #pragma once
 
-#include "session.h"
+#include "history/session.h"
 
 enum move_kind {
         MOVE_MKDIR,    /* restores the directory that a later step moves something into */

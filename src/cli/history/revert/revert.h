@@ -1,7 +1,7 @@
 /* revert.h: a revert of the session's path, for `coterie revert` and `coterie undo`. */
 #pragma once
 
-#include "grouping.h"
+#include "history/grouping.h"
 
 #define OPTION_EXPOSE                                                                              \
         OPTION("--expose", "restore files even if their directory is less private now")

@@ -2,7 +2,7 @@
  * nothing if the history cannot be read. */
 #pragma once
 
-#include "grouping.h"
+#include "history/grouping.h"
 
 json_t *list_change_json(const struct user_change *c); /* with the keys of `history --json` */
 /* The session's path, from that position to the present; NULL if the daemon does not answer. */

@@ -4,8 +4,8 @@
  * every path that it would touch, and asks once more. Main thread only. */
 #pragma once
 
+#include "history/revert/revert.h"
 #include "menu.h"
-#include "revert.h"
 
 /* `numbers`: as answer_parse gives them. `options` has those of the command, and `seen`. Call it at
  * most once for a menu. Prints the result, and returns the exit status. */

@@ -1,7 +1,7 @@
 /* list.c: `coterie history` and `coterie history forget`. */
 #include "list.h"
 #include "commands.h"
-#include "listing.h"
+#include "history/listing.h"
 
 #include "base/text.h"
 #include "common/nodes.h"

@@ -5,7 +5,7 @@
  * that has restored that state already. No I/O. */
 #pragma once
 
-#include "recent.h"
+#include "history/list/recent.h"
 
 /* For each such change, oldest first, one struct row of it that would be lost. Unref the array. */
 GPtrArray *obstacles_find(const struct recent *r, const GPtrArray *parts);

@@ -5,7 +5,7 @@
  * than a pause after the oldest of them. A daemon before 0.6.0 can only list all versions. */
 #pragma once
 
-#include "grouping.h"
+#include "history/grouping.h"
 
 struct recent {
         struct listing listing; /* set it with listing_of; the rest begins as zeros */

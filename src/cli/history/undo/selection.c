@@ -3,9 +3,9 @@
 #include "answer.h"
 #include "caveats.h"
 #include "confirm.h"
+#include "history/list/show.h"
+#include "history/revert/parts.h"
 #include "obstacles.h"
-#include "parts.h"
-#include "show.h"
 
 #define OBSTACLES_SHOWN 10u
 

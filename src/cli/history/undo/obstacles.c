@@ -1,6 +1,6 @@
 /* obstacles.c: see obstacles.h. */
 #include "obstacles.h"
-#include "parts.h"
+#include "history/revert/parts.h"
 
 /* Whatever their inodes and times are. */
 static bool look_alike(struct path_state a, struct path_state b) {

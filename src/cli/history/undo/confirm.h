@@ -1,7 +1,7 @@
 /* confirm.h: an undo that first lists its paths, and then asks. Main thread only. */
 #pragma once
 
-#include "revert.h"
+#include "history/revert/revert.h"
 
 /* Prints what the undo would change. Returns whether it can be made; *ret_exit is set anyway.
  * `ret_count` may be NULL. */
