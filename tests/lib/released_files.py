@@ -83,6 +83,15 @@ def same_as_archived(root, expected):
     same_lines(as_archived(root), expected.read_text().splitlines())
 
 
+def ask(d, *words):
+    return json.loads(d.coterie(*words, '--json').stdout)
+
+
+def checked_daemon(t, name):
+    coterie('check', t.dir / name / 'tree.db')
+    return t.daemon(db=t.dir / name / 'tree.db')
+
+
 def stop_and_check(d):
     d.stop()
     coterie('check', d.db)

@@ -4,17 +4,8 @@ import re
 import shutil
 
 from harness import eq
-from released_files import (agree, as_member, compare, coterie, revert_to_each, same_as_archived,
-                            same_contents, stop_and_check, unpack)
-
-
-def ask(d, *words):
-    return json.loads(d.coterie(*words, '--json').stdout)
-
-
-def checked_daemon(t, name):
-    coterie('check', t.dir / name / 'tree.db')
-    return t.daemon(db=t.dir / name / 'tree.db')
+from released_files import (agree, as_member, ask, checked_daemon, compare, coterie,
+                            revert_to_each, same_as_archived, same_contents, stop_and_check, unpack)
 
 
 def same_gaps(d, listing):
