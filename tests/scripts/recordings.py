@@ -15,21 +15,28 @@ def header(situation):
     return f'Written by record.py for script {situation.digest}\n'
 
 
-def read(situation):
-    """Each release's lines, or None if the recording is missing or out of date."""
+def stored(situation):
+    """The lines of each release that was recorded with the script as it is."""
     path = path_of(situation)
     first, *parts = re.split(r'^==> (.*)\n', path.read_text() if path.exists() else '', flags=re.M)
-    outputs = {version: text.splitlines() for versions, text in zip(parts[::2], parts[1::2])
-               for version in versions.split()}
-    if first != header(situation) or outputs.keys() != set(RELEASES):
+    if first != header(situation):
+        return {}
+    return {version: text.splitlines() for versions, text in zip(parts[::2], parts[1::2])
+            for version in versions.split()}
+
+
+def read(situation):
+    """Each release's lines, or None if the recording is missing or out of date."""
+    outputs = stored(situation)
+    if outputs.keys() != set(RELEASES):
         return None
     return {version: outputs[version] for version in RELEASES}
 
 
-def take(situation):
+def take(situation, versions=RELEASES):
     """Each release's lines, from the programs that are built from its commit."""
     return {version: situation.play(programs_of(version)).stdout.splitlines()
-            for version in RELEASES}
+            for version in versions}
 
 
 def as_text(outputs):

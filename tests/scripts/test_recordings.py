@@ -63,6 +63,7 @@ def a_changed_script_needs_a_new_recording(t):
     assert recordings.read(Situation(copy))
     copy.write_text(PUT.read_text() + 'true\n')
     refused('no up-to-date recording', comparer.check, Situation(copy))
+    eq(recordings.stored(Situation(copy)), {}, 'what the recorder would keep')
 
 
 @test(needs_fuse=False)
