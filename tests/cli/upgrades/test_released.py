@@ -3,6 +3,7 @@ from functools import partial
 
 import released_backups as backups
 import released_databases as databases
+import released_history as history
 import released_level_4 as level_4
 import released_services as services
 from registry import group_options, test_release
@@ -57,7 +58,11 @@ CHECKS = {
     # tests/profile/test_released.py has the files of the pmxcfs profile.
     '0.7.0': [level_4.a_history_keeps_more_versions_than_its_limit,
               backups.a_backup_and_a_repository_are_restored],
-    '0.8.0': [backups.a_backup_and_a_repository_are_restored],
+    '0.8.0': [history.a_full_history_keeps_its_spared_edits,
+              history.a_history_that_0_7_0_has_continued_is_counted_again,
+              history.an_interrupted_count_of_the_history_is_finished,
+              history.a_skew_after_the_last_checkpoint_is_kept,
+              backups.a_backup_and_a_repository_are_restored],
 }
 
 for version in COMMITS:  # so every release needs its row
