@@ -16,6 +16,7 @@ from copies import (PLACED, STATE, checkpoints, copy, files, fill, put, serves, 
 from harness import at_least, eq, fails, test
 from hosts import DATA, DATABASE, PATIENCE, Host, Network, wait_until
 from machine import need_program
+from registry import test_release
 
 LAZY_PATHS_0_7_0 = ('lazy_paths = /nodes/*/lrm_status,/ha/manager_status,/ha/crm_commands,'
                     '/priv/lock/ha_*,/priv/lock/domain-ha\n')
@@ -304,15 +305,18 @@ def version_0_6_0_can_use_the_files_in_between(t):
     host.stop()
 
 
-@test(timeout=900)
-def the_last_release_can_use_the_files_in_between(t):
-    old = releases.programs(daemon.BIN.parent, releases.LAST)
+def a_release_can_use_the_files_in_between(t, version):
+    old = releases.programs(daemon.BIN.parent, version)
     host, wanted, _ = stopped_host(t)
     eq(PLACED in host.run(old / 'coteried-pmxcfs').stderr, False)
     eq(files(host) == wanted, True)
     wanted = fill(host, 5)
     host.stop()
     serves(host, wanted, placed=False)
+
+
+for release in releases.since('0.7.0'):
+    test_release(__name__, release, a_release_can_use_the_files_in_between, timeout=900)
 
 
 @test(timeout=600)

@@ -6,6 +6,7 @@ import os
 import tarfile
 import time
 
+import releases
 from cluster import TWO_NODE, on
 from harness import eq, group_options, test
 from upgrades import (ALL, DB, build_release, daemon_log, fall_behind, hand_mounts_over, released,
@@ -95,17 +96,18 @@ def a_cluster_is_upgraded_node_by_node(c):
     assert [c.status(n)['feature_level'] for n in ALL] == [4, 4, 4]
 
 
-@test(timeout=240)
-@on(TWO_NODE)
-def changes_that_lose_against_an_old_node_are_saved(c):
-    start_released(c)
+def lose_changes_against(c, old):
+    with released(c, old):
+        c.down()
+        c.up()
+    c.write(1, 'conf', 'old')
     restart(c, 2)
     settle(c)
     c.script('partition', 1, 2)
     c.wait_primary([1, 2], 60, 1)
     c.write(2, 'mine', 'mine')
     for _ in range(2):
-        with released(c):
+        with released(c, old):
             restart(c, 1)
         c.wait_primary([1], 60)
     c.write(1, 'conf', 'theirs')
@@ -115,6 +117,18 @@ def changes_that_lose_against_an_old_node_are_saved(c):
     c.coterie(2, 'conflicts', 'apply', '--all')
     found = (c.read(1, 'mine'), c.read(1, 'conf'))
     assert found == ('mine', 'theirs'), found
+
+
+@test(timeout=240)
+@on(TWO_NODE)
+def changes_that_lose_against_an_old_node_are_saved(c):
+    lose_changes_against(c, build_release(c, '0.1.0'))
+
+
+@test(timeout=240)
+@on(TWO_NODE)
+def changes_that_lose_against_the_last_release_are_saved(c):
+    lose_changes_against(c, build_release(c, releases.LAST))
 
 
 @test(timeout=240)
