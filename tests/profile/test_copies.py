@@ -4,6 +4,7 @@ import errno
 import lzma
 import os
 import random
+import re
 import signal
 import sqlite3
 import subprocess
@@ -39,6 +40,25 @@ def a_cold_copy_restores_everywhere(t):
     put(host, saved, wipe=True)
     serves(host, wanted)
     host.coterie('check', DATABASE)
+
+
+@test
+def a_restore_keeps_and_names_only_the_copy(t):
+    host, _, saved = stopped_host(t)
+    host.start()
+    newer = fill(host, 5)
+    host.stop()
+    host.run('sh', '-ec', f'mkdir /run/old; cp -a {DATABASE}* /run/old; rm {DATABASE}')
+    put(host, saved)
+    said = host.start().stderr
+    aside, = host.path(STATE).glob('replaced-*')
+    eq(([p.name for p in aside.glob('*.db')], (aside / 'placed.db').read_bytes() == saved),
+       (['placed.db'], True))
+    for output in said, host.log():
+        eq(re.findall(f'{PLACED}; (.*)', output), [f'it is kept as {STATE}/{aside.name}/placed.db'])
+    host.stop()
+    host.run('sh', '-ec', f'rm -r {DATABASE}*; mv /run/old/* {STATE}')  # as if moved aside
+    serves(host, newer, placed=False)
 
 
 @test

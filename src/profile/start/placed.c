@@ -164,8 +164,7 @@ static errint_t replace(int lock, int fd, struct store_loaded *loaded) {
                 aside[0] = '\0';
                 return r;
         }
-        SAY("starting from the config.db that was put in place; it is kept as %s/placed.db, beside "
-            "the files that it replaces\n",
+        SAY("starting from the config.db that was put in place; it is kept as %s/placed.db\n",
             aside);
         first_start_configure();
         failpoint_kill("placed.kill");
@@ -217,5 +216,5 @@ int placed_refusal_status(void) {
 
 void placed_report(void) {
         if (aside[0])
-                log_notice("config.db was put in place; the replaced files are in %s", aside);
+                log_notice("config.db was put in place; it is kept as %s/placed.db", aside);
 }
