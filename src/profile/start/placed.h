@@ -2,8 +2,8 @@
  *
  * A new database is made from that file alone. It and the files beside it get second names in
  * replaced-TIME-RANDOM, and are then exchanged as in a repair (store/exchange.h). So after an
- * interruption, the next start either begins again or completes the exchange. That directory has the
- * former config.db only if an earlier version has left its hard link. */
+ * interruption, the next start either begins again or completes the exchange. That directory has
+ * the former config.db only if an earlier version has left its hard link. */
 #pragma once
 
 #include <stdbool.h>
