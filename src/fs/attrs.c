@@ -1,6 +1,7 @@
 /* attrs.c: stat, chmod, chown, utimensat, truncate, statfs. */
 #include "internal.h"
 #include "lock/rule_locks.h"
+#include "write/flight.h"
 
 #include <fcntl.h>
 

@@ -2,6 +2,7 @@
 #include "call/admit.h"
 #include "internal.h"
 #include "lock/survivors.h"
+#include "write/flight.h"
 #include "write/page_merge.h"
 
 #include <fcntl.h>

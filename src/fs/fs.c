@@ -7,6 +7,7 @@
 #include "lock/rule_locks.h"
 #include "lock/strays.h"
 #include "lock/survivors.h"
+#include "write/flight.h"
 
 #include "base/log.h"
 

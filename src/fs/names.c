@@ -4,6 +4,7 @@
 #include "create_race.h"
 #include "internal.h"
 #include "lock/rule_locks.h"
+#include "write/flight.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
 /* xattr.c: extended attributes and POSIX ACLs. Who may touch which namespace is the kernel's to check; which there are, ours. */
 #include "internal.h"
+#include "write/flight.h"
 
 #include <sys/xattr.h>
 

@@ -9,6 +9,7 @@
  * A node that was not primary for a while may find that its locks were given to others: grants.h and guard.h say what is refused then. */
 #include "call/admit.h"
 #include "internal.h"
+#include "write/flight.h"
 
 #include "lock_request.h"
 #include "reclaim.h"

@@ -7,6 +7,7 @@
 #include "lock_request.h"
 #include "reclaim.h"
 #include "strays.h"
+#include "write/flight.h"
 
 #include <fcntl.h>
 

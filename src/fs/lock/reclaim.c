@@ -6,6 +6,7 @@
 #include "core/mapping_claim.h"
 #include "lock_request.h"
 #include "strays.h"
+#include "write/flight.h"
 
 #define ATTEMPTS_MAX 16u
 #define ASK_AGAIN_MS 1000u

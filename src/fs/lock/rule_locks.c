@@ -4,6 +4,7 @@
 #include "base/hold.h"
 #include "core/rule.h"
 #include "internal.h"
+#include "write/flight.h"
 
 struct observation {
         uint64_t ino, renewed, at_ms;

@@ -3,6 +3,7 @@
 
 #include "base/hold.h"
 #include "lock_request.h"
+#include "write/flight.h"
 
 #define RELEASE_DELAY_MS 1000u
 

@@ -3,6 +3,7 @@
 
 #include "core/rule.h"
 #include "fs/temp_match.h"
+#include "write/flight.h"
 
 /* --- numbers */
 

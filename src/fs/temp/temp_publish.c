@@ -3,6 +3,7 @@
 #include "temp_table.h"
 
 #include "base/log.h"
+#include "write/flight.h"
 
 /* --- the operation */
 

@@ -1,5 +1,5 @@
 /* flight.c: operations on their way: queued per inode, launched in order, applied, answered. */
-#include "internal.h"
+#include "flight.h"
 
 #include "base/large_buffer.h"
 #include "base/log.h"

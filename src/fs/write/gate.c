@@ -1,4 +1,5 @@
 /* gate.c: requests that wait for flights, and how any waiting request is interrupted. */
+#include "flight.h"
 #include "internal.h"
 
 #define INTERRUPT_GATE_MS 300u

@@ -11,6 +11,7 @@
  * While an operation is under way, further writes gather anew; the view lies on top of both. When the tree's content becomes another one
  * (ours was applied, or somebody else's) the view is made again from it. Applied twice, a positioned edit changes nothing, an append would:
  * that is why fs_applied is called under the same write lock as the apply. */
+#include "flight.h"
 #include "internal.h"
 
 /* --- what there is to lay over the tree */

@@ -3,6 +3,7 @@
 
 #include "base/hold.h"
 #include "core/mapping_claim.h"
+#include "flight.h"
 #include "internal.h"
 
 static bool has_only_content(const struct node *n) {

@@ -2,6 +2,7 @@
 #include "sequence.h"
 
 #include "base/log.h"
+#include "flight.h"
 #include "internal.h"
 
 #include <fcntl.h>

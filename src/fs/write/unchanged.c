@@ -2,6 +2,7 @@
 #include "unchanged.h"
 
 #include "base/hold.h"
+#include "flight.h"
 #include "internal.h"
 
 #define WORTH_WAITING_MIN (4 * KIB) /* less fits into one page of the log */
