@@ -11,14 +11,20 @@ void fs_getattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, struct f
         reply_attr(fs, ino, r);
 }
 
+struct setattr_flight {
+        struct flight flight;
+        struct write_sequence *truncation; /* that of the truncation that it came with; a reference. NULL: none */
+};
+
 static void finish_attr(struct flight *f, const struct op_result *r) {
+        CLEANUP(sequence_unrefp) struct write_sequence *truncation = CONTAINER_OF(f, struct setattr_flight, flight)->truncation;
         errint_t error = r->error;
-        if (error == 0 && f->truncation) /* it may have failed */
-                error = sequence_take_error(f->node, f->truncation);
+        if (error == 0 && truncation) /* it may have failed */
+                error = sequence_take_error(f->node, truncation);
         if (error < 0)
                 reply_err(f->w.reply, error == -ENOENT ? -ESTALE : error);
         else
-                reply_attr(f->fs, f->ino, f->w.reply);
+                reply_attr(f->fs, f->op.setattr.ino, f->w.reply);
 }
 
 static void finish_truncate(struct gate *g, errint_t error) {
@@ -84,7 +90,7 @@ static void fill_setattr(struct flight *f, const struct attr *a, const struct fs
         mask |= s->set & (FS_SET_MTIME | FS_SET_MTIME_NOW) ? SETATTR_MTIME : 0u;
         /* chown(2) takes setuid away from everybody's files, root's too, unless the mode is set in the same breath. */
         bool kill = (s->set & FS_SET_KILL_SUID) || (!(s->set & FS_SET_MODE) && (s->set & (FS_SET_UID | FS_SET_GID)) && !S_ISDIR(a->mode));
-        op->setattr.ino = f->ino = a->ino;
+        op->setattr.ino = a->ino;
         op->setattr.mask = mask | (kill ? SETATTR_KILL_SUID : 0u);
         op->setattr.mode = s->mode & 07777;
         op->setattr.uid = s->uid;
@@ -177,7 +183,8 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
         }
         if (s->set & (FS_SET_UID | FS_SET_GID))
                 drop_caps(fs, n, c, ino);
-        struct flight *f = flight_new(fs, n, c, OP_SETATTR, r);
+        struct setattr_flight *setattr = NEW(struct setattr_flight);
+        struct flight *f = flight_init(&setattr->flight, fs, n, c, OP_SETATTR, r);
         fill_setattr(f, &a, s);
         if (c->uid != 0 && c->uid == a.uid && s->uid == a.uid) /* it must not undo a chown that is ordered first */
                 f->op.setattr.mask &= ~(uint32_t)SETATTR_UID;
@@ -185,7 +192,7 @@ void fs_setattr(struct fs *fs, const struct fs_caller *c, uint64_t ino, const st
                 f->op.setattr.mask |= SETATTR_MODE;
                 f->op.setattr.mode = a.mode & 07777 & ~(uint32_t)S_ISGID;
         }
-        f->truncation = sequence_ref(h ? h->sequence : call);
+        setattr->truncation = sequence_ref(h ? h->sequence : call);
         flight_go(f);
 }
 

@@ -294,6 +294,7 @@ static errint_t allocate(struct fs *fs, struct handle *h, int mode, uint64_t off
 }
 
 struct allocation {
+        struct flight flight;
         struct handle *handle;
         int mode;
         uint64_t offset, length;
@@ -301,7 +302,7 @@ struct allocation {
 };
 
 static void allocate_now(struct flight *f, const struct op_result *r) {
-        struct allocation *a = f->owned[0];
+        struct allocation *a = CONTAINER_OF(f, struct allocation, flight);
         errint_t error = r->error < 0 ? r->error : allocate(f->fs, a->handle, a->mode, a->offset, a->length, &a->args);
         handle_unref(a->handle);
         reply_err(f->w.reply, error);
@@ -325,8 +326,9 @@ void fs_fallocate(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64
                 r->ops->err(r, allocate(fs, h, mode, offset, length, &w));
                 return;
         }
-        struct flight *f = flight_new(fs, NULL, c, OP_NOTHING, r);
-        (void)flight_own(f, &(struct allocation){handle_ref(h), mode, offset, length, w}, sizeof(struct allocation));
+        struct allocation *a = NEW(struct allocation);
+        *a = (struct allocation){.handle = handle_ref(h), .mode = mode, .offset = offset, .length = length, .args = w};
+        struct flight *f = flight_init(&a->flight, fs, NULL, c, OP_NOTHING, r);
         f->finish = allocate_now;
         flight_go(f);
 }

@@ -226,7 +226,8 @@ struct gate {
 struct gate *gate_new(struct fs *fs, struct fs_reply *reply, void (*finish)(struct gate *g, errint_t error));
 /* node->lock held: waits for all that is queued there now. seen: node->error_seq, from which on errors count if the gate reports any. */
 void gate_fence(struct gate *g, struct node *n, uint64_t seen);
-errint_t gate_error(struct gate *g, struct node *n, uint64_t seen); /* node->lock held: what it has to tell of n */
+struct gate *fence_gate(const struct flight *f); /* of a FLIGHT_FENCE */
+void gate_reached(const struct flight *f);       /* node->lock held: all before that fence is answered; its gate gets their error */
 void gate_pass(struct gate *g);                  /* one less to wait for */
 void gate_fail(struct gate *g, errint_t error);
 struct fs_reply *gate_take_reply(struct gate *g);

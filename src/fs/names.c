@@ -108,6 +108,18 @@ static void finish_plain(struct flight *f, const struct op_result *r) {
         reply_err(f->w.reply, r->error);
 }
 
+/* Makes an inode. The fields are those of create and O_TMPFILE, which open it at once. */
+struct create_flight {
+        struct flight flight;
+        int flags;             /* open(2)'s */
+        struct handle *handle; /* made when applied */
+        struct handle *lost;   /* made by an earlier application, in a history that is gone: by lost_next */
+};
+
+static struct create_flight *create_of(const struct flight *f) {
+        return CONTAINER_OF(f, struct create_flight, flight);
+}
+
 static errint_t new_inode(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name, uint32_t mode, struct fs_reply *r,
                           struct flight **ret) {
         struct birth b = {0};
@@ -116,7 +128,8 @@ static errint_t new_inode(struct fs *fs, const struct fs_caller *c, uint64_t par
                 error = birth_make(fs, c, parent, mode, &b);
         if (error < 0)
                 return error;
-        struct flight *f = flight_new(fs, NULL, c, OP_CREATE, r);
+        struct create_flight *create = NEW(struct create_flight);
+        struct flight *f = flight_init(&create->flight, fs, NULL, c, OP_CREATE, r);
         f->op.create.parent = parent;
         f->op.create.name = flight_own_name(f, name);
         f->op.create.mode = b.mode;
@@ -172,33 +185,35 @@ void fs_symlink(struct fs *fs, const struct fs_caller *c, uint64_t parent, const
 
 /* --- new inodes that are open at once. Pinned while the state is still locked by the apply: nobody can remove them in between. */
 
-static struct node *open_new(struct flight *f, struct tree *t, uint64_t ino) {
+static struct node *open_new(struct create_flight *create, struct tree *t, uint64_t ino) {
+        const struct flight *f = &create->flight;
         struct node *n = node_get(f->fs, ino);
         struct fs_caller c = flight_caller(f);
         node_open_locked(n, t);
-        f->handle = handle_new(n, HANDLE_FILE, f->flags, &c);
-        f->handle->caller = f->op.caller;
-        f->handle->caller_known = true;
+        create->handle = handle_new(n, HANDLE_FILE, create->flags, &c);
+        create->handle->caller = f->op.caller;
+        create->handle->caller_known = true;
         return n;
 }
 
 /* Applied again, in another history, an operation may get another number: what was opened in the first is nobody's, or somebody else's. It
  * is given up when no locks are held. */
-static void lose_handle(struct flight *f) {
-        f->handle->lost_next = f->lost;
-        f->lost = steal_pointer(&f->handle);
+static void lose_handle(struct create_flight *create) {
+        create->handle->lost_next = create->lost;
+        create->lost = steal_pointer(&create->handle);
 }
 
-static void drop_lost(struct flight *f) {
-        while (f->lost) {
-                struct handle *h = f->lost;
-                f->lost = h->lost_next;
+static void drop_lost(struct create_flight *create) {
+        while (create->lost) {
+                struct handle *h = create->lost;
+                create->lost = h->lost_next;
                 handle_unref(h);
         }
 }
 
-static bool opens_existing(const struct flight *f, errint_t error) {
-        return error == -EEXIST && f->op.kind == OP_CREATE && !(f->flags & O_EXCL) && !f->not_unique;
+static bool opens_existing(const struct create_flight *create, errint_t error) {
+        const struct flight *f = &create->flight;
+        return error == -EEXIST && f->op.kind == OP_CREATE && !(create->flags & O_EXCL) && !f->not_unique;
 }
 
 /* The regular file that another node has made under the name since the kernel looked; 0: there is none. */
@@ -211,53 +226,56 @@ static uint64_t existing_file(const struct flight *f, const struct tree *t) {
 }
 
 static void created(struct flight *f, struct state *s, const struct op_result *r) {
-        uint64_t ino = opens_existing(f, r->error) ? existing_file(f, s->tree) : r->error == 0 ? r->ino : 0;
-        if (f->handle && f->handle->node->ino == ino && f->handle->node->pinned) /* changes under the state's lock alone */
+        struct create_flight *create = create_of(f);
+        uint64_t ino = opens_existing(create, r->error) ? existing_file(f, s->tree) : r->error == 0 ? r->ino : 0;
+        if (create->handle && create->handle->node->ino == ino && create->handle->node->pinned) /* changes under the state's lock alone */
                 return;
-        if (f->handle)
-                lose_handle(f);
+        if (create->handle)
+                lose_handle(create);
         if (ino != 0)
-                (void)open_new(f, s->tree, ino);
+                (void)open_new(create, s->tree, ino);
 }
 
 /* ESTALE makes the kernel look again, and treat what it finds like anything that exists. */
-static errint_t open_existing(struct flight *f, const struct fs_caller *c, uint64_t *ret_ino) {
-        if (!f->handle || atomic_load(&f->handle->node->gone))
+static errint_t open_existing(struct create_flight *create, const struct fs_caller *c, uint64_t *ret_ino) {
+        const struct flight *f = &create->flight;
+        if (!create->handle || atomic_load(&create->handle->node->gone))
                 return -ESTALE;
-        uint64_t ino = f->handle->node->ino;
-        errint_t error = create_race_permit(f->fs, c, f->w.reply, f->op.create.parent, ino, f->flags);
-        if (error == 0 && (f->flags & O_TRUNC))
-                error = create_race_truncate(f->fs, c, ino, handle_fh(f->handle));
+        uint64_t ino = create->handle->node->ino;
+        errint_t error = create_race_permit(f->fs, c, f->w.reply, f->op.create.parent, ino, create->flags);
+        if (error == 0 && (create->flags & O_TRUNC))
+                error = create_race_truncate(f->fs, c, ino, handle_fh(create->handle));
         if (error == 0)
                 *ret_ino = ino;
         return error;
 }
 
 static void finish_create(struct flight *f, const struct op_result *r) {
+        struct create_flight *create = create_of(f);
         struct fs *fs = f->fs;
         struct fs_caller c = flight_caller(f);
         errint_t error = r->error;
         uint64_t ino = r->ino;
-        drop_lost(f);
-        if (opens_existing(f, error))
-                error = open_existing(f, &c, &ino);
-        bool other = f->handle && (f->handle->node->ino != ino || atomic_load(&f->handle->node->gone));
+        drop_lost(create);
+        if (opens_existing(create, error))
+                error = open_existing(create, &c, &ino);
+        bool other = create->handle && (create->handle->node->ino != ino || atomic_load(&create->handle->node->gone));
         if (error == 0 && other) /* found in a history where another number was given, or this one to somebody else before */
-                handle_unref(steal_pointer(&f->handle));
-        if (error == 0 && !f->handle) {
+                handle_unref(steal_pointer(&create->handle));
+        if (error == 0 && !create->handle) {
                 struct node *n = node_get(fs, ino); /* the answer to a request that was applied before a restart of the view */
                 error = node_open(n);
                 if (error == 0)
-                        f->handle = handle_new(n, HANDLE_FILE, f->flags, &c);
+                        create->handle = handle_new(n, HANDLE_FILE, create->flags, &c);
                 else
                         node_unref(n);
         }
         if (error < 0) {
-                handle_unref(steal_pointer(&f->handle));
+                handle_unref(steal_pointer(&create->handle));
                 reply_err(f->w.reply, error);
                 return;
         }
-        mapping_open(steal_pointer(&f->handle), r->error == 0 ? OPEN_CREATED : OPEN_FOUND, f->w.reply);
+        mapping_open(steal_pointer(&create->handle), r->error == 0 ? OPEN_CREATED : OPEN_FOUND, f->w.reply);
 }
 
 /* A key of this node; it is all that can be made there. */
@@ -295,7 +313,7 @@ void fs_create(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
                 r->ops->err(r, error);
                 return;
         }
-        f->flags = flags;
+        create_of(f)->flags = flags;
         f->applied_fn = created;
         f->finish = finish_create;
         temp_create_or_go(f);
@@ -312,18 +330,27 @@ errint_t orphan_set_acl(struct tree *t, uint64_t ino, const struct op *creation,
         return error < 0 ? error : r.error;
 }
 
+struct tmpfile_flight {
+        struct create_flight create;
+        struct attr attr;   /* of the new orphan, but for its number */
+        const uint8_t *acl; /* owned by the flight */
+        size_t acl_len;
+};
+
 static void tmpfile_made(struct flight *f, struct state *s, const struct op_result *r) {
-        struct attr a = f->tmp_attr;
-        if (r->error < 0 || (f->handle && f->handle->node->ino == r->ino && tree_is_orphan(s->tree, r->ino)))
+        struct tmpfile_flight *tmp = CONTAINER_OF(f, struct tmpfile_flight, create.flight);
+        struct create_flight *create = &tmp->create;
+        struct attr a = tmp->attr;
+        if (r->error < 0 || (create->handle && create->handle->node->ino == r->ino && tree_is_orphan(s->tree, r->ino)))
                 return;
-        if (f->handle)
-                lose_handle(f);
+        if (create->handle)
+                lose_handle(create);
         a.ino = r->ino;
         f->failed = tree_orphan_new(s->tree, &a);
         if (f->failed < 0)
                 return;
-        f->failed = orphan_set_acl(s->tree, a.ino, &f->op, f->tmp_acl, f->tmp_acl_len);
-        struct node *n = f->failed == 0 ? open_new(f, s->tree, a.ino) : NULL;
+        f->failed = orphan_set_acl(s->tree, a.ino, &f->op, tmp->acl, tmp->acl_len);
+        struct node *n = f->failed == 0 ? open_new(create, s->tree, a.ino) : NULL;
         tree_unpin(s->tree, a.ino); /* pinned by tree_orphan_new, and by its node now: once is enough */
         if (!n)
                 return;
@@ -344,13 +371,14 @@ void fs_tmpfile(struct fs *fs, const struct fs_caller *c, uint64_t parent, uint3
                 r->ops->err(r, error);
                 return;
         }
-        struct flight *f = flight_new(fs, NULL, c, OP_RESERVE_INO, r);
+        struct tmpfile_flight *tmp = NEW(struct tmpfile_flight);
+        struct flight *f = flight_init(&tmp->create.flight, fs, NULL, c, OP_RESERVE_INO, r);
         struct timestamp now = f->op.time;
-        f->tmp_attr = (struct attr){.mode = b.mode, .uid = c->uid, .gid = b.gid, .atime = now, .mtime = now, .ctime = now};
-        f->tmp_acl = flight_own(f, b.acl.access, b.acl.access_len);
-        f->tmp_acl_len = b.acl.access_len;
+        tmp->attr = (struct attr){.mode = b.mode, .uid = c->uid, .gid = b.gid, .atime = now, .mtime = now, .ctime = now};
+        tmp->acl = flight_own(f, b.acl.access, b.acl.access_len);
+        tmp->acl_len = b.acl.access_len;
         acl_inherited_done(&b.acl);
-        f->flags = flags;
+        tmp->create.flags = flags;
         f->applied_fn = tmpfile_made;
         f->finish = finish_create;
         flight_go(f);
@@ -370,7 +398,7 @@ static errint_t adopt_content(struct flight *f, struct blob *content) {
         f->op.payload = (struct op_payload){.form = FORM_RAW, .raw_len = len, .data = raw, .len = len};
         if (len >= COMPRESS_MIN && compress_zstd(raw, len, &packed, &packed_len) == 0)
                 f->op.payload = (struct op_payload){.form = FORM_ZSTD, .raw_len = len, .data = packed, .len = packed_len};
-        f->op.payload.source = f->source = blob_ref(content);
+        f->op.payload.source = blob_ref(content);
         f->owned[f->n_owned++] = packed ? packed : steal_pointer(&raw);
         return 0;
 }
@@ -436,9 +464,10 @@ void fs_link(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t pa
                 r->ops->err(r, error);
                 return;
         }
-        struct flight *f = flight_new(fs, n, c, orphan ? OP_ADOPT : OP_LINK, r);
+        struct naming_flight *naming = NEW(struct naming_flight);
+        struct flight *f = naming_flight_init(naming, fs, n, c, orphan ? OP_ADOPT : OP_LINK, r);
         f->finish = finish_entry;
-        f->named[0] = ino;
+        naming->inos[0] = ino;
         if (orphan) {
                 f->op.adopt.ino = ino;
                 f->op.adopt.parent = parent;
@@ -542,14 +571,15 @@ void fs_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, const 
                 (void)node_flush(n); /* errors stay with the inode */
         if (other && a.nlink > 1)
                 (void)node_flush(other);
-        struct flight *f = flight_new(fs, n, c, OP_RENAME, r);
+        struct naming_flight *naming = NEW(struct naming_flight);
+        struct flight *f = naming_flight_init(naming, fs, n, c, OP_RENAME, r);
         f->op.rename.parent = parent;
         f->op.rename.name = flight_own_name(f, name);
         f->op.rename.new_parent = new_parent;
         f->op.rename.new_name = flight_own_name(f, new_name);
         f->op.rename.flags = flags;
-        f->named[0] = moved.ino;
-        f->named[1] = flags & RENAME_EXCHANGE ? a.ino : 0;
+        naming->inos[0] = moved.ino;
+        naming->inos[1] = flags & RENAME_EXCHANGE ? a.ino : 0;
         f->op.victim = victim_of(fs, c);
         f->finish = finish_plain;
         flight_go(f);

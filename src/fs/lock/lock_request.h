@@ -2,6 +2,7 @@
 #pragma once
 
 #include "internal.h"
+#include "write/flight.h"
 
 struct lock_request {
         struct waiting w;
@@ -46,15 +47,21 @@ static inline bool held_here(struct fs *fs, uint64_t ino, uint64_t owner, bool f
         return held;
 }
 
-/* locks.c. check is the flight's `prepare`; its errors make strays suspected. q, which may be NULL,
- * becomes its `lock`. */
+/* locks.c. check is the flight's `prepare`; its errors make strays suspected. q is the request that
+ * is withdrawn, or NULL if nobody here waits for it. */
 void locks_unlock_if(struct node *n, struct lock_id id, uint64_t start, uint64_t end,
                      errint_t (*check)(struct flight *f));
 void locks_withdraw(struct fs *fs, uint64_t number,
                     void (*finish)(struct flight *f, const struct op_result *r),
                     struct lock_request *q);
 
-/* For a lock operation without a request: its flight's `prepare`, and a part of its `finish`. */
+/* A lock or unlock that has no lock_request, and so has its own share of the user's budget. */
+struct lock_flight {
+        struct flight flight;
+        struct lock_reservation reservation;
+};
+
+/* For the `flight` of that struct only: its `prepare`, and a part of its `finish`. */
 errint_t lock_flight_charge(struct flight *f);
 void lock_flight_recount(struct flight *f);
 void locks_lost(struct fs *fs); /* some guards were fenced; no lock may be held */

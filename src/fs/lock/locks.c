@@ -32,25 +32,55 @@ static void release_reservation(struct fs *fs, const struct op *op, const struct
         shared_state_done_read(fs->config.state);
 }
 
+static struct lock_reservation *reservation_of(struct flight *f) {
+        return &CONTAINER_OF(f, struct lock_flight, flight)->reservation;
+}
+
 errint_t lock_flight_charge(struct flight *f) {
         struct lock_owner o = self(f->fs, f->op.lock.owner);
-        errint_t r = lock_budget_admit(f->fs->lock_budget, shared_state_read(f->fs->config.state), &o, &f->op, &f->reservation);
+        errint_t r = lock_budget_admit(f->fs->lock_budget, shared_state_read(f->fs->config.state), &o, &f->op, reservation_of(f));
         shared_state_done_read(f->fs->config.state);
         return r;
 }
 
 void lock_flight_recount(struct flight *f) {
-        release_reservation(f->fs, &f->op, &f->reservation);
+        release_reservation(f->fs, &f->op, reservation_of(f));
 }
 
 /* --- operations that release --- */
 
+struct unlock_flight {
+        struct lock_flight lock;
+        struct gate *gate; /* of the call that waits for it; NULL: none */
+};
+
+static struct unlock_flight *unlock_of(struct flight *f) {
+        return CONTAINER_OF(f, struct unlock_flight, lock.flight);
+}
+
+/* The OP_LOCK or OP_WITHDRAW of a request. */
+struct request_flight {
+        struct flight flight;
+        struct lock_request *request; /* a reference */
+};
+
+static struct flight *request_flight_new(struct fs *fs, struct node *n, const struct fs_caller *c, enum op_kind kind,
+                                         struct lock_request *q) {
+        struct request_flight *sent = NEW(struct request_flight);
+        sent->request = q;
+        return flight_init(&sent->flight, fs, n, c, kind, NULL);
+}
+
+static struct lock_request *request_of(struct flight *f) {
+        return CONTAINER_OF(f, struct request_flight, flight)->request;
+}
+
 static void unlock_done(struct flight *f, const struct op_result *r) {
-        release_reservation(f->fs, &f->op, &f->reservation);
+        lock_flight_recount(f);
         if (r->error < 0 && r->error != -ENOLCK)
                 strays_suspect(f->fs);
-        if (f->gate)
-                gate_pass(f->gate);
+        if (unlock_of(f)->gate)
+                gate_pass(unlock_of(f)->gate);
 }
 
 static void other_files_answered(struct gate *g, errint_t error) {
@@ -82,7 +112,8 @@ static struct gate *flush_other_files(struct flight *f) {
 
 static struct flight *unlock_new(struct node *n, uint64_t owner, uint32_t flags, uint64_t start, uint64_t end) {
         static const struct fs_caller nobody;
-        struct flight *f = flight_new(n->fs, n, &nobody, OP_UNLOCK, NULL);
+        struct unlock_flight *unlock = NEW(struct unlock_flight);
+        struct flight *f = flight_init(&unlock->lock.flight, n->fs, n, &nobody, OP_UNLOCK, NULL);
         f->op.unlock.ino = n->ino;
         f->op.unlock.owner = owner;
         f->op.unlock.flags = flags;
@@ -109,10 +140,9 @@ void locks_unlock_if(struct node *n, struct lock_id id, uint64_t start, uint64_t
 
 void locks_withdraw(struct fs *fs, uint64_t number, void (*finish)(struct flight *f, const struct op_result *r), struct lock_request *q) {
         static const struct fs_caller nobody;
-        struct flight *f = flight_new(fs, NULL, &nobody, OP_WITHDRAW, NULL);
+        struct flight *f = request_flight_new(fs, NULL, &nobody, OP_WITHDRAW, q);
         f->op.withdraw.number = number;
         f->finish = finish;
-        f->lock = q;
         flight_go(f);
 }
 
@@ -163,7 +193,7 @@ static void request_answer(struct lock_request *q, errint_t error) {
 }
 
 static void request_withdrawn(struct flight *f, const struct op_result *r) {
-        struct lock_request *q = f->lock;
+        struct lock_request *q = request_of(f);
         (void)pthread_mutex_lock(&q->fs->locks_lock);
         bool granted = q->granted_seq != 0 && !q->lost && !q->must_repeat;
         (void)pthread_mutex_unlock(&q->fs->locks_lock);
@@ -206,7 +236,7 @@ void locks_waiting_ref(struct waiting *w) {
 
 /* Where it was applied: before any operation that could grant it. */
 static void request_applied(struct flight *f, struct state *s, const struct op_result *r) {
-        struct lock_request *q = f->lock;
+        struct lock_request *q = request_of(f);
         struct lock_id id = request_id(q);
         if (id.flock && grants_state(q->fs, id) == GRANT_HELD && !lock_is_held(q->fs, s, id)) /* a conversion gives the old lock up first */
                 grants_unlocked(q->fs, id, 0, UINT64_MAX);
@@ -231,7 +261,7 @@ static void request_look(struct lock_request *q, const struct state *s, const st
 static void request_go(struct lock_request *q);
 
 static void request_done(struct flight *f, const struct op_result *r) {
-        struct lock_request *q = f->lock;
+        struct lock_request *q = request_of(f);
         struct fs *fs = q->fs;
         struct lock_owner o = self(fs, q->op.lock.owner);
         bool queued = r->error == 0 && r->offset != 0, granted_unseen = false;
@@ -269,11 +299,11 @@ static void request_done(struct flight *f, const struct op_result *r) {
 
 static void request_go(struct lock_request *q) {
         struct fs *fs = q->fs;
-        struct flight *f = flight_new(fs, q->handle->node, NULL, OP_LOCK, NULL);
+        struct flight *f = request_flight_new(fs, q->handle->node, NULL, OP_LOCK, q);
         f->op = q->op;
         f->op.time = fs_now(fs);
-        f->lock = q;
-        f->patient = grants_state(fs, request_id(q)) == GRANT_HELD; /* as in each transaction of SQLite */
+        if (grants_state(fs, request_id(q)) == GRANT_HELD) /* as in each transaction of SQLite */
+                f->submit_flags = SUBMIT_PATIENT;
         f->applied_fn = request_applied;
         f->finish = request_done;
         request_ref(q);
@@ -364,7 +394,7 @@ static void end_grant(struct handle *h, const struct op *op) {
 }
 
 static errint_t end_grant_at_launch(struct flight *f) {
-        end_grant(f->gate->handle, &f->op);
+        end_grant(unlock_of(f)->gate->handle, &f->op);
         return 0;
 }
 
@@ -391,8 +421,8 @@ static void unlock(struct fs *fs, const struct fs_caller *c, struct handle *h, u
         struct flight *f = unlock_new(h->node, owner, flags, start, end);
         g->handle = others ? handle_ref(h) : NULL;
         f->prepare = others ? end_grant_at_launch : NULL;
-        f->gate = g;
-        f->reservation = reservation;
+        unlock_of(f)->gate = g;
+        *reservation_of(f) = reservation;
         unlock_send(f);
 }
 
@@ -474,13 +504,13 @@ bool locks_closing(struct handle *h, uint64_t owner) {
 }
 
 static errint_t disown_at_launch(struct flight *f) {
-        (void)owner_remove(f->gate->handle, f->op.unlock.owner, false);
+        (void)owner_remove(unlock_of(f)->gate->handle, f->op.unlock.owner, false);
         return end_grant_at_launch(f);
 }
 
 void locks_close(struct handle *h, uint64_t owner, struct gate *g) {
         struct flight *f = unlock_new(h->node, owner, 0, 0, UINT64_MAX);
-        f->gate = g;
+        unlock_of(f)->gate = g;
         f->prepare = g->handle ? disown_at_launch : NULL;
         (void)atomic_fetch_add(&g->count, 1);
         unlock_send(f);

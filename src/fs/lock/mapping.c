@@ -86,9 +86,9 @@ bool mapping_has_foreign_locker(struct fs *fs, uint64_t ino) {
 
 /* The operation has no process: a process that holds a lock loses its place in the queues. A claim
  * counts as one lock of the user who opened the file. */
-static struct flight *claim_flight(struct node *n, enum op_kind kind, uint64_t end, uint32_t uid,
-                                   struct fs_reply *r) {
-        struct flight *f = flight_new(n->fs, n, NULL, kind, r);
+static struct flight *claim_flight(struct lock_flight *lock, struct node *n, enum op_kind kind,
+                                   uint64_t end, uint32_t uid, struct fs_reply *r) {
+        struct flight *f = flight_init(&lock->flight, n->fs, n, NULL, kind, r);
         f->op.caller.uid = uid;
         f->op.time = fs_now(n->fs);
         f->op.lock.ino = n->ino;
@@ -116,7 +116,8 @@ static void released(struct flight *f, const struct op_result *r) {
 
 /* Queue it under the node's lock, so that the next claim comes behind it. */
 static struct flight *release_flight(struct node *n) {
-        struct flight *f = claim_flight(n, OP_UNLOCK, MAPPING_STORED, 0, NULL);
+        struct flight *f =
+                claim_flight(NEW(struct lock_flight), n, OP_UNLOCK, MAPPING_STORED, 0, NULL);
         f->finish = released;
         return f;
 }
@@ -183,7 +184,8 @@ static void set_mode(struct handle *h, enum mapping_mode mode) {
         if (m->claimed > 0 && idle_claims_take(n->fs->idle_claims, n->ino))
                 m->may_hold = m->resumed = true;
         if (m->claimed == 0 && !m->blocked) {
-                f->background = !m->stored && !m->wanted;
+                if (!m->stored && !m->wanted)
+                        f->submit_flags = SUBMIT_BACKGROUND;
                 if (m->granted && !m->stored && !m->wanted)
                         idle_claims_add(n->fs->idle_claims, n->ino);
                 else if (m->may_hold)
@@ -286,22 +288,32 @@ static errint_t open_unclaimed(struct handle *h, struct claim c) {
         return 0;
 }
 
+/* An open that waits for the claim, or for its holder to release it. */
+struct open_flight {
+        struct lock_flight lock;
+        struct handle *handle; /* a reference */
+        enum open_kind kind;
+        unsigned tries;
+        unsigned notices; /* of struct mapping, when it was sent */
+};
+
 static void open_decided(struct flight *f, const struct op_result *r) {
-        struct handle *h = steal_pointer(&f->handle);
+        struct open_flight *opening = CONTAINER_OF(f, struct open_flight, lock.flight);
+        struct handle *h = steal_pointer(&opening->handle);
         struct node *n = f->node;
         struct claim c = claim_of(f->fs, n->ino);
         bool claims = f->op.kind == OP_LOCK;
-        enum open_kind kind = f->opening.kind;
+        enum open_kind kind = opening->kind;
         errint_t error = r->error;
 
         if (claims)
                 lock_flight_recount(f);
-        if (f->opening.notices != mapping_of(n).notices)
-                f->opening.tries = 0;
+        if (opening->notices != mapping_of(n).notices)
+                opening->tries = 0;
         bool in_use = claims ? error == -EAGAIN : error == 0 && is_foreign(c) && c.stored;
-        if (in_use && (f->opening.tries < CLAIM_TRIES ||
-                       (!is_foreign(c) && f->opening.tries < 2 * CLAIM_TRIES))) {
-                ask(h, kind, f->opening.tries + 1, f->w.reply);
+        if (in_use && (opening->tries < CLAIM_TRIES ||
+                       (!is_foreign(c) && opening->tries < 2 * CLAIM_TRIES))) {
+                ask(h, kind, opening->tries + 1, f->w.reply);
                 return;
         }
         bool unknown = error == -EINTR || error == -EIO;
@@ -328,12 +340,13 @@ static void open_decided(struct flight *f, const struct op_result *r) {
 /* A handle that cannot be mapped takes no claim; it only waits for the holder's release. */
 static void ask(struct handle *h, enum open_kind kind, unsigned tries, struct fs_reply *r) {
         bool claims = h->mapping == MAPPING_MODE_CLAIMED;
-        struct flight *f = claim_flight(h->node, claims ? OP_LOCK : OP_NOTHING, MAPPING_CLAIMED,
-                                        h->opener.uid, r);
-        f->handle = h;
-        f->opening.kind = kind;
-        f->opening.tries = tries;
-        f->opening.notices = mapping_of(h->node).notices;
+        struct open_flight *opening = NEW(struct open_flight);
+        struct flight *f = claim_flight(&opening->lock, h->node, claims ? OP_LOCK : OP_NOTHING,
+                                        MAPPING_CLAIMED, h->opener.uid, r);
+        opening->handle = h;
+        opening->kind = kind;
+        opening->tries = tries;
+        opening->notices = mapping_of(h->node).notices;
         f->prepare = claims ? lock_flight_charge : NULL;
         f->finish = open_decided;
         flight_go(f);
@@ -356,7 +369,7 @@ static void background_claim_done(struct flight *f, const struct op_result *r) {
 
 /* Nobody waits for the result: it shows in the lock table. */
 static struct flight *background_claim(struct node *n, uint64_t end, uint32_t uid) {
-        struct flight *f = claim_flight(n, OP_LOCK, end, uid, NULL);
+        struct flight *f = claim_flight(NEW(struct lock_flight), n, OP_LOCK, end, uid, NULL);
         f->prepare = lock_flight_charge;
         f->finish = background_claim_done;
         return f;
@@ -371,7 +384,7 @@ static void queue_claim(struct node *n, struct flight *f) {
 static void claim_without_waiting(struct handle *h) {
         struct node *n = h->node;
         struct flight *f = background_claim(n, MAPPING_CLAIMED, h->opener.uid);
-        f->background = true;
+        f->submit_flags = SUBMIT_BACKGROUND;
         (void)pthread_mutex_lock(&n->lock);
         queue_claim(n, f);
         (void)pthread_mutex_unlock(&n->lock);

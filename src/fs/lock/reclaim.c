@@ -372,8 +372,14 @@ static void attempt_unref(struct reclaim_attempt *a) {
 
 /* --- attempts */
 
+/* Asks for one range. */
+struct reclaim_flight {
+        struct lock_flight lock;
+        struct reclaim_attempt *attempt;
+};
+
 static void answered(struct flight *f, const struct op_result *r) {
-        struct reclaim_attempt *a = f->reclaim;
+        struct reclaim_attempt *a = CONTAINER_OF(f, struct reclaim_flight, lock.flight)->attempt;
 
         lock_flight_recount(f);
         if (r->error < 0)
@@ -398,7 +404,8 @@ static bool find_caller(struct fs *fs, struct lock_id id, struct fs_caller *ret)
 }
 
 static void send_range(struct reclaim_attempt *a, const struct fs_caller *caller, struct range r) {
-        struct flight *f = flight_new(a->fs, NULL, caller, OP_LOCK, NULL);
+        struct reclaim_flight *reclaim = NEW(struct reclaim_flight);
+        struct flight *f = flight_init(&reclaim->lock.flight, a->fs, NULL, caller, OP_LOCK, NULL);
 
         f->op.lock.ino = a->id.ino;
         f->op.lock.owner = a->id.owner;
@@ -406,7 +413,7 @@ static void send_range(struct reclaim_attempt *a, const struct fs_caller *caller
         f->op.lock.start = r.start;
         f->op.lock.end = r.end;
         f->fence = fence_ref(a->fence);
-        f->reclaim = a;
+        reclaim->attempt = a;
         f->prepare = lock_flight_charge;
         f->finish = answered;
         (void)atomic_fetch_add(&a->unanswered, 1);

@@ -112,8 +112,14 @@ static uint64_t unchanged_since_ms(struct rule_locks *l, uint64_t ino, uint64_t 
         return since;
 }
 
+struct break_flight {
+        struct flight flight;
+        struct attr attr; /* of the lock directory, for the answer */
+};
+
 static void broken(struct flight *f, const struct op_result *r) {
-        struct fs_entry gone = {.ino = f->tmp_attr.ino, .attr = f->tmp_attr};
+        const struct break_flight *breaking = CONTAINER_OF(f, struct break_flight, flight);
+        struct fs_entry gone = {.ino = breaking->attr.ino, .attr = breaking->attr};
 
         gone.attr.nlink = 0;
         if (r->error < 0)
@@ -144,12 +150,13 @@ bool rule_locks_break(struct fs *fs, const struct fs_caller *c, uint64_t ino,
                 reply_err(r, -EACCES);
                 return true;
         }
-        struct flight *f = flight_new(fs, NULL, c, OP_RMDIR, r);
+        struct break_flight *breaking = NEW(struct break_flight);
+        struct flight *f = flight_init(&breaking->flight, fs, NULL, c, OP_RMDIR, r);
         f->op.rmdir.parent = lock.parent;
         f->op.rmdir.name = flight_own_name(f, name);
         f->op.rmdir.lock = ino;
         f->op.rmdir.renewed = lock.renewed;
-        f->tmp_attr = attr;
+        breaking->attr = attr;
         f->finish = broken;
         flight_go(f);
         return true;

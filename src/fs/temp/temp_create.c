@@ -31,8 +31,13 @@ void temp_add_numbers(struct fs *fs, const struct state *s, uint64_t first, uint
         fs->temps->numbers[slot] = (struct number_range){first, first + count};
 }
 
+struct numbers_flight {
+        struct flight flight;
+        struct flight *create; /* that needs the numbers; a reference */
+};
+
 static void numbers_reserved(struct flight *reservation, const struct op_result *r) {
-        struct flight *f = reservation->then;
+        struct flight *f = CONTAINER_OF(reservation, struct numbers_flight, flight)->create;
         struct fs *fs = f->fs;
 
         if (r->error < 0) {
@@ -48,11 +53,13 @@ static void numbers_reserved(struct flight *reservation, const struct op_result 
 /* Only the first create of an epoch waits for this, or one in a long run without a rename. */
 static void reserve_numbers(struct flight *f) {
         waiting_remove(f->fs, &f->w);
-        struct flight *reservation = flight_new(f->fs, NULL, NULL, OP_RESERVE_INO, f->w.reply);
+        struct numbers_flight *numbers = NEW(struct numbers_flight);
+        struct flight *reservation =
+                flight_init(&numbers->flight, f->fs, NULL, NULL, OP_RESERVE_INO, f->w.reply);
         reservation->op.caller = f->op.caller;
         reservation->op.time = f->op.time;
         reservation->op.reserve_ino.extra = TEMP_NUMBERS - 1;
-        reservation->then = f;
+        numbers->create = f;
         reservation->finish = numbers_reserved;
         flight_go(reservation);
 }

@@ -7,6 +7,15 @@
 
 /* --- the operation */
 
+struct temp_flight {
+        struct naming_flight naming;
+        struct temp *temp; /* it is busy until the answer */
+};
+
+static struct temp *temp_of(const struct flight *f) {
+        return CONTAINER_OF(f, const struct temp_flight, naming.flight)->temp;
+}
+
 static errint_t prepare(struct flight *f) {
         return f->failed < 0 ? f->failed : adopt_prepare(f);
 }
@@ -14,7 +23,7 @@ static errint_t prepare(struct flight *f) {
 static void applied(struct flight *f, struct state *s, const struct op_result *r) {
         atomic_store(&f->node->temp.in_doubt, false); /* no earlier operation comes after it */
         if (r->error == 0 && !atomic_load(&f->node->gone))
-                temp_entered_tree(f->temp, s->tree);
+                temp_entered_tree(temp_of(f), s->tree);
 }
 
 /* Trying again does not help until a limit is raised or something is removed. */
@@ -32,7 +41,7 @@ struct outcome {
 
 static struct outcome conclude(struct flight *f, struct state *s, errint_t error,
                                struct timestamp now, uint64_t now_ms) {
-        struct temp *e = f->temp;
+        struct temp *e = temp_of(f);
         bool publishes = f->op.adopt.how == ADOPT_PUBLISH;
         struct outcome o = {0};
 
@@ -128,13 +137,14 @@ static struct op_name own_name(struct flight *f, struct op_name name) {
 void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct temp_target *to) {
         CLEANUP(blob_unrefp) struct blob *base = NULL;
         struct node *n = e->node;
-        struct flight *f = flight_new(fs, n, NULL, OP_ADOPT, to->reply);
+        struct temp_flight *adopt = NEW(struct temp_flight);
+        struct flight *f = naming_flight_init(&adopt->naming, fs, n, NULL, OP_ADOPT, to->reply);
 
         PRE(!e->busy && e->state == TEMP_LOCAL);
         e->busy = true;
-        f->temp = e;
+        adopt->temp = e;
         f->guard = to->guard;
-        f->named[0] = to->how == ADOPT_PUBLISH ? 0 : n->ino;
+        adopt->naming.inos[0] = to->how == ADOPT_PUBLISH ? 0 : n->ino;
         f->prepare = prepare;
         f->applied_fn = applied;
         f->finish = finish;

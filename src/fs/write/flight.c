@@ -20,7 +20,11 @@ void fill_caller(struct fs *fs, const struct fs_caller *c, struct op_caller *ret
 }
 
 struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller *c, enum op_kind kind, struct fs_reply *reply) {
-        struct flight *f = NEW(struct flight);
+        return flight_init(NEW(struct flight), fs, n, c, kind, reply);
+}
+
+struct flight *flight_init(struct flight *f, struct fs *fs, struct node *n, const struct fs_caller *c, enum op_kind kind,
+                           struct fs_reply *reply) {
         atomic_init(&f->refs, 1);
         f->fs = fs;
         f->node = n ? node_ref(n) : NULL;
@@ -42,6 +46,13 @@ struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller 
         return f;
 }
 
+struct flight *naming_flight_init(struct naming_flight *naming, struct fs *fs, struct node *n, const struct fs_caller *c,
+                                  enum op_kind kind, struct fs_reply *reply) {
+        struct flight *f = flight_init(&naming->flight, fs, n, c, kind, reply);
+        f->kind = FLIGHT_NAMING;
+        return f;
+}
+
 struct fs_caller flight_caller(const struct flight *f) {
         return (struct fs_caller){.uid = f->op.caller.uid, .gid = f->op.caller.gid, .pid = f->thread};
 }
@@ -57,10 +68,10 @@ void flight_unref(struct flight *f) {
         for (unsigned i = 0; i < f->n_owned; i++)
                 free(f->owned[i]);
         edit_done(&f->edit);
+        blob_unref(f->op.payload.source);
         blob_unref(f->source);
         fs_guard_free(f->guard);
         sequences_free(f->sequences);
-        sequence_unref(f->truncation);
         path_use_free(f->use);
         fence_unref(f->fence);
         if (f->node)
@@ -241,7 +252,14 @@ static void omit_edit(struct op *op) {
         op->write.n_extents = 0;
 }
 
-static void launch_to_backend(struct flight *f) {
+/* The inode of the i-th file that the flight gives a name; 0: none. */
+static uint64_t named_file(const struct flight *f, size_t i) {
+        if (f->kind != FLIGHT_NAMING)
+                return 0;
+        return CONTAINER_OF(f, const struct naming_flight, flight)->inos[i];
+}
+
+static void launch_to_backend(struct flight *f, bool followed) {
         struct fs *fs = f->fs;
         const struct fs_backend *b = backend_of(fs);
         struct payload payload = {0};
@@ -249,8 +267,9 @@ static void launch_to_backend(struct flight *f) {
         struct op op = f->op; /* the flight's own stays as it is: it may have to be applied to an orphan, by another thread */
         if (r == 0 && guard_is_suspended(f->guard) && !fs_is_patient(fs))
                 r = fs_writable(fs);
-        for (size_t i = 0; i < ARRAY_LEN(f->named) && r == 0; i++)
-                r = f->named[i] != 0 ? incomplete_check(fs, f->named[i]) : 0;
+        for (size_t i = 0; i < FLIGHT_NAMED && r == 0; i++)
+                if (named_file(f, i) != 0)
+                        r = incomplete_check(fs, named_file(f, i));
         if (unchanged_omits(&f->unchanged))
                 omit_edit(&op);
         if (r == 0)
@@ -272,7 +291,7 @@ static void launch_to_backend(struct flight *f) {
         }
         uint64_t token = 0;
         bool synced = f->node && atomic_load(&f->node->fsyncs) > 0 && (f->kind == FLIGHT_CONTENT || op.kind == OP_ADOPT);
-        unsigned flags = (synced ? SUBMIT_SYNCED : 0u) | (f->followed ? SUBMIT_FOLLOWED : 0u) | (f->background ? SUBMIT_BACKGROUND : 0u) |
+        unsigned flags = (synced ? SUBMIT_SYNCED : 0u) | (followed ? SUBMIT_FOLLOWED : 0u) | f->submit_flags |
                          (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u) | retry_flags(f);
         f->use_mark = path_uses_mark(fs);
         f->sent_ms = fs_can_lag(fs) ? fs_now_ms(fs) : 0;
@@ -283,14 +302,14 @@ static void launch_to_backend(struct flight *f) {
 
 /* false: it changes an orphan, and must wait until what was sent before has been answered (perhaps with ENOENT, and applied to the
  * orphan then): else the older would overwrite the newer. While its path is in doubt, only the cluster can say whether it may. */
-static bool flight_launch(struct flight *f, bool alone) {
+static bool flight_launch(struct flight *f, bool alone, bool followed) {
         uint64_t ino;
         if (reclaims_hold_back(f))
                 return false;
         bool in_doubt = sequences_bind(f->sequences, f->fence) || path_use_bind(f->use, f->fence);
         if (f->node && atomic_load(&f->node->temp.in_doubt)) { /* see struct temp_mark */
                 if (alone)
-                        launch_to_backend(f);
+                        launch_to_backend(f, followed);
                 return alone;
         }
         if (f->node && changes_inode(&f->op, &ino) && !is_refused(f)) {
@@ -302,7 +321,7 @@ static bool flight_launch(struct flight *f, bool alone) {
                 if (orphan && !in_doubt && launch_to_orphan(f))
                         return true;
         }
-        launch_to_backend(f);
+        launch_to_backend(f, followed);
         return true;
 }
 
@@ -310,7 +329,7 @@ static bool flight_launch(struct flight *f, bool alone) {
 static bool depends_on(const struct flight *f, const struct flight *before) {
         if (unchanged_omits(&before->unchanged))
                 return true;
-        return f->named[0] != 0 ? sequences_start_file(before->sequences) : sequences_intersect(before->sequences, f->sequences);
+        return named_file(f, 0) != 0 ? sequences_start_file(before->sequences) : sequences_intersect(before->sequences, f->sequences);
 }
 
 static bool has_to_wait(const struct node *n, const struct flight *f) {
@@ -340,11 +359,11 @@ void node_pump(struct node *n) {
         n->pumping = true;
         while ((f = next_to_launch(n))) {
                 bool alone = n->queue == f;
-                f->followed = f->next && !f->next->launched && !has_to_wait(n, f->next);
+                bool followed = f->next && !f->next->launched && !has_to_wait(n, f->next);
                 n->pump_again = false;
                 flight_ref(f);
                 (void)pthread_mutex_unlock(&n->lock);
-                bool went = flight_launch(f, alone);
+                bool went = flight_launch(f, alone, followed);
                 flight_unref(f);
                 (void)pthread_mutex_lock(&n->lock);
                 if (!went && !n->pump_again)
@@ -358,7 +377,7 @@ void node_pump(struct node *n) {
 static void launch_alone(struct flight *f) {
         if (!reclaims_hold_back(f)) {
                 (void)path_use_bind(f->use, f->fence);
-                launch_to_backend(flight_ref(f));
+                launch_to_backend(flight_ref(f), false);
         }
         flight_unref(f);
 }
@@ -502,7 +521,7 @@ static void node_retire(struct node *n, struct flight *f) {
                         n->queue_tail = &n->queue;
                 head->next = NULL;
                 if (head->kind == FLIGHT_FENCE)
-                        gate_fail(head->gate, gate_error(head->gate, n, head->error_seq));
+                        gate_reached(head);
                 *tail = head;
                 tail = &head->next;
         }
@@ -512,7 +531,7 @@ static void node_retire(struct node *n, struct flight *f) {
                 struct flight *head = gone;
                 gone = head->next;
                 if (head->kind == FLIGHT_FENCE)
-                        gate_pass(head->gate);
+                        gate_pass(fence_gate(head));
                 flight_unref(head);
         }
 }

@@ -1,19 +1,18 @@
 /* flight.h: an operation from its submission to its answer. */
 #pragma once
 
+#include "base/invariant.h"
 #include "internal.h"
 
 #define FLIGHT_OWNED 6u /* a create has four, and an adopted file two names, content and xattrs */
 
-enum flight_kind { FLIGHT_OP, FLIGHT_CONTENT, FLIGHT_FENCE };
+enum flight_kind { FLIGHT_OP, FLIGHT_CONTENT, FLIGHT_NAMING, FLIGHT_FENCE };
 struct flight {
         struct waiting w;
         struct flight *next; /* protected by node->lock, as are the flags */
         bool launched, applied, done;
-        bool in_tree;              /* CONTENT: it was applied without an error */
-        bool background, followed; /* see enum submit_flag */
-        bool held_back;            /* UNLOCK: changes under the lock come first */
-        bool patient; /* LOCK: its owner has a lock on the file already; see SUBMIT_PATIENT */
+        bool in_tree;   /* CONTENT: it was applied without an error */
+        bool held_back; /* UNLOCK: changes under the lock come first */
         _Atomic unsigned refs;
         struct fs *fs;
         struct node *node; /* NULL: of no inode in use. A reference */
@@ -37,43 +36,32 @@ struct flight {
         bool submitted;            /* CONTENT: the backend has its bytes */
         uint64_t epoch, takeovers; /* where it was last applied here; see flight_epoch */
         bool kill_sgid;            /* CONTENT: the operation before it takes setgid away */
-        struct gate *gate;         /* FENCE, or an UNLOCK that somebody waits for */
-        struct lock_request *lock;
-        struct reclaim_attempt *reclaim;
-        struct temp *temp;                     /* ADOPT of a file with a temporary name */
-        struct flight *then;                   /* RESERVE_INO: the create that needs the numbers */
-        struct lock_reservation reservation;   /* UNLOCK */
-        uint64_t error_seq;                    /* FENCE: of the node; later errors count */
         errint_t (*prepare)(struct flight *f); /* right before it is launched */
         void (*applied_fn)(struct flight *f, struct state *s,
                            const struct op_result *r); /* under the state's write lock */
         void (*finish)(struct flight *f, const struct op_result *r); /* without locks: replies */
-        struct handle *handle; /* create, tmpfile: made when applied */
-        struct handle
-                *lost; /* made by an earlier application, in a history that is gone: by lost_next */
-        int flags;     /* open(2)'s */
-        struct {
-                enum open_kind kind;
-                unsigned tries, notices;
-        } opening; /* waits for a mapping's claim */
-        uint64_t ino;
-        uint64_t named[2]; /* RENAME, LINK, ADOPT: the files that get a name, unless they are
-                              incomplete; 0: none */
-        struct write_sequence
-                *truncation;  /* SETATTR: that of the truncation that it came with; a reference */
-        errint_t failed;      /* by applied_fn */
-        bool stale;           /* its ENOENT is due to a stale path */
-        bool not_unique;      /* its EEXIST is a rule's: the name itself is free */
-        struct attr tmp_attr; /* O_TMPFILE; a lock directory that is being broken */
-        const uint8_t *tmp_acl;
-        size_t tmp_acl_len;
-        bool orphaned; /* applied to an orphan instead; its answer: */
+        unsigned submit_flags; /* enum submit_flag, besides those that the launch adds */
+        errint_t failed;       /* by applied_fn */
+        bool stale;            /* its ENOENT is due to a stale path */
+        bool not_unique;       /* its EEXIST is a rule's: the name itself is free */
+        bool orphaned;         /* applied to an orphan instead; its answer: */
         struct op_result orphan_result;
 };
 /* time, caller, node and kind of op are filled in. reply NULL: nobody waits. Takes a reference of
  * n. */
 struct flight *flight_new(struct fs *fs, struct node *n, const struct fs_caller *c,
                           enum op_kind kind, struct fs_reply *reply);
+struct flight *flight_init(struct flight *f, struct fs *fs, struct node *n,
+                           const struct fs_caller *c, enum op_kind kind, struct fs_reply *reply);
+#define FLIGHT_NAMED 2u
+struct naming_flight {
+        struct flight flight;
+        uint64_t inos[FLIGHT_NAMED]; /* the files that get a name, unless they are incomplete; 0:
+                                        none */
+};
+struct flight *naming_flight_init(struct naming_flight *naming, struct fs *fs, struct node *n,
+                                  const struct fs_caller *c, enum op_kind kind,
+                                  struct fs_reply *reply);
 const void *flight_own(struct flight *f, const void *p,
                        size_t n); /* a zero-terminated copy that lives as long as the flight */
 struct op_name flight_own_name(struct flight *f, const char *name);

@@ -191,7 +191,7 @@ void gate_pass(struct gate *g) {
 
 /* What a fence has to tell. A writer learns of its own losses. An fsync through a descriptor that has written nothing can only mean the
  * writes of others, so it learns of theirs, once. node->lock held. */
-errint_t gate_error(struct gate *g, struct node *n, uint64_t seen) {
+static errint_t gate_error(struct gate *g, struct node *n, uint64_t seen) {
         struct handle *h = g->handle;
         if (!h && !g->sequence)
                 return seen == n->error_seq ? 0 : n->error;
@@ -205,16 +205,38 @@ errint_t gate_error(struct gate *g, struct node *n, uint64_t seen) {
         return error;
 }
 
+/* A gate's place in the queue of a node. */
+struct fence_flight {
+        struct flight flight;
+        struct gate *gate;
+        uint64_t error_seq; /* of the node; later errors count */
+};
+
+static const struct fence_flight *fence_flight_of(const struct flight *f) {
+        INVARIANT(f->kind == FLIGHT_FENCE);
+        return CONTAINER_OF(f, const struct fence_flight, flight);
+}
+
+struct gate *fence_gate(const struct flight *f) {
+        return fence_flight_of(f)->gate;
+}
+
+void gate_reached(const struct flight *f) {
+        const struct fence_flight *fence = fence_flight_of(f);
+        gate_fail(fence->gate, gate_error(fence->gate, f->node, fence->error_seq));
+}
+
 void gate_fence(struct gate *g, struct node *n, uint64_t seen) {
         if (!n->queue) { /* all is answered already */
                 gate_fail(g, gate_error(g, n, seen));
                 return;
         }
-        struct flight *f = flight_new(g->fs, n, NULL, OP_NOTHING, NULL);
+        struct fence_flight *fence = NEW(struct fence_flight);
+        struct flight *f = flight_init(&fence->flight, g->fs, n, NULL, OP_NOTHING, NULL);
         f->kind = FLIGHT_FENCE;
         f->launched = true;
-        f->gate = g;
-        f->error_seq = seen;
+        fence->gate = g;
+        fence->error_seq = seen;
         (void)atomic_fetch_add(&g->count, 1);
         flight_queue(n, f);
 }

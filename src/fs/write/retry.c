@@ -108,7 +108,8 @@ static bool waits_for_lock(struct flight *f) {
 /* The node's lock is held. */
 static bool only_closes_of_logs_wait(const struct node *n) {
         for (const struct flight *f = n->queue; f; f = f->next)
-                if (f->kind != FLIGHT_CONTENT && !(f->kind == FLIGHT_FENCE && f->gate->closes_log))
+                if (f->kind != FLIGHT_CONTENT &&
+                    !(f->kind == FLIGHT_FENCE && fence_gate(f)->closes_log))
                         return false;
         return !has_only_content(n);
 }
@@ -133,15 +134,15 @@ static void end_call(gpointer call) {
         struct flight *f = call;
 
         if (f->kind == FLIGHT_FENCE) {
-                gate_fail(f->gate, -EIO);
-                gate_pass(f->gate);
+                gate_fail(fence_gate(f), -EIO);
+                gate_pass(fence_gate(f));
         }
         flight_unref(f);
 }
 
 unsigned retry_flags(const struct flight *f) {
         return (may_repeat(f) ? SUBMIT_REPEATABLE : 0u) | (may_resume(f) ? SUBMIT_RESUMABLE : 0u) |
-               (f->kind == FLIGHT_CONTENT || f->guard || f->patient ? SUBMIT_PATIENT : 0u);
+               (f->kind == FLIGHT_CONTENT || f->guard ? SUBMIT_PATIENT : 0u);
 }
 
 bool retry_is_repeating(struct node *n) {
