@@ -4,6 +4,7 @@
 #include "base/large_buffer.h"
 #include "base/log.h"
 #include "call/admit.h"
+#include "content_flight.h"
 #include "core/op_traits.h"
 #include "lock/reclaim.h"
 
@@ -29,7 +30,6 @@ struct flight *flight_init(struct flight *f, struct fs *fs, struct node *n, cons
         f->fs = fs;
         f->node = n ? node_ref(n) : NULL;
         f->kind = FLIGHT_OP;
-        f->edit = EDIT_NONE;
         f->op.kind = kind;
         f->w.reply = reply;
         if (c) { /* without one, the caller holds locks and knows better */
@@ -67,11 +67,10 @@ void flight_unref(struct flight *f) {
                 return;
         for (unsigned i = 0; i < f->n_owned; i++)
                 free(f->owned[i]);
-        edit_done(&f->edit);
+        if (f->kind == FLIGHT_CONTENT)
+                content_flight_clear(content_of(f));
         blob_unref(f->op.payload.source);
-        blob_unref(f->source);
         fs_guard_free(f->guard);
-        sequences_free(f->sequences);
         path_use_free(f->use);
         fence_unref(f->fence);
         if (f->node)
@@ -126,9 +125,10 @@ static struct op_result apply_to_orphan(const struct flight *f, struct tree *t) 
         struct op op = f->op;
         struct op_result result = {0};
         cleanup_free uint8_t *data = NULL;
+        const struct content_flight *c = content_of(f);
         errint_t r = temp_edit_by_rules(f->fs, t, &op);
-        if (r == 0 && f->kind == FLIGHT_CONTENT) {
-                r = edit_payload(&f->edit, f->source, &data, &op.payload.len);
+        if (r == 0 && c) {
+                r = edit_payload(&c->edit, c->source, &data, &op.payload.len);
                 op.payload.form = FORM_RAW;
                 op.payload.data = data;
                 op.payload.raw_len = op.payload.len;
@@ -140,17 +140,45 @@ static struct op_result apply_to_orphan(const struct flight *f, struct tree *t) 
         return result;
 }
 
-/* Its bytes now come from the tree, or from nowhere. */
-static void mark_applied(struct flight *f, errint_t error) {
-        struct node *n = f->node;
-        if (f->kind != FLIGHT_CONTENT)
-                return;
+void content_flight_clear(struct content_flight *c) {
+        edit_done(&c->edit);
+        blob_unref(c->source);
+        sequences_free(c->sequences);
+}
+
+void content_settle(struct content_flight *c, errint_t error) {
+        struct node *n = c->flight.node;
+
         (void)pthread_mutex_lock(&n->lock);
-        f->applied = true;
-        f->in_tree = error == 0;
+        c->state = error == 0 ? CONTENT_IN_TREE : CONTENT_DROPPED;
         n->view_stale = n->view_stale || error < 0;
         gather_settled(n);
         (void)pthread_mutex_unlock(&n->lock);
+}
+
+void content_applied(struct content_flight *c, const struct state *s, errint_t error) {
+        const struct flight *f = &c->flight;
+
+        if (!f->orphaned && c->sequences)
+                c->number = fs_last_request(f->fs, s);
+        if (error < 0 || f->orphaned || !unchanged_omits(&c->unchanged) || unchanged_applied(c, s))
+                content_settle(c, error);
+}
+
+/* The room in the store that was reserved for its writes. The caller passes it on, or releases it. */
+static uint64_t take_reserved(struct flight *f) {
+        struct content_flight *c = content_of(f);
+        if (!c)
+                return 0;
+        uint64_t reserved = c->reserved;
+        c->reserved = 0;
+        return reserved;
+}
+
+static void release_reserved(struct flight *f) {
+        uint64_t reserved = take_reserved(f);
+        if (reserved > 0)
+                backend_of(f->fs)->release(backend_of(f->fs)->ctx, reserved);
 }
 
 static bool launch_to_orphan(struct flight *f) {
@@ -164,14 +192,14 @@ static bool launch_to_orphan(struct flight *f) {
                 (void)pthread_mutex_unlock(&f->node->lock);
                 result = f->orphan_result = apply_to_orphan(f, s->tree);
                 f->orphaned = true;
-                mark_applied(f, result.error);
+                if (f->kind == FLIGHT_CONTENT)
+                        content_settle(content_of(f), result.error);
                 unlinked_review(fs, s->tree, f->node->ino);
         }
         shared_state_done_write(fs->config.state);
         if (!still)
                 return false;
-        if (f->reserved > 0)
-                backend_of(fs)->release(backend_of(fs)->ctx, f->reserved);
+        release_reserved(f);
         flight_ref(f);
         flight_done(f, &result);
         return true;
@@ -200,35 +228,30 @@ static void room_give(struct fs *fs, struct room *room) {
         large_buffer_free(keep ? atomic_exchange(&fs->spare, room) : room);
 }
 
-void flight_spare_drop(struct fs *fs) {
+void content_spare_drop(struct fs *fs) {
         free(atomic_exchange(&fs->spare, NULL));
 }
 
-struct payload { /* what op.payload points to */
-        struct room *room;
-        uint8_t *packed;
-};
-
-static errint_t content_payload(const struct flight *f, struct op *op, struct payload *ret) {
-        size_t len = (size_t)f->edit.data_bytes, packed_len = 0;
+errint_t content_payload(const struct content_flight *c, struct op *op, struct payload *ret) {
+        size_t len = (size_t)c->edit.data_bytes, packed_len = 0;
         if (len == 0)
                 return 0;
-        ret->room = room_take(f->fs, len);
+        ret->room = room_take(c->flight.fs, len);
         if (!ret->room)
                 return -ENOMEM;
-        edit_bytes(&f->edit, f->source, ret->room->bytes);
+        edit_bytes(&c->edit, c->source, ret->room->bytes);
         op->payload = (struct op_payload){
-                .form = FORM_RAW, .raw_len = len, .data = ret->room->bytes, .len = len, .source = f->edit.append ? NULL : f->source};
+                .form = FORM_RAW, .raw_len = len, .data = ret->room->bytes, .len = len, .source = c->edit.append ? NULL : c->source};
         if (len < COMPRESS_MIN || compress_zstd(ret->room->bytes, len, &ret->packed, &packed_len) < 0)
                 return 0;
         op->payload.form = FORM_ZSTD;
         op->payload.data = ret->packed;
         op->payload.len = packed_len;
-        room_give(f->fs, steal_pointer(&ret->room));
+        room_give(c->flight.fs, steal_pointer(&ret->room));
         return 0;
 }
 
-static void payload_done(struct fs *fs, struct payload *p) {
+void payload_done(struct fs *fs, struct payload *p) {
         room_give(fs, p->room);
         free(p->packed);
 }
@@ -239,12 +262,12 @@ static struct fence *fence_of(const struct flight *f) {
 
 /* Its lock is lost, or a write before it is. */
 static bool is_refused(const struct flight *f) {
-        return guard_is_fenced(f->guard) || sequences_have_failed(f->sequences);
+        return guard_is_fenced(f->guard) || sequences_have_failed(flight_sequences(f));
 }
 
 /* A change under a lock has to be seen by the next holder, whatever becomes of this node. */
 static bool may_be_answered_early(const struct flight *f) {
-        return op_kind_has(f->op.kind, OP_KEPT_IF_LOST) && !f->guard && !unchanged_omits(&f->unchanged);
+        return op_kind_has(f->op.kind, OP_KEPT_IF_LOST) && !f->guard && !flight_omits_edit(f);
 }
 
 static void omit_edit(struct op *op) {
@@ -259,43 +282,63 @@ static uint64_t named_file(const struct flight *f, size_t i) {
         return CONTAINER_OF(f, const struct naming_flight, flight)->inos[i];
 }
 
+/* The last checks before the operation leaves this node. */
+static errint_t prepare_launch(struct flight *f) {
+        if (f->node && atomic_load(&f->node->gone))
+                return -ESTALE;
+        if (is_refused(f))
+                return -EIO;
+        errint_t r = f->prepare ? f->prepare(f) : 0;
+        if (r == 0 && guard_is_suspended(f->guard) && !fs_is_patient(f->fs))
+                r = fs_writable(f->fs);
+        for (size_t i = 0; i < FLIGHT_NAMED && r == 0; i++)
+                if (named_file(f, i) != 0)
+                        r = incomplete_check(f->fs, named_file(f, i));
+        return r;
+}
+
+static unsigned flags_of_launch(const struct flight *f, bool followed) {
+        unsigned flags = f->submit_flags | retry_flags(f);
+        if (f->node && atomic_load(&f->node->fsyncs) > 0 && (f->kind == FLIGHT_CONTENT || f->op.kind == OP_ADOPT))
+                flags |= SUBMIT_SYNCED;
+        if (followed)
+                flags |= SUBMIT_FOLLOWED;
+        if (may_be_answered_early(f))
+                flags |= SUBMIT_ORDINARY;
+        return flags;
+}
+
 static void launch_to_backend(struct flight *f, bool followed) {
         struct fs *fs = f->fs;
         const struct fs_backend *b = backend_of(fs);
+        struct content_flight *c = content_of(f);
         struct payload payload = {0};
-        errint_t r = f->node && atomic_load(&f->node->gone) ? -ESTALE : is_refused(f) ? -EIO : f->prepare ? f->prepare(f) : 0;
+        errint_t r = prepare_launch(f);
         struct op op = f->op; /* the flight's own stays as it is: it may have to be applied to an orphan, by another thread */
-        if (r == 0 && guard_is_suspended(f->guard) && !fs_is_patient(fs))
-                r = fs_writable(fs);
-        for (size_t i = 0; i < FLIGHT_NAMED && r == 0; i++)
-                if (named_file(f, i) != 0)
-                        r = incomplete_check(fs, named_file(f, i));
-        if (unchanged_omits(&f->unchanged))
+        if (flight_omits_edit(f))
                 omit_edit(&op);
         if (r == 0)
                 r = quota_admit(fs, &op);
-        if (r == 0 && f->kind == FLIGHT_CONTENT && !unchanged_omits(&f->unchanged))
-                r = content_payload(f, &op, &payload);
+        if (r == 0 && c && !flight_omits_edit(f))
+                r = content_payload(c, &op, &payload);
         if (f->node) {
                 (void)pthread_mutex_lock(&f->node->lock);
                 f->launched = true;
                 (void)pthread_mutex_unlock(&f->node->lock);
-                flight_ref(f);
         }
-        f->submitted = r == 0;
+        if (c)
+                c->submitted = r == 0;
+        flight_ref(f); /* for flight_done */
         if (r < 0) {
-                if (f->reserved > 0)
-                        b->release(b->ctx, f->reserved);
+                release_reserved(f);
                 flight_done(f, &(struct op_result){.error = r});
                 return;
         }
         uint64_t token = 0;
-        bool synced = f->node && atomic_load(&f->node->fsyncs) > 0 && (f->kind == FLIGHT_CONTENT || op.kind == OP_ADOPT);
-        unsigned flags = (synced ? SUBMIT_SYNCED : 0u) | (followed ? SUBMIT_FOLLOWED : 0u) | f->submit_flags |
-                         (may_be_answered_early(f) ? SUBMIT_ORDINARY : 0u) | retry_flags(f);
+        unsigned flags = flags_of_launch(f, followed);
         f->use_mark = path_uses_mark(fs);
         f->sent_ms = fs_can_lag(fs) ? fs_now_ms(fs) : 0;
-        b->submit(b->ctx, &op, fence_of(f), flags, f->reserved, flight_done, f, &token);
+        b->submit(b->ctx, &op, fence_of(f), flags, take_reserved(f), flight_done, f, &token);
         waiting_launched(fs, &f->w, token);
         payload_done(fs, &payload);
 }
@@ -306,7 +349,7 @@ static bool flight_launch(struct flight *f, bool alone, bool followed) {
         uint64_t ino;
         if (reclaims_hold_back(f))
                 return false;
-        bool in_doubt = sequences_bind(f->sequences, f->fence) || path_use_bind(f->use, f->fence);
+        bool in_doubt = sequences_bind(flight_sequences(f), f->fence) || path_use_bind(f->use, f->fence);
         if (f->node && atomic_load(&f->node->temp.in_doubt)) { /* see struct temp_mark */
                 if (alone)
                         launch_to_backend(f, followed);
@@ -327,9 +370,11 @@ static bool flight_launch(struct flight *f, bool alone, bool followed) {
 
 /* A new name waits for the writes whose loss would make the file incomplete. Nothing overtakes an edit that may still have to be sent. */
 static bool depends_on(const struct flight *f, const struct flight *before) {
-        if (unchanged_omits(&before->unchanged))
+        if (flight_omits_edit(before))
                 return true;
-        return named_file(f, 0) != 0 ? sequences_start_file(before->sequences) : sequences_intersect(before->sequences, f->sequences);
+        if (named_file(f, 0) != 0)
+                return sequences_start_file(flight_sequences(before));
+        return sequences_intersect(flight_sequences(before), flight_sequences(f));
 }
 
 static bool has_to_wait(const struct node *n, const struct flight *f) {
@@ -377,7 +422,7 @@ void node_pump(struct node *n) {
 static void launch_alone(struct flight *f) {
         if (!reclaims_hold_back(f)) {
                 (void)path_use_bind(f->use, f->fence);
-                launch_to_backend(flight_ref(f), false);
+                launch_to_backend(f, false);
         }
         flight_unref(f);
 }
@@ -425,12 +470,10 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
         }
         if (f->orphaned)
                 r = f->orphan_result;
-        else if (f->sequences)
-                f->number = fs_last_request(f->fs, s);
         if (f->node)
                 atomic_store(&f->node->applied_seq, s->pos.seq);
-        if (r.error < 0 || f->orphaned || !unchanged_omits(&f->unchanged) || unchanged_applied(f, s))
-                mark_applied(f, r.error);
+        if (f->kind == FLIGHT_CONTENT)
+                content_applied(content_of(f), s, r.error);
         if (f->orphaned)
                 unlinked_review(f->fs, s->tree, op_target(&f->op, 0).ino);
         if (f->applied_fn)
@@ -439,10 +482,11 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
                 f->w.reply->ops->placed(f->w.reply, s->pos);
 }
 
-static const char *reason_for_loss(const struct flight *f, errint_t error) {
+static const char *reason_for_loss(const struct content_flight *c, errint_t error) {
+        const struct flight *f = &c->flight;
         if (guard_is_fenced(f->guard))
                 return "the lock that it was made under is gone";
-        if (sequences_have_failed(f->sequences))
+        if (sequences_have_failed(c->sequences))
                 return "it was gathered with writes that had to be refused";
         if (error == -EROFS)
                 return "this node was read-only";
@@ -451,44 +495,47 @@ static const char *reason_for_loss(const struct flight *f, errint_t error) {
         return error == -EIO ? "the cluster did not confirm it" : strerror(-error);
 }
 
-static void fail_sequences(const struct flight *f, errint_t error) {
-        const char *why = reason_for_loss(f, error);
-        for (const GSList *l = f->sequences; l; l = l->next)
-                sequence_lose(f->node, l->data, f->edit.size != BLOB_KEEP_ALL || f->unchanged.epoch != 0, error, why);
+static void fail_sequences(const struct content_flight *c, errint_t error) {
+        const struct flight *f = &c->flight;
+        const char *why = reason_for_loss(c, error);
+        for (const GSList *l = c->sequences; l; l = l->next)
+                sequence_lose(f->node, l->data, c->edit.size != BLOB_KEEP_ALL || c->unchanged.epoch != 0, error, why);
         node_flush_refused(f->node);
 }
 
 /* Shells ignore the error of close(2), so the bytes are saved. Replication does that itself if it answers EIO. Pages of a mapping are of no
  * use on their own. */
-static void keep_lost_bytes(const struct flight *f, errint_t error) {
+void content_keep_lost(const struct content_flight *c, errint_t error) {
+        const struct flight *f = &c->flight;
         const struct fs_backend *b = backend_of(f->fs);
-        const bool unsent = error == -EROFS || error == -ESTALE || error == -ENOLCK || (error == -EIO && !f->submitted);
+        const bool unsent = error == -EROFS || error == -ESTALE || error == -ENOLCK || (error == -EIO && !c->submitted);
         struct payload payload = {0};
         struct op op = f->op;
-        if (!(unsent || f->stale) || !fs_can_lag(f->fs) || !b->keep_lost || f->edit.data_bytes == 0 || guard_has_stores(f->guard))
+        if (!(unsent || f->stale) || !fs_can_lag(f->fs) || !b->keep_lost || c->edit.data_bytes == 0 || guard_has_stores(f->guard))
                 return;
         if (atomic_load(&f->node->gone)) /* its number may be another file's */
                 op.write.ino += INO_RESERVED;
-        if (content_payload(f, &op, &payload) == 0)
+        if (content_payload(c, &op, &payload) == 0)
                 b->keep_lost(b->ctx, &op);
         payload_done(f->fs, &payload);
 }
 
-static void content_answered(struct flight *f, const struct op_result *r) {
+void content_answered(struct content_flight *c, const struct op_result *r) {
+        const struct flight *f = &c->flight;
         struct fs *fs = f->fs;
         struct node *n = f->node;
         (void)pthread_mutex_lock(&n->lock);
-        bool applied = f->applied;
+        bool applied = c->state != CONTENT_PENDING;
         (void)pthread_mutex_unlock(&n->lock);
         if (!applied) /* refused without a position */
-                mark_applied(f, r->error);
+                content_settle(c, r->error);
         if (!applied && r->error == 0) { /* it came with a state that was taken over */
-                f->number = fs_last_request(fs, shared_state_read(fs->config.state));
+                c->number = fs_last_request(fs, shared_state_read(fs->config.state));
                 shared_state_done_read(fs->config.state);
         }
         if (r->error == 0)
-                sequences_acknowledged(f->sequences, f->number);
-        if (r->error < 0 && !sequences_have_failed(f->sequences)) { /* else the first cause stays */
+                sequences_acknowledged(c->sequences, c->number);
+        if (r->error < 0 && !sequences_have_failed(c->sequences)) { /* else the first cause stays */
                 (void)pthread_mutex_lock(&n->lock);
                 n->error = r->error;
                 n->error_seq++;
@@ -497,15 +544,15 @@ static void content_answered(struct flight *f, const struct op_result *r) {
         }
         if (r->error < 0) {
                 /* One that was applied here, but not confirmed, is lost only in a takeover. That ends its locks anyway. */
-                const bool lost = r->error != -EIO || !f->in_tree;
-                fail_sequences(f, r->error);
+                const bool lost = r->error != -EIO || c->state != CONTENT_IN_TREE;
+                fail_sequences(c, r->error);
                 guard_answered(f->guard, lost);
                 if (lost && guard_has_stores(f->guard))
                         mapping_lost_stores(n);
                 reclaims_review(fs);
         }
-        bool moved = (f->op.write.flags & WRITE_APPEND) && r->offset != f->kernel_offset;
-        if (r->error < 0 || moved || f->unchanged.state == UNCHANGED_WRONG) /* the kernel's pages show what is not in the file, or not there */
+        bool moved = (f->op.write.flags & WRITE_APPEND) && r->offset != c->kernel_offset;
+        if (r->error < 0 || moved || c->unchanged.state == UNCHANGED_WRONG) /* the kernel's pages show what is not in the file, or not there */
                 backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, n->ino);
 }
 
@@ -536,36 +583,44 @@ static void node_retire(struct node *n, struct flight *f) {
         }
 }
 
+/* The error for the caller, from the one that retry_outcome has left. */
+static errint_t translate_error(const struct flight *f, errint_t error) {
+        const struct content_flight *c = content_of(f);
+        if (error == -ENOTUNIQ)
+                return -EEXIST;
+        if (error == -ENOLCK && fence_of(f))
+                return -EIO;
+        if (error == -ENOENT && f->stale)
+                return -ESTALE;
+        if (error == -EROFS && c && c->unchanged.state == UNCHANGED_WRONG) /* the times have changed */
+                return -EIO;
+        if (error == 0 && f->failed < 0)
+                return f->failed;
+        return error;
+}
+
 void flight_done(void *ctx, const struct op_result *result) {
         struct flight *f = ctx;
+        struct content_flight *c = content_of(f);
         struct op_result r = f->orphaned ? f->orphan_result : *result;
-        if (retry_takes(f, r.error) || (f->kind == FLIGHT_CONTENT && unchanged_takes(f, r.error))) {
+        if (retry_takes(f, r.error) || (c && unchanged_takes(c, r.error))) {
                 flight_unref(f);
                 return;
         }
-        if (f->kind == FLIGHT_CONTENT && r.error < 0)
-                keep_lost_bytes(f, r.error);
+        if (c && r.error < 0)
+                content_keep_lost(c, r.error);
         r.error = retry_outcome(f, r.error);
         waiting_remove(f->fs, &f->w);
         f->not_unique = r.error == -ENOTUNIQ;
-        if (f->not_unique)
-                r.error = -EEXIST;
-        if (r.error == -ENOLCK && fence_of(f))
-                r.error = -EIO;
-        if (r.error == -ENOENT && f->stale)
-                r.error = -ESTALE;
-        if (r.error == -EROFS && f->unchanged.state == UNCHANGED_WRONG) /* the times have changed */
-                r.error = -EIO;
+        r.error = translate_error(f, r.error);
         if (flight_epoch(f) != 0 && result->error != -EIO && fs_can_lag(f->fs)) {
                 path_uses_confirm(f->fs, f->use_mark, f->epoch);
                 admission_answered(f->fs, f->epoch, f->sent_ms);
         }
-        if (f->failed < 0 && r.error == 0)
-                r.error = f->failed;
         if (r.error == 0 && !f->orphaned)
                 guard_answered(f->guard, false);
-        if (f->kind == FLIGHT_CONTENT)
-                content_answered(f, &r);
+        if (c)
+                content_answered(c, &r);
         if (f->finish)
                 f->finish(f, &r);
         if (f->node)

@@ -10,8 +10,7 @@ enum flight_kind { FLIGHT_OP, FLIGHT_CONTENT, FLIGHT_NAMING, FLIGHT_FENCE };
 struct flight {
         struct waiting w;
         struct flight *next; /* protected by node->lock, as are the flags */
-        bool launched, applied, done;
-        bool in_tree;   /* CONTENT: it was applied without an error */
+        bool launched, done;
         bool held_back; /* UNLOCK: changes under the lock come first */
         _Atomic unsigned refs;
         struct fs *fs;
@@ -21,21 +20,12 @@ struct flight {
         struct op op;
         void *owned[FLIGHT_OWNED]; /* what op points to */
         unsigned n_owned;
-        struct edit edit; /* CONTENT, with the content that has its bytes */
-        struct blob *source;
-        uint64_t reserved, kernel_offset;
         struct fs_guard *guard;
-        GSList *sequences;   /* CONTENT */
-        struct fence *fence; /* its guard's, if it has one */
-        bool unsure;         /* CONTENT: an earlier attempt may have happened; see retry.h */
-        bool resumed;        /* it has waited for a pending lock, perhaps after it was sent */
-        uint64_t number;     /* CONTENT: of its request, once that was applied here */
-        struct unchanged unchanged; /* CONTENT */
-        struct path_use *use;       /* of a call; a content's are those of its sequences */
+        struct fence *fence;  /* its guard's, if it has one */
+        bool resumed;         /* it has waited for a pending lock, perhaps after it was sent */
+        struct path_use *use; /* of a call; a content's are those of its sequences */
         uint64_t use_mark, sent_ms;
-        bool submitted;            /* CONTENT: the backend has its bytes */
         uint64_t epoch, takeovers; /* where it was last applied here; see flight_epoch */
-        bool kill_sgid;            /* CONTENT: the operation before it takes setgid away */
         errint_t (*prepare)(struct flight *f); /* right before it is launched */
         void (*applied_fn)(struct flight *f, struct state *s,
                            const struct op_result *r); /* under the state's write lock */
@@ -74,7 +64,6 @@ void flight_go(struct flight *f);     /* launches, after those queued before on 
 void flight_queue(
         struct node *n,
         struct flight *f); /* node->lock held; node_pump comes later; eats the caller's reference */
-void flight_spare_drop(struct fs *fs);
 void flight_applied(struct flight *f, struct state *s,
                     const struct op_result *result); /* state's write lock held */
 void flight_overrules(const struct flight *f); /* likewise: what it did is seen here at once */

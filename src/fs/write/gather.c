@@ -11,18 +11,14 @@
  * While an operation is under way, further writes gather anew; the view lies on top of both. When the tree's content becomes another one
  * (ours was applied, or somebody else's) the view is made again from it. Applied twice, a positioned edit changes nothing, an append would:
  * that is why fs_applied is called under the same write lock as the apply. */
-#include "flight.h"
+#include "content_flight.h"
 #include "internal.h"
 
 /* --- what there is to lay over the tree */
 
-static bool flight_pending(const struct flight *f) {
-        return f->kind == FLIGHT_CONTENT && !f->applied;
-}
-
 static bool any_pending(const struct node *n) {
         for (const struct flight *f = n->queue; f; f = f->next)
-                if (flight_pending(f))
+                if (pending_content_of(f))
                         return true;
         return false;
 }
@@ -136,9 +132,11 @@ static errint_t view_sync(struct node *n, struct blob *base) {
         errint_t r = run_fold(n);
         CLEANUP(blob_unrefp) struct blob *cur = blob_ref(base);
         uint64_t at = 0;
-        for (const struct flight *f = n->queue; f && r == 0; f = f->next)
-                if (flight_pending(f))
-                        r = replay_over(&cur, &f->edit, f->source, &at);
+        for (const struct flight *f = n->queue; f && r == 0; f = f->next) {
+                const struct content_flight *c = pending_content_of(f);
+                if (c)
+                        r = replay_over(&cur, &c->edit, c->source, &at);
+        }
         if (r == 0 && n->g.dirty && !edit_is_none(&n->g.edit)) {
                 r = replay_over(&cur, &n->g.edit, n->view, &at);
                 if (r == 0 && n->g.edit.append)
@@ -226,11 +224,12 @@ void gather_attr(struct node *n, struct blob *base, struct attr *a) {
                 return;
         bool kill = false, sgid = false;
         for (const struct flight *f = n->queue; f; f = f->next) {
-                if (!flight_pending(f))
+                const struct content_flight *c = pending_content_of(f);
+                if (!c)
                         continue;
                 a->mtime = a->ctime = f->op.time;
                 kill = kill || (f->op.write.flags & WRITE_KILL_SUID);
-                sgid = sgid || f->kill_sgid;
+                sgid = sgid || c->kill_sgid;
         }
         if (n->g.dirty) {
                 a->mtime = a->ctime = n->g.time;
@@ -508,32 +507,33 @@ errint_t gather_detach(struct node *n, struct blob *base) {
                 queue_drop_caps(n);
         if (g->kill_sgid && !gather_is_refused(n))
                 queue_drop_sgid(n);
-        struct flight *f = flight_new(n->fs, n, NULL, OP_WRITE, NULL);
+        struct content_flight *c = NEW(struct content_flight);
+        struct flight *f = flight_init(&c->flight, n->fs, n, NULL, OP_WRITE, NULL);
         f->kind = FLIGHT_CONTENT;
         mapping_guard_write(f);
         f->op.caller = g->caller;
         f->op.time = g->time;
-        f->edit = g->edit;
+        c->edit = g->edit;
         g->edit = EDIT_NONE;
-        f->source = blob_ref(view);
-        f->reserved = g->reserved;
-        f->kernel_offset = g->kernel_offset;
-        f->kill_sgid = g->kill_sgid;
-        f->unchanged = g->unchanged;
+        c->source = blob_ref(view);
+        c->reserved = g->reserved;
+        c->kernel_offset = g->kernel_offset;
+        c->kill_sgid = g->kill_sgid;
+        c->unchanged = g->unchanged;
         if (may_be_unchanged)
-                unchanged_write(f, base);
+                unchanged_write(c, base);
         f->guard = steal_pointer(&g->guard);
         f->fence = guard_fence_ref(f->guard);
-        f->sequences = steal_pointer(&g->sequences);
+        c->sequences = steal_pointer(&g->sequences);
         f->op.write.ino = n->ino;
-        f->op.write.flags = (f->edit.append ? WRITE_APPEND : 0u) | (g->kill_suid ? WRITE_KILL_SUID : 0u);
-        f->op.write.keep = f->edit.keep;
-        f->op.write.size = f->edit.size;
-        f->op.write.extents = f->edit.extents;
-        f->op.write.n_extents = f->edit.n;
-        if (f->edit.append) {
-                POST(f->edit.n == 1);
-                struct extent x = {0, f->edit.extents[0].length, EXTENT_DATA};
+        f->op.write.flags = (c->edit.append ? WRITE_APPEND : 0u) | (g->kill_suid ? WRITE_KILL_SUID : 0u);
+        f->op.write.keep = c->edit.keep;
+        f->op.write.size = c->edit.size;
+        f->op.write.extents = c->edit.extents;
+        f->op.write.n_extents = c->edit.n;
+        if (c->edit.append) {
+                POST(c->edit.n == 1);
+                struct extent x = {0, c->edit.extents[0].length, EXTENT_DATA};
                 f->op.write.extents = flight_own(f, &x, sizeof(x));
         }
         gather_reset(n);
@@ -573,7 +573,10 @@ void gather_settled(struct node *n) {
                 return;
         /* The view is made again when somebody looks: here the state may be locked for writing. Until then, a bound. */
         uint64_t most = edit_growth_bound(&n->g.edit);
-        for (const struct flight *f = n->queue; f; f = f->next)
-                most += flight_pending(f) ? edit_growth_bound(&f->edit) : 0;
+        for (const struct flight *f = n->queue; f; f = f->next) {
+                const struct content_flight *c = pending_content_of(f);
+                if (c)
+                        most += edit_growth_bound(&c->edit);
+        }
         account(n, MIN_OF(n->growth, most));
 }

@@ -2,8 +2,8 @@
 #include "retry.h"
 
 #include "base/hold.h"
+#include "content_flight.h"
 #include "core/mapping_claim.h"
-#include "flight.h"
 #include "internal.h"
 
 static bool has_only_content(const struct node *n) {
@@ -21,7 +21,9 @@ static bool is_record_lock(const struct flight *f) {
 
 /* After an unknown outcome. */
 static bool may_repeat(const struct flight *f) {
-        return f->kind == FLIGHT_CONTENT && !f->edit.append && guard_has_stores(f->guard);
+        const struct content_flight *c = content_of(f);
+
+        return c && !c->edit.append && guard_has_stores(f->guard);
 }
 
 /* Only content can be prepared twice. */
@@ -85,10 +87,11 @@ static bool is_overtaken(const struct flight *f) {
 
 /* The node's lock is held. */
 static bool requeue(struct flight *f) {
-        if (f->applied || is_overtaken(f))
+        const struct content_flight *c = content_of(f);
+
+        if ((c && c->state != CONTENT_PENDING) || is_overtaken(f))
                 return false;
         f->launched = false;
-        f->reserved = 0; /* released by the first attempt */
         return true;
 }
 
@@ -98,8 +101,6 @@ static bool waits_for_lock(struct flight *f) {
                 HOLD(&f->node->lock);
                 if (!requeue(f))
                         return false;
-        } else {
-                f->reserved = 0;
         }
         flight_resume(flight_ref(f));
         return true;
@@ -145,28 +146,37 @@ unsigned retry_flags(const struct flight *f) {
                (f->kind == FLIGHT_CONTENT || f->guard ? SUBMIT_PATIENT : 0u);
 }
 
+static bool is_unsure(const struct flight *f) {
+        const struct content_flight *c = content_of(f);
+
+        return c && c->unsure;
+}
+
 bool retry_is_repeating(struct node *n) {
         HOLD(&n->lock);
-        return n->queue && n->queue->unsure;
+        return n->queue && is_unsure(n->queue);
 }
 
 errint_t retry_outcome(struct flight *f, errint_t error) {
-        if (error == -EROFS && (f->unsure || f->resumed))
+        if (error == -EROFS && (is_unsure(f) || f->resumed))
                 return -EIO;
         if (error != -EIO || !may_repeat(f))
                 return error;
         HOLD(&f->node->lock);
-        return f->in_tree && keeps_pages(f) ? 0 : error;
+        return content_of(f)->state == CONTENT_IN_TREE && keeps_pages(f) ? 0 : error;
 }
 
 bool retry_takes(struct flight *f, errint_t error) {
         const struct fs_backend *b = backend_of(f->fs);
+        struct content_flight *c = content_of(f);
         struct node *n = f->node;
 
         if (error == -ENOLCK && may_resume(f) && guard_is_suspended(f->guard))
                 return waits_for_lock(f);
-        const bool unsure = error == -EIO && f->submitted && may_repeat(f);
-        if (f->kind != FLIGHT_CONTENT || (error != -EROFS && !unsure))
+        if (!c)
+                return false;
+        const bool unsure = error == -EIO && c->submitted && may_repeat(f);
+        if (error != -EROFS && !unsure)
                 return false;
         const uint64_t now_ms = b->monotonic_ms(b->ctx);
         (void)pthread_mutex_lock(&n->lock);
@@ -174,7 +184,7 @@ bool retry_takes(struct flight *f, errint_t error) {
         if (f->guard && f->fs->config.clustered &&
             (until_ms != 0 || only_closes_of_logs_wait(n) || keeps_pages(f)))
                 until_ms = UINT64_MAX;
-        f->unsure |= unsure;
+        c->unsure |= unsure;
         const bool takes = now_ms < until_ms && requeue(f);
         GSList *calls = takes ? take_calls(n) : NULL;
         if (takes)

@@ -2,7 +2,7 @@
 #include "sequence.h"
 
 #include "base/log.h"
-#include "flight.h"
+#include "content_flight.h"
 #include "internal.h"
 
 #include <fcntl.h>
@@ -256,10 +256,10 @@ static void revoke_writes(struct node *n, const char *path) {
         for (const GSList *l = n->g.sequences; l; l = l->next)
                 lost |= record_loss(l->data, true, -ESTALE);
         for (const struct flight *f = n->queue; f; f = f->next) {
-                if (f->kind != FLIGHT_CONTENT || f->applied)
+                if (!pending_content_of(f))
                         continue;
                 fence_limit(f->fence, 0);
-                for (const GSList *l = f->sequences; l; l = l->next)
+                for (const GSList *l = flight_sequences(f); l; l = l->next)
                         lost |= record_loss(l->data, true, -ESTALE);
         }
         (void)pthread_mutex_unlock(&n->lock);
@@ -299,9 +299,9 @@ static void judge_unanswered(struct takeover *t, struct node *n) {
         for (const GSList *l = n->g.sequences; l; l = l->next)
                 judge(t, l->data, n);
         for (const struct flight *f = n->queue; f; f = f->next) {
-                for (const GSList *l = f->sequences; l; l = l->next)
+                for (const GSList *l = flight_sequences(f); l; l = l->next)
                         judge(t, l->data, n);
-                if (sequences_have_failed(f->sequences))
+                if (sequences_have_failed(flight_sequences(f)))
                         fence_close(f->fence);
         }
         (void)pthread_mutex_unlock(&n->lock);

@@ -2,7 +2,7 @@
 #include "unchanged.h"
 
 #include "base/hold.h"
-#include "flight.h"
+#include "content_flight.h"
 #include "internal.h"
 
 #define WORTH_WAITING_MIN (4 * KIB) /* less fits into one page of the log */
@@ -17,55 +17,55 @@ bool unchanged_truncation(struct node *n, uint64_t size) {
         return true;
 }
 
-void unchanged_write(struct flight *f, struct blob *base) {
-        const bool early = fs_can_lag(f->fs) && fs_standing(f->fs).early != 0;
+void unchanged_write(struct content_flight *c, struct blob *base) {
+        const bool early = fs_can_lag(c->flight.fs) && fs_standing(c->flight.fs).early != 0;
 
-        if ((early && f->edit.data_bytes < WORTH_WAITING_MIN) || !blob_equal(f->source, base))
+        if ((early && c->edit.data_bytes < WORTH_WAITING_MIN) || !blob_equal(c->source, base))
                 return;
-        f->unchanged = (struct unchanged){.state = UNCHANGED_GUESS};
-        blob_unref(f->source);
-        f->source = blob_ref(base); /* the next comparison is then one of pointers */
+        c->unchanged = (struct unchanged){.state = UNCHANGED_GUESS};
+        blob_unref(c->source);
+        c->source = blob_ref(base); /* the next comparison is then one of pointers */
 }
 
-static bool was_right(const struct flight *f, const struct state *s) {
-        const struct unchanged *u = &f->unchanged;
+static bool was_right(const struct content_flight *c, const struct state *s) {
+        const struct unchanged *u = &c->unchanged;
         CLEANUP(blob_unrefp) struct blob *content = NULL;
 
-        if (tree_content(s->tree, f->node->ino, &content) < 0)
+        if (tree_content(s->tree, c->flight.node->ino, &content) < 0)
                 return false;
         if (u->epoch == 0)
-                return blob_equal(content, f->source);
+                return blob_equal(content, c->source);
         return u->epoch == s->pos.epoch || blob_size(content) == u->size;
 }
 
-bool unchanged_applied(struct flight *f, const struct state *s) {
-        const bool right = was_right(f, s);
+bool unchanged_applied(struct content_flight *c, const struct state *s) {
+        const bool right = was_right(c, s);
 
-        HOLD(&f->node->lock);
-        f->unchanged.state = right ? UNCHANGED_RIGHT : UNCHANGED_GUESS;
+        HOLD(&c->flight.node->lock);
+        c->unchanged.state = right ? UNCHANGED_RIGHT : UNCHANGED_GUESS;
         return right;
 }
 
-static bool queue_with_edit(struct flight *f) {
-        struct unchanged *u = &f->unchanged;
+static bool queue_with_edit(struct content_flight *c) {
+        struct unchanged *u = &c->unchanged;
 
-        HOLD(&f->node->lock);
-        if (!unchanged_omits(u) || (u->state == UNCHANGED_RIGHT && flight_epoch(f) != 0))
+        HOLD(&c->flight.node->lock);
+        if (!unchanged_omits(u) || (u->state == UNCHANGED_RIGHT && flight_epoch(&c->flight) != 0))
                 return false;
         if (u->epoch != 0) {
-                edit_truncate(&f->edit, u->size);
-                f->op.write.keep = f->op.write.size = u->size;
+                edit_truncate(&c->edit, u->size);
+                c->flight.op.write.keep = c->flight.op.write.size = u->size;
         }
         u->state = UNCHANGED_WRONG;
-        f->launched = f->applied = f->in_tree = false;
-        f->reserved = 0; /* released by the first attempt */
-        gather_unsettled(f->node);
+        c->state = CONTENT_PENDING;
+        c->flight.launched = false;
+        gather_unsettled(c->flight.node);
         return true;
 }
 
-bool unchanged_takes(struct flight *f, errint_t error) {
-        if (error < 0 || f->orphaned || !queue_with_edit(f))
+bool unchanged_takes(struct content_flight *c, errint_t error) {
+        if (error < 0 || c->flight.orphaned || !queue_with_edit(c))
                 return false;
-        node_pump(f->node);
+        node_pump(c->flight.node);
         return true;
 }

@@ -19,7 +19,7 @@
 
 #include "fs/fs.h"
 
-struct flight;
+struct content_flight;
 struct node;
 
 /* Part of a gather, and then of its flight. Under the node's lock. */
@@ -42,8 +42,8 @@ static inline bool unchanged_omits(const struct unchanged *u) {
  * here. False: that has to be gathered like any other truncation. */
 bool unchanged_truncation(struct node *n, uint64_t size);
 /* With the node's lock. The flight was made from a gather, and turns `base` into its source. */
-void unchanged_write(struct flight *f, struct blob *base);
+void unchanged_write(struct content_flight *c, struct blob *base);
 /* With the state's write lock. It was applied without its edit. False: the edit is still due. */
-bool unchanged_applied(struct flight *f, const struct state *s);
+bool unchanged_applied(struct content_flight *c, const struct state *s);
 /* With no lock. It was answered. True: it is queued again, now with its edit. */
-bool unchanged_takes(struct flight *f, errint_t error);
+bool unchanged_takes(struct content_flight *c, errint_t error);
