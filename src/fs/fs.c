@@ -200,7 +200,6 @@ bool fs_restriction(struct fs *fs, char *buf, size_t size) {
 void fs_applied(struct fs *fs, void *done_ctx, const struct op_result *result) {
         struct flight *f = done_ctx;
         PRE(f->fs == fs);
-        flight_overrules(f);
         flight_applied(f, &fs->config.state->state, result);
 }
 

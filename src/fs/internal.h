@@ -7,10 +7,7 @@
  * handle->lock, past_lock, gone.lock, events.lock, locks_lock (but handles_lock is taken under it), owed_lock. Nothing of the backend is called, and no reply, while any of them is held.
  * The lock of lock_budget.h comes after shared_state; that of budget.h after all others.
  *
- * Order: flights of one inode are handed to the backend in the order in which they were queued: one thread at a time launches them
- * (node_pump), the others leave theirs in the queue and go. So a rename comes after the content that was written before it, and
- * no thread waits. The queue stands still at a flight that needs the answer to an earlier one (write/sequence.h), and at an unlock that
- * waits for other files. */
+ * write/flight.h describes the life of a flight, and the order in which those of one inode are sent. */
 #pragma once
 
 #include "base/acl.h"

@@ -213,7 +213,7 @@ static void drop_lost(struct create_flight *create) {
 
 static bool opens_existing(const struct create_flight *create, errint_t error) {
         const struct flight *f = &create->flight;
-        return error == -EEXIST && f->op.kind == OP_CREATE && !(create->flags & O_EXCL) && !f->not_unique;
+        return error == -EEXIST && f->op.kind == OP_CREATE && !(create->flags & O_EXCL) && !f->outcome.not_unique;
 }
 
 /* The regular file that another node has made under the name since the kernel looked; 0: there is none. */
@@ -346,11 +346,11 @@ static void tmpfile_made(struct flight *f, struct state *s, const struct op_resu
         if (create->handle)
                 lose_handle(create);
         a.ino = r->ino;
-        f->failed = tree_orphan_new(s->tree, &a);
-        if (f->failed < 0)
+        f->outcome.failed = tree_orphan_new(s->tree, &a);
+        if (f->outcome.failed < 0)
                 return;
-        f->failed = orphan_set_acl(s->tree, a.ino, &f->op, tmp->acl, tmp->acl_len);
-        struct node *n = f->failed == 0 ? open_new(create, s->tree, a.ino) : NULL;
+        f->outcome.failed = orphan_set_acl(s->tree, a.ino, &f->op, tmp->acl, tmp->acl_len);
+        struct node *n = f->outcome.failed == 0 ? open_new(create, s->tree, a.ino) : NULL;
         tree_unpin(s->tree, a.ino); /* pinned by tree_orphan_new, and by its node now: once is enough */
         if (!n)
                 return;

@@ -88,7 +88,7 @@ static void other_files_answered(struct gate *g, errint_t error) {
         CLEANUP(node_unrefp) struct node *n = node_ref(f->node);
         (void)error; /* their close tells */
         (void)pthread_mutex_lock(&n->lock);
-        f->held_back = false;
+        flight_move(f, FLIGHT_QUEUED);
         (void)pthread_mutex_unlock(&n->lock);
         node_pump(n);
 }
@@ -100,7 +100,7 @@ static struct gate *flush_other_files(struct flight *f) {
                 return NULL;
         struct gate *g = gate_new(f->fs, NULL, other_files_answered);
         g->ctx = f;
-        f->held_back = true;
+        flight_move(f, FLIGHT_HELD);
         for (guint i = 0; i < inos->len; i++) {
                 CLEANUP(node_unrefp) struct node *n = node_find(f->fs, g_array_index(inos, uint64_t, i));
                 if (n)

@@ -536,7 +536,7 @@ static errint_t write_prepare(struct flight *f) {
 /* The bytes are in the file, but the holder's next page may undo them. */
 static void write_applied(struct flight *f, struct state *s, const struct op_result *r) {
         struct claim c = claim_in(f->fs, s, f->node->ino);
-        f->failed = r->error == 0 && is_foreign(c) && c.stored ? -EBUSY : 0;
+        f->outcome.failed = r->error == 0 && is_foreign(c) && c.stored ? -EBUSY : 0;
 }
 
 static void write_answered(struct flight *f, const struct op_result *r) {

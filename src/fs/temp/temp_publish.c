@@ -17,7 +17,7 @@ static struct temp *temp_of(const struct flight *f) {
 }
 
 static errint_t prepare(struct flight *f) {
-        return f->failed < 0 ? f->failed : adopt_prepare(f);
+        return f->outcome.failed < 0 ? f->outcome.failed : adopt_prepare(f);
 }
 
 static void applied(struct flight *f, struct state *s, const struct op_result *r) {
@@ -164,7 +164,7 @@ void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct tem
         }
         (void)tree_content(s->tree, n->ino, &base); /* it is pinned */
         (void)pthread_mutex_lock(&n->lock);
-        f->failed = gather_detach(n, base);
+        f->outcome.failed = gather_detach(n, base);
         flight_queue(n, f);
         (void)pthread_mutex_unlock(&n->lock);
         fs->temps->to_pump = g_slist_prepend(fs->temps->to_pump, node_ref(n));

@@ -80,9 +80,10 @@ void content_settle(struct content_flight *c, errint_t error) {
 void content_applied(struct content_flight *c, const struct state *s, errint_t error) {
         const struct flight *f = &c->flight;
 
-        if (!f->orphaned && c->sequences)
+        if (!f->outcome.orphaned && c->sequences)
                 c->number = fs_last_request(f->fs, s);
-        if (error < 0 || f->orphaned || !unchanged_omits(&c->unchanged) || unchanged_applied(c, s))
+        if (error < 0 || f->outcome.orphaned || !unchanged_omits(&c->unchanged) ||
+            unchanged_applied(c, s))
                 content_settle(c, error);
 }
 
@@ -117,7 +118,7 @@ void content_keep_lost(const struct content_flight *c, errint_t error) {
                             (error == -EIO && !c->submitted);
         struct payload payload = {0};
         struct op op = f->op;
-        if (!(unsent || f->stale) || !fs_can_lag(f->fs) || !b->keep_lost ||
+        if (!(unsent || f->outcome.stale) || !fs_can_lag(f->fs) || !b->keep_lost ||
             c->edit.data_bytes == 0 || guard_has_stores(f->guard))
                 return;
         if (atomic_load(&f->node->gone)) /* its number may be another file's */
@@ -160,8 +161,7 @@ void content_answered(struct content_flight *c, const struct op_result *r) {
                 reclaims_review(fs);
         }
         bool moved = (f->op.write.flags & WRITE_APPEND) && r->offset != c->kernel_offset;
-        if (r->error < 0 || moved ||
-            c->unchanged.state == UNCHANGED_WRONG) /* the kernel's pages show what is not in the
-                                                      file, or not there */
+        /* The kernel's pages show what is not in the file, or not at that place. */
+        if (r->error < 0 || moved || c->unchanged.state == UNCHANGED_WRONG)
                 backend_of(fs)->invalidate_inode(backend_of(fs)->ctx, n->ino);
 }

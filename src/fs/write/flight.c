@@ -1,6 +1,7 @@
-/* flight.c: operations on their way: queued per inode, launched in order, applied, answered. */
+/* flight.c: see flight.h. */
 #include "flight.h"
 
+#include "base/hold.h"
 #include "call/admit.h"
 #include "content_flight.h"
 #include "core/op_traits.h"
@@ -63,6 +64,7 @@ struct flight *flight_ref(struct flight *f) {
 void flight_unref(struct flight *f) {
         if (!f || atomic_fetch_sub(&f->refs, 1) != 1)
                 return;
+        INVARIANT(f->state == FLIGHT_NEW || f->state == FLIGHT_DONE);
         for (unsigned i = 0; i < f->n_owned; i++)
                 free(f->owned[i]);
         if (f->kind == FLIGHT_CONTENT)
@@ -91,11 +93,62 @@ struct op_name flight_own_name(struct flight *f, const char *name) {
         return (struct op_name){flight_own(f, name, len), len};
 }
 
+/* --- states */
+
+static const bool may_move[FLIGHT_DONE + 1][FLIGHT_DONE + 1] = {
+        [FLIGHT_NEW] = {[FLIGHT_HELD] = true, [FLIGHT_QUEUED] = true, [FLIGHT_DONE] = true},
+        [FLIGHT_HELD] = {[FLIGHT_QUEUED] = true},
+        [FLIGHT_QUEUED] = {[FLIGHT_LAUNCHED] = true},
+        [FLIGHT_LAUNCHED] = {[FLIGHT_QUEUED] = true, [FLIGHT_DONE] = true},
+};
+
+static void check_move(const struct flight *f, enum flight_state to) {
+        const struct content_flight *c = content_of(f);
+        INVARIANT(may_move[f->state][to]);
+        if (f->state == FLIGHT_NEW && to == FLIGHT_DONE)
+                INVARIANT(f->kind == FLIGHT_FENCE || !f->node);
+        if (to == FLIGHT_HELD)
+                INVARIANT(f->op.kind == OP_UNLOCK && f->node);
+        if (c && to == FLIGHT_QUEUED)
+                INVARIANT(c->state == CONTENT_PENDING);
+        if (c && to == FLIGHT_DONE)
+                INVARIANT(c->state != CONTENT_PENDING && c->reserved == 0);
+}
+
+void flight_move(struct flight *f, enum flight_state to) {
+        if (invariants_are_checked)
+                check_move(f, to);
+        f->state = to;
+}
+
+/* These two take the node's lock, if there is a node. */
+static void mark_launched(struct flight *f) {
+        if (f->node)
+                (void)pthread_mutex_lock(&f->node->lock);
+        flight_move(f, FLIGHT_LAUNCHED);
+        if (f->node)
+                (void)pthread_mutex_unlock(&f->node->lock);
+}
+
+static bool is_launched(const struct flight *f) {
+        if (!f->node)
+                return f->state == FLIGHT_LAUNCHED;
+        HOLD(&f->node->lock);
+        return f->state == FLIGHT_LAUNCHED;
+}
+
+static bool head_is_unanswered(const struct node *n) {
+        return !n->queue || n->queue->state != FLIGHT_DONE;
+}
+
 void flight_queue(struct node *n, struct flight *f) {
+        if (f->state == FLIGHT_NEW) /* an unlock may be HELD, and a fence is DONE */
+                flight_move(f, FLIGHT_QUEUED);
         if (f->kind != FLIGHT_CONTENT) /* somebody waits for it */
                 n->retry = (struct retry){0};
         *n->queue_tail = f;
         n->queue_tail = &f->next;
+        INVARIANT(head_is_unanswered(n));
 }
 
 /* --- orphans: unlinked, but open here: nobody else knows them */
@@ -106,12 +159,6 @@ static bool changes_inode(const struct op *op, uint64_t *ret_ino) {
                 return false;
         *ret_ino = op_target(op, 0).ino;
         return true;
-}
-
-void flight_overrules(const struct flight *f) {
-        uint64_t ino = 0;
-        if (changes_inode(&f->op, &ino))
-                past_overrule(f->fs, ino);
 }
 
 static bool changes_orphan(const struct flight *f, const struct tree *t) {
@@ -160,11 +207,9 @@ static bool launch_to_orphan(struct flight *f) {
         struct state *s = shared_state_write(fs->config.state);
         bool still = changes_orphan(f, s->tree);
         if (still) {
-                (void)pthread_mutex_lock(&f->node->lock);
-                f->launched = true;
-                (void)pthread_mutex_unlock(&f->node->lock);
-                result = f->orphan_result = apply_to_orphan(f, s->tree);
-                f->orphaned = true;
+                mark_launched(f);
+                result = f->outcome.orphan_result = apply_to_orphan(f, s->tree);
+                f->outcome.orphaned = true;
                 if (f->kind == FLIGHT_CONTENT)
                         content_settle(content_of(f), result.error);
                 unlinked_review(fs, s->tree, f->node->ino);
@@ -245,11 +290,7 @@ static void launch_to_backend(struct flight *f, bool followed) {
                 r = quota_admit(fs, &op);
         if (r == 0 && c && !flight_omits_edit(f))
                 r = content_payload(c, &op, &payload);
-        if (f->node) {
-                (void)pthread_mutex_lock(&f->node->lock);
-                f->launched = true;
-                (void)pthread_mutex_unlock(&f->node->lock);
-        }
+        mark_launched(f);
         if (c)
                 c->submitted = r == 0;
         flight_ref(f); /* for flight_done */
@@ -260,8 +301,8 @@ static void launch_to_backend(struct flight *f, bool followed) {
         }
         uint64_t token = 0;
         unsigned flags = flags_of_launch(f, followed);
-        f->use_mark = path_uses_mark(fs);
-        f->sent_ms = fs_can_lag(fs) ? fs_now_ms(fs) : 0;
+        f->launch.use_mark = path_uses_mark(fs);
+        f->launch.sent_ms = fs_can_lag(fs) ? fs_now_ms(fs) : 0;
         b->submit(b->ctx, &op, fence_of(f), flags, take_reserved(f), flight_done, f, &token);
         waiting_launched(fs, &f->w, token);
         payload_done(fs, &payload);
@@ -303,16 +344,16 @@ static bool depends_on(const struct flight *f, const struct flight *before) {
 
 static bool has_to_wait(const struct node *n, const struct flight *f) {
         for (const struct flight *before = n->queue; before != f; before = before->next)
-                if (!before->done && depends_on(f, before))
+                if (before->state != FLIGHT_DONE && depends_on(f, before))
                         return true;
-        return f->held_back || n->retry.waiting;
+        return f->state == FLIGHT_HELD || n->retry.waiting;
 }
 
 static struct flight *next_to_launch(const struct node *n) {
         struct flight *f = n->queue;
         if (n->retry.waiting)
                 return retry_passing(n);
-        while (f && f->launched)
+        while (f && !flight_is_waiting(f))
                 f = f->next;
         return f && !has_to_wait(n, f) ? f : NULL;
 }
@@ -320,6 +361,7 @@ static struct flight *next_to_launch(const struct node *n) {
 void node_pump(struct node *n) {
         (void)pthread_mutex_lock(&n->lock);
         struct flight *f = NULL;
+        INVARIANT(head_is_unanswered(n));
         if (n->pumping) {
                 n->pump_again = true;
                 (void)pthread_mutex_unlock(&n->lock);
@@ -328,7 +370,7 @@ void node_pump(struct node *n) {
         n->pumping = true;
         while ((f = next_to_launch(n))) {
                 bool alone = n->queue == f;
-                bool followed = f->next && !f->next->launched && !has_to_wait(n, f->next);
+                bool followed = f->next && flight_is_waiting(f->next) && !has_to_wait(n, f->next);
                 n->pump_again = false;
                 flight_ref(f);
                 (void)pthread_mutex_unlock(&n->lock);
@@ -367,6 +409,7 @@ void flight_go(struct flight *f) {
         if (f->use)
                 f->fence = guard_fence_ref(f->guard);
         if (!n) {
+                flight_move(f, FLIGHT_QUEUED);
                 launch_alone(f);
                 return;
         }
@@ -380,25 +423,29 @@ void flight_go(struct flight *f) {
 /* --- landing */
 
 uint64_t flight_epoch(const struct flight *f) {
-        return f->takeovers == atomic_load(&f->fs->takeovers) ? f->epoch : 0;
+        return f->outcome.takeovers == atomic_load(&f->fs->takeovers) ? f->outcome.epoch : 0;
 }
 
 void flight_applied(struct flight *f, struct state *s, const struct op_result *result) {
         struct op_result r = *result;
-        f->epoch = s->pos.epoch;
-        f->takeovers = atomic_load(&f->fs->takeovers);
-        f->stale = r.error == -ENOENT && !fence_allows_epoch(f->fence, s->pos.epoch);
-        if (r.error == -ENOENT && !f->stale && !f->orphaned && changes_orphan(f, s->tree)) { /* its last name went first */
-                f->orphan_result = apply_to_orphan(f, s->tree);
-                f->orphaned = true;
+        uint64_t ino = 0;
+        INVARIANT(is_launched(f));
+        if (changes_inode(&f->op, &ino))
+                past_overrule(f->fs, ino);
+        f->outcome.epoch = s->pos.epoch;
+        f->outcome.takeovers = atomic_load(&f->fs->takeovers);
+        f->outcome.stale = r.error == -ENOENT && !fence_allows_epoch(f->fence, s->pos.epoch);
+        if (r.error == -ENOENT && !f->outcome.stale && !f->outcome.orphaned && changes_orphan(f, s->tree)) { /* its last name went first */
+                f->outcome.orphan_result = apply_to_orphan(f, s->tree);
+                f->outcome.orphaned = true;
         }
-        if (f->orphaned)
-                r = f->orphan_result;
+        if (f->outcome.orphaned)
+                r = f->outcome.orphan_result;
         if (f->node)
                 atomic_store(&f->node->applied_seq, s->pos.seq);
         if (f->kind == FLIGHT_CONTENT)
                 content_applied(content_of(f), s, r.error);
-        if (f->orphaned)
+        if (f->outcome.orphaned)
                 unlinked_review(f->fs, s->tree, op_target(&f->op, 0).ino);
         if (f->applied_fn)
                 f->applied_fn(f, s, &r);
@@ -410,8 +457,8 @@ void flight_applied(struct flight *f, struct state *s, const struct op_result *r
 static void node_retire(struct node *n, struct flight *f) {
         struct flight *gone = NULL, **tail = &gone;
         (void)pthread_mutex_lock(&n->lock);
-        f->done = true;
-        while (n->queue && (n->queue->done || n->queue->kind == FLIGHT_FENCE)) {
+        flight_move(f, FLIGHT_DONE);
+        while (n->queue && n->queue->state == FLIGHT_DONE) {
                 struct flight *head = n->queue;
                 n->queue = head->next;
                 if (!n->queue)
@@ -440,19 +487,19 @@ static errint_t translate_error(const struct flight *f, errint_t error) {
                 return -EEXIST;
         if (error == -ENOLCK && fence_of(f))
                 return -EIO;
-        if (error == -ENOENT && f->stale)
+        if (error == -ENOENT && f->outcome.stale)
                 return -ESTALE;
         if (error == -EROFS && c && c->unchanged.state == UNCHANGED_WRONG) /* the times have changed */
                 return -EIO;
-        if (error == 0 && f->failed < 0)
-                return f->failed;
+        if (error == 0 && f->outcome.failed < 0)
+                return f->outcome.failed;
         return error;
 }
 
 void flight_done(void *ctx, const struct op_result *result) {
         struct flight *f = ctx;
         struct content_flight *c = content_of(f);
-        struct op_result r = f->orphaned ? f->orphan_result : *result;
+        struct op_result r = f->outcome.orphaned ? f->outcome.orphan_result : *result;
         if (retry_takes(f, r.error) || (c && unchanged_takes(c, r.error))) {
                 flight_unref(f);
                 return;
@@ -461,13 +508,13 @@ void flight_done(void *ctx, const struct op_result *result) {
                 content_keep_lost(c, r.error);
         r.error = retry_outcome(f, r.error);
         waiting_remove(f->fs, &f->w);
-        f->not_unique = r.error == -ENOTUNIQ;
+        f->outcome.not_unique = r.error == -ENOTUNIQ;
         r.error = translate_error(f, r.error);
         if (flight_epoch(f) != 0 && result->error != -EIO && fs_can_lag(f->fs)) {
-                path_uses_confirm(f->fs, f->use_mark, f->epoch);
-                admission_answered(f->fs, f->epoch, f->sent_ms);
+                path_uses_confirm(f->fs, f->launch.use_mark, f->outcome.epoch);
+                admission_answered(f->fs, f->outcome.epoch, f->launch.sent_ms);
         }
-        if (r.error == 0 && !f->orphaned)
+        if (r.error == 0 && !f->outcome.orphaned)
                 guard_answered(f->guard, false);
         if (c)
                 content_answered(c, &r);
@@ -475,5 +522,7 @@ void flight_done(void *ctx, const struct op_result *result) {
                 f->finish(f, &r);
         if (f->node)
                 node_retire(f->node, f);
+        else
+                flight_move(f, FLIGHT_DONE);
         flight_unref(f);
 }

@@ -234,7 +234,7 @@ void gate_fence(struct gate *g, struct node *n, uint64_t seen) {
         struct fence_flight *fence = NEW(struct fence_flight);
         struct flight *f = flight_init(&fence->flight, g->fs, n, NULL, OP_NOTHING, NULL);
         f->kind = FLIGHT_FENCE;
-        f->launched = true;
+        flight_move(f, FLIGHT_DONE);
         fence->gate = g;
         fence->error_seq = seen;
         (void)atomic_fetch_add(&g->count, 1);

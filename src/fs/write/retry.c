@@ -48,9 +48,9 @@ static bool keeps_pages(const struct flight *f) {
 struct flight *retry_passing(const struct node *n) {
         struct flight *f = n->queue;
 
-        while (f && (f->launched || f->kind == FLIGHT_CONTENT))
+        while (f && (!flight_is_waiting(f) || f->kind == FLIGHT_CONTENT))
                 f = f->next;
-        return f && is_record_lock(f) && !f->held_back ? f : NULL;
+        return f && is_record_lock(f) && f->state != FLIGHT_HELD ? f : NULL;
 }
 
 static uint64_t deadline(const struct node *n, uint64_t now_ms) {
@@ -79,8 +79,8 @@ static bool is_overtaken(const struct flight *f) {
         const bool pages = has_pages(f);
 
         for (f = f->next; f; f = f->next)
-                if (f->launched && f->kind != FLIGHT_FENCE && !guard_is_suspended(f->guard) &&
-                    !(pages && is_record_lock(f)))
+                if (!flight_is_waiting(f) && f->kind != FLIGHT_FENCE &&
+                    !guard_is_suspended(f->guard) && !(pages && is_record_lock(f)))
                         return true;
         return false;
 }
@@ -91,16 +91,18 @@ static bool requeue(struct flight *f) {
 
         if ((c && c->state != CONTENT_PENDING) || is_overtaken(f))
                 return false;
-        f->launched = false;
+        flight_move(f, FLIGHT_QUEUED);
         return true;
 }
 
 static bool waits_for_lock(struct flight *f) {
-        f->resumed = true;
+        f->launch.resumed = true;
         if (f->node) {
                 HOLD(&f->node->lock);
                 if (!requeue(f))
                         return false;
+        } else {
+                flight_move(f, FLIGHT_QUEUED);
         }
         flight_resume(flight_ref(f));
         return true;
@@ -121,7 +123,7 @@ static GSList *take_calls(struct node *n) {
 
         for (n->queue_tail = &n->queue; *n->queue_tail;) {
                 struct flight *f = *n->queue_tail;
-                if (f->kind != FLIGHT_FENCE && !(f->done && is_record_lock(f))) {
+                if (f->kind != FLIGHT_FENCE && !(f->state == FLIGHT_DONE && is_record_lock(f))) {
                         n->queue_tail = &f->next;
                         continue;
                 }
@@ -158,7 +160,7 @@ bool retry_is_repeating(struct node *n) {
 }
 
 errint_t retry_outcome(struct flight *f, errint_t error) {
-        if (error == -EROFS && (is_unsure(f) || f->resumed))
+        if (error == -EROFS && (is_unsure(f) || f->launch.resumed))
                 return -EIO;
         if (error != -EIO || !may_repeat(f))
                 return error;

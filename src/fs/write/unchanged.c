@@ -58,13 +58,13 @@ static bool queue_with_edit(struct content_flight *c) {
         }
         u->state = UNCHANGED_WRONG;
         c->state = CONTENT_PENDING;
-        c->flight.launched = false;
+        flight_move(&c->flight, FLIGHT_QUEUED);
         gather_unsettled(c->flight.node);
         return true;
 }
 
 bool unchanged_takes(struct content_flight *c, errint_t error) {
-        if (error < 0 || c->flight.orphaned || !queue_with_edit(c))
+        if (error < 0 || c->flight.outcome.orphaned || !queue_with_edit(c))
                 return false;
         node_pump(c->flight.node);
         return true;
