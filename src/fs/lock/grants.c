@@ -39,50 +39,6 @@ struct grants {
         uint64_t doubts;
 };
 
-/* --- processes */
-
-struct fs_process process_with(struct fs *fs, int32_t thread) {
-        const struct fs_backend *b = backend_of(fs);
-
-        return b->process && thread > 0 ? b->process(thread) : (struct fs_process){.id = thread};
-}
-
-void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret) {
-        for (ret->n = 0; pid > 0 && ret->n < ANCESTRY_MAX;) {
-                struct fs_process p = process_with(fs, pid);
-                ret->pids[ret->n++] = p.id;
-                pid = p.parent > 1 ? p.parent : 0; /* init also adopts strangers */
-        }
-}
-
-/* Generations from the caller up to the nearer grantee; caller->n if it descends from neither. */
-static size_t distance(struct grantees who, const struct ancestry *caller) {
-        size_t i = 0;
-
-        while (i < caller->n && caller->pids[i] != who.locker && caller->pids[i] != who.opener)
-                i++;
-        return i;
-}
-
-static bool grantees_equal(struct grantees a, struct grantees b) {
-        return a.locker == b.locker && a.opener == b.opener;
-}
-
-bool grantees_cover(struct grantees who, const struct ancestry *caller) {
-        return distance(who, caller) < caller->n;
-}
-
-/* A locker that the opener covers is left out: `flock 9` exits at once, and its id is reused. */
-struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener) {
-        struct grantees who = {.opener = process_with(fs, opener).id};
-        struct ancestry a;
-
-        ancestry_of(fs, locker, &a);
-        if (a.n > 0 && !grantees_cover(who, &a))
-                who.locker = a.pids[0];
-        return who;
-}
-
 /* --- ranges */
 
 static struct range range_at(const GArray *ranges, guint i) {
@@ -647,7 +603,7 @@ static bool has_nearer_lock(struct fs *fs, const GArray *ids, const struct grant
         for (guint i = 0; i < ids->len && lost->id.ino != 0; i++) {
                 const struct grant *g = find(fs, g_array_index(ids, struct lock_id, i));
                 if (g->id.ino == lost->id.ino &&
-                    distance(g->who, caller) < distance(lost->who, caller) &&
+                    grantees_distance(g->who, caller) < grantees_distance(lost->who, caller) &&
                     makes_up_for(fs, g, lost))
                         return true;
         }

@@ -15,6 +15,7 @@
  * say otherwise. */
 #pragma once
 
+#include "ancestry.h"
 #include "fs/fs.h"
 
 #include <glib.h>
@@ -48,33 +49,15 @@ struct range {
         bool exclusive;
 };
 
-/* Process ids; 0: unknown. */
-struct grantees {
-        int32_t locker, opener;
-};
-
-#define ANCESTRY_MAX 64u
-/* A process, its parent, and so on. */
-struct ancestry {
-        int32_t pids[ANCESTRY_MAX];
-        size_t n;
-};
-
 /* The numbers are part of the handed-over state. */
 enum grant_state { GRANT_NONE, GRANT_HELD, GRANT_LOST };
 
 struct grants *grants_new(void);
 void grants_free(struct grants *g);
-/* These four take no lock. */
+/* These three take no lock. */
 bool grants_any(struct fs *fs);
 bool grants_any_announced(struct fs *fs);
 bool grants_any_inherited(struct fs *fs);
-bool grantees_cover(struct grantees who, const struct ancestry *caller);
-
-/* These three ask the backend about processes, so no lock may be held. */
-struct fs_process process_with(struct fs *fs, int32_t thread);
-void ancestry_of(struct fs *fs, int32_t pid, struct ancestry *ret);
-struct grantees grantees_of(struct fs *fs, int32_t locker, int32_t opener);
 
 /* Precedes each grants_locked, so that a lock is known from the moment its request is no longer
  * listed. Takes no lock. */
