@@ -9,7 +9,6 @@
 
 #define RECORDED_RANGES_MAX 64u /* of a grant; more are recorded as the whole file */
 
-static const struct range whole_file = {0, INT64_MAX, true};
 static const struct range unknown_range = {0, UINT64_MAX, true}; /* no record lock ends there */
 
 struct recorded {
@@ -38,53 +37,6 @@ struct grants {
         _Atomic bool may_have_lost; /* false: none is lost */
         uint64_t doubts;
 };
-
-/* --- ranges */
-
-static struct range range_at(const GArray *ranges, guint i) {
-        return g_array_index(ranges, struct range, i);
-}
-
-static void append(GArray *ranges, struct range r) {
-        (void)g_array_append_vals(ranges, &r, 1);
-}
-
-static bool overlap(struct range a, struct range b) {
-        return a.start <= b.end && b.start <= a.end;
-}
-
-/* The ranges below i keep their places. */
-static void subtract_at(GArray *ranges, guint i, struct range cut) {
-        struct range r = range_at(ranges, i);
-
-        if (!overlap(r, cut))
-                return;
-        (void)g_array_remove_index_fast(ranges, i);
-        if (r.start < cut.start)
-                append(ranges, (struct range){r.start, cut.start - 1, r.exclusive});
-        if (r.end > cut.end)
-                append(ranges, (struct range){cut.end + 1, r.end, r.exclusive});
-}
-
-static void subtract(GArray *ranges, struct range cut) {
-        for (guint i = ranges->len; i-- > 0;)
-                subtract_at(ranges, i, cut);
-}
-
-/* Joins neighbours as the lock table does, so that its limits bound the array. */
-static void insert(GArray *ranges, struct range added) {
-        subtract(ranges, added);
-        for (guint i = ranges->len; i-- > 0;) {
-                struct range r = range_at(ranges, i);
-                bool adjoins = r.end + 1 == added.start || added.end + 1 == r.start;
-                if (!adjoins || r.exclusive != added.exclusive)
-                        continue;
-                (void)g_array_remove_index_fast(ranges, i);
-                added.start = MIN_OF(added.start, r.start);
-                added.end = MAX_OF(added.end, r.end);
-        }
-        append(ranges, added);
-}
 
 /* --- the set */
 
@@ -161,7 +113,7 @@ static void record(struct fs *fs, struct grant *g) {
         (void)g_array_set_size(g->recorded, MAX_OF(n, g->recorded->len));
         for (guint i = 0; i < n; i++) {
                 struct recorded *old = &g_array_index(g->recorded, struct recorded, i);
-                const struct range r = too_many ? whole_file : range_at(g->ranges, i);
+                const struct range r = too_many ? RANGE_WHOLE_FILE : range_at(g->ranges, i);
                 const struct fs_holder holder = {.ino = ino,
                                                  .locker = g->who.locker,
                                                  .opener = g->who.opener,
@@ -247,7 +199,7 @@ static void lock_again(struct grant *g, struct range r) {
                 struct range lost = range_at(g->lost_ranges, i);
                 bool upgrades = r.exclusive && !lost.exclusive && !g->id.flock;
                 if (!upgrades)
-                        subtract_at(g->lost_ranges, i, r);
+                        ranges_subtract_at(g->lost_ranges, i, r);
         }
 }
 
@@ -260,7 +212,7 @@ static void subtract_held(GArray *missing, const struct grant *held) {
                 const struct range r = range_at(held->ranges, i);
                 for (guint k = missing->len; k-- > 0;)
                         if (r.exclusive || !range_at(missing, k).exclusive)
-                                subtract_at(missing, k, r);
+                                ranges_subtract_at(missing, k, r);
         }
 }
 
@@ -339,7 +291,7 @@ static void add(struct fs *fs, struct lock_id id, uint64_t fh, struct range r,
                 lock_again(g, r);
         if (!is_lost(g) && !has_handle(g, fh))
                 (void)g_array_append_vals(g->handles, &fh, 1);
-        insert(g->ranges, r);
+        ranges_insert(g->ranges, r);
         record(fs, g);
         if (supersedes)
                 supersede(fs, g);
@@ -363,8 +315,8 @@ void grants_unlocked(struct fs *fs, struct lock_id id, uint64_t start, uint64_t 
         (void)pthread_mutex_lock(&fs->handles_lock);
         struct grant *g = find(fs, id);
         if (g) {
-                subtract(g->ranges, (struct range){.start = start, .end = end});
-                subtract(g->lost_ranges, (struct range){.start = start, .end = end});
+                ranges_subtract(g->ranges, (struct range){.start = start, .end = end});
+                ranges_subtract(g->lost_ranges, (struct range){.start = start, .end = end});
                 record(fs, g);
                 guards_unlocked(fs, id);
         }
@@ -394,11 +346,11 @@ GArray *grants_missing(struct fs *fs, struct lock_id id, uint64_t start, uint64_
         HOLD(&fs->handles_lock);
         const struct grant *g = find_owned(fs, id);
         if (!id.flock)
-                append(missing, (struct range){.start = start, .end = end});
+                ranges_append(missing, (struct range){.start = start, .end = end});
         else if (!g)
-                append(missing, (struct range){.end = UINT64_MAX});
+                ranges_append(missing, (struct range){.end = UINT64_MAX});
         for (guint i = 0; g && i < g->ranges->len; i++)
-                subtract(missing, range_at(g->ranges, i));
+                ranges_subtract(missing, range_at(g->ranges, i));
         return missing;
 }
 
@@ -406,7 +358,8 @@ bool grants_may_overlap(struct fs *fs, struct lock_id id, uint64_t start, uint64
         HOLD(&fs->handles_lock);
         const struct grant *g = find_owned(fs, id);
         for (guint i = 0; g && i < g->ranges->len; i++)
-                if (overlap(range_at(g->ranges, i), (struct range){.start = start, .end = end}))
+                if (range_overlaps(range_at(g->ranges, i),
+                                   (struct range){.start = start, .end = end}))
                         return true;
         return grants_any_announced(fs);
 }
@@ -511,7 +464,7 @@ bool grants_inherit(struct fs *fs, uint64_t ino, const struct fs_holder *h) {
         HOLD(&fs->handles_lock);
         struct grant *g = find_or_add(fs, inherited_id(ino, h->locker, h->flock),
                                       (struct grantees){h->locker, h->opener});
-        append(g->ranges, r);
+        ranges_append(g->ranges, r);
         lose(fs, g);
         record(fs, g);
         return g->ranges->len == 1;
@@ -656,20 +609,10 @@ void grants_restore(const struct handle *h, struct lock_id id, enum grant_state 
         HOLD(&fs->handles_lock);
         struct grant *g = find_or_add(fs, id, who);
         (void)g_array_append_vals(g->handles, &h->fh, 1);
-        insert(g->ranges, whole_file);
+        ranges_insert(g->ranges, RANGE_WHOLE_FILE);
         record(fs, g);
         if (state == GRANT_LOST)
                 lose(fs, g);
-}
-
-static void save_ranges(const GArray *ranges, struct enc *e) {
-        enc_varint(e, ranges->len);
-        for (guint i = 0; i < ranges->len; i++) {
-                struct range r = range_at(ranges, i);
-                enc_varint(e, r.start);
-                enc_varint(e, r.end);
-                enc_u8(e, r.exclusive);
-        }
 }
 
 void grants_save(struct fs *fs, struct enc *e) {
@@ -686,22 +629,10 @@ void grants_save(struct fs *fs, struct enc *e) {
                 enc_u8(e, g->id.flock);
                 enc_u32(e, (uint32_t)g->who.locker);
                 enc_u32(e, (uint32_t)g->who.opener);
-                save_ranges(g->ranges, e);
-                save_ranges(reclaims_have(fs, g->id) ? g->ranges : g->lost_ranges, e);
+                ranges_save(g->ranges, e);
+                ranges_save(reclaims_have(fs, g->id) ? g->ranges : g->lost_ranges, e);
         }
         enc_varint(e, 0);
-}
-
-static void load_ranges(GArray *ranges, struct dec *d) {
-        (void)g_array_set_size(ranges, 0);
-        for (uint64_t left = dec_varint(d); left > 0 && !d->err; left--) {
-                struct range r = {.start = dec_varint(d)};
-                r.end = dec_varint(d);
-                r.exclusive = dec_u8(d) != 0;
-                if (r.start > r.end)
-                        dec_fail(d);
-                append(ranges, r);
-        }
 }
 
 void grants_load(struct fs *fs, struct dec *d, bool lacks_ranges) {
@@ -711,11 +642,11 @@ void grants_load(struct fs *fs, struct dec *d, bool lacks_ranges) {
                 struct grantees who = {.locker = (int32_t)dec_u32(d)};
                 who.opener = (int32_t)dec_u32(d);
                 struct grant *g = find_or_add(fs, id, who);
-                load_ranges(g->ranges, d);
-                load_ranges(g->lost_ranges, d);
+                ranges_load(g->ranges, d);
+                ranges_load(g->lost_ranges, d);
                 if (lacks_ranges && is_inherited(id) && !id.flock) { /* 0.3.0 never sets flock */
                         (void)g_array_set_size(g->ranges, 0);
-                        append(g->ranges, unknown_range);
+                        ranges_append(g->ranges, unknown_range);
                         lose(fs, g);
                 }
                 record(fs, g);

@@ -17,6 +17,7 @@
 
 #include "ancestry.h"
 #include "fs/fs.h"
+#include "ranges.h"
 
 #include <glib.h>
 
@@ -43,11 +44,6 @@ static inline bool lock_ids_have(const GArray *ids, struct lock_id id) {
                         return true;
         return false;
 }
-
-struct range {
-        uint64_t start, end; /* inclusive */
-        bool exclusive;
-};
 
 /* The numbers are part of the handed-over state. */
 enum grant_state { GRANT_NONE, GRANT_HELD, GRANT_LOST };
