@@ -4,24 +4,17 @@
 #include "base/hold.h"
 #include "base/log.h"
 #include "guard.h"
+#include "holder_record.h"
 #include "lock_request.h"
 #include "reclaim.h"
 
-#define RECORDED_RANGES_MAX 64u /* of a grant; more are recorded as the whole file */
-
 static const struct range unknown_range = {0, UINT64_MAX, true}; /* no record lock ends there */
-
-struct recorded {
-        unsigned slot; /* see fs_backend.record_holder */
-        struct grantees who;
-        struct range range;
-};
 
 struct grant {
         struct lock_id id;
         struct grantees who;
         uint32_t connection; /* of a lease */
-        GArray *recorded;    /* struct recorded: what the next daemon would find */
+        struct holder_record record;
         GArray *handles; /* uint64_t: the open files that it was taken through, while not lost */
         GArray *ranges;  /* struct range: what the owner believes to hold */
         GArray *lost_ranges; /* those among them that it has lost */
@@ -52,7 +45,7 @@ gboolean lock_ids_equal(gconstpointer a, gconstpointer b) {
 static void grant_free(gpointer p) {
         struct grant *g = p;
 
-        g_array_unref(g->recorded);
+        holder_record_done(&g->record);
         g_array_unref(g->handles);
         g_array_unref(g->ranges);
         g_array_unref(g->lost_ranges);
@@ -96,40 +89,11 @@ static bool is_inherited(struct lock_id id) {
         return id.owner >= inherited_id(0, INT32_MAX, false).owner;
 }
 
-static bool is_recorded(const struct recorded *old, struct grantees who, struct range r) {
-        return old->slot != 0 && grantees_equal(old->who, who) && old->range.start == r.start &&
-               old->range.end == r.end && old->range.exclusive == r.exclusive;
-}
-
 /* Follows each change of the grantees or ranges. */
 static void record(struct fs *fs, struct grant *g) {
-        const struct fs_backend *b = backend_of(fs);
         const uint64_t ino = g->id.ino != 0 ? g->id.ino : FS_LEASE | g->connection;
-        const bool too_many = g->ranges->len > RECORDED_RANGES_MAX;
-        const guint n = too_many ? 1 : g->ranges->len;
 
-        if (!b->record_holder)
-                return;
-        (void)g_array_set_size(g->recorded, MAX_OF(n, g->recorded->len));
-        for (guint i = 0; i < n; i++) {
-                struct recorded *old = &g_array_index(g->recorded, struct recorded, i);
-                const struct range r = too_many ? RANGE_WHOLE_FILE : range_at(g->ranges, i);
-                const struct fs_holder holder = {.ino = ino,
-                                                 .locker = g->who.locker,
-                                                 .opener = g->who.opener,
-                                                 .has_range = true,
-                                                 .flock = g->id.flock,
-                                                 .exclusive = r.exclusive,
-                                                 .start = r.start,
-                                                 .end = r.end};
-                if (!is_recorded(old, g->who, r))
-                        *old = (struct recorded){b->record_holder(b->ctx, old->slot, &holder),
-                                                 g->who, r};
-        }
-        for (guint i = n; i < g->recorded->len; i++)
-                (void)b->record_holder(b->ctx, g_array_index(g->recorded, struct recorded, i).slot,
-                                       NULL);
-        (void)g_array_set_size(g->recorded, n);
+        holder_record_update(&g->record, fs, ino, g->id.flock, g->who, g->ranges);
 }
 
 static void forget(struct fs *fs, struct grant *g) {
@@ -148,7 +112,7 @@ static struct grant *find_or_add(struct fs *fs, struct lock_id id, struct grante
         if (!g) {
                 g = NEW(struct grant);
                 g->id = id;
-                g->recorded = g_array_new(FALSE, TRUE, sizeof(struct recorded));
+                holder_record_init(&g->record);
                 g->handles = g_array_new(FALSE, FALSE, sizeof(uint64_t));
                 g->ranges = g_array_new(FALSE, FALSE, sizeof(struct range));
                 g->lost_ranges = g_array_new(FALSE, FALSE, sizeof(struct range));
