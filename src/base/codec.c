@@ -4,8 +4,7 @@
 #include "base/failpoint.h"
 #include <string.h>
 
-#define VARINT_MAX 10u /* bytes of a 64-bit LEB128 */
-#define ENC_FIRST  64u /* capacity of the first allocation */
+#define ENC_FIRST 64u /* capacity of the first allocation */
 
 void enc_init(struct enc *e, size_t max) {
         *e = (struct enc){.max = max};
@@ -81,11 +80,8 @@ void enc_varint(struct enc *e, uint64_t v) {
         uint8_t spare[VARINT_MAX];
         const bool fits = !e->err && MIN_OF(e->cap, e->max) >= e->len + VARINT_MAX;
         uint8_t *buf = fits ? e->data + e->len : spare;
-        size_t n = 0;
+        size_t n = varint_put(buf, v);
 
-        for (; v >= 0x80; v >>= 7)
-                buf[n++] = (uint8_t)(v | 0x80);
-        buf[n++] = (uint8_t)v;
         if (fits)
                 e->len += n;
         else

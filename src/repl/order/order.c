@@ -16,17 +16,9 @@ static struct opbuf *opbuf_alloc(size_t len) {
         return b;
 }
 
-static size_t put_varint(uint8_t *at, uint64_t v) {
-        size_t n = 0;
-        for (; v >= 0x80; v >>= 7)
-                at[n++] = (uint8_t)(v | 0x80);
-        at[n++] = (uint8_t)v;
-        return n;
-}
-
 struct opbuf *opbuf_new(const void *head, size_t head_len, const void *payload, size_t payload_len) {
-        uint8_t before[10], between[10];
-        size_t n_before = put_varint(before, head_len), n_between = put_varint(between, payload_len);
+        uint8_t before[VARINT_MAX], between[VARINT_MAX];
+        size_t n_before = varint_put(before, head_len), n_between = varint_put(between, payload_len);
         struct opbuf *b = opbuf_alloc(n_before + head_len + n_between + payload_len);
         b->head_at = n_before;
         b->head_len = head_len;

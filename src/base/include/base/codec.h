@@ -14,6 +14,18 @@ static inline void le_put(uint8_t *at, uint64_t v, size_t n) {
         memcpy(at, &v, n);
 }
 
+#define VARINT_MAX 10u /* bytes of a 64-bit LEB128 */
+
+/* As enc_varint, into a buffer with room for VARINT_MAX bytes. Returns how many it wrote. */
+static inline size_t varint_put(uint8_t *at, uint64_t v) {
+        size_t n = 0;
+
+        for (; v >= 0x80; v >>= 7)
+                at[n++] = (uint8_t)(v | 0x80);
+        at[n++] = (uint8_t)v;
+        return n;
+}
+
 /* Encoder: a growing buffer up to `max` bytes. After an error (-EMSGSIZE, -ENOMEM) further calls do nothing. */
 struct enc {
         uint8_t *data;
