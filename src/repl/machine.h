@@ -13,6 +13,7 @@
  *   batch.c     when concurrent writers wait for each other, to share a message
  *   early.c     answers that do not wait for the other members    founding.c  one founder among many
  *   echo.c      finding out that this node is up to date      direct.c  acknowledgements as datagrams
+ *   synced.c    how far all synced members have come
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
@@ -445,6 +446,7 @@ void request_lost(struct repl *r, const struct state *now, uint64_t lost_ino); /
 bool request_is_fenced(const struct repl *r, const struct request *q); /* it must not be sent */
 void request_refuse_fenced(struct repl *r, struct request *q);
 void request_answer(struct repl *r); /* those that are stable, or early and acknowledged here */
+void request_complete(struct repl *r, struct request *q); /* answers it with its result, and frees it */
 void request_moved(struct repl *r, enum phase to); /* decides whether requests wait in that phase */
 void request_reply(struct repl *r, uint64_t token, int error);
 void request_free_all(struct repl *r);

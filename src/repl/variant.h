@@ -1,5 +1,8 @@
 /* variant.h (private to repl and to the simulator): the machine broken on purpose, to prove that the simulator's checkers find it.
- * Without COTERIE_VARIANTS every question is the constant `no` and the compiler drops the code; the library that ships has none of it. */
+ * Without COTERIE_VARIANTS every question is the constant `no` and the compiler drops the code; the library that ships has none of it.
+ *
+ * In src/repl, a variant only changes a condition or a bound. One that needs code of its own, because it replaces a call or edits an
+ * operation or a message, belongs in tests/sim/wrapped_variants.c. */
 #pragma once
 
 #include <stdbool.h>

@@ -13,6 +13,11 @@ file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(coterie-sim ${sources})
 target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store coterie_net coterie_fs coterie_memstore coterie_simdisk coterie_reftree PkgConfig::GLIB)
 target_link_options(coterie-sim PRIVATE -Wl,--wrap=getrandom) # sim.c
+foreach(function IN ITEMS catchup_begin choose expel_delivered fork_add_overlays join_persisted order_part repl_step
+    request_adopted request_applied state_apply synced_min_acked synced_min_medium view_begin view_deliver view_quorum
+    vouch_doubt wire_joined_encode)
+  target_link_options(coterie-sim PRIVATE -Wl,--wrap=${function}) # wrapped_variants.c
+endforeach()
 set_source_files_properties(main.c PROPERTIES COMPILE_DEFINITIONS "COTERIE_REVISION=\"${revision}\"")
 
 # Tests: docs/internals/simulation.md says what each tier runs.

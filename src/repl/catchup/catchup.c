@@ -73,33 +73,11 @@ static void ask_begin(struct repl *r) {
         catchup_send(r, (const struct wish[]){w, {.kind = OBJECT_SPARSE}}, 2);
 }
 
-/* The machine that catches up in place: what it had is gone from the first moment on. */
-static void begin_in_place(struct repl *r) {
-        r->old = *r->state;
-        r->has_old = true;
-        state_init(r->state);
-        stable_rebase(r, false);
-        struct repl_effect *e = repl_effect(r, EFFECT_REPLACE);
-        e->replace.everything = true;
-        e->replace.old = &r->old;
-        e->replace.lost_ino = UINT64_MAX;
-        e->replace.adopted = 0;
-        r->persisting = r->replacing = true;
-        r->adopted = 0;
-}
-
 void catchup_begin(struct repl *r) {
         if (!r->catchup)
                 r->catchup = NEW(struct catchup);
         r->catchup->attempt = r->catchup->faults = 0;
         r->catchup->by_difference = r->healing || (!repl_is_founded(r) && r->adopted > 0); /* which replaces the epoch of another cluster too */
-        if (repl_variant(VARIANT_IN_PLACE) && !r->persisting && !r->has_old)
-                begin_in_place(r);
-        if (repl_variant(VARIANT_ADOPTED_FIRST)) {
-                r->promised = MAX_OF(r->promised, r->choice.epoch);
-                r->want_promised = r->want_adopted = r->choice.epoch;
-                join_persist(r);
-        }
         ask_begin(r);
 }
 

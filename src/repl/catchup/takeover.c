@@ -79,8 +79,6 @@ void takeover_begin(struct repl *r) {
         c->lost_ino = conflict_first_ino(r, &c->built);
         if (only_recent_differ(r, &f)) {
                 narrow_to_recent(r, &f);
-        } else if (repl_variant(VARIANT_TRUST_STABLE)) {
-                f.ours.n_spans = 0;
         } else {
                 if (!r->healing)
                         fork_add_overlays(&f, r->config.node, election_acked(r));

@@ -46,9 +46,7 @@ void join_persisted(struct repl *r, const struct repl_event *ev) {
                 r->persist_promised = MAX_OF(r->persist_promised, r->asked_promised);
                 if (r->asked_adopted) {
                         r->adopted = r->asked_adopted;
-                        if (repl_variant(VARIANT_NO_PROMISE))
-                                r->promised = MAX_OF(r->promised, r->adopted); /* a STATE that says less is refused as damaged */
-                        r->forgetful = false;                                  /* what we stand on now is a quorum's, and on our medium */
+                        r->forgetful = false; /* what we stand on now is a quorum's, and on our medium */
                         stable_flushed(r, r->persist_seq);
                 }
                 if (r->probing) {
@@ -208,10 +206,6 @@ void join_ready(struct repl *r) {
 
 static void send_joined(struct repl *r) {
         struct wire_joined j = {.epoch = r->choice.epoch, .seq = r->state->pos.seq, .digest = state_digest(r->state)};
-        if (repl_variant(VARIANT_ADOPT_BEFORE_CAUGHT_UP) && !r->epoch_active) {
-                j.seq = r->best.seq;
-                j.digest = r->best.digest;
-        }
         CLEANUP(enc_done) struct enc e;
         enc_init(&e, WIRE_BODY_MAX);
         wire_joined_encode(&j, &e);

@@ -3,7 +3,6 @@
 
 #include "core/cluster_id.h"
 #include "election_info.h"
-#include "variant.h"
 
 /* Version 0.2.0 does not name the cluster. */
 bool vouch_note_is_foreign(const uint8_t data[REPL_NOTE_SIZE], const uint8_t *cluster_id) {
@@ -45,8 +44,6 @@ static const char *watermark_doubt(const struct vouch_evidence *e) {
 }
 
 const char *vouch_doubt(const struct vouch_evidence *e) {
-        if (repl_variant(VARIANT_TRUSTS_FILES))
-                return NULL;
         if (e->log_cut)
                 return "its log was truncated";
         const char *doubt = note_doubt(e);

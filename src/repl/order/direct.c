@@ -151,8 +151,6 @@ static void send_datagram(struct repl *r, size_t to, bool ask) {
                              .medium = p->sent_medium,
                              .flags = (ask ? DATAGRAM_ASK : 0u) |
                                       (r->now < p->lossy_until_ms ? DATAGRAM_LOSSY : 0u)};
-        if (repl_variant(VARIANT_DIRECT_APPLIED))
-                g.acked = r->state->pos.seq;
         (void)stable_digest_at(r, g.acked, &g.digest); /* nothing is stable beyond it */
         uint8_t *data = repl_scrap(r, REPL_DATAGRAM_SIZE);
         datagram_encode(&g, data);

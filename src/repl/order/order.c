@@ -93,24 +93,6 @@ static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const
         stable_update(r);
 }
 
-/* The broken machine that sends again without looking up applies what it knows once more. */
-static errint_t apply_again(struct repl *r, uint64_t epoch, const struct op *op, const struct opbuf *b, struct op_result *ret) {
-        struct op_result known;
-        if (op->origin.incarnation == 0 ||
-            sessions_find(r->state->sessions, op->origin.node, op->origin.incarnation, op->origin.number, &known) == SESSION_NEW)
-                return state_apply(r->state, epoch, op, b->bytes + b->head_at, b->head_len, &r->changes, ret);
-        if (op_is_lock(op->kind)) {
-                locks_apply(r->state->locks, op, epoch, r->state->pos.seq + 1, tree_settings(r->state->tree), &r->changes, ret);
-        } else {
-                errint_t err = tree_apply(r->state->tree, op, r->state->pos.seq + 1, &r->changes, ret);
-                if (err < 0)
-                        return err;
-        }
-        r->state->pos = (struct position){.epoch = epoch, .seq = r->state->pos.seq + 1};
-        r->state->history = state_history_next(r->state->history, epoch, b->bytes + b->head_at, b->head_len, &op->payload);
-        return 0;
-}
-
 /* Applies the operation in b at the next position. q: our own request, or NULL. */
 static void apply_one(struct repl *r, struct opbuf *b, uint64_t epoch, struct request *q) {
         struct op *op = repl_scrap(r, sizeof(*op));
@@ -122,17 +104,8 @@ static void apply_one(struct repl *r, struct opbuf *b, uint64_t epoch, struct re
                 op->payload.source = q->source;
         struct op_result result = {0};
         bool names_lock = err == 0 && (q ? q->early : is_unhurried(r)) && early_names_lock(r->state->tree, op);
-        if (err == 0 && repl_variant(VARIANT_SKIP_DELETIONS) && repl_phase(r) == PHASE_CATCHUP &&
-            (op->kind == OP_UNLINK || op->kind == OP_RMDIR))
-                op->kind = OP_NOTHING;
-        if (err == 0 && repl_variant(VARIANT_SKIP_TRANSACTIONS) && repl_phase(r) == PHASE_CATCHUP && op->kind == OP_TXN)
-                op->kind = OP_NOTHING;
-        if (err == 0 && repl_variant(VARIANT_APPLY_CLOCK))
-                op->time.nsec = (uint32_t)(r->now % 1000) * 1000000u;
         if (err == 0)
-                err = repl_variant(VARIANT_RESEND_BLIND)
-                              ? apply_again(r, epoch, op, b, &result)
-                              : state_apply(r->state, epoch, op, b->bytes + b->head_at, b->head_len, &r->changes, &result);
+                err = state_apply(r->state, epoch, op, b->bytes + b->head_at, b->head_len, &r->changes, &result);
         if (err < 0) { /* others may have been able to: this node cannot follow them any more */
                 repl_log(r, 3, "operation at %" PRIu64 " cannot be applied: %s", r->state->pos.seq + 1,
                          err == -ENOMEM ? "out of memory" : "not an operation");
@@ -322,18 +295,17 @@ void order_part(struct repl *r, size_t from, const struct wire_header *h, const 
                 return;
         }
         size_t have = m->part ? m->part->len : 0;
-        if (p.offset == 0 && !repl_variant(VARIANT_MIXED_PARTS))
+        if (p.offset == 0)
                 order_reset_part(m);
-        else if ((p.offset != have || p.total != m->part_total) && !repl_variant(VARIANT_MIXED_PARTS)) {
+        else if (p.offset != have || p.total != m->part_total) {
                 repl_log(r, 3, "node %u sent a fragment out of sequence", m->id.node);
                 order_reset_part(m);
                 return;
         }
-        size_t at = repl_variant(VARIANT_MIXED_PARTS) ? have : p.offset;
-        m->part_total = repl_variant(VARIANT_MIXED_PARTS) ? (uint32_t)MAX_OF((size_t)p.total, at + p.len) : p.total;
-        part_grow(m, at + p.len);
-        memcpy(m->part->bytes + at, p.data, p.len);
-        m->part->len = at + p.len;
+        m->part_total = p.total;
+        part_grow(m, p.offset + p.len);
+        memcpy(m->part->bytes + p.offset, p.data, p.len);
+        m->part->len = p.offset + p.len;
         if (m->part->len < p.total)
                 return;
         CLEANUP(opbuf_unrefp) struct opbuf *whole = steal_pointer(&m->part);

@@ -36,6 +36,11 @@ static void request_remove(struct repl *r, struct request *q) {
         free(q);
 }
 
+void request_complete(struct repl *r, struct request *q) {
+        reply(r, q->token, &q->result, q->pos);
+        request_remove(r, q);
+}
+
 void request_free_all(struct repl *r) {
         while (r->first)
                 request_remove(r, r->first);
@@ -301,10 +306,6 @@ void request_applied(struct repl *r, struct request *q, const struct op_result *
         r->next_apply = q->next;
         if (q->abandoned)
                 give_up(r, q);
-        else if (repl_variant(VARIANT_ACK_SELF_DELIVERY)) {
-                reply(r, q->token, result, q->pos);
-                request_remove(r, q);
-        }
 }
 
 /* The history `now` is taken over. What is not in it and would be sent again must not meet another file under the number of one that is
@@ -340,18 +341,12 @@ void request_adopted(struct repl *r) {
                 if (q->fate == FATE_QUEUED)
                         continue;
                 enum session_verdict v = sessions_find(r->state->sessions, r->config.node, r->config.incarnation, q->number, &q->result);
-                if (repl_variant(VARIANT_RESEND_BLIND))
-                        v = SESSION_NEW;
-                if (v == SESSION_KNOWN) {
+                if (v == SESSION_KNOWN && !repl_variant(VARIANT_RESEND_BLIND)) {
                         q->fate = FATE_APPLIED;
                         q->pos = r->state->pos;
                         q->seq = r->state->pos.seq;
                         r->window_used += q->op->len;
-                        if (repl_variant(VARIANT_ACK_AT_ACTIVATION)) {
-                                reply(r, q->token, &q->result, q->pos);
-                                request_remove(r, q);
-                        }
-                } else if (v == SESSION_NEW) {
+                } else if (v == SESSION_NEW || repl_variant(VARIANT_RESEND_BLIND)) {
                         q->fate = FATE_QUEUED;
                         q->unsure = true;
                 } else {
@@ -382,8 +377,7 @@ void request_answer(struct repl *r) {
                 first = false;
                 if (q->seq > r->stable)
                         early_answered(r, q);
-                reply(r, q->token, &q->result, q->pos);
-                request_remove(r, q);
+                request_complete(r, q);
         }
 }
 

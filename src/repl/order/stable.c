@@ -2,6 +2,7 @@
  * the same digest; barriers. */
 #include "direct.h"
 #include "early.h"
+#include "synced.h"
 #include "member/debt.h"
 #include "member/election.h"
 #include "base/array.h"
@@ -168,32 +169,8 @@ void stable_ack(struct repl *r, size_t from, const struct wire_traffic *t) {
         stable_update(r);
 }
 
-static uint64_t synced_min(const struct repl *r, bool medium) {
-        uint64_t values[REPL_MEMBERS_MAX], min = UINT64_MAX;
-        size_t n = 0;
-        for (size_t i = 0; i < r->n_members; i++)
-                if (r->members[i].synced) {
-                        values[n] = medium ? r->members[i].medium : r->members[i].acked;
-                        min = MIN_OF(min, values[n]);
-                        n++;
-                }
-        if (repl_variant(VARIANT_MAJORITY) && !medium) {
-                size_t enough = 0;
-                uint64_t best = 0;
-                for (size_t i = 0; i < n; i++) {
-                        enough = 0;
-                        for (size_t j = 0; j < n; j++)
-                                enough += values[j] >= values[i];
-                        if (2 * enough > n)
-                                best = MAX_OF(best, values[i]);
-                }
-                return best;
-        }
-        return medium && repl_variant(VARIANT_FSYNC_ORIGIN) ? r->members[r->self].medium : n ? min : 0;
-}
-
 static void barriers_answer(struct repl *r) {
-        uint64_t medium = synced_min(r, true);
+        uint64_t medium = synced_min_medium(r);
         size_t kept = 0;
         for (size_t i = 0; i < r->n_barriers; i++) {
                 if (r->barriers[i].unplaced || r->barriers[i].seq > medium || r->barriers[i].seq > r->stable) {
@@ -217,7 +194,7 @@ void stable_update(struct repl *r) {
         if (repl_phase(r) != PHASE_ACTIVE)
                 return;
         direct_settle(r);
-        uint64_t reached = synced_min(r, false);
+        uint64_t reached = synced_min_acked(r);
         bool tell = false;
         if (reached > r->stable) {
                 r->stable = reached;
