@@ -13,7 +13,7 @@
  *   batch.c     when concurrent writers wait for each other, to share a message
  *   early.c     answers that do not wait for the other members    founding.c  one founder among many
  *   echo.c      finding out that this node is up to date      direct.c  acknowledgements as datagrams
- *   synced.c    how far all synced members have come
+ *   synced.c    how far all synced members have come    quorum_wait.c  checks of what may wait for a quorum
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 

@@ -498,6 +498,7 @@ static void dispatch(struct repl *r, const struct repl_event *ev) {
 
 struct repl_effects repl_step(struct repl *r, const struct repl_event *ev) {
         PRE((ev->kind == REPL_MORE) == repl_works(r)); /* `more` was said: nothing else comes before */
+        const enum refusal refused_before = r->refusing;
         scrap_reset(r, false);
         if (r->changes.n_steps > 0) /* holds what a transaction replaced */
                 change_set_reset(&r->changes);
@@ -516,6 +517,7 @@ struct repl_effects repl_step(struct repl *r, const struct repl_event *ev) {
         bool more = repl_works(r);
         if (!more)
                 settle(r);
+        quorum_wait_check_step(r, refused_before);
         return (struct repl_effects){.items = r->effects, .n = r->n_effects, .more = repl_works(r)};
 }
 

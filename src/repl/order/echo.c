@@ -119,6 +119,13 @@ void echoes_refuse(struct repl *r, enum refusal which) {
         t->n = kept;
 }
 
+bool echoes_are_patient(const struct repl *r) {
+        for (size_t i = 0; i < r->echoes->n; i++)
+                if (!(r->echoes->waiting[i].flags & SUBMIT_PATIENT))
+                        return false;
+        return true;
+}
+
 size_t echoes_count(const struct repl *r) {
         return r->echoes->n;
 }

@@ -19,5 +19,6 @@ void echo_request(struct repl *r, const struct repl_event *ev);
 void echoes_pump(struct repl *r);                       /* after each event */
 void echoes_refuse(struct repl *r, enum refusal which); /* with -EROFS */
 uint64_t echoes_next_check(const struct repl *r);       /* 0: none waits for datagrams */
+bool echoes_are_patient(const struct repl *r);          /* all that wait */
 size_t echoes_count(const struct repl *r);
 uint64_t echoes_oldest_ms(const struct repl *r); /* UINT64_MAX: there is none */

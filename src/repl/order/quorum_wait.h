@@ -70,6 +70,23 @@
  *    lost meanwhile is still refused when the quorum returns (rule 12).
  * 5. The flag is neither sent nor stored, so members need not agree on any of this.
  *
+ * CHECKS
+ *
+ * The functions quorum_wait_check_* below use INVARIANT, so they work in the simulator, the unit
+ * tests and the sanitizer builds. The unit tests named here are in tests/unit/repl.
+ *
+ *   states   _step: the phase, repl.refusing, repl.patient and the role fit a row of the table
+ *            _sending, _result: only PRIMARY sends operations and returns their results
+ *   waits    the_grace_waits_for_the_ring, a_restarted_corosync_gets_twice_the_grace and
+ *            only_patient_requests_wait_in_a_minority; the simulator's checker `patient`
+ *   stall    _step: no caller waits
+ *   1        _step
+ *   2        _step: nothing that is refused still waits
+ *   3        _failure; _sending: not if it was given up; the simulator's checker `refused`
+ *   4        _sending, for the order. Another thread may close a fence at any moment, so fences
+ *            are left to the simulator's checker `fenced`
+ *   5        wire.h has no field for the flag, and the golden files of test_wire.c pin the bytes
+ *
  * IN THE REQUEST LAYER
  *
  * In PATIENT, the node reports that it is read-only, so fs would refuse a lock holder's call before
@@ -86,6 +103,7 @@
 #include "base/base.h"
 
 struct repl;
+struct request;
 
 /* Which requests are refused. The first three are compared by their order. */
 enum refusal {
@@ -99,3 +117,9 @@ enum refusal {
 void request_refuse(struct repl *r, enum refusal which, const char *why);
 uint64_t request_grace_ms(const struct repl *r); /* from repl.lost_at to the next refusal */
 void request_grace(struct repl *r);              /* refuses what has waited long enough */
+
+/* These change nothing. */
+void quorum_wait_check_step(const struct repl *r, enum refusal before); /* at its end */
+void quorum_wait_check_sending(const struct repl *r, const struct request *q);
+void quorum_wait_check_result(const struct repl *r, const struct request *q);
+void quorum_wait_check_failure(const struct request *q, int error);

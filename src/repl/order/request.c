@@ -37,7 +37,14 @@ static void request_remove(struct repl *r, struct request *q) {
 }
 
 void request_complete(struct repl *r, struct request *q) {
+        quorum_wait_check_result(r, q);
         reply(r, q->token, &q->result, q->pos);
+        request_remove(r, q);
+}
+
+static void request_fail(struct repl *r, struct request *q, int error) {
+        quorum_wait_check_failure(q, error);
+        request_reply(r, q->token, error);
         request_remove(r, q);
 }
 
@@ -141,8 +148,7 @@ static bool refuse_unsupported(struct repl *r, struct request *q) {
             op_decode(b->bytes + b->head_at, b->head_len, b->bytes + b->payload_at, b->payload_len, &op, &scratch) < 0 ||
             MAX_OF(feature_level_needed(&op), feature_level_raised(&op)) <= r->choice.version)
                 return false;
-        request_reply(r, q->token, q->unsure ? -EIO : -EOPNOTSUPP);
-        request_remove(r, q);
+        request_fail(r, q, q->unsure ? -EIO : -EOPNOTSUPP);
         return true;
 }
 
@@ -158,8 +164,7 @@ void request_refuse_fenced(struct repl *r, struct request *q) {
         if (q->unsure && !(q->flags & SUBMIT_REPEATABLE))
                 (void)conflict_one(r, r->state, q->op, r->state->pos);
         int refusal = fence_refuses(q->fence) ? -ENOLCK : -ESTALE;
-        request_reply(r, q->token, q->unsure ? -EIO : refusal);
-        request_remove(r, q);
+        request_fail(r, q, q->unsure ? -EIO : refusal);
 }
 
 static bool is_unlock(const void *head, size_t head_len) {
@@ -228,8 +233,7 @@ void request_withdraw(struct repl *r, uint64_t token) {
                 if (q->token != token)
                         continue;
                 if (q->fate == FATE_QUEUED && q->sent == 0 && !q->unsure) { /* surely in nobody's history, and never will be */
-                        request_reply(r, token, -EINTR);
-                        request_remove(r, q);
+                        request_fail(r, q, -EINTR);
                 } else if (!q->withdrawn_at) {
                         q->withdrawn_at = MAX_OF(r->now, (uint64_t)1);
                         if (!r->withdrawn_at)
@@ -327,8 +331,7 @@ void request_lost(struct repl *r, const struct state *now, uint64_t lost_ino) {
                 if (lost && !surely) {
                         give_up(r, q);
                 } else if (lost) {
-                        request_reply(r, q->token, -ESTALE);
-                        request_remove(r, q);
+                        request_fail(r, q, -ESTALE);
                 }
         }
 }
@@ -351,8 +354,7 @@ void request_adopted(struct repl *r) {
                         q->unsure = true;
                 } else {
                         repl_log(r, 4, "the outcome of request %" PRIu64 " is unknown", q->number);
-                        request_reply(r, q->token, -EIO);
-                        request_remove(r, q);
+                        request_fail(r, q, -EIO);
                 }
         }
         for (struct request *q = r->first, *next; q; q = next) {
@@ -398,8 +400,7 @@ void request_refuse(struct repl *r, enum refusal which, const char *why) {
                 if (stalled && is_unlock(q->op->bytes + q->op->head_at, q->op->head_len)) {
                         detach_unlock(r, q);
                 } else if (q->fate == FATE_QUEUED && !q->unsure) {
-                        request_reply(r, q->token, -EROFS);
-                        request_remove(r, q);
+                        request_fail(r, q, -EROFS);
                 } else {
                         unknown++;
                         if (stalled && q->fate == FATE_SENT)

@@ -62,6 +62,7 @@ static void mark_sent(struct repl *r, struct request *q, uint32_t number) {
 }
 
 static void mark_begun(struct repl *r, struct request *q, uint32_t number) {
+        quorum_wait_check_sending(r, q);
         q->instance = r->instance;
         q->round = r->round;
         q->early = early_applies(r, q);
