@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
-"""structure.py SRC: the folders of cli and admin include each other in one direction, and threads,
-child processes and /proc/PID are each handled in one place. Planted offences must be found."""
+"""structure.py SRC: the folders of cli, admin and the history include each other in one direction,
+and threads, child processes and /proc/PID are each handled in one place. Planted offences must be
+found."""
 import posixpath
 import re
 import sys
@@ -21,6 +22,14 @@ ORDER = {
 HOMES = {'cli/cli.h': 'common', 'cli/commands.h': 'common',
          'admin/include/admin/history.h': 'history'}
 
+# Likewise within a folder, whose own directory holds what its subfolders share.
+SUBFOLDERS = {
+    'cli/history': ['', 'list', 'revert', 'undo'],
+    'store/history': ['', 'prune', 'repair', 'record', 'read'],
+}
+# These put the parts together, so they may include all subfolders.
+WIRING = ['store/history/history_open.c']
+
 # What to look for, the module that does it, and the files that are exempt.
 PLUMBING = [
     (r'\b(pthread_create|thrd_create|g_thread_(try_|pool_)?new)\s*\(', 'base/thread.c', []),
@@ -37,6 +46,12 @@ PLANTED = [
     ('admin/scrub/x.c', '#include "report/report_locks.h"', 'may not include'),
     ('admin/include/admin/scrubber.h', '#include "admin/report.h"', 'may not include'),
     ('cli/new/x.c', '', 'ORDER'),
+    ('cli/history/x.h', '#include "list/recent.h"', 'may not include'),
+    ('cli/history/list/x.c', '#include "history/revert/parts.h"', 'may not include'),
+    ('cli/history/revert/x.c', '#include "../undo/menu.h"', 'may not include'),
+    ('store/history/x.h', '#include "history/prune/history_thin.h"', 'may not include'),
+    ('store/history/prune/x.c', '#include "history/read/history_read.h"', 'may not include'),
+    ('store/history/new/x.c', '', 'SUBFOLDERS'),
     ('fs/x.c', 'pthread_create(&t, NULL, run, NULL);', 'base/thread.c'),
     ('fs/x.c', 'pid = fork();', 'base/child.c'),
     ('fs/x.c', 'g_spawn_sync(NULL);', 'base/child.c'),
@@ -55,23 +70,49 @@ def folder_of(sources: Sources, path: str) -> str:
     return folders[0] if folders else ''
 
 
+def includes(sources: Sources, path: str, code: str) -> Iterator[tuple[str, str]]:
+    """Each included header of the same layer: as it is written, and its path."""
+    layer = path.split('/')[0]
+    for header in re.findall(r'^\s*#\s*include\s*["<](.*?)[">]', code, re.M):
+        places = (posixpath.normpath(f'{d}/{header}')
+                  for d in (posixpath.dirname(path), layer, f'{layer}/include'))
+        if found := next((place for place in places if place in sources), None):
+            yield header, found
+
+
 def wrong_includes(sources: Sources, path: str, code: str) -> Iterator[str]:
     layer = path.split('/')[0]
     order, own = ORDER[layer], folder_of(sources, path)
     if own not in order:
         yield 'it needs a place in ORDER or HOMES of tests/layers/structure.py'
         return
-    for header in re.findall(r'^\s*#\s*include\s*["<](.*?)[">]', code, re.M):
-        places = (f'{d}/{header}' for d in (posixpath.dirname(path), layer, f'{layer}/include'))
-        found = next((place for place in places if place in sources), None)
-        if found and folder_of(sources, found) in order[order.index(own) + 1:]:
+    for header, found in includes(sources, path, code):
+        if folder_of(sources, found) in order[order.index(own) + 1:]:
             yield f'{layer}/{own} may not include {header}'
+
+
+def subfolder_of(folder: str, path: str) -> str:
+    return posixpath.dirname(path.removeprefix(f'{folder}/'))
+
+
+def wrong_subfolder_includes(sources: Sources, folder: str, path: str, code: str) -> Iterator[str]:
+    order, own = SUBFOLDERS[folder], subfolder_of(folder, path)
+    if own not in order:
+        yield 'it needs a place in SUBFOLDERS of tests/layers/structure.py'
+        return
+    later = order[order.index(own) + 1:]
+    for header, found in includes(sources, path, code):
+        if found.startswith(f'{folder}/') and subfolder_of(folder, found) in later:
+            yield f'{posixpath.dirname(path)} may not include {header}'
 
 
 def offences(sources: Sources, path: str, text: str) -> Iterator[str]:
     code = re.sub(r'("(?:\\.|[^"\\\n])*")|/\*.*?\*/', lambda m: m[1] or '', text, flags=re.S)
     if path.split('/')[0] in ORDER:
         yield from wrong_includes(sources, path, code)
+    for folder in SUBFOLDERS:
+        if path.startswith(f'{folder}/') and path not in WIRING:
+            yield from wrong_subfolder_includes(sources, folder, path, code)
     for pattern, module, exempt in PLUMBING:
         if path not in (module, *exempt) and (match := re.search(pattern, code)):
             yield f'{match[0]}: use {module}'

@@ -1,4 +1,4 @@
-/* history.c: opening the history, and its batches of pending versions.
+/* history.c: how the history works, and its batches of pending versions.
  *
  * The history is an undo log by path, local to the node. A version says who changed a path and what
  * the path was before. So the state of a path at a position is that in its first version after the
@@ -7,15 +7,15 @@
  *
  * The ordinary path:
  * 1. Apply lists the paths that an operation changed (core/versions.h).
- * 2. history_record.c appends them to the current batch, in memory. An old content that is one
- *    piece of the content file stays there, and the history takes over its extents. Any other is
- *    kept whole or as a patch against the inode's next content; an append needs neither.
- *    history_saves.h tells which of these steps make one version for the user.
- * 3. A checkpoint closes the batch. history_commit.c writes its contents, then its rows within the
- *    checkpoint's transaction, so the tables always end at the database's position.
- * 4. history_maintain.c removes the versions beyond the limits: in that transaction, and if there
- *    are many, in further ones. For the size, history_space.c chooses them.
- * 5. history_read.c presents the tables and the pending batches as one history.
+ * 2. record/history_record.c appends them to the current batch, in memory. An old content that is
+ *    one piece of the content file stays there, and the history takes over its extents. Any other
+ *    is kept whole or as a patch against the inode's next content; an append needs neither.
+ *    record/history_saves.h tells which of these steps make one version for the user.
+ * 3. A checkpoint closes the batch. record/history_commit.c writes its contents, then its rows
+ *    within the checkpoint's transaction, so the tables always end at the database's position.
+ * 4. prune/history_maintain.c removes the versions beyond the limits: in that transaction, and if
+ *    there are many, in further ones. For the size, prune/history_space.c chooses them.
+ * 5. read/history_read.c presents the tables and the pending batches as one history.
  *
  * What can fail:
  * - After a crash, replay of the log rebuilds the pending versions.
@@ -27,8 +27,8 @@
  * - On a full disk, a content that does not fit is left out. If the commit does not fit, stored
  *   versions are pruned until it does, and at last all versions are dropped.
  * - Tables that end at another position are dropped by the next checkpoint.
- * - Damaged tables are replaced by what history_scan.c can save of them. A start, a checkpoint and
- *   a reader may each find the damage. If that fails, the next checkpoint drops them.
+ * - Damaged tables are replaced by what repair/history_scan.c can save. A start, a checkpoint and
+ *   a reader may each find the damage. If that fails, the next checkpoint drops the tables.
  * - A node that catches up by state transfer records a gap, with one version per path that differs.
  *   If its position does not advance, or it has missed a request to forget, it starts anew.
  * - A content whose chain of patches has lost a step fails its digest, and counts as pruned,
@@ -36,7 +36,6 @@
 #include "history_private.h"
 
 #include "base/env.h"
-#include "base/log.h"
 
 #define MEMORY_DUE  (2 * MIB)
 #define MEMORY_FULL (4 * MIB)
@@ -58,6 +57,11 @@ struct timestamp history_now(void) {
         return t;
 }
 
+char *history_temporary_path(const struct history_version *v, const char *path) {
+        return g_strdup_printf("%.*s/%.*s", (int)(strrchr(path, '/') - path), path,
+                               (int)v->other_len, v->other);
+}
+
 /* --- batches */
 
 void pending_content_free(struct pending_content *c) {
@@ -74,7 +78,7 @@ static void pending_free(void *pending) {
         free(pending);
 }
 
-static void batch_free(void *batch) {
+void batch_free(void *batch) {
         struct batch *b = batch;
 
         if (b->move)
@@ -90,7 +94,7 @@ struct batch *batch_current(const struct history *h) {
         return h->batches->pdata[h->batches->len - 1];
 }
 
-static struct batch *batch_add(struct history *h, uint64_t serial) {
+struct batch *batch_add(struct history *h, uint64_t serial) {
         struct batch *b = NEW(struct batch);
 
         b->serial = serial;
@@ -209,110 +213,31 @@ uint64_t history_size(struct history *h) {
         return meta.bytes;
 }
 
-/* --- opening */
-
-/* Extents that are not in the file, or that the tree uses, cannot hold an old content. */
-static gboolean is_unusable(gpointer id, gpointer place, gpointer content) {
-        const struct history_place *p = &((struct scanned_place *)place)->place;
-
-        (void)id;
-        return content_mark_used(content, p->extents, p->n_extents) < 0;
+bool history_has_stored(struct history *h) {
+        return h && atomic_load(&h->stored) > 0;
 }
 
-static errint_t load_damaged(struct history *h, struct position pos, struct history_meta *meta) {
-        errint_t r = history_examine(h, true);
+/* --- the span */
 
-        if (r < 0 || !h->salvage)
-                return r < 0 ? r : -EBADMSG;
-        *meta = h->salvage->meta;
-        if (position_cmp(meta->span.end.pos, pos) != 0) {
-                g_clear_pointer(&h->salvage, history_scan_free);
-                return -ESTALE;
+void history_span_begin_at(struct history_span *span, struct history_mark begin) {
+        size_t kept = 0;
+
+        if (position_cmp(begin.pos, span->begin.pos) >= 0)
+                span->begin = begin;
+        for (size_t i = 0; i < span->n_gaps; i++)
+                if (position_cmp(span->gaps[i].to.pos, span->begin.pos) > 0)
+                        span->gaps[kept++] = span->gaps[i];
+        span->n_gaps = kept;
+}
+
+void history_span_add(struct history_span *span, const struct batch *b) {
+        if (b->reset) {
+                span->begin = b->begin;
+                span->n_gaps = 0;
         }
-        (void)g_hash_table_foreach_remove(h->salvage->places, is_unusable, h->config.content);
-        return 0;
-}
-
-static errint_t load(struct history *h, struct position pos, struct history_meta *meta) {
-        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
-        errint_t r = history_db_get_meta(h->config.home, meta);
-
-        if (r == 0 && position_cmp(meta->span.end.pos, pos) != 0)
-                return -ESTALE;
-        if (r == 0)
-                r = history_db_extents(h->config.home, extents);
-        if (r == 0)
-                r = content_mark_used(h->config.content, (void *)extents->data, extents->len);
-        return r == -EBADMSG || r == -EIO ? load_damaged(h, pos, meta) : r;
-}
-
-errint_t history_open(const struct history_config *config, const struct state *state,
-                      struct history **ret) {
-        struct history *h = NEW(struct history);
-        struct history_meta meta = {0};
-
-        h->config = *config;
-        h->holds = history_holds_load(config->db);
-        enc_init(&h->version, HISTORY_VALUE_MAX);
-        enc_init(&h->temp_states, HISTORY_VALUE_MAX);
-        (void)pthread_mutex_init(&h->lock, NULL);
-        h->settings = h->captured_settings = *tree_settings(state->tree);
-        h->batches = g_ptr_array_new_with_free_func(batch_free);
-        h->captured = g_ptr_array_new();
-        h->timeline = timeline_new();
-        h->saves = saves_new();
-        h->skew_reports = skew_reports_new();
-        h->unneeded = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
-        h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
-        struct batch *first = batch_add(h, 0);
-        errint_t r = load(h, state->pos, &meta);
-        if (r < 0 && r != -ENOENT && r != -ESTALE && r != -EBADMSG) {
-                history_close(h);
-                return r;
-        }
-        if (r == -ESTALE)
-                log_warning("store: the history is damaged and starts anew; the tree is intact");
-        first->serial = meta.serial + 1;
-        h->end = r == 0 ? meta.span.end : (struct history_mark){state->pos, history_now()};
-        h->unowned = r < 0 && r != -ENOENT;
-        h->fresh = r < 0;
-        atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
-        if (r < 0)
-                history_reset(h);
-        if (!h->unowned)
-                history_load_timeline(h, r == 0 ? &meta.span : NULL);
-        *ret = h;
-        return 0;
-}
-
-void history_replayed(struct history *h) {
-        if (!h)
-                return;
-        history_resume_maintenance(h);
-        HOLD(&h->lock);
-        timeline_free(steal_pointer(&h->later_skews));
-        history_observe_clock(h);
-}
-
-void history_close(struct history *h) {
-        if (!h)
-                return;
-        history_log_pruned(h);
-        g_ptr_array_unref(h->captured);
-        g_ptr_array_unref(h->batches);
-        g_array_unref(h->freed);
-        survey_free(h->survey);
-        skew_reports_free(h->skew_reports);
-        timeline_free(h->later_skews);
-        saves_free(h->saves);
-        g_hash_table_destroy(h->unneeded);
-        history_scan_free(h->salvage);
-        timeline_free(h->timeline);
-        timeline_free(h->captured_timeline);
-        timeline_free(h->stored_timeline);
-        history_holds_free(h->holds);
-        enc_done(&h->version);
-        enc_done(&h->temp_states);
-        (void)pthread_mutex_destroy(&h->lock);
-        free(h);
+        span->end = b->end;
+        if (b->has_gap && span->n_gaps == HISTORY_GAPS_MAX)
+                history_span_begin_at(span, span->gaps[0].to);
+        if (b->has_gap)
+                span->gaps[span->n_gaps++] = b->gap;
 }

@@ -1,11 +1,10 @@
 /* history_private.h: what the history's files share.
+ * The subfolders include each other in one direction: read, record, repair, prune, and then this
+ * folder. Only history_open.c includes them from here.
  * Lock order: home_lock, the store's lock, history.lock. */
 #pragma once
 
 #include "base/hold.h"
-#include "history/prune/history_survey.h"
-#include "history/record/history_saves.h"
-#include "history/repair/history_scan.h"
 #include "history_holds.h"
 #include "history_rows.h"
 #include "history_skew.h"
@@ -95,6 +94,11 @@ struct unlogged_pruning {
 
 enum transaction_purpose { PURPOSE_CHECKPOINT, PURPOSE_MAINTENANCE, PURPOSE_FULL_DISK };
 
+/* Parts that the subfolders own. */
+struct history_scan;
+struct saves;
+struct survey;
+
 struct history {
         struct history_config config;
         struct history_holds *holds;
@@ -146,10 +150,15 @@ struct history {
 /* history.c. Those that take the history need its lock. */
 struct timestamp history_now(void);
 void pending_content_free(struct pending_content *c);
+void batch_free(void *batch);
+struct batch *batch_add(struct history *h, uint64_t serial); /* as the open one */
 struct batch *batch_current(const struct history *h);
 struct batch *batch_close(struct history *h); /* returns it, and opens the next one */
 void history_reset(struct history *h);        /* drops all versions up to h->end */
 struct history_backlog history_backlog_locked(const struct history *h);
+/* Adds what a batch says of the span, and drops gaps that are before it. */
+void history_span_add(struct history_span *span, const struct batch *b);
+void history_span_begin_at(struct history_span *span, struct history_mark begin);
 
 /* history_clock.c. The first three need the history's lock. */
 void history_observe_clock(struct history *h);
@@ -164,122 +173,6 @@ typedef errint_t (*history_find_fn)(void *ctx, const struct history_moment *m,
                                     struct position *pos);
 errint_t history_expire(const struct timeline *t, uint64_t age_s, history_find_fn find, void *ctx,
                         struct history_span *span);
-
-/* history_read.c */
-errint_t history_wait_for(struct history *h, struct position live);
-guint history_first_pending(const struct history *h, uint64_t serial, bool *ret_tables_count);
-errint_t history_read_meta(struct history *h, struct history_meta *meta);
-errint_t noting_damage(struct history *h, errint_t r);
-
-/* history_restore.c. The bytes of a stored patch, malloc'ed; NULL if they cannot be read. */
-uint8_t *history_read_patch(struct content *content, const struct history_row *row);
-
-/* history_temporary.c. If the version of `path` has folded those of `temporary`, appends them to
- * `ret` as struct pending, and returns true. */
-bool temporary_unfold(const char *temporary, const char *path, const struct history_version *v,
-                      GPtrArray *ret);
-/* If a new file takes the place of its neighbor, moves its versions from the current batch into
- * `v`, and returns the neighbor's item; else NULL. */
-const struct version_item *temporary_fold(struct history *h, const struct version_list *l,
-                                          struct history_version *v);
-
-/* history_record.c */
-struct pending *pending_new(const char *path, const struct history_version *v, struct enc *buffer);
-uint64_t pending_memory(const struct pending *p);
-/* Calls `fn` for each version, and returns its first error. The version is freed
- * after the call. No other version of the same operation has its path. */
-typedef errint_t (*pending_fn)(void *ctx, struct pending *p);
-errint_t pending_move_each(const struct pending_move *m, pending_fn fn, void *ctx);
-/* history_commit.c. Adds what a batch says of the span, and drops gaps that are before it. */
-void history_span_add(struct history_span *span, const struct batch *b);
-void history_span_begin_at(struct history_span *span, struct history_mark begin);
-gint pending_by_path(gconstpointer a, gconstpointer b); /* for g_ptr_array_sort */
-
-/* history_rewrite.c. Creates the tables in a transaction of `home`, with what the scan has saved.
- */
-errint_t history_put_scan(struct history *h, const struct history_scan *scan, struct home *home);
-
-/* One transaction on the tables. */
-struct pruning {
-        struct home *home;
-        struct history_rows rows;
-        struct history_meta meta;
-        struct history_usage usage;
-        struct {
-                uint64_t bytes, versions;
-        } limits;
-        uint64_t effort_max; /* of `rows` */
-        struct content *content;
-        GArray *unneeded; /* inodes whose held contents may have lost their last borrower */
-        GArray *freed;
-        GArray *evicted;  /* ascending ids, whose contents must not be held */
-        GHashTable *lost; /* uid -> versions, by size */
-        struct early_pruning *early;
-        uint64_t removed;           /* saves, so far */
-        uint64_t most_saves;        /* of a path that has got a version */
-        struct history_entry entry; /* scratch */
-};
-static inline bool prune_may_go_on(const struct pruning *p) {
-        return p->rows.effort < p->effort_max;
-}
-static inline bool prune_is_in_queue(const struct pruning *p, struct queue_key label, uint64_t id,
-                                     struct queue_key queue) {
-        return queue_key_equal(history_usage_queue_of(&p->usage, label, id), queue);
-}
-
-/* history_commit.c */
-struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose);
-void pruning_free(struct pruning *p);
-DEFINE_FREEP(pruning_free, struct pruning)
-errint_t pruning_begin(struct history *h,
-                       struct pruning *p); /* reads meta and usage; -ENOENT: no tables */
-errint_t pruning_end(struct history *h, struct pruning *p); /* writes them */
-errint_t history_drop_tables(struct history *h);
-
-/* history_prune.c */
-errint_t prune_put(struct pruning *p, const char *path);         /* writes p->entry */
-errint_t prune_restore(struct pruning *p, const char *path);     /* adds p->entry as a new row */
-errint_t prune_remove(struct pruning *p, const char *path);      /* the reverse */
-errint_t prune_remove_bare(struct pruning *p, const char *path); /* without reading it first */
-void prune_count_entry(struct pruning *p, const char *path, const struct history_entry *x);
-void prune_refs(struct pruning *p, struct history_entry *x, size_t at, size_t count);
-errint_t prune_oldest(struct pruning *p, const char *path, size_t count); /* of p->entry */
-bool prune_exceeds(const struct history_entry *x, uint64_t versions_max);
-errint_t prune_to_count(struct pruning *p, const char *path, uint64_t versions_max); /* p->entry */
-/* Adds the stored ones of these versions, oldest first, to a path, and removes those beyond its
- * limit. */
-errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
-                   uint64_t versions_max);
-/* Whether the request covers the path, or the file whose swap file it is. */
-bool prune_forgets(const char *request, const char *path);
-errint_t prune_forget(struct pruning *p, const char *request);
-/* Past what is older than the age. Maintenance then removes those versions. */
-errint_t prune_move_beginning(struct pruning *p, uint64_t age, const struct timeline *t);
-void prune_report(struct history *h); /* logs and counts h->early, after the commit */
-
-/* history_maintain.c */
-errint_t maintain_step(struct history *h, struct pruning *p, uint64_t effort);
-enum store_maintenance maintain_what_is_left(struct pruning *p);
-void history_resume_maintenance(struct history *h); /* at a start */
-
-/* history_space.c. The first sets `queue` in the new versions of one path. The second frees some of
- * `excess` bytes, or at least comes closer to the queue's oldest version. */
-void prune_choose_queues(struct pending *const *versions, size_t n);
-errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess);
-
-/* history_sweep.c */
-uint64_t sweep_bare_allowance(const struct pruning *p); /* in bytes */
-bool sweep_is_due(const struct pruning *p);
-void sweep_note_limit(struct pruning *p); /* in each transaction that may add versions */
-errint_t sweep_continue(struct pruning *p);
-
-/* history_merge.c. Merges what that level can of these rows, which are in the order of paths. */
-struct bare_row {
-        char *path;
-        struct history_mark floor;
-        bool deleted;
-};
-errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level);
 
 /* What a path's row counts towards the size of the history, besides its versions. */
 static inline uint64_t history_entry_bytes(const char *path) {

@@ -2,7 +2,7 @@
  * neighbors have most of their bytes in common. The caller holds home_lock. */
 #pragma once
 
-#include "history/prune/history_thin.h"
+#include "history_author.h"
 #include "history_db.h"
 
 /* The costs by which maintenance bounds its steps. */
@@ -41,14 +41,6 @@ struct history_outline {
         bool existed, has_size;
         struct thin_author author;
 };
-
-static inline struct thin_author history_author(const struct history_version *v) {
-        const uint32_t prime = 16777619;
-
-        return (struct thin_author){(v->node * prime + v->caller.uid) * prime +
-                                            v->caller.facts.login.uid,
-                                    (uint32_t)v->caller.facts.job};
-}
 
 /* The versions of one path lie in as many blocks as it has versions, and those of the next path
  * often in the same ones, as after the renames of their directory. */

@@ -1,6 +1,7 @@
 /* history_maintain.c: pruning in steps. The stored usage must always equal a count of the tables,
  * also after a power cut while flushes run beside those steps. */
 #include "history/prune/history_contents.h"
+#include "history/repair/history_scan.h"
 #include "simdisk.h"
 #include "store_private.h"
 #include "store_rig.h"

@@ -1,5 +1,6 @@
 /* history_contents.c: see history_contents.h. */
 #include "history_contents.h"
+#include "history/history_unpack.h"
 #include "history_evict.h"
 #include "history_gaps.h"
 #include "history_patches.h"

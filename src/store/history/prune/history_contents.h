@@ -13,7 +13,7 @@
  * The caller holds home_lock. */
 #pragma once
 
-#include "history/history_private.h"
+#include "history_prune.h"
 
 #define HELD_PREFIX "//"
 #define HELD_END    "//~" /* sorts after all held entries */

@@ -4,7 +4,7 @@
  * too. The caller holds home_lock, and has begun a transaction. */
 #pragma once
 
-#include "history/history_private.h"
+#include "history_prune.h"
 
 struct eviction;
 struct eviction *eviction_new(void);

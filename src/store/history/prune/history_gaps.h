@@ -7,7 +7,7 @@
  * The caller holds home_lock. */
 #pragma once
 
-#include "history/history_private.h"
+#include "history_prune.h"
 #include "history_thin.h"
 
 struct history_version gaps_placeholder(const struct history_version *v);

@@ -7,6 +7,7 @@
  *
  * Effort is counted in rows and blocks (history_rows.h), not in time. */
 #include "history_evict.h"
+#include "history_survey.h"
 
 #include "base/failpoint.h"
 

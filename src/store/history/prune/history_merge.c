@@ -11,7 +11,7 @@
  *   2          those of existing paths too
  *   3 and up   into a directory that is further up by one with each level
  *   the last   all of them, into the root */
-#include "history/history_private.h"
+#include "history_prune.h"
 
 #define ROWS_MIN 16u /* fewer keep their rows, which say exactly what is lost */
 

@@ -12,7 +12,7 @@
  * The caller holds home_lock, and has begun a transaction. */
 #pragma once
 
-#include "history/history_private.h"
+#include "history_prune.h"
 
 /* Takes about so many bytes out of a queue of small versions, which holds at least that many. */
 errint_t sift_oldest(struct pruning *p, struct history_queue *q, uint64_t bytes);

@@ -17,7 +17,7 @@
  * The last step of a gap stays, as it says when the next state began. It counts as a version. */
 #pragma once
 
-#include "base/base.h"
+#include "history/history_author.h"
 
 #define THIN_VERSIONS_MIN 5u /* a lower limit has room only for the newest versions */
 
@@ -32,10 +32,6 @@ static inline uint64_t thin_intake(uint64_t versions_max) {
 }
 
 enum thin_fate { THIN_KEPT, THIN_ENDS_GAP, THIN_GONE };
-
-struct thin_author {
-        uint32_t person, job; /* hashes */
-};
 
 struct thin_step {
         int64_t ns;     /* not needed for the last step */

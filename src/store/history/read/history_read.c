@@ -1,7 +1,10 @@
 /* history_read.c: views of the history. Holds home_lock for one path at a time. */
+#include "history_read.h"
 #include "history/prune/history_contents.h"
 #include "history/prune/history_gaps.h"
+#include "history/record/history_record.h"
 #include "history/repair/history_probe.h"
+#include "history/repair/history_scan.h"
 
 #include "base/env.h"
 #include "base/failpoint.h"

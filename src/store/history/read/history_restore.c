@@ -1,6 +1,7 @@
 /* history_restore.c: puts an old content together from the steps that the history has of its inode.
  * Holds home_lock for one content at a time. */
-#include "history/history_private.h"
+#include "history/history_unpack.h"
+#include "history_read.h"
 
 #include <unistd.h>
 
@@ -73,39 +74,6 @@ static errint_t chain_find(struct chain *c) {
         return r;
 }
 
-/* Leaves the raw bytes in *data. *memory owns them, if they are not the caller's. */
-static errint_t unpack(struct content *content, const struct history_place *place,
-                       const uint8_t **data, uint8_t **memory, bool *damaged) {
-        if (place->n_extents > 0) {
-                if (!(*memory = try_malloc(place->stored_len)))
-                        return -ENOMEM;
-                *data = memset(*memory, 0, place->stored_len);
-                *damaged |= content_read(content, place->extents, place->n_extents, *memory,
-                                         place->stored_len, place->crc) < 0;
-        }
-        if (place->form != FORM_ZSTD)
-                return 0;
-        uint8_t *raw = try_malloc(place->raw_len);
-        if (!raw)
-                return -ENOMEM;
-        memset(raw, 0, place->raw_len);
-        errint_t r = decompress_zstd(*data, place->stored_len, raw, place->raw_len);
-        *damaged |= r < 0;
-        free(*memory);
-        *data = *memory = raw;
-        return r == -ENOMEM ? r : 0;
-}
-
-uint8_t *history_read_patch(struct content *content, const struct history_row *row) {
-        cleanup_free uint8_t *memory = NULL;
-        const uint8_t *data = row->inlined;
-        bool damaged = false;
-
-        if (unpack(content, &row->place, &data, &memory, &damaged) < 0 || damaged)
-                return NULL;
-        return memcpy(xmalloc(row->place.raw_len), data, row->place.raw_len);
-}
-
 /* Damaged bytes are used as they are: the wanted content may not depend on them, and its digest
  * tells. -EBADMSG: they give no content at all. */
 static errint_t restore(struct chain *c, const struct history_place *place, const uint8_t *data,
@@ -114,7 +82,7 @@ static errint_t restore(struct chain *c, const struct history_place *place, cons
 
         if (place->kind == CONTENT_NONE)
                 return place->lost ? -EBADMSG : -ENODATA;
-        errint_t r = unpack(c->history->config.content, place, &data, &memory, &c->damaged);
+        errint_t r = history_unpack(c->history->config.content, place, &data, &memory, &c->damaged);
         if (r < 0)
                 return r;
         return place->kind == CONTENT_PLAIN ? blob_from_bytes(data, place->raw_len, ret)

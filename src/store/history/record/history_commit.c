@@ -1,6 +1,8 @@
 /* history_commit.c: the history's part of a checkpoint. */
 #include "history/prune/history_contents.h"
 #include "history/prune/history_gaps.h"
+#include "history/repair/history_scan.h"
+#include "history_record.h"
 
 #include "base/env.h"
 #include "base/failpoint.h"
@@ -10,29 +12,6 @@
 #define MANY_MOVED    2048u  /* files; each may touch another page of the index of contents */
 #define MANY_VERSIONS 32768u /* likewise of the paths; only a delayed checkpoint has so many */
 #define INLINE_MAX    511u   /* larger contents go to the content file */
-
-void history_span_begin_at(struct history_span *span, struct history_mark begin) {
-        size_t kept = 0;
-
-        if (position_cmp(begin.pos, span->begin.pos) >= 0)
-                span->begin = begin;
-        for (size_t i = 0; i < span->n_gaps; i++)
-                if (position_cmp(span->gaps[i].to.pos, span->begin.pos) > 0)
-                        span->gaps[kept++] = span->gaps[i];
-        span->n_gaps = kept;
-}
-
-void history_span_add(struct history_span *span, const struct batch *b) {
-        if (b->reset) {
-                span->begin = b->begin;
-                span->n_gaps = 0;
-        }
-        span->end = b->end;
-        if (b->has_gap && span->n_gaps == HISTORY_GAPS_MAX)
-                history_span_begin_at(span, span->gaps[0].to);
-        if (b->has_gap)
-                span->gaps[span->n_gaps++] = b->gap;
-}
 
 /* --- the versions of a batch, by path */
 
@@ -260,12 +239,6 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
         return r < 0 ? r : prune_forget(p, b->forget);
 }
 
-errint_t history_drop_tables(struct history *h) {
-        survey_free(steal_pointer(&h->survey));
-        h->abandons = h->pages_damaged;
-        return h->abandons ? history_db_abandon(h->config.home) : history_db_drop(h->config.home);
-}
-
 /* Extents of damaged tables stay in use until the next start. */
 static errint_t clear(struct history *h, struct pruning *p, bool exists, bool create) {
         errint_t r =
@@ -282,67 +255,6 @@ static errint_t clear(struct history *h, struct pruning *p, bool exists, bool cr
         p->meta.span.begin = p->meta.span.end;
         p->meta.span.n_gaps = 0;
         return r == 0 && create ? history_db_create(p->home) : r;
-}
-
-/* A lower limit counts once a checkpoint has it. A higher one counts at once, as does a hold. */
-static void take_limits(struct history *h, struct pruning *p) {
-        HOLD(&h->lock);
-        const struct settings *captured = &h->captured_settings;
-        const struct settings now = history_holds_limits(h->holds, h->settings);
-
-        p->limits.bytes = MAX_OF(captured->history_bytes_max, now.history_bytes_max);
-        p->limits.versions = MAX_OF(captured->history_versions_max, now.history_versions_max);
-}
-
-struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose) {
-        struct pruning *p = NEW(struct pruning);
-
-        p->home = p->rows.home = h->config.home;
-        p->freed = g_array_set_size(h->freed, 0);
-        p->content = h->config.content;
-        p->unneeded = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-        p->evicted = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-        p->lost = g_hash_table_new(NULL, NULL);
-        p->rows.usage = &p->usage;
-        history_usage_reset(&p->usage, true);
-        take_limits(h, p);
-        h->purpose = purpose;
-        h->stored_after = 0;
-        h->maintenance_after = MAINTENANCE_NONE;
-        h->abandons = false;
-        p->early = memset(&h->early, 0, sizeof(h->early));
-        return p;
-}
-
-void pruning_free(struct pruning *p) {
-        history_rows_done(&p->rows);
-        g_array_unref(p->unneeded);
-        g_array_unref(p->evicted);
-        g_hash_table_unref(p->lost);
-        history_usage_done(&p->usage);
-        free(p);
-}
-
-/* The meta row is read each time, as a commit that failed may have happened. Damaged tables are not
- * read at all, since SQLite may refuse all writes of a transaction that has met damage. */
-errint_t pruning_begin(struct history *h, struct pruning *p) {
-        errint_t r =
-                h->salvage || h->pages_damaged ? -EBADMSG : history_db_get_meta(p->home, &p->meta);
-        if (r == 0)
-                r = history_db_get_usage(p->home, &p->meta, &p->usage);
-        if (r < 0)
-                p->meta = (struct history_meta){0};
-        return r;
-}
-
-errint_t pruning_end(struct history *h, struct pruning *p) {
-        errint_t r = history_db_put_usage(p->home, &p->meta, &p->usage);
-
-        if (r == 0)
-                r = history_db_put_meta(p->home, &p->meta);
-        h->stored_after = p->meta.count;
-        h->maintenance_after = maintain_what_is_left(p);
-        return r;
 }
 
 bool history_has_large_move(const struct history *h) {
@@ -433,10 +345,6 @@ bool history_drop_all(struct history *h) {
                 return false;
         h->drops_all = true;
         return true;
-}
-
-bool history_has_stored(struct history *h) {
-        return h && atomic_load(&h->stored) > 0;
 }
 
 errint_t history_shed_all(struct history *h) {

@@ -1,6 +1,7 @@
 /* history_record.c: turns operations and takeovers into pending versions. See history.c. */
-#include "history/history_private.h"
+#include "history_record.h"
 #include "history/prune/history_patches.h"
+#include "history_saves.h"
 
 #include "base/scratch.h"
 

@@ -1,6 +1,7 @@
 /* history_temporary.c: folds the versions of a temporary file into the version of the file that it
  * replaces, so that its name needs no row, and unfolds them when that name is asked for. */
-#include "history/history_private.h"
+#include "history_record.h"
+#include "history_saves.h"
 
 #include "base/scratch.h"
 #include "store/timeline.h"
@@ -88,11 +89,6 @@ const struct version_item *temporary_fold(struct history *h, const struct versio
         v->temp_states = h->temp_states.data;
         v->temp_states_len = h->temp_states.len;
         return target;
-}
-
-char *history_temporary_path(const struct history_version *v, const char *path) {
-        return g_strdup_printf("%.*s/%.*s", (int)(strrchr(path, '/') - path), path,
-                               (int)v->other_len, v->other);
 }
 
 bool temporary_unfold(const char *temporary, const char *path, const struct history_version *v,

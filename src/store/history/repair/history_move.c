@@ -2,7 +2,8 @@
 #include "history_move.h"
 
 #include "content/content_move.h"
-#include "history/history_private.h"
+#include "history/prune/history_survey.h"
+#include "history_rewrite.h"
 
 /* Those of an older copy of the database lack the versions since. */
 static bool is_current(struct history *h, const struct history_scan *scan) {

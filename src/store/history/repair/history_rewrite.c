@@ -3,6 +3,7 @@
  * What is lost is written down, so that readers and pruning only ever meet sound rows: a version
  * that a path names becomes a placeholder (VERSION_LOST), a content is marked as lost in its
  * record, and meta.lost covers the paths whose rows are gone. */
+#include "history_rewrite.h"
 #include "history/prune/history_contents.h"
 #include "history_probe.h"
 
