@@ -4,8 +4,8 @@
 #include "common/command_line.h"
 #include "common/interrupt.h"
 #include "common/progress.h"
+#include "folding.h"
 #include "later.h"
-#include "legacy.h"
 #include "select.h"
 #include "txn/submit.h"
 

@@ -2,9 +2,9 @@
 #include "later.h"
 
 #include "core/changed_since.h"
+#include "folding.h"
 #include "history/session.h"
 #include "item.h"
-#include "legacy.h"
 #include <fcntl.h>
 #include <sys/stat.h>
 

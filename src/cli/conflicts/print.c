@@ -6,7 +6,7 @@
 #include "common/nodes.h"
 #include "common/times.h"
 #include "common/unified.h"
-#include "legacy.h"
+#include "folding.h"
 #include "repo/inode_writer.h"
 #include <inttypes.h>
 #include <sys/stat.h>

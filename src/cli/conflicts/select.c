@@ -1,7 +1,7 @@
 /* select.c: see select.h. */
 #include "select.h"
 
-#include "legacy.h"
+#include "folding.h"
 #include "mounted/mounted.h"
 #include "txn/tree_path.h"
 

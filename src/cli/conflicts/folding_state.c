@@ -1,5 +1,5 @@
-/* legacy_state.c: derives final states from folded version 1 records; see legacy.h. */
-#include "legacy.h"
+/* folding_state.c: derives final states from folded version 1 records; see folding.h. */
+#include "folding.h"
 
 #include "base/acl.h"
 #include "core/op_traits.h"

@@ -1,5 +1,5 @@
-/* legacy_fold.c: reads version 1 records and groups them by path; see legacy.h. */
-#include "legacy.h"
+/* folding.c: reads version 1 records and groups them by path; see folding.h. */
+#include "folding.h"
 
 #include "base/io.h"
 #include "core/op_traits.h"

@@ -1,5 +1,5 @@
-/* legacy_convert.c: stores folded version 1 records as version 2; see legacy.h. */
-#include "legacy.h"
+/* folding_convert.c: stores folded version 1 records as version 2; see folding.h. */
+#include "folding.h"
 
 #include "print.h"
 #include <unistd.h>

@@ -1,9 +1,9 @@
-/* legacy.h: folds version 1 records, one per operation, into the final state of each path.
+/* folding.h: folds version 1 records, one per operation, into the final state of each path.
  *
  * A version 1 record names an inode by its *final* path, and a directory entry by the final path
  * of its directory plus the name at the time. So the operations on names are replayed first, which
  * tells where each file came from, and the edits then go to whichever file ends up at their path
- * (legacy_fold.c). What the operations leave unchanged is read from the mount (legacy_state.c).
+ * (folding.c). What the operations leave unchanged is read from the mount (folding_state.c).
  *
  * A struct legacy owns all that it points to. Main thread only. */
 #pragma once
