@@ -27,14 +27,14 @@ struct command {
         json_t *status; /* NULL with --db */
         struct conflict_dir *dir;
         size_t unreadable;
-        GPtrArray *legacy, *rows, *selected;
+        GPtrArray *foldings, *rows, *selected;
         struct apply_summary summary;
 };
 
 static void command_done(struct command *c) {
         g_clear_pointer(&c->selected, g_ptr_array_unref);
         g_clear_pointer(&c->rows, g_ptr_array_unref);
-        g_clear_pointer(&c->legacy, g_ptr_array_unref);
+        g_clear_pointer(&c->foldings, g_ptr_array_unref);
         conflict_dir_free(c->dir);
         rule_shaper_free(c->target.rules);
         cleanup_fdp_(&c->target.root);
@@ -105,10 +105,10 @@ static int directory_failed(const struct command *c, errint_t r) {
                                           : strerror(-r));
 }
 
-static int select_rows(struct command *c, const GPtrArray *legacy, const struct selection *s) {
+static int select_rows(struct command *c, const GPtrArray *foldings, const struct selection *s) {
         g_clear_pointer(&c->selected, g_ptr_array_unref);
         g_clear_pointer(&c->rows, g_ptr_array_unref);
-        c->rows = rows_new(c->dir, legacy);
+        c->rows = rows_new(c->dir, foldings);
         c->selected = g_ptr_array_new();
         return rows_select(c->cli, c->rows, s, c->selected);
 }
@@ -129,8 +129,8 @@ static int load(struct command *c) {
                         c->unreadable++;
                 }
         }
-        c->legacy = legacy_load(c->cli, c->dir, &c->unreadable);
-        return select_rows(c, c->legacy, &c->selection);
+        c->foldings = folding_load(c->cli, c->dir, &c->unreadable);
+        return select_rows(c, c->foldings, &c->selection);
 }
 
 /* --- list, show, diff */
@@ -190,8 +190,8 @@ static int list(const struct command *c) {
 static errint_t read_states(const struct command *c, const struct row *row, GArray *states) {
         struct conflict_record state = *row->record;
 
-        if (row->legacy)
-                return legacy_states(row->legacy, c->dir, c->target.root, states);
+        if (row->folded)
+                return folded_states(row->folded, c->dir, c->target.root, states);
         state.sources = NULL;
         errint_t r = conflict_dir_read(c->dir, row->stored, &state.item);
         if (r == 0)
@@ -234,13 +234,13 @@ static int inspect(const struct command *c, const struct row *row) {
 
 /* Takes the version 1 rows whose paths have changed out of the selection, and returns them. They
  * are not converted, because that would fix the content that their operations apply to. */
-static GPtrArray *hold_back_legacy(const struct command *c) {
+static GPtrArray *hold_back_folded(const struct command *c) {
         CLEANUP(later_freep) struct later *later = NULL;
         GPtrArray *held = g_ptr_array_new_with_free_func(g_free);
 
         for (unsigned i = c->selected->len; c->all && i-- > 0;) {
                 struct row *row = c->selected->pdata[i];
-                if (!row->legacy || row->record->incomplete)
+                if (!row->folded || row->record->incomplete)
                         continue;
                 later = later ? later : later_new(&c->target, c->dir);
                 row->later = later_of_row(later, row);
@@ -261,15 +261,15 @@ static int convert(struct command *c) {
         for (size_t i = 0; i < c->selected->len; i++) {
                 const struct row *row = c->selected->pdata[i];
                 g_ptr_array_add(ids, xstrdup(row->id));
-                if (row->legacy)
-                        g_hash_table_add(chosen, row->legacy);
+                if (row->folded)
+                        g_hash_table_add(chosen, row->folded);
         }
         if (g_hash_table_size(chosen) == 0)
                 return 0;
         g_ptr_array_set_size(c->selected, 0);
-        for (size_t i = 0; i < c->legacy->len; i++) {
-                if (legacy_convert(c->cli, c->dir, c->target.root, c->legacy->pdata[i], chosen,
-                                   arg_given(&c->cli->args, "--keep")) != 0)
+        for (size_t i = 0; i < c->foldings->len; i++) {
+                if (folding_convert(c->cli, c->dir, c->target.root, c->foldings->pdata[i], chosen,
+                                    arg_given(&c->cli->args, "--keep")) != 0)
                         exit = CTL_FAILED;
                 errint_t r = conflict_dir_load(c->dir);
                 if (r < 0)
@@ -289,7 +289,7 @@ static int apply(struct command *c) {
 
         if (exit != 0)
                 return exit;
-        g_autoptr(GPtrArray) held = hold_back_legacy(c);
+        g_autoptr(GPtrArray) held = hold_back_folded(c);
         int converted = convert(c);
         for (size_t i = 0; i < held->len; i++) {
                 const struct row *row = held->pdata[i];
@@ -310,8 +310,8 @@ static int drop(const struct command *c) {
         progress_step(c->cli, "dropping", 0, PROGRESS_SHARE);
         for (size_t i = 0; i < c->selected->len && exit == 0; i++) {
                 const struct row *row = c->selected->pdata[i];
-                if (row->legacy)
-                        exit = legacy_drop(c->cli, c->dir, row->legacy);
+                if (row->folded)
+                        exit = folded_drop(c->cli, c->dir, row->folded);
                 else
                         row->stored->record.status = CONFLICT_DROPPED;
         }

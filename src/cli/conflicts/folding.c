@@ -11,7 +11,7 @@
 #define RECORD_MAX (OP_HEAD_MAX + OP_PAYLOAD_MAX + 2 * CONFLICT_PATH_MAX + 4096u)
 
 static void op_free(void *p) {
-        struct legacy_op *o = p;
+        struct saved_op *o = p;
 
         g_free(o->name);
         g_free(o->path);
@@ -22,13 +22,13 @@ static void op_free(void *p) {
 }
 
 static void file_free(void *p) {
-        g_slist_free(((struct legacy_file *)p)->overwritten);
-        g_ptr_array_unref(((struct legacy_file *)p)->ops);
+        g_slist_free(((struct folded_file *)p)->overwritten);
+        g_ptr_array_unref(((struct folded_file *)p)->ops);
         free(p);
 }
 
 static void path_free(void *path) {
-        struct legacy_path *p = path;
+        struct folded_path *p = path;
 
         g_ptr_array_unref(p->files);
         g_ptr_array_unref(p->ops);
@@ -37,8 +37,8 @@ static void path_free(void *path) {
         free(p);
 }
 
-static void legacy_free(void *p) {
-        struct legacy *l = p;
+static void folding_free(void *p) {
+        struct folding *l = p;
 
         g_clear_pointer(&l->names, g_hash_table_unref);
         g_ptr_array_unref(l->listed);
@@ -48,7 +48,7 @@ static void legacy_free(void *p) {
         free(l);
 }
 
-static errint_t read_op(const struct conflict_dir *dir, const char *name, struct legacy_op *o) {
+static errint_t read_op(const struct conflict_dir *dir, const char *name, struct saved_op *o) {
         cleanup_fd int fd = openat(dir->fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         struct conflict *c = &o->record;
         struct stat st;
@@ -73,8 +73,7 @@ static errint_t read_op(const struct conflict_dir *dir, const char *name, struct
 
 /* Failed requests share one position, and are ordered by their numbers. */
 static int by_position(const void *a, const void *b) {
-        const struct legacy_op *x = *(struct legacy_op *const *)a,
-                               *y = *(struct legacy_op *const *)b;
+        const struct saved_op *x = *(struct saved_op *const *)a, *y = *(struct saved_op *const *)b;
         int c = position_cmp(x->record.pos, y->record.pos);
 
         if (c == 0 && x->op.origin.number != y->op.origin.number)
@@ -84,13 +83,13 @@ static int by_position(const void *a, const void *b) {
 
 /* --- replaying */
 
-static struct legacy_path *path_at(struct legacy *l, const char *key) {
-        struct legacy_path *p = g_hash_table_lookup(l->paths, key);
+static struct folded_path *path_at(struct folding *l, const char *key) {
+        struct folded_path *p = g_hash_table_lookup(l->paths, key);
 
         if (p)
                 return p;
-        p = NEW(struct legacy_path);
-        *p = (struct legacy_path){.legacy = l,
+        p = NEW(struct folded_path);
+        *p = (struct folded_path){.folding = l,
                                   .key = xstrdup(key),
                                   .files = g_ptr_array_new(),
                                   .ops = g_ptr_array_new()};
@@ -98,7 +97,7 @@ static struct legacy_path *path_at(struct legacy *l, const char *key) {
         return p;
 }
 
-static struct legacy_path *target_of(struct legacy *l, const struct legacy_op *o, unsigned i) {
+static struct folded_path *target_of(struct folding *l, const struct saved_op *o, unsigned i) {
         const char *path = i == 0 ? o->path : o->new_path;
         struct op_target t = op_target(&o->op, i);
         g_autofree char *key = NULL;
@@ -111,37 +110,37 @@ static struct legacy_path *target_of(struct legacy *l, const struct legacy_op *o
         return path_at(l, key ? key : path);
 }
 
-struct legacy_file *legacy_final_file(const struct legacy_path *p) {
+struct folded_file *folded_final_file(const struct folded_path *p) {
         return p && p->file && p->file->place == p && !p->file->remover ? p->file : NULL;
 }
 
-static void place(struct legacy_file *f, struct legacy_path *p) {
+static void place(struct folded_file *f, struct folded_path *p) {
         f->place = p;
         f->remover = NULL;
         p->file = f;
 }
 
-static struct legacy_file *file_new(struct legacy_path *p, const struct legacy_op *maker) {
-        struct legacy_file *f = NEW(struct legacy_file);
+static struct folded_file *file_new(struct folded_path *p, const struct saved_op *maker) {
+        struct folded_file *f = NEW(struct folded_file);
 
-        *f = (struct legacy_file){
+        *f = (struct folded_file){
                 .origin = maker ? NULL : p, .maker = maker, .ops = g_ptr_array_new()};
-        g_ptr_array_add(p->legacy->files, f);
+        g_ptr_array_add(p->folding->files, f);
         place(f, p);
         return f;
 }
 
 /* Gives the operation to the last file at p. */
-static struct legacy_file *touch(struct legacy_path *p, struct legacy_op *o) {
-        struct legacy_file *f = p->file ? p->file : file_new(p, NULL);
+static struct folded_file *touch(struct folded_path *p, struct saved_op *o) {
+        struct folded_file *f = p->file ? p->file : file_new(p, NULL);
 
         g_ptr_array_add(f->ops, o);
         return f;
 }
 
-static void replay_rename(struct legacy *l, struct legacy_op *o) {
-        struct legacy_path *from = target_of(l, o, 0), *to = target_of(l, o, 1);
-        struct legacy_file *f = touch(from, o), *victim = legacy_final_file(to);
+static void replay_rename(struct folding *l, struct saved_op *o) {
+        struct folded_path *from = target_of(l, o, 0), *to = target_of(l, o, 1);
+        struct folded_file *f = touch(from, o), *victim = folded_final_file(to);
 
         if (f->place != from || (victim && o->op.rename.flags & RENAME_NOREPLACE))
                 return; /* it failed */
@@ -154,71 +153,71 @@ static void replay_rename(struct legacy *l, struct legacy_op *o) {
         place(f, to);
 }
 
-static void replay_name(struct legacy *l, struct legacy_op *o) {
+static void replay_name(struct folding *l, struct saved_op *o) {
         if (o->op.kind == OP_RENAME) {
                 replay_rename(l, o);
                 return;
         }
-        struct legacy_path *p = target_of(l, o, o->op.kind == OP_LINK);
+        struct folded_path *p = target_of(l, o, o->op.kind == OP_LINK);
         bool makes = o->op.kind == OP_CREATE || o->op.kind == OP_ADOPT || o->op.kind == OP_LINK;
-        if (o->op.kind == OP_ADOPT && o->op.adopt.how == ADOPT_RENAME && legacy_final_file(p))
-                legacy_final_file(p)->remover = o;
-        if (makes && !legacy_final_file(p))
+        if (o->op.kind == OP_ADOPT && o->op.adopt.how == ADOPT_RENAME && folded_final_file(p))
+                folded_final_file(p)->remover = o;
+        if (makes && !folded_final_file(p))
                 (void)file_new(p, o);
-        struct legacy_file *f = touch(p, o);
+        struct folded_file *f = touch(p, o);
         if ((o->op.kind == OP_UNLINK || o->op.kind == OP_RMDIR) && f->place == p)
                 f->remover = o;
 }
 
 /* Failed operations were recorded too. A directory that a final path leads through still exists. */
-static void undo_failed_rmdirs(struct legacy *l, const char *final_path) {
+static void undo_failed_rmdirs(struct folding *l, const char *final_path) {
         cleanup_free char *path = xstrdup(final_path);
 
         for (char *slash; (slash = strrchr(path, '/'));) {
                 *slash = '\0';
-                const struct legacy_path *p = g_hash_table_lookup(l->paths, path);
+                const struct folded_path *p = g_hash_table_lookup(l->paths, path);
                 if (p && p->file && p->file->place == p)
                         p->file->remover = NULL;
         }
 }
 
-static bool is_link(const struct legacy_file *f) {
+static bool is_link(const struct folded_file *f) {
         return f->maker && f->maker->op.kind == OP_LINK;
 }
 
 /* A link whose record names no other path: if the same process next unlinks a name, the two
  * operations are a rename. */
-static struct legacy_file *unlinked_next(const struct legacy *l, const struct legacy_op *link) {
-        const struct legacy_op *next = NULL;
+static struct folded_file *unlinked_next(const struct folding *l, const struct saved_op *link) {
+        const struct saved_op *next = NULL;
         unsigned at = 0;
 
         (void)g_ptr_array_find(l->ops, link, &at); /* it is there */
         while (!next && ++at < l->ops->len) {
-                const struct legacy_op *o = l->ops->pdata[at];
+                const struct saved_op *o = l->ops->pdata[at];
                 if (o->op.caller.pid == link->op.caller.pid &&
                     o->op.origin.node == link->op.origin.node)
                         next = o;
         }
         for (size_t i = 0; next && next->op.kind == OP_UNLINK && i < l->files->len; i++) {
-                struct legacy_file *f = l->files->pdata[i];
+                struct folded_file *f = l->files->pdata[i];
                 if (f->remover == next && !is_link(f))
                         return f;
         }
         return NULL;
 }
 
-static void resolve_link(struct legacy *l, struct legacy_file *f) {
+static void resolve_link(struct folding *l, struct folded_file *f) {
         if (f->remover)
                 return;
-        struct legacy_path *p = target_of(l, f->maker, 0);
-        struct legacy_file *other = p->file ? p->file : file_new(p, NULL);
+        struct folded_path *p = target_of(l, f->maker, 0);
+        struct folded_file *other = p->file ? p->file : file_new(p, NULL);
         f->linked = is_link(other) ? unlinked_next(l, other->maker) : other;
         if (f->linked)
                 f->linked->links++;
 }
 
-static void replay_edit(struct legacy *l, struct legacy_op *o) {
-        const struct legacy_file *f = touch(target_of(l, o, 0), o);
+static void replay_edit(struct folding *l, struct saved_op *o) {
+        const struct folded_file *f = touch(target_of(l, o, 0), o);
 
         if (f->linked)
                 g_ptr_array_add(f->linked->ops, o);
@@ -227,9 +226,9 @@ static void replay_edit(struct legacy *l, struct legacy_op *o) {
 /* --- listing */
 
 /* What has no name any more is listed with the next operation that removed a name. */
-static struct legacy_path *next_removal(struct legacy *l, const struct legacy_op *after) {
+static struct folded_path *next_removal(struct folding *l, const struct saved_op *after) {
         for (size_t i = 0; i < l->ops->len; i++) {
-                const struct legacy_op *o = l->ops->pdata[i];
+                const struct saved_op *o = l->ops->pdata[i];
                 bool rename = o->op.kind == OP_RENAME;
                 if ((rename || o->op.kind == OP_UNLINK || o->op.kind == OP_RMDIR) &&
                     position_cmp(o->record.pos, after->record.pos) > 0 &&
@@ -239,14 +238,14 @@ static struct legacy_path *next_removal(struct legacy *l, const struct legacy_op
         return NULL;
 }
 
-static void list_file(struct legacy *l, struct legacy_file *f) {
-        struct legacy_path *p = f->remover && f->origin && f->origin->key[0] != '#' ? f->origin
+static void list_file(struct folding *l, struct folded_file *f) {
+        struct folded_path *p = f->remover && f->origin && f->origin->key[0] != '#' ? f->origin
                                                                                     : f->place,
                            *named;
 
         if (f->ops->len == 0)
                 return;
-        if (f->origin && legacy_final_file(f->origin) != f)
+        if (f->origin && folded_final_file(f->origin) != f)
                 f->origin->vacated = true;
         g_ptr_array_sort(f->ops, by_position);
         if (p->key[0] == '#' && (named = next_removal(l, f->ops->pdata[f->ops->len - 1])))
@@ -270,30 +269,30 @@ static void summarize_setting(const struct op *op, struct conflict_record *r) {
 }
 
 /* That of the first operation, so that the records of one takeover share it. */
-static struct discarded_base base_of(const struct legacy *l) {
-        const struct legacy_op *first = l->ops->pdata[0];
+static struct discarded_base base_of(const struct folding *l) {
+        const struct saved_op *first = l->ops->pdata[0];
         struct discarded_base base = {first->record.pos, first->op.time};
 
         for (size_t i = 1; i < l->ops->len; i++) {
-                const struct legacy_op *o = l->ops->pdata[i];
+                const struct saved_op *o = l->ops->pdata[i];
                 if (timestamp_cmp(o->op.time, base.requested) < 0)
                         base.requested = o->op.time;
         }
         return base;
 }
 
-static void summarize(struct legacy_path *p, struct discarded_base base) {
-        const struct legacy_file *f = legacy_final_file(p);
+static void summarize(struct folded_path *p, struct discarded_base base) {
+        const struct folded_file *f = folded_final_file(p);
         GString *sources = g_string_new(NULL);
         uint64_t bytes = 0;
 
         g_ptr_array_sort(p->ops, by_position);
         for (size_t i = 0; i < p->ops->len; i++) {
-                const struct legacy_op *o = p->ops->pdata[i];
+                const struct saved_op *o = p->ops->pdata[i];
                 g_string_append_printf(sources, "%s%s", i > 0 ? " " : "", o->name);
                 bytes += o->op.payload.raw_len;
         }
-        const struct legacy_op *last = p->ops->pdata[p->ops->len - 1];
+        const struct saved_op *last = p->ops->pdata[p->ops->len - 1];
         p->id = last->name;
         if (f && f->origin && f->origin != p && f->origin->key[0] == '/')
                 p->renamed_from = f->origin->key;
@@ -317,12 +316,12 @@ static void summarize(struct legacy_path *p, struct discarded_base base) {
 }
 
 static int by_first_op(const void *a, const void *b) {
-        return by_position((*(struct legacy_path *const *)a)->ops->pdata,
-                           (*(struct legacy_path *const *)b)->ops->pdata);
+        return by_position((*(struct folded_path *const *)a)->ops->pdata,
+                           (*(struct folded_path *const *)b)->ops->pdata);
 }
 
-static void fold(struct legacy *l) {
-        struct legacy_op **ops = (struct legacy_op **)l->ops->pdata;
+static void fold(struct folding *l) {
+        struct saved_op **ops = (struct saved_op **)l->ops->pdata;
 
         for (size_t i = 0; i < l->ops->len; i++) {
                 const struct op *op = &ops[i]->op;
@@ -355,16 +354,16 @@ static bool same_takeover(const struct conflict *a, const struct conflict *b) {
         return a->pos.epoch == b->pos.epoch || (uint64_t)b->when.sec - (uint64_t)a->when.sec <= 1;
 }
 
-GPtrArray *legacy_load(const struct cli *cli, const struct conflict_dir *dir, size_t *unreadable) {
-        GPtrArray *all = g_ptr_array_new_with_free_func(legacy_free);
+GPtrArray *folding_load(const struct cli *cli, const struct conflict_dir *dir, size_t *unreadable) {
+        GPtrArray *all = g_ptr_array_new_with_free_func(folding_free);
         g_autoptr(GPtrArray) ops = g_ptr_array_new();
-        const struct legacy_op *previous = NULL;
-        struct legacy *l = NULL;
+        const struct saved_op *previous = NULL;
+        struct folding *l = NULL;
         GHashTableIter names;
 
         g_hash_table_iter_init(&names, dir->legacy);
         for (void *name; g_hash_table_iter_next(&names, &name, NULL);) {
-                struct legacy_op *o = NEW(struct legacy_op);
+                struct saved_op *o = NEW(struct saved_op);
                 errint_t r = read_op(dir, name, o);
                 if (r == 0) {
                         g_ptr_array_add(ops, o);
@@ -376,9 +375,9 @@ GPtrArray *legacy_load(const struct cli *cli, const struct conflict_dir *dir, si
         }
         g_ptr_array_sort(ops, by_position);
         for (size_t i = 0; i < ops->len; i++) {
-                struct legacy_op *o = ops->pdata[i];
+                struct saved_op *o = ops->pdata[i];
                 if (!previous || !same_takeover(&previous->record, &o->record)) {
-                        l = NEW(struct legacy);
+                        l = NEW(struct folding);
                         l->ops = g_ptr_array_new_with_free_func(op_free);
                         l->files = g_ptr_array_new_with_free_func(file_free);
                         l->paths = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, path_free);

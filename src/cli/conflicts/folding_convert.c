@@ -4,10 +4,10 @@
 #include "print.h"
 #include <unistd.h>
 
-int legacy_drop(const struct cli *cli, const struct conflict_dir *dir,
-                const struct legacy_path *p) {
+int folded_drop(const struct cli *cli, const struct conflict_dir *dir,
+                const struct folded_path *p) {
         for (size_t i = 0; i < p->ops->len; i++) {
-                const struct legacy_op *o = p->ops->pdata[i];
+                const struct saved_op *o = p->ops->pdata[i];
                 if (unlinkat(dir->fd, o->name, 0) < 0 && errno != ENOENT)
                         return print_failure(cli, &p->summary, strerror(errno));
         }
@@ -39,8 +39,8 @@ static errint_t add_distinct(const struct conflict_dir *dir, GArray *records) {
         return conflict_dir_add(dir, (void *)distinct->data, distinct->len);
 }
 
-int legacy_convert(const struct cli *cli, const struct conflict_dir *dir, int root,
-                   const struct legacy *l, GHashTable *chosen, bool keep) {
+int folding_convert(const struct cli *cli, const struct conflict_dir *dir, int root,
+                    const struct folding *l, GHashTable *chosen, bool keep) {
         g_autoptr(GArray) records = conflict_records_new();
         g_autoptr(GPtrArray) without_effect = g_ptr_array_new();
         bool all = false;
@@ -49,11 +49,11 @@ int legacy_convert(const struct cli *cli, const struct conflict_dir *dir, int ro
         for (size_t i = 0; i < l->listed->len && l->entangled; i++)
                 all = all || g_hash_table_contains(chosen, l->listed->pdata[i]);
         for (size_t i = 0; i < l->listed->len; i++) {
-                struct legacy_path *p = l->listed->pdata[i];
+                struct folded_path *p = l->listed->pdata[i];
                 unsigned first = records->len;
                 if (!all && !g_hash_table_contains(chosen, p))
                         continue;
-                errint_t r = legacy_states(p, dir, root, records);
+                errint_t r = folded_states(p, dir, root, records);
                 if (r == 0 && records->len == first) {
                         g_ptr_array_add(without_effect, p);
                 } else if (r < 0 ||
@@ -70,7 +70,7 @@ int legacy_convert(const struct cli *cli, const struct conflict_dir *dir, int ro
         if (r < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", dir->path, strerror(-r));
         for (size_t i = 0; i < without_effect->len && (all || !keep); i++)
-                if (legacy_drop(cli, dir, without_effect->pdata[i]) != 0)
+                if (folded_drop(cli, dir, without_effect->pdata[i]) != 0)
                         exit = CTL_FAILED;
         return exit;
 }

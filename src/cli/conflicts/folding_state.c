@@ -9,8 +9,8 @@
 #define SCRATCH_INO 2u
 
 struct derivation {
-        const struct legacy_path *path;
-        struct legacy *legacy;
+        const struct folded_path *path;
+        struct folding *folding;
         const struct conflict_dir *dir;
         int root;
         GArray *records;
@@ -20,9 +20,9 @@ struct derivation {
 /* --- where a file is in the surviving tree */
 
 static const GPtrArray *names_of(const struct derivation *d, uint64_t ino) {
-        if (!d->legacy->names)
-                d->legacy->names = mounted_index(d->root);
-        return g_hash_table_lookup(d->legacy->names, &ino);
+        if (!d->folding->names)
+                d->folding->names = mounted_index(d->root);
+        return g_hash_table_lookup(d->folding->names, &ino);
 }
 
 /* The path in the surviving tree of the file that was first at `key`, or NULL. */
@@ -34,11 +34,11 @@ static char *original_path(const struct derivation *d, const char *key) {
         for (char *slash; (slash = strrchr(head, '/'));) {
                 g_string_prepend(rest, slash);
                 *slash = '\0';
-                const struct legacy_file *f =
-                        legacy_final_file(g_hash_table_lookup(d->legacy->paths, head));
+                const struct folded_file *f =
+                        folded_final_file(g_hash_table_lookup(d->folding->paths, head));
                 if (!f || !f->origin || f->origin == f->place)
                         continue;
-                if (++renames > d->legacy->ops->len)
+                if (++renames > d->folding->ops->len)
                         return NULL; /* a cycle */
                 g_free(head);
                 head = g_strdup(f->origin->key);
@@ -134,7 +134,7 @@ static errint_t fill_scratch_tree(struct tree *t, const struct discarded_item *x
         return tree_restore_end(t, SCRATCH_INO + 1, fault, sizeof(fault));
 }
 
-static errint_t edit(const struct legacy_file *f, struct conflict_record *record) {
+static errint_t edit(const struct folded_file *f, struct conflict_record *record) {
         CLEANUP(tree_freep) struct tree *t = tree_restore_begin();
         CLEANUP(change_set_done) struct change_set changes;
         struct discarded_item *x = &record->item;
@@ -144,7 +144,7 @@ static errint_t edit(const struct legacy_file *f, struct conflict_record *record
         change_set_init(&changes);
         errint_t r = fill_scratch_tree(t, x);
         for (size_t i = 0; i < f->ops->len && r == 0; i++) {
-                struct op op = ((const struct legacy_op *)f->ops->pdata[i])->op;
+                struct op op = ((const struct saved_op *)f->ops->pdata[i])->op;
                 struct op_result result = {0};
                 const uint64_t ino = SCRATCH_INO;
                 if (!op_kind_has(op.kind, OP_EDITS_INODE))
@@ -169,9 +169,9 @@ static errint_t edit(const struct legacy_file *f, struct conflict_record *record
         return tree_content(t, SCRATCH_INO, &x->content);
 }
 
-static bool is_written(const struct legacy_file *f) {
+static bool is_written(const struct folded_file *f) {
         for (size_t i = 0; i < f->ops->len; i++)
-                if (op_kind_has(((const struct legacy_op *)f->ops->pdata[i])->op.kind,
+                if (op_kind_has(((const struct saved_op *)f->ops->pdata[i])->op.kind,
                                 OP_HAS_PAYLOAD))
                         return true;
         return false;
@@ -179,7 +179,7 @@ static bool is_written(const struct legacy_file *f) {
 
 /* A new file without a write never empties an existing one: the write may have had no record,
  * and O_CREAT may have opened that very file. */
-static errint_t spare_existing(const struct derivation *d, const struct legacy_file *f,
+static errint_t spare_existing(const struct derivation *d, const struct folded_file *f,
                                struct conflict_record *record) {
         CLEANUP(conflict_item_done) struct discarded_item now = {0};
         errint_t r = read_original(d, f->place->key, &now);
@@ -198,10 +198,10 @@ static errint_t spare_existing(const struct derivation *d, const struct legacy_f
 
 /* Whether the result has bytes of the file that the operations were applied to. *ret_in_place: they
  * were partly overwritten or cut off, which is right only for the bytes that the writer saw. */
-static bool keeps_old_bytes(const struct legacy_file *f, bool *ret_in_place) {
+static bool keeps_old_bytes(const struct folded_file *f, bool *ret_in_place) {
         *ret_in_place = false;
         for (size_t i = 0; i < f->ops->len; i++) {
-                const struct op *op = &((const struct legacy_op *)f->ops->pdata[i])->op;
+                const struct op *op = &((const struct saved_op *)f->ops->pdata[i])->op;
                 if (op->kind == OP_WRITE && op->write.keep == 0)
                         return false;
                 *ret_in_place |= op->kind == OP_WRITE && !(op->write.flags & WRITE_APPEND);
@@ -209,7 +209,7 @@ static bool keeps_old_bytes(const struct legacy_file *f, bool *ret_in_place) {
         return true;
 }
 
-static errint_t file_state(const struct derivation *d, const struct legacy_file *f,
+static errint_t file_state(const struct derivation *d, const struct folded_file *f,
                            const char *original, struct conflict_record *record) {
         struct discarded_item *x = &record->item;
         errint_t r = 0;
@@ -267,7 +267,7 @@ static errint_t emit_removal(const struct derivation *d, const char *path) {
         errint_t r = read_original(d, path, &now);
 
         if (r == 0 && now.kind == DISCARDED_ENTRY &&
-            !legacy_final_file(g_hash_table_lookup(d->legacy->paths, path)))
+            !folded_final_file(g_hash_table_lookup(d->folding->paths, path)))
                 emit(d, path, &(struct discarded_item){.kind = DISCARDED_REMOVAL, .attr = now.attr},
                      false);
         return r;
@@ -282,7 +282,7 @@ static errint_t emit_children(const struct derivation *d, const char *from, cons
                 const struct mounted_entry *e = entries->pdata[i];
                 g_autofree char *old = g_build_filename(from, e->name, NULL);
                 g_autofree char *new = g_build_filename(to, e->name, NULL);
-                const struct legacy_path *p = g_hash_table_lookup(d->legacy->paths, new);
+                const struct folded_path *p = g_hash_table_lookup(d->folding->paths, new);
                 CLEANUP(conflict_item_done) struct discarded_item x = {0};
 
                 if ((r = emit_removal(d, old)) < 0 || (p && p->file && p->file->ops->len > 0) ||
@@ -307,12 +307,12 @@ static void emit_other_names(const struct derivation *d, const char *original,
                 same_inode = same_inode || strcmp(names->pdata[i], original) == 0;
         for (size_t i = 0; same_inode && i < names->len; i++)
                 if (strcmp(names->pdata[i], original) != 0 &&
-                    !g_hash_table_contains(d->legacy->paths, names->pdata[i]))
+                    !g_hash_table_contains(d->folding->paths, names->pdata[i]))
                         emit(d, names->pdata[i], x, false);
 }
 
-static errint_t emit_file(const struct derivation *d, const struct legacy_file *named) {
-        const struct legacy_file *f = named->linked ? named->linked : named;
+static errint_t emit_file(const struct derivation *d, const struct folded_file *named) {
+        const struct folded_file *f = named->linked ? named->linked : named;
         g_autofree char *original = f->origin ? original_path(d, f->origin->key) : NULL;
         CLEANUP(conflict_record_done) struct conflict_record state = {0};
         struct discarded_item *x = &state.item;
@@ -329,7 +329,7 @@ static errint_t emit_file(const struct derivation *d, const struct legacy_file *
                 x->certainty = CERTAINTY_ESTIMATED;
         bool moved = original && strcmp(original, path) != 0;
         bool had_links = x->attr.nlink > 1 && !S_ISDIR(x->attr.mode);
-        if (f->links > 0 && f->maker && g_ptr_array_find(d->legacy->files, f, &index))
+        if (f->links > 0 && f->maker && g_ptr_array_find(d->folding->files, f, &index))
                 x->attr.ino = INO_RESERVED + index;
         x->attr.nlink = MAX_OF(x->attr.nlink, 1) + f->links;
         free(x->hard_link);
@@ -346,21 +346,21 @@ static errint_t emit_file(const struct derivation *d, const struct legacy_file *
         return r;
 }
 
-static errint_t emit_first_file_removal(const struct derivation *d, const struct legacy_path *p) {
+static errint_t emit_first_file_removal(const struct derivation *d, const struct folded_path *p) {
         g_autofree char *original = original_path(d, p->key);
 
         return original ? emit_removal(d, original) : 0;
 }
 
-errint_t legacy_states(const struct legacy_path *p, const struct conflict_dir *dir, int root,
+errint_t folded_states(const struct folded_path *p, const struct conflict_dir *dir, int root,
                        GArray *records) {
         const struct derivation d = {.path = p,
-                                     .legacy = p->legacy,
+                                     .folding = p->folding,
                                      .dir = dir,
                                      .root = root,
                                      .records = records,
                                      .first = records->len};
-        const struct legacy_file *final = legacy_final_file(p);
+        const struct folded_file *final = folded_final_file(p);
 
         if (p->summary.item.kind == DISCARDED_SETTING || (p->summary.incomplete && !final)) {
                 emit(&d, p->key, &p->summary.item, false);
@@ -368,7 +368,7 @@ errint_t legacy_states(const struct legacy_path *p, const struct conflict_dir *d
         }
         errint_t r = final ? emit_file(&d, final) : 0;
         for (size_t i = 0; i < p->files->len && r == 0; i++) {
-                const struct legacy_file *f = p->files->pdata[i];
+                const struct folded_file *f = p->files->pdata[i];
                 if (f->remover && f->origin)
                         r = emit_first_file_removal(&d, f->origin);
                 for (const GSList *at = f->overwritten; at && r == 0; at = at->next)

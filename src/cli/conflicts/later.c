@@ -256,9 +256,9 @@ struct later_look later_look(struct later *l, const struct stored_conflict *s) {
         return look;
 }
 
-static bool legacy_is_in_tree(const struct later *l, const struct legacy_path *p) {
+static bool folded_is_in_tree(const struct later *l, const struct folded_path *p) {
         g_autoptr(GArray) states = conflict_records_new();
-        bool same = legacy_states(p, l->dir, l->target->root, states) == 0;
+        bool same = folded_states(p, l->dir, l->target->root, states) == 0;
 
         for (size_t i = 0; same && i < states->len; i++) {
                 struct conflict_record *state = &g_array_index(states, struct conflict_record, i);
@@ -269,7 +269,7 @@ static bool legacy_is_in_tree(const struct later *l, const struct legacy_path *p
         return same;
 }
 
-static enum later_change of_legacy(struct later *l, const struct legacy_path *p) {
+static enum later_change of_folded(struct later *l, const struct folded_path *p) {
         const char *const paths[] = {p->summary.item.path, p->renamed_from};
         enum later_change worst = LATER_NONE;
 
@@ -281,9 +281,9 @@ static enum later_change of_legacy(struct later *l, const struct legacy_path *p)
                 worst = MAX_OF(worst, own);
                 worst = MAX_OF(worst, other);
         }
-        return worst != LATER_NONE && legacy_is_in_tree(l, p) ? LATER_NONE : worst;
+        return worst != LATER_NONE && folded_is_in_tree(l, p) ? LATER_NONE : worst;
 }
 
 enum later_change later_of_row(struct later *l, const struct row *row) {
-        return row->legacy ? of_legacy(l, row->legacy) : later_look(l, row->stored).change;
+        return row->folded ? of_folded(l, row->folded) : later_look(l, row->stored).change;
 }

@@ -106,12 +106,12 @@ static char *what_text(const struct row *row) {
         const struct conflict_record *r = row->record;
         if (r->incomplete && !r->sources)
                 return g_strdup("unreadable changes (incomplete)");
-        bool known = !row->legacy || r->item.kind != DISCARDED_ENTRY;
+        bool known = !row->folded || r->item.kind != DISCARDED_ENTRY;
         g_autofree char *state = state_text(&r->item);
         GString *s = g_string_new(known ? state : op_kind_text(r->item.operation));
 
-        if (row->legacy && row->legacy->ops->len > 1)
-                g_string_append_printf(s, " (%u operations)", row->legacy->ops->len);
+        if (row->folded && row->folded->ops->len > 1)
+                g_string_append_printf(s, " (%u operations)", row->folded->ops->len);
         if (r->incomplete)
                 g_string_append(s, " (incomplete)");
         if (r->status != CONFLICT_OPEN)
@@ -138,7 +138,7 @@ static const char *later_text(enum later_change later) {
 }
 
 static const char *old_name(const struct row *row) {
-        return row->legacy ? row->legacy->renamed_from : NULL;
+        return row->folded ? row->folded->renamed_from : NULL;
 }
 
 static char *paths_text(const struct row *row) {

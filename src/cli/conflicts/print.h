@@ -28,7 +28,7 @@ struct row {
         const struct conflict_record *record;
         char id[CONFLICT_ID_SIZE];
         struct stored_conflict *stored; /* version 2 */
-        struct legacy_path *legacy;     /* version 1 */
+        struct folded_path *folded;     /* version 1 */
         enum later_change later;
 };
 

@@ -5,7 +5,7 @@
 #include "mounted/mounted.h"
 #include "txn/tree_path.h"
 
-GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *legacy) {
+GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *foldings) {
         GPtrArray *rows = g_ptr_array_new_with_free_func(free);
 
         for (size_t i = 0; i < dir->records->len; i++) {
@@ -15,13 +15,13 @@ GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *legacy) {
                 (void)conflict_id(row->record, row->id); /* returns the buffer */
                 g_ptr_array_add(rows, row);
         }
-        for (size_t i = 0; legacy && i < legacy->len; i++) {
-                const struct legacy *l = legacy->pdata[i];
+        for (size_t i = 0; foldings && i < foldings->len; i++) {
+                const struct folding *l = foldings->pdata[i];
                 for (size_t j = 0; j < l->listed->len; j++) {
                         struct row *row = NEW(struct row);
-                        row->legacy = l->listed->pdata[j];
-                        row->record = &row->legacy->summary;
-                        (void)snprintf(row->id, sizeof(row->id), "%s", row->legacy->id);
+                        row->folded = l->listed->pdata[j];
+                        row->record = &row->folded->summary;
+                        (void)snprintf(row->id, sizeof(row->id), "%s", row->folded->id);
                         g_ptr_array_add(rows, row);
                 }
         }
@@ -46,7 +46,7 @@ static bool select_id(const GPtrArray *rows, const struct selection *s, const ch
         for (size_t i = 0; i < rows->len; i++) {
                 struct row *row = rows->pdata[i];
                 const char *id =
-                        s->implied || row->legacy ? find_id(row->record->sources, word) : NULL;
+                        s->implied || row->folded ? find_id(row->record->sources, word) : NULL;
                 if (!id && !(id = find_id(row->id, word)))
                         continue;
                 if (!first)
@@ -72,7 +72,7 @@ static bool select_path(const GPtrArray *rows, const struct selection *s, const 
                 const char *own = row->record->item.path;
                 if ((row->record->status != CONFLICT_OPEN) != s->kept ||
                     (path && !covers(s, path, own) &&
-                     !(row->legacy && covers(s, path, row->legacy->renamed_from))))
+                     !(row->folded && covers(s, path, row->folded->renamed_from))))
                         continue;
                 if (s->kept && s->newest && previous && strcmp(previous, own) == 0)
                         g_ptr_array_remove_index(found, found->len - 1);

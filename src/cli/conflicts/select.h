@@ -14,8 +14,8 @@ struct selection {
         bool optional;     /* a word that matches nothing is no error */
 };
 
-/* All rows, pointing into the arguments. `legacy` may be NULL. */
-GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *legacy);
+/* All rows, pointing into the arguments. `foldings` may be NULL. */
+GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *foldings);
 /* Appends the selected rows to `found`. Prints the error and returns the exit code. */
 int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s,
                 GPtrArray *found);
