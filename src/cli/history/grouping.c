@@ -532,8 +532,7 @@ GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c, int
         return found;
 }
 
-void change_absorb(struct user_change *c, struct user_change *earlier) {
-        earlier->absorbed_by = c;
+static void extend(struct user_change *c, const struct user_change *earlier) {
         c->processes += earlier->processes;
         if (position_cmp(earlier->before, c->before) < 0)
                 c->before = earlier->before;
@@ -544,6 +543,37 @@ void change_absorb(struct user_change *c, struct user_change *earlier) {
                 if (!g_hash_table_contains(c->paths, path) ||
                     ((struct row *)row)->version.what & OF_NAME)
                         g_hash_table_insert(c->paths, path, row);
+}
+
+void change_absorb(struct user_change *c, struct user_change *earlier) {
+        earlier->absorbed_by = c;
+        extend(c, earlier);
+}
+
+struct user_change change_union(const GPtrArray *changes) {
+        const struct user_change *newest = changes->pdata[0];
+        struct user_change all = {.paths = g_hash_table_new(g_str_hash, g_str_equal),
+                                  .last = newest->last,
+                                  .first = newest->first,
+                                  .before = newest->before,
+                                  .members = changes};
+
+        for (guint i = 0; i < changes->len; i++)
+                extend(&all, changes->pdata[i]);
+        return all;
+}
+
+void change_union_done(struct user_change *all) {
+        g_hash_table_unref(all->paths);
+}
+
+bool change_stands_for(const struct user_change *c, const struct user_change *part) {
+        if (part == c || part->absorbed_by == c)
+                return true;
+        for (guint i = 0; c->members && i < c->members->len; i++)
+                if (c->members->pdata[i] == part)
+                        return true;
+        return false;
 }
 
 bool change_concerns(const struct user_change *c, const char *path) {

@@ -29,6 +29,7 @@ struct user_change {
         const struct row *first; /* of all its rows */
         struct position before;  /* its first step */
         const struct user_change *absorbed_by;
+        const GPtrArray *members; /* of a union: the changes that it stands for; else NULL */
         unsigned processes;
         bool continues; /* its process had made an earlier change */
 };
@@ -51,6 +52,12 @@ bool change_may_be_part(const struct grouping *g, struct user_change *c);
 GPtrArray *change_adjoining(const struct grouping *g, struct user_change *c, int64_t pause_ns);
 /* Makes `c` stand for an earlier change too. */
 void change_absorb(struct user_change *c, struct user_change *earlier);
+/* One change that stands for all of these, which are newest first, and stay as they are. They and
+ * the array must outlive it. */
+struct user_change change_union(const GPtrArray *changes);
+void change_union_done(struct user_change *all);
+/* Whether `part` is `c`, was absorbed by it, or is a member of that union. */
+bool change_stands_for(const struct user_change *c, const struct user_change *part);
 
 /* Its job is known, and is not a script that has called this command. */
 bool row_has_other_job(const struct row *row);

@@ -83,7 +83,7 @@ const char *caveats_find_beside(const struct recent *r, const struct user_change
         for (guint i = 0; i < r->rows->len; i++) {
                 const struct row *row = r->rows->pdata[i];
                 const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
-                if (!owner || (owner != c && owner->absorbed_by != c) ||
+                if (!owner || !change_stands_for(c, owner) ||
                     history_path_within(row->path, r->path))
                         continue;
                 if (!row_is_rename(row))

@@ -46,8 +46,8 @@ static const struct row *find_entangled(const struct recent *r, const struct use
                 const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
                 if (position_cmp(row->version.at.pos, c->before) <= 0)
                         break;
-                if (owner && owner != c && owner->absorbed_by != c &&
-                    !caveats_is_afterwards(r, c, row) && change_concerns(c, row->path))
+                if (owner && !change_stands_for(c, owner) && !caveats_is_afterwards(r, c, row) &&
+                    change_concerns(c, row->path))
                         return row;
         }
         return NULL;
@@ -95,19 +95,14 @@ static int refuse_changed_since(struct session *s, const struct user_change *c,
 
 /* A path for which the undo of all these changes would be refused, or NULL; g_free it. */
 static char *find_obstacle(const struct recent *r, const GPtrArray *adjoining) {
-        struct user_change **c = (struct user_change **)adjoining->pdata, all = *c[0];
-        g_autoptr(GHashTable) paths = g_hash_table_new(g_str_hash, g_str_equal);
+        CLEANUP(change_union_done) struct user_change all = change_union(adjoining);
+        const struct user_change *newest = adjoining->pdata[0];
         const char *above = NULL;
 
-        all.paths = paths;
-        for (guint i = 0; i < adjoining->len; i++)
-                change_absorb(&all, c[i]);
         const struct row *row = find_entangled(r, &all);
         char *path = g_strdup(row ? row->path : caveats_find_beside(r, &all, &above));
         if (!path && caveats_is_chosen(r)) /* refuse_changed_since meets the same errors */
-                (void)range_changed_since(r->listing.session, &all, c[0]->before, &path);
-        for (guint i = 0; i < adjoining->len; i++)
-                c[i]->absorbed_by = NULL;
+                (void)range_changed_since(r->listing.session, &all, newest->before, &path);
         return path;
 }
 
