@@ -63,7 +63,21 @@ static errint_t look_ahead(struct pruning *p, size_t i, size_t *ret) {
 }
 
 /* Marks the short lives among the first `count` versions as gone. Goes back from there, and stops
- * at the first version before the round that belongs to no such life. */
+ * at the first version before the round that belongs to no such life.
+ *
+ * In this example the round has versions 3 to 5, so `first_id` is the id of 3, and `count` is 6:
+ *
+ *   version   0        1        2        3        4        5        6        7
+ *   it is a   create   delete   create   write    delete   create   delete   create
+ *   time      9:00:00  9:30:00  9:40:00  9:40:05  9:40:10  9:50:00  9:50:20  9:55:00
+ *   life      [--- long ----]   [------- short --------]   [--- short ---]   [-------
+ *   round                                [----------------------]
+ *   fate      kept     kept     gone     gone     gone     gone     kept     kept
+ *
+ * The walk begins at 6, as only that tells whether the life of 5 is short. A deletion sets `end`,
+ * and a creation within a minute before it marks the life. So 2 goes although it is before the
+ * round, but 6 is left to a later round. Version 0 is too early for the deletion at 1, and is
+ * before the round, so the walk stops there. */
 static errint_t mark_short_lives(struct pruning *p, uint64_t first_id, size_t count,
                                  struct thin_step *steps, bool *was_gap) {
         const struct history_entry *x = &p->entry;
