@@ -1,6 +1,7 @@
 /* mounted_read.c: the reading half of mounted.h. */
 #include "mounted/mounted.h"
 
+#include "base/compare.h"
 #include "base/io.h"
 
 #include <dirent.h>
@@ -63,10 +64,6 @@ uint32_t mounted_type(int root, const char *path) {
         return st.st_mode & S_IFMT;
 }
 
-static int by_text(const void *a, const void *b) {
-        return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Another filesystem may have namespaces that the mount would not show again. */
 static bool tree_can_hold(const char *name) {
         return g_str_has_prefix(name, "user.") || g_str_has_prefix(name, "trusted.") ||
@@ -84,7 +81,7 @@ static errint_t xattr_names(int fd, GPtrArray **ret) {
         for (const char *name = list; n > 0 && name < list + n; name += strlen(name) + 1)
                 if (tree_can_hold(name))
                         g_ptr_array_add(*ret, xstrdup(name));
-        g_ptr_array_sort(*ret, by_text);
+        g_ptr_array_sort(*ret, compare_string_elements);
         return 0;
 }
 

@@ -1,6 +1,8 @@
 /* damage.c: see repo/damage.h. */
 #include "repo/damage.h"
 
+#include "base/compare.h"
+
 struct report {
         struct chunks *chunks;
         GPtrArray *list;
@@ -16,11 +18,6 @@ static void damage_free(void *p) {
         free(d);
 }
 
-static int by_text(const void *a, const void *b, void *ctx) {
-        (void)ctx;
-        return strcmp(a, b);
-}
-
 static struct damage *damage_of(struct report *r, const struct repo_id *id) {
         struct damage *d = g_hash_table_lookup(r->by_chunk, id);
         if (d || !chunks_fault(r->chunks, id))
@@ -28,7 +25,7 @@ static struct damage *damage_of(struct report *r, const struct repo_id *id) {
         d = NEW(struct damage);
         d->chunk = *id;
         d->backups = g_ptr_array_new();
-        d->paths = g_tree_new_full(by_text, NULL, g_free, NULL);
+        d->paths = g_tree_new_full(compare_string_keys, NULL, g_free, NULL);
         g_ptr_array_add(r->list, d);
         (void)g_hash_table_insert(r->by_chunk, &d->chunk, d);
         return d;

@@ -1,6 +1,8 @@
 /* definition_digest.c: see definition_digest.h. */
 #include "rollout/definition_digest.h"
 
+#include "base/compare.h"
+
 #include <inttypes.h>
 #include <string.h>
 
@@ -42,10 +44,6 @@ bool definition_has_targets(const struct definition *d, const char *targets) {
                strcmp(definition_digests_of(&merges).targets, targets) == 0;
 }
 
-static int by_text(const void *a, const void *b) {
-        return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static char *path_line(const struct definition *d, const char *path) {
         g_autofree char *plain = g_canonicalize_filename(path, "/");
 
@@ -65,7 +63,7 @@ struct definition_id definition_id_of(const struct definition *d, const char *mo
 
         for (guint i = 0; i < d->paths->len; i++)
                 g_ptr_array_add(lines, path_line(d, d->paths->pdata[i]));
-        g_ptr_array_sort(lines, by_text);
+        g_ptr_array_sort(lines, compare_string_elements);
         for (guint i = 0; i < lines->len; i++)
                 g_string_append(text, lines->pdata[i]);
         g_string_append_printf(text, "%s\n%s\n%s\n%s\n%" PRIu64 " %" PRIu64 " %d", d->check ?: "",
@@ -73,7 +71,8 @@ struct definition_id definition_id_of(const struct definition *d, const char *mo
                                d->timeout_ms, d->reverts);
         (void)g_string_replace(text, mount, USUAL_MOUNT "/", 0);
         digest_of(text->str, id.keys);
-        qsort((void *)patterns, g_strv_length(patterns), sizeof(*patterns), by_text);
+        qsort((void *)patterns, g_strv_length(patterns), sizeof(*patterns),
+              compare_string_elements);
         g_autofree char *list = g_strjoinv(" ", patterns);
         digest_of(list[0] ? list : " ", id.exclusions);
         return id;

@@ -1,6 +1,7 @@
 /* browse.c: `coterie repo ls` and `coterie repo cat`: a look into one backup. */
 #include "session.h"
 
+#include "base/compare.h"
 #include "base/utc.h"
 #include "common/command_line.h"
 #include "common/progress.h"
@@ -63,18 +64,13 @@ static gboolean show_path(void *path, void *attr, void *list) {
         return FALSE;
 }
 
-static int by_text(const void *a, const void *b, void *ctx) {
-        (void)ctx;
-        return strcmp(a, b);
-}
-
 int repo_command_ls(struct repo_session *s) {
         CLEANUP(snapshot_freep) struct snapshot *snapshot = NULL;
         size_t top = 0;
         int exit = open_path(s, &snapshot, &top);
         if (exit != 0)
                 return exit;
-        g_autoptr(GTree) sorted = g_tree_new_full(by_text, NULL, g_free, NULL);
+        g_autoptr(GTree) sorted = g_tree_new_full(compare_string_keys, NULL, g_free, NULL);
         cleanup_free bool *below = xcalloc(snapshot_paths(snapshot), sizeof(bool));
         for (size_t i = top; i < snapshot_paths(snapshot); i++) {
                 const struct snapshot_path *p = snapshot_path(snapshot, i);

@@ -1,6 +1,7 @@
 /* view.c: see view.h. */
 #include "view.h"
 
+#include "base/compare.h"
 #include "base/env.h"
 #include "mounted/mounted.h"
 #include "secret.h"
@@ -307,10 +308,6 @@ GPtrArray *view_missing_paths(const struct view *v, const struct report *report)
         return missing;
 }
 
-static int by_text(const void *a, const void *b) {
-        return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 GPtrArray *report_names(const json_t *members) {
         GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
 
@@ -325,6 +322,6 @@ GPtrArray *report_names(const json_t *members) {
                                 g_ptr_array_add(names, g_strdup(name));
                 }
         }
-        g_ptr_array_sort(names, by_text);
+        g_ptr_array_sort(names, compare_string_elements);
         return names;
 }

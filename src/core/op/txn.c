@@ -57,6 +57,11 @@ int txn_path_cmp(const char *a, const char *b) {
         return rank(a[n]) - rank(b[n]);
 }
 
+int txn_path_cmp_keys(const void *a, const void *b, void *unused) {
+        (void)unused;
+        return txn_path_cmp(a, b);
+}
+
 static bool is_device(uint32_t mode) {
         return S_ISBLK(mode) || S_ISCHR(mode);
 }

@@ -6,11 +6,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-static int by_path(const void *a, const void *b, void *unused) {
-        (void)unused;
-        return txn_path_cmp(a, b);
-}
-
 static void file_free(void *file) {
         struct target_file *f = file;
 
@@ -22,7 +17,7 @@ static void file_free(void *file) {
 }
 
 GTree *target_files_new(void) {
-        return g_tree_new_full(by_path, NULL, NULL, file_free);
+        return g_tree_new_full(txn_path_cmp_keys, NULL, NULL, file_free);
 }
 
 struct target_file *target_files_put(GTree *files, const struct target_file *f) {

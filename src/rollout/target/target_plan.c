@@ -139,13 +139,8 @@ static void plan_removals(struct target_plan *p, GTree *steps) {
         }
 }
 
-static int by_path(const void *a, const void *b, void *unused) {
-        (void)unused;
-        return txn_path_cmp(a, b);
-}
-
 struct target_plan target_plan_make(GTree *installed, GTree *wanted, GTree *local) {
-        g_autoptr(GTree) steps = g_tree_new_full(by_path, NULL, NULL, g_free);
+        g_autoptr(GTree) steps = g_tree_new_full(txn_path_cmp_keys, NULL, NULL, g_free);
         struct target_plan p = {.installed = g_tree_ref(installed),
                                 .wanted = g_tree_ref(wanted),
                                 .local = g_tree_ref(local)};

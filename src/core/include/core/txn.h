@@ -91,6 +91,7 @@ struct txn_entry {
 errint_t txn_path_check(const char *path);
 /* Depth first: a directory, then all that it contains, then its next sibling. */
 int txn_path_cmp(const char *a, const char *b);
+int txn_path_cmp_keys(const void *a, const void *b, void *unused); /* the same, for a GTree */
 
 /* --- building */
 

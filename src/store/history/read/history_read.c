@@ -6,6 +6,7 @@
 #include "history/repair/history_probe.h"
 #include "history/repair/history_scan.h"
 
+#include "base/compare.h"
 #include "base/env.h"
 #include "base/failpoint.h"
 
@@ -434,10 +435,6 @@ errint_t history_view_check(struct history_view *v, struct position pos) {
         return before.seq <= pos.seq && pos.seq <= after.seq ? 0 : -ENOENT;
 }
 
-static gint by_text(gconstpointer a, gconstpointer b) {
-        return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* No version leads to a bare row, so none of those may have a later floor. */
 static bool labels_tell_all(struct home *home, struct position after) {
         CLEANUP(history_usage_done) struct history_usage usage = {0};
@@ -470,7 +467,7 @@ void history_view_narrow(struct history_view *v, struct position after) {
         }
         if (r != -ENOENT)
                 return;
-        g_ptr_array_sort(paths, by_text);
+        g_ptr_array_sort(paths, compare_string_elements);
         v->recent = g_steal_pointer(&paths);
 }
 

@@ -2,6 +2,7 @@
 #include "history_scan.h"
 #include "history_probe.h"
 
+#include "base/compare.h"
 #include "base/log.h"
 #include "core/feed.h"
 
@@ -52,10 +53,6 @@ static int by_key(const void *a, const void *b) {
         return by_id(*(void *const *)a, *(void *const *)b);
 }
 
-static int by_text(const void *a, const void *b) {
-        return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static struct scanned_version *find_among(const GArray *versions, guint n, uint64_t id) {
         return n > 0 ? bsearch(&id, versions->data, n, sizeof(struct scanned_version), by_id)
                      : NULL;
@@ -96,7 +93,7 @@ void history_scan_each_path(const struct history_scan *s, GTraverseFunc visit, v
         guint n = 0;
         g_autofree gpointer *paths = g_hash_table_get_keys_as_array(s->paths, &n);
 
-        qsort(paths, n, sizeof(*paths), by_text);
+        qsort(paths, n, sizeof(*paths), compare_string_elements);
         for (guint i = 0; i < n; i++)
                 if (visit(paths[i], g_hash_table_lookup(s->paths, paths[i]), ctx))
                         break;
