@@ -8,7 +8,7 @@ struct named {
         const struct image_inode *inode;
 };
 
-static int by_path(const void *a, const void *b) {
+static int named_by_path(const void *a, const void *b) {
         return strcmp(((const struct named *)a)->path, ((const struct named *)b)->path);
 }
 
@@ -25,7 +25,7 @@ static GArray *sorted_paths(const struct snapshot *s) {
                         (void)g_array_append_vals(
                                 all, &(struct named){snapshot_path_text(s, i), &inode->image}, 1);
         }
-        g_array_sort(all, by_path);
+        g_array_sort(all, named_by_path);
         return all;
 }
 
@@ -53,7 +53,7 @@ void snapshot_diff(const struct snapshot *from, const struct snapshot *to, diff_
         const struct named *b = &g_array_index(new, struct named, 0);
 
         for (guint i = 0, k = 0; i < old->len || k < new->len;) {
-                int order = i == old->len ? 1 : k == new->len ? -1 : by_path(&a[i], &b[k]);
+                int order = i == old->len ? 1 : k == new->len ? -1 : named_by_path(&a[i], &b[k]);
                 const struct named *shown = order < 0 ? &a[i] : &b[k];
                 enum diff_change change = order < 0   ? DIFF_REMOVED
                                           : order > 0 ? DIFF_ADDED

@@ -9,7 +9,7 @@
 
 #define FORMAT 1
 
-static char *path_of(const json_t *status, const char *service) {
+static char *record_path(const json_t *status, const char *service) {
         return g_strconcat(cli_text(status, "database"), SERVICE_RECORDS "/", service,
                            SERVICE_RECORD_SUFFIX, NULL);
 }
@@ -21,7 +21,7 @@ static char *checksum_of(const json_t *report) {
 }
 
 json_t *record_load(const json_t *status, const char *service) {
-        g_autofree char *path = path_of(status, service);
+        g_autofree char *path = record_path(status, service);
         json_auto_t *file = json_load_file(path, 0, NULL);
         json_t *report = json_object_get(file, "report");
         g_autofree char *checksum = checksum_of(report);
@@ -33,7 +33,7 @@ json_t *record_load(const json_t *status, const char *service) {
 }
 
 errint_t record_save(const json_t *status, const char *service, json_t *record) {
-        g_autofree char *path = path_of(status, service), *directory = g_path_get_dirname(path);
+        g_autofree char *path = record_path(status, service), *directory = g_path_get_dirname(path);
         json_auto_t *kept = record ? json_incref(record) : json_object();
         g_autofree char *checksum = checksum_of(kept);
         json_auto_t *file =

@@ -274,7 +274,7 @@ int plan_want_instead(struct plan *p, const char *path, const struct txn_node *n
 
 /* --- printing */
 
-static int by_path(const void *a, const void *b) {
+static int items_depth_first(const void *a, const void *b) {
         return txn_path_cmp((*(struct item *const *)a)->entry.path,
                             (*(struct item *const *)b)->entry.path);
 }
@@ -291,7 +291,7 @@ void plan_note(struct plan *p, const char *verb, const char *from, const char *p
 }
 
 void plan_note_earlier(struct plan *p, struct plan *earlier) {
-        g_ptr_array_sort(earlier->items, by_path);
+        g_ptr_array_sort(earlier->items, items_depth_first);
         g_ptr_array_extend_and_steal(p->notes, earlier->notes);
         earlier->notes = g_ptr_array_new();
         for (guint i = 0; i < earlier->items->len; i++) {
@@ -342,7 +342,7 @@ void plan_print_with(struct plan *p, json_t *more) {
         json_t *changes = json_array(), *all = json_pack("{s:o}", "changes", changes);
         const size_t notes = p->notes->len;
 
-        g_ptr_array_sort(p->items, by_path);
+        g_ptr_array_sort(p->items, items_depth_first);
         for (size_t i = 0; i < notes + p->items->len; i++) {
                 const struct item *x = i < notes ? p->notes->pdata[i] : p->items->pdata[i - notes];
                 if (x->verb && p->cli->json)
@@ -368,7 +368,7 @@ static void keep_directory_times(struct plan *p) {
                 if (x->verb && g_hash_table_steal_extended(p->dirs, parent, NULL, &dir))
                         g_ptr_array_add(p->items, dir);
         }
-        g_ptr_array_sort(p->items, by_path);
+        g_ptr_array_sort(p->items, items_depth_first);
 }
 
 GArray *plan_entries(struct plan *p) {

@@ -61,7 +61,7 @@ void read_set_cover(struct read_set *s, struct subtree subtree) {
 
 /* --- conditions */
 
-static int by_path(const void *a, const void *b) {
+static int entries_depth_first(const void *a, const void *b) {
         return txn_path_cmp(((const struct txn_entry *)a)->path,
                             ((const struct txn_entry *)b)->path);
 }
@@ -90,7 +90,7 @@ void read_set_add_checks(struct read_set *s, GArray *entries) {
                 ((struct read_path *)g_tree_lookup(s->paths, path))->guard = GUARD_CHECK;
         }
         s->unguarded = (size_t)g_tree_nnodes(s->paths) - entries->len;
-        g_array_sort(entries, by_path);
+        g_array_sort(entries, entries_depth_first);
 }
 
 bool read_set_needs_overlap(const struct read_set *s) {

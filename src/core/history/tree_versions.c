@@ -315,7 +315,7 @@ void versions_record_entry(struct apply *a, const struct inode *parent, const st
 
 /* --- finishing */
 
-static int by_path(const void *a, const void *b) {
+static int by_path_then_order(const void *a, const void *b) {
         const struct version_item *x = a, *y = b;
         int order = strcmp(x->path, y->path);
 
@@ -376,7 +376,7 @@ static void finish(struct version_list *l, const struct tree *t) {
         size_t kept = 0;
 
         if (l->n > 1)
-                qsort(l->items, l->n, sizeof(*l->items), by_path);
+                qsort(l->items, l->n, sizeof(*l->items), by_path_then_order);
         for (size_t i = 0; i < l->n;) {
                 struct version_item first = l->items[i++];
                 for (; i < l->n && strcmp(l->items[i].path, first.path) == 0; i++) {

@@ -20,14 +20,14 @@ static char *name_of(const struct target_digest *digest) {
         return g_string_free(name, false);
 }
 
-static char *path_of(const char *directory, const struct target_digest *digest) {
+static char *content_path(const char *directory, const struct target_digest *digest) {
         g_autofree char *name = name_of(digest);
 
         return g_build_filename(directory, name, NULL);
 }
 
 bool contents_have(const char *directory, const struct target_digest *digest) {
-        g_autofree char *path = path_of(directory, digest);
+        g_autofree char *path = content_path(directory, digest);
         struct target_digest stored;
 
         return disk_digest(path, &stored) == 0 && target_digest_equal(&stored, digest);
@@ -35,7 +35,7 @@ bool contents_have(const char *directory, const struct target_digest *digest) {
 
 errint_t contents_read(const char *directory, const struct target_digest *digest,
                        struct blob **ret) {
-        g_autofree char *path = path_of(directory, digest);
+        g_autofree char *path = content_path(directory, digest);
         DISK_STATE(stored);
         const errint_t r = disk_read(path, &stored);
         const struct target_digest found = target_digest_of(stored.node.content);
@@ -72,7 +72,7 @@ char *contents_add(const char *directory, const struct target_digest *digest, st
 
         if (blob_size(content) == 0 || contents_have(directory, digest))
                 return NULL;
-        char *path = path_of(directory, digest);
+        char *path = content_path(directory, digest);
         g_ptr_array_add(unflushed, path);
         return disk_problem(directory, disk_create_parents(path, 0700)
                                                ?: disk_remove(path) ?: disk_write(path, &node));

@@ -13,20 +13,20 @@
 
 static GTree *supposed_unwanted;
 
-static char *path_of(const char *service, const char *name) {
+static char *service_file_path(const char *service, const char *name) {
         g_autofree char *directory = target_state_directory(service);
 
         return g_build_filename(directory, name, NULL);
 }
 
 static bool exists(const char *service, const char *name) {
-        g_autofree char *path = path_of(service, name);
+        g_autofree char *path = service_file_path(service, name);
 
         return disk_stat(path).stx_mode != 0;
 }
 
 static GTree *load(const char *service, const char *name) {
-        g_autofree char *path = path_of(service, name);
+        g_autofree char *path = service_file_path(service, name);
         cleanup_fd int fd = mounted_open_quietly(path);
         cleanup_free char *bytes = NULL;
         TARGET_RECORD(record);
@@ -40,7 +40,7 @@ static GTree *load(const char *service, const char *name) {
 
 /* NULL removes the record. */
 static char *store(const char *service, const char *name, GTree *files) {
-        g_autofree char *path = path_of(service, name);
+        g_autofree char *path = service_file_path(service, name);
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, TARGET_BYTES_MAX);

@@ -55,7 +55,7 @@ char *target_state_directory(const char *service) {
         return g_canonicalize_filename(resolved ?: path, NULL); /* its use reports an error */
 }
 
-static char *path_of(const struct target_state *s, const char *name) {
+static char *state_file_path(const struct target_state *s, const char *name) {
         return g_build_filename(s->directory, name, NULL);
 }
 
@@ -84,7 +84,7 @@ void target_state_done(struct target_state *s) {
 /* --- locks */
 
 static bool is_in_turn(const struct target_state *s) {
-        g_autofree char *path = path_of(s, TURN_LOCK);
+        g_autofree char *path = state_file_path(s, TURN_LOCK);
         struct flock probe = {.l_type = F_WRLCK};
 
         if (g_strcmp0(turn_directory, s->directory) == 0)
@@ -124,7 +124,7 @@ char *target_state_await_turn(const char *service) {
 }
 
 bool target_state_is_being_written(const struct target_state *s) {
-        g_autofree char *path = path_of(s, "../.lock");
+        g_autofree char *path = state_file_path(s, "../.lock");
         cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
 
         return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) < 0;
@@ -154,7 +154,7 @@ static errint_t read_base(const struct target_state *s, const struct target_dige
 
 static errint_t read_record(const struct target_state *s, const char *name,
                             struct target_record *ret) {
-        g_autofree char *path = path_of(s, name);
+        g_autofree char *path = state_file_path(s, name);
         cleanup_free char *bytes = NULL;
         GTree *files = NULL;
         size_t n = 0;
@@ -176,7 +176,7 @@ static errint_t read_record(const struct target_state *s, const char *name,
 /* Returns whether the record exists. Damage is noted, and other errors are problems. */
 static bool load_record(struct target_state *s, const char *name, struct target_record *ret,
                         char **problem) {
-        g_autofree char *path = path_of(s, name);
+        g_autofree char *path = state_file_path(s, name);
         const errint_t r = read_record(s, name, ret);
 
         if (r == -EBADMSG && !s->damage && strcmp(name, PREPARED) != 0)
@@ -295,7 +295,7 @@ char *target_state_read(struct target_state *s, const char *service) {
 
 char *target_state_lock(struct target_state *s, const char *service) {
         name_state(s, service);
-        g_autofree char *lock = path_of(s, "../.lock");
+        g_autofree char *lock = state_file_path(s, "../.lock");
 
         if (((s->lock = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0 ||
              TEMP_FAILURE_RETRY(flock(s->lock, LOCK_EX)) < 0) &&
@@ -320,13 +320,13 @@ bool target_state_is_up_to_date(const struct target_state *s, GTree *files) {
 /* --- writing */
 
 static errint_t remove_record(const struct target_state *s, const char *name) {
-        g_autofree char *path = path_of(s, name);
+        g_autofree char *path = state_file_path(s, name);
 
         return disk_remove(path);
 }
 
 static errint_t rename_record(const struct target_state *s, const char *from, const char *to) {
-        g_autofree char *a = path_of(s, from), *b = path_of(s, to);
+        g_autofree char *a = state_file_path(s, from), *b = state_file_path(s, to);
 
         return disk_rename(a, b, 0);
 }
@@ -375,7 +375,7 @@ static char *write_prepared(struct target_state *s, GTree *files, GTree *found) 
                 problem = write_base(s, files, &record.base);
         }
         s->pending_base = record.base;
-        char *path = path_of(s, PREPARED);
+        char *path = state_file_path(s, PREPARED);
         g_ptr_array_add(s->unflushed, path);
         problem = problem
                           ?: disk_problem(path, encode(&record, &node.content)
@@ -419,7 +419,8 @@ static char *store_found(struct target_state *s, struct target_file *f) {
 
 /* Both steps only save writes, so a failure does not matter. */
 static void keep_previous(const struct target_state *s) {
-        g_autofree char *installed = path_of(s, INSTALLED), *previous = path_of(s, PREVIOUS);
+        g_autofree char *installed = state_file_path(s, INSTALLED),
+                        *previous = state_file_path(s, PREVIOUS);
 
         (void)(disk_remove(previous) ?: disk_link(installed, previous));
 }

@@ -36,7 +36,7 @@ static void kill_for_tests(const struct places *p) {
 }
 
 /* The file with that suffix in a place; without a suffix, the place itself. */
-static char *path_of(const char *db, const char *place, const char *suffix) {
+static char *path_in_place(const char *db, const char *place, const char *suffix) {
         g_autofree char *name = g_path_get_basename(db);
 
         return suffix && strchr(place, '/') ? g_strconcat(db, place, "/", name, suffix, NULL)
@@ -45,7 +45,7 @@ static char *path_of(const char *db, const char *place, const char *suffix) {
 
 /* Returns 1, 0 or an error. */
 static int exists(struct disk *disk, const char *db, const char *place, const char *suffix) {
-        g_autofree char *path = path_of(db, place, suffix);
+        g_autofree char *path = path_in_place(db, place, suffix);
         bool found = false;
         errint_t r = disk->ops->exists(disk, path, &found);
 
@@ -54,8 +54,8 @@ static int exists(struct disk *disk, const char *db, const char *place, const ch
 
 static errint_t move(struct disk *disk, const char *db, const char *from, const char *to,
                      const char *suffix) {
-        g_autofree char *source = path_of(db, from, suffix);
-        g_autofree char *target = path_of(db, to, suffix);
+        g_autofree char *source = path_in_place(db, from, suffix);
+        g_autofree char *target = path_in_place(db, to, suffix);
         errint_t r = disk->ops->rename(disk, source, target);
 
         if (r == 0)
@@ -64,13 +64,13 @@ static errint_t move(struct disk *disk, const char *db, const char *from, const 
 }
 
 static errint_t make_set(struct disk *disk, const char *db, const char *place) {
-        g_autofree char *path = path_of(db, place, NULL);
+        g_autofree char *path = path_in_place(db, place, NULL);
 
         return disk->ops->make_dir(disk, path);
 }
 
 static errint_t remove_set(struct disk *disk, const char *db, const char *place) {
-        g_autofree char *path = path_of(db, place, NULL);
+        g_autofree char *path = path_in_place(db, place, NULL);
 
         return disk->ops->remove_dir(disk, path);
 }
@@ -79,7 +79,7 @@ static errint_t remove_set(struct disk *disk, const char *db, const char *place)
 
 static uint64_t allocated(struct disk *disk, const char *db, const char *place,
                           const char *suffix) {
-        g_autofree char *path = path_of(db, place, suffix);
+        g_autofree char *path = path_in_place(db, place, suffix);
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         uint64_t bytes = 0;
 
@@ -108,13 +108,13 @@ bool exchange_healing_fits(struct disk *disk, const char *db, uint64_t log_size)
 void exchange_discard(struct disk *disk, const char *db) {
         (void)remove_set(disk, db, NEW_SET);
         for (size_t i = 0; i < ARRAY_LEN(exchanged); i++) {
-                g_autofree char *path = path_of(db, REPAIR_SUFFIX, exchanged[i]);
+                g_autofree char *path = path_in_place(db, REPAIR_SUFFIX, exchanged[i]);
                 (void)disk->ops->unlink(disk, path);
         }
 }
 
 static errint_t mark_damaged(struct disk *disk, const char *db) {
-        g_autofree char *path = path_of(db, DAMAGED_SUFFIX, NULL);
+        g_autofree char *path = path_in_place(db, DAMAGED_SUFFIX, NULL);
         g_autofree char *directory = g_path_get_dirname(db);
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         errint_t r = disk_open(disk, path, DISK_CREATE, &f);
@@ -126,7 +126,7 @@ static errint_t mark_damaged(struct disk *disk, const char *db) {
 
 /* The first set of old files stays: it is the likeliest to hold what no other node has. */
 static errint_t prepare_sets(struct disk *disk, const char *db) {
-        g_autofree char *ballast = path_of(db, "", BALLAST_SUFFIX);
+        g_autofree char *ballast = path_in_place(db, "", BALLAST_SUFFIX);
 
         (void)disk->ops->unlink(disk, ballast); /* it holds no data, and may be missing */
         errint_t r = remove_set(disk, db, READY_SET);
@@ -151,14 +151,14 @@ errint_t exchange_begin(struct disk *disk, const char *db, enum exchange_kind ki
 }
 
 char *exchange_staged_path(const char *db, enum exchange_kind kind) {
-        return path_of(db, places[kind].staged, "");
+        return path_in_place(db, places[kind].staged, "");
 }
 
 errint_t exchange_commit(struct disk *disk, const char *db, enum exchange_kind kind,
                          const struct scrub_expectation *expected, struct scrub_findings *ret) {
         const struct places *p = &places[kind];
-        g_autofree char *staged = path_of(db, p->staged, "");
-        g_autofree char *ballast = path_of(db, p->staged, BALLAST_SUFFIX);
+        g_autofree char *staged = path_in_place(db, p->staged, "");
+        g_autofree char *ballast = path_in_place(db, p->staged, BALLAST_SUFFIX);
 
         (void)disk->ops->unlink(disk, ballast); /* if there is one; it is not exchanged */
         errint_t r = store_read_back(disk, staged, expected, ret);
@@ -189,8 +189,8 @@ static errint_t exchange_file(struct disk *disk, const char *db, const struct pl
 }
 
 static errint_t finish(struct disk *disk, const char *db, const struct places *p, bool lock) {
-        g_autofree char *commit = path_of(db, p->committed, NULL);
-        g_autofree char *database = path_of(db, p->committed, "");
+        g_autofree char *commit = path_in_place(db, p->committed, NULL);
+        g_autofree char *database = path_in_place(db, p->committed, "");
         CLEANUP(disk_closep) struct disk_file *f = NULL;
         int r = exists(disk, db, p->committed, "");
 
@@ -220,7 +220,7 @@ char *exchange_locate(struct disk *disk, const char *db, const char *suffix) {
                 if (exists(disk, db, p->committed, "") > 0 &&
                     exists(disk, db, source_of(p, suffix), suffix) > 0)
                         place = source_of(p, suffix);
-        g_autofree char *path = path_of(db, place, suffix);
+        g_autofree char *path = path_in_place(db, place, suffix);
         return xstrdup(path);
 }
 
@@ -229,7 +229,7 @@ bool exchange_is_marked(struct disk *disk, const char *db, enum exchange_kind ki
 }
 
 errint_t exchange_unmark(struct disk *disk, const char *db, enum exchange_kind kind) {
-        g_autofree char *path = path_of(db, places[kind].mark, NULL);
+        g_autofree char *path = path_in_place(db, places[kind].mark, NULL);
         errint_t r = kind == EXCHANGE_HEALING ? disk->ops->remove_dir(disk, path)
                                               : disk->ops->unlink(disk, path);
 

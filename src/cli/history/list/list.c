@@ -195,12 +195,12 @@ static json_t *version_json(const struct row *row) {
         return o;
 }
 
-static gint by_path(gconstpointer a, gconstpointer b) {
+static gint rows_by_path(gconstpointer a, gconstpointer b) {
         return strcmp(((const struct row *)a)->path, ((const struct row *)b)->path);
 }
 
 GList *list_change_rows(const struct user_change *c) {
-        return g_list_sort(g_hash_table_get_values(c->paths), by_path);
+        return g_list_sort(g_hash_table_get_values(c->paths), rows_by_path);
 }
 
 json_t *list_change_json(const struct user_change *c) {

@@ -90,7 +90,7 @@ static void attach(struct node *n, struct node *parent, const char *name) {
         g_hash_table_replace(parent->children, (void *)(uintptr_t)name, n);
 }
 
-static char *path_of(const struct node *n) {
+static char *node_path(const struct node *n) {
         GString *path = g_string_new(NULL);
 
         for (; n->parent; n = n->parent)
@@ -190,7 +190,7 @@ static struct node *occupant(const struct goal *g) {
 static void add_step(struct model *m, enum move_kind kind, const struct goal *g,
                      const struct node *blocker) {
         const struct move step = {.kind = kind,
-                                  .from = g->node ? path_of(g->node) : NULL,
+                                  .from = g->node ? node_path(g->node) : NULL,
                                   .to = g_strdup(g->path),
                                   .source =
                                           g->node ? &g->node->side->state : &g->change->from.state,
@@ -229,7 +229,7 @@ static void settle(struct model *m, struct goal *g) {
 /* Whether a rename would leave a name missing for a moment that both states have. The plan must
  * give that name a new inode, or the link would stay. */
 static bool needs_link(const struct model *m, const struct node *n) {
-        g_autofree char *path = node_is_directory(n) ? NULL : path_of(n);
+        g_autofree char *path = node_is_directory(n) ? NULL : node_path(n);
         const struct goal *place = path ? g_hash_table_lookup(m->goals, path) : NULL;
 
         return m->options.displace && place && !place->node && !goal_is_directory(place) &&
