@@ -1,6 +1,8 @@
 /* history_usage.c: see history_usage.h. */
 #include "history_usage.h"
 
+#include "base/invariant.h"
+
 #define USAGE_VERSION 1u
 #define BLOCK_RATIO   4u /* about how much smaller records become in their compressed block */
 
@@ -20,6 +22,7 @@ void history_usage_reset(struct history_usage *u, bool tables_are_empty) {
                 u->counted_to = 1;
                 u->sweep.active = u->sweep.counts = true;
         }
+        history_usage_check(u);
 }
 
 /* --- queues */
@@ -30,6 +33,22 @@ static struct history_queue *queue_at(const struct history_usage *u, guint i) {
 
 static bool is_before(struct queue_key a, struct queue_key b) {
         return a.uid < b.uid || (a.uid == b.uid && a.kind < b.kind);
+}
+
+void history_usage_check(const struct history_usage *u) {
+        if (!invariants_are_checked)
+                return;
+        for (guint i = 0; i < u->queues->len; i++) {
+                const struct queue_key key = queue_at(u, i)->key;
+                INVARIANT(key.kind != QUEUE_NONE && key.kind <= QUEUE_SPARED);
+                INVARIANT(i == 0 || is_before(queue_at(u, i - 1)->key, key));
+        }
+        INVARIANT(u->counted_to >= 1);
+        INVARIANT(u->sweep.active || !u->sweep.counts);
+        INVARIANT(u->sweep.merge_level <= MERGE_LEVEL_MAX);
+        INVARIANT(strnlen(u->sweep.cursor, sizeof(u->sweep.cursor)) <= LIMIT_PATH);
+        for (size_t i = 0; i < USAGE_BUSY_PATHS; i++)
+                INVARIANT(u->busy[i].bytes == 0 || u->busy[i].path);
 }
 
 /* Where the queue is, or would be inserted. */
@@ -66,6 +85,7 @@ struct queue_key history_usage_queue_of(const struct history_usage *u, struct qu
 }
 
 void history_usage_add(struct history_usage *u, struct history_queue one) {
+        INVARIANT(one.bytes > 0 && one.extent_bytes <= one.bytes);
         one.key = history_usage_queue_of(u, one.key, one.oldest);
         struct history_queue *q = history_usage_find(u, one.key);
 
@@ -73,15 +93,17 @@ void history_usage_add(struct history_usage *u, struct history_queue one) {
                 return;
         if (!q) {
                 g_array_insert_val(u->queues, index_of(u, one.key), one);
-                return;
+        } else {
+                q->bytes += one.bytes;
+                q->extent_bytes += one.extent_bytes;
+                q->oldest = MIN_OF(q->oldest, one.oldest);
+                q->newest = MAX_OF(q->newest, one.newest);
         }
-        q->bytes += one.bytes;
-        q->extent_bytes += one.extent_bytes;
-        q->oldest = MIN_OF(q->oldest, one.oldest);
-        q->newest = MAX_OF(q->newest, one.newest);
+        history_usage_check(u);
 }
 
 void history_usage_subtract(struct history_usage *u, struct history_queue one) {
+        INVARIANT(one.bytes > 0 && one.extent_bytes <= one.bytes);
         one.key = history_usage_queue_of(u, one.key, one.oldest);
         struct history_queue *q = history_usage_find(u, one.key);
 
@@ -91,9 +113,11 @@ void history_usage_subtract(struct history_usage *u, struct history_queue one) {
         q->extent_bytes -= MIN_OF(q->extent_bytes, one.extent_bytes);
         if (q->bytes == 0)
                 g_array_remove_index(u->queues, index_of(u, one.key));
+        history_usage_check(u);
 }
 
 void history_usage_spare(struct history_usage *u, struct history_queue one) {
+        INVARIANT(one.key.kind == QUEUE_SMALL);
         history_usage_subtract(u, one);
         one.key.kind = QUEUE_SPARED;
         one.newest = one.oldest;
@@ -134,6 +158,7 @@ void history_usage_note_busy(struct history_usage *u, const char *path, uint64_t
         for (struct busy_path *b = u->busy; b < u->busy + USAGE_BUSY_PATHS; b++) {
                 if (b->path && strcmp(b->path, path) == 0) {
                         b->bytes = bytes;
+                        history_usage_check(u);
                         return;
                 }
                 if (b->bytes < smallest->bytes)
@@ -143,11 +168,13 @@ void history_usage_note_busy(struct history_usage *u, const char *path, uint64_t
                 return;
         free(smallest->path);
         *smallest = (struct busy_path){xstrdup(path), bytes};
+        history_usage_check(u);
 }
 
 /* --- the codec */
 
 void history_usage_encode(const struct history_usage *u, uint32_t meta_crc, struct enc *e) {
+        history_usage_check(u);
         enc_u32(e, 0);
         enc_u8(e, USAGE_VERSION);
         enc_u32(e, meta_crc);
@@ -229,6 +256,7 @@ errint_t history_usage_decode(const void *p, size_t n, struct history_usage *u,
                 history_usage_reset(u, false);
                 return -EBADMSG;
         }
+        history_usage_check(u);
         *ret_meta_crc = meta_crc;
         return 0;
 }

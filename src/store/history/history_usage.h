@@ -4,7 +4,17 @@
  * Each transaction reads this record and writes it back, so pruning never has to add up the tables.
  * All of it can be derived from them. The stored record names the meta row that it belongs to. If
  * that row is another, because an older release has written it, or if the record is damaged,
- * maintenance counts the tables again. docs/internals/format.md has the layout. */
+ * maintenance counts the tables again. docs/internals/format.md has the layout.
+ *
+ * Invariants. They hold after a reset, after each change, and whatever bytes were decoded:
+ * 1. The queues are sorted by user and kind, no key occurs twice, and no kind is QUEUE_NONE.
+ * 2. `counted_to` is at least 1, so a survey can continue after the id before it.
+ * 3. A sweep that counts is active. Otherwise nothing would finish the count.
+ * 4. The sweep's `merge_level` is at most MERGE_LEVEL_MAX, and its cursor is a string.
+ * 5. A slot of `busy` that has bytes has a path.
+ *
+ * That the sums equal a count of the tables is no invariant. They are partial while the tables are
+ * counted again, and damage can take rows that they include. So subtractions stop at zero. */
 #pragma once
 
 #include "history_format.h"
@@ -37,7 +47,8 @@ struct history_sweep {
 };
 
 struct history_usage {
-        GArray *queues;      /* struct history_queue, by user and kind; none is empty */
+        GArray *queues; /* struct history_queue, by user and kind; one that loses its last byte goes
+                         */
         uint64_t counted_to; /* the queues have the versions with lower ids */
         /* A *bare* row is that of a path which has lost all its versions. */
         uint64_t bare_bytes;
@@ -49,13 +60,16 @@ struct history_usage {
 /* Both accept zeros, and a record that is in use. */
 void history_usage_reset(struct history_usage *u, bool tables_are_empty);
 void history_usage_done(struct history_usage *u);
+/* Checks the invariants (base/invariant.h). The functions below do so; call it after changing the
+ * fields directly. */
+void history_usage_check(const struct history_usage *u);
 
 /* The queue of the version with that label and id. Small versions are spared in the order of their
  * ids, so one number tells which of them are, and no label has to be written again. */
 struct queue_key history_usage_queue_of(const struct history_usage *u, struct queue_key label,
                                         uint64_t id);
 
-/* `one` describes a single version, and has its id in `oldest`. */
+/* `one` describes a single version, and has its id in `oldest`. It takes at least one byte. */
 void history_usage_add(struct history_usage *u, struct history_queue one);
 void history_usage_subtract(struct history_usage *u, struct history_queue one);
 void history_usage_spare(struct history_usage *u, struct history_queue one); /* the oldest small */

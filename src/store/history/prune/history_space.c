@@ -188,5 +188,6 @@ errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess
                 r = evict_oldest(p, q, MIN_OF(excess, round));
         p->rows.effort += EFFORT_REMOVAL + p->usage.queues->len / 16;
         count_lost(p, key.uid, p->removed - removed);
+        history_usage_check(&p->usage);
         return r;
 }

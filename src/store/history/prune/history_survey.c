@@ -136,5 +136,6 @@ errint_t survey_continue(struct pruning *p, struct survey **survey) {
                 p->usage.counted_to = USAGE_ALL_COUNTED;
         else if (r < 0)
                 return r;
+        history_usage_check(&p->usage);
         return history_rows_flush(&p->rows);
 }

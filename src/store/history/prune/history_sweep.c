@@ -122,5 +122,6 @@ errint_t sweep_continue(struct pruning *p) {
                 r = work_on(p, &c);
         if (r == 0 && at_end)
                 finish(p);
+        history_usage_check(&p->usage);
         return r;
 }
