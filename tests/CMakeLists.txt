@@ -66,6 +66,10 @@ target_link_options(unit_store PRIVATE -Wl,--wrap=pwritev64) # disk.c
 coterie_unit(net net)
 target_link_options(unit_net PRIVATE -Wl,--wrap=votequorum_getinfo,--wrap=cpg_model_initialize) # corosync.c
 target_link_options(unit_net PRIVATE -Wl,--wrap=cmap_get_string,--wrap=cmap_get_uint32) # keys.c
+foreach(call corosync_cfg_initialize corosync_cfg_fd_get corosync_cfg_trackstart
+    corosync_cfg_finalize io_is_readable) # shutdown_watch.c
+  target_link_options(unit_net PRIVATE -Wl,--wrap=${call})
+endforeach()
 coterie_unit(fs fs)
 coterie_unit(fuse fuse)
 if(TARGET unit_fuse)
