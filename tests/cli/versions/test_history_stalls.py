@@ -1,11 +1,11 @@
 """Nothing that the history does holds up a write or a flush."""
 import os
 import subprocess
-import time
 from concurrent.futures import ThreadPoolExecutor
 
+import metrics
 import pauses
-from daemon import BIN
+from daemon import BIN, wait_until
 from harness import at_least, at_most, eq, group_options, test
 from history_queries import now, shown
 
@@ -35,6 +35,18 @@ def save(path, data):
     with open(path, 'wb', 0) as f:
         f.write(data)
         os.fsync(f.fileno())
+
+
+def gauge(d, name):
+    return metrics.parse(d.ask('metrics'))[1]['coterie_' + name]
+
+
+def has_blocked_request(d):
+    """The daemon has done all that it can, and has still not answered a request."""
+    if not gauge(d, 'requests_waiting'):
+        return False
+    d.wait_idle()
+    return gauge(d, 'requests_waiting') > 0
 
 
 def goes_on(t, d, name, *words, renames):
@@ -107,8 +119,10 @@ def a_barrier_waits_only_for_the_contents_that_it_needs(t):
     d.coterie('set', 'history_bytes_max=64K')
     d.sync(checkpoint=True)
     with pauses.paused(t.dir, d.log, 'store.content.sync', overwrite_beyond_the_limit):
+        eq(has_blocked_request(d), False, 'a request before the sync')
         command = begin(d, 'sync')
-        time.sleep(1)
+        wait_until(lambda: command.poll() is not None or has_blocked_request(d), 60,
+                   'the sync waits or ends')
         eq(command.poll(), None, 'the status of a sync whose content is not flushed')
     eq(command.wait(), 0)
 
@@ -140,12 +154,16 @@ def a_slow_checkpoint_bounds_the_old_contents_in_memory(t):
         (d.mnt / 'large').write_bytes(b'x' * size)
         (d.mnt / 'large').unlink()
 
+    def writer_is_held_up():
+        return gauge(d, 'store_waiting') and has_blocked_request(d)
+
     d = start(t)
     save(d.mnt / 'in the log', os.urandom(8 * KIB))
     with ThreadPoolExecutor(1) as pool:
         with pauses.paused(t.dir, d.log, 'store.content.sync', lambda: create_and_remove(16 * MIB)):
             save(d.mnt / 'small', b'text')
             removals = [pool.submit(create_and_remove, 8 * MIB) for _ in range(4)]
-            time.sleep(2)
+            wait_until(lambda: removals[-1].done() or writer_is_held_up(), 100,
+                       'the removals wait or end')
             at_most(sum(removal.done() for removal in removals), 1, 'removals beside it')
     eq([removal.exception() for removal in removals], [None] * 4)

@@ -3,6 +3,8 @@
 #include "engine_rig.h"
 #include "unit.h"
 
+#include <glib.h>
+#include <glob.h>
 #include <stdatomic.h>
 #include <unistd.h>
 
@@ -61,13 +63,40 @@ static void end(void) {
         rig_teardown();
 }
 
+/* False while the engine has not yet passed the job on, and once the job is done. */
+static bool exclusive_job_was_taken(void) {
+        engine_lock(rig.engine);
+        const bool taken = rig.engine->stalled && !rig.engine->running && !rig.engine->jobs;
+        engine_unlock(rig.engine);
+        return taken;
+}
+
+static bool store_thread_sleeps(void) {
+        glob_t threads;
+        bool sleeps = false;
+
+        ck_assert_int_eq(glob("/proc/self/task/*/stat", 0, NULL, &threads), 0);
+        for (size_t i = 0; i < threads.gl_pathc && !sleeps; i++) {
+                g_autofree char *text = NULL;
+                if (g_file_get_contents(threads.gl_pathv[i], &text, NULL, NULL))
+                        sleeps = strstr(text, " (store) S ") != NULL;
+        }
+        globfree(&threads);
+        return sleeps;
+}
+
+static bool level_job_waits_or_has_run(void) {
+        return atomic_load(&level_set_in_checkpoint) ||
+               (exclusive_job_was_taken() && store_thread_sleeps());
+}
+
 START_TEST(a_new_sync_level_waits_for_the_checkpoint) {
         struct answer level = ANSWER;
 
         begin_checkpoint();
         engine_set_level(rig.engine, &(struct engine_level){.level = LEVEL_FILE}, error_answered,
                          &level);
-        usleep(200000); /* a job that does not wait has this long to show it */
+        ck_assert(rig_wait_for(level_job_waits_or_has_run));
         finish_checkpoint();
         ck_assert_int_eq(wait_answer(&level), 0);
         ck_assert(!atomic_load(&level_set_in_checkpoint));
