@@ -1,4 +1,4 @@
-"""Memory of a standalone daemon: content, plus 300 bytes per inode, plus 10 MB, whatever was done a moment ago."""
+"""Memory of a standalone daemon: content, plus 300 bytes per inode, plus 10 MB, whenever no checkpoint runs."""
 import os
 import re
 import time
@@ -36,6 +36,7 @@ def bounded(t, directories, files, size):
     d = t.daemon()
     need_plain_build(d, 'a build with sanitizers needs memory of its own')
     bound = create(d, directories, files, size)
+    d.wait_idle()  # a checkpoint may still be running, and has memory of its own until it ends
     created = memory(d)
     at_most(created, bound, 'bytes of memory after %d files of %d bytes' % (files, size))
     d.sync(checkpoint=True)
