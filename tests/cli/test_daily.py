@@ -1,18 +1,15 @@
 """top, completion: what an administrator has at hand every day."""
-import fcntl
 import json
 import os
-import pty
 import re
 import shutil
 import signal
-import struct
 import subprocess
-import termios
 
 from daemon import BIN, process_state, wait_until, waits_in
 from harness import eq, group_options, test
 from machine import Skip, need_program
+from terminals import Terminal
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
@@ -79,24 +76,17 @@ def top_in_lines(t):
         eq(d.coterie('top', *wrong, check=False).returncode, 2, wrong)
 
 
-class Top:
+class Top(Terminal):
     """coterie top on a terminal of its own."""
 
     def __init__(self, d, *options):
-        self.master, self.slave = pty.openpty()
-        self.before = termios.tcgetattr(self.slave)
-        self.process = subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), *options, 'top', '--interval=0.2'], stdin=self.slave, stdout=self.slave,
-                                        stderr=self.slave, start_new_session=True, preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
-        os.set_blocking(self.master, False)
-        self.seen = b''
+        super().__init__()
+        self.before = self.attributes()
+        self.start([BIN / 'coterie', '--run-dir', d.run_dir, *options, 'top', '--interval=0.2'], controlling=True)
         self.wait(b'NODE')
 
     def see(self, text):
-        try:
-            self.seen += os.read(self.master, 65536)
-        except BlockingIOError:
-            pass
-        return text in self.seen
+        return text in self.read_available()
 
     def wait(self, text):
         wait_until(lambda: self.see(text), 100, '%r on the terminal' % text)
@@ -105,9 +95,8 @@ class Top:
         """The exit status, and what stands on the terminal behind the screen that was left."""
         wait_until(lambda: self.see(b'') and self.process.poll() is not None, 100, 'the end')
         self.see(b'')
-        eq(termios.tcgetattr(self.slave) == self.before, True, 'the terminal is as it was')
-        os.close(self.master)
-        os.close(self.slave)
+        eq(self.attributes() == self.before, True, 'the terminal is as it was')
+        self.close()
         return self.process.returncode, self.seen.rpartition(b'\033[?1049l')[2].decode()
 
 
@@ -126,21 +115,21 @@ def top_is_interrupted(t):
     """^C and ^Z, while a daemon that is stopped owes it an answer."""
     d = t.daemon()
     top = Top(d, '--timeout=86400')
-    os.write(top.master, b'\x1a')
+    top.type(b'\x1a')
     wait_until(lambda: process_state(top.process.pid) == 'T', 100, 'the stop')
     eq((top.see(b''), top.seen.endswith(b'\033[?25h\033[?1049l')), (True, True), top.seen[-50:])
-    eq(termios.tcgetattr(top.slave) == top.before, True, 'the terminal is as it was')
+    eq(top.attributes() == top.before, True, 'the terminal is as it was')
     top.seen = b''
     os.kill(top.process.pid, signal.SIGCONT)
     top.wait(b'NODE')
     d.freeze()
     wait_until(lambda: waits_in(top.process.pid, 'recvfrom'), 100, 'a question')
-    os.write(top.master, b'\x1a')
+    top.type(b'\x1a')
     wait_until(lambda: process_state(top.process.pid) == 'T', 100, 'the stop while it asks')
-    eq(termios.tcgetattr(top.slave) == top.before, True, 'the terminal is as it was')
+    eq(top.attributes() == top.before, True, 'the terminal is as it was')
     os.kill(top.process.pid, signal.SIGCONT)
-    wait_until(lambda: termios.tcgetattr(top.slave) != top.before and waits_in(top.process.pid, 'recvfrom'), 100, 'the same question')
-    os.write(top.master, b'\x03')
+    wait_until(lambda: top.attributes() != top.before and waits_in(top.process.pid, 'recvfrom'), 100, 'the same question')
+    top.type(b'\x03')
     eq(top.end(), (0, ''))
     d.signal(signal.SIGCONT)
 
@@ -171,47 +160,34 @@ def dump_is_interrupted(t):
 @test
 def top_on_a_terminal(t):
     d = t.daemon()
-    master, slave = pty.openpty()
-    before = termios.tcgetattr(slave)
-
-    def resize(rows, columns):
-        fcntl.ioctl(master, termios.TIOCSWINSZ, struct.pack('HHHH', rows, columns, 0, 0))
-    resize(30, 100)
-    p = subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), 'top', '--interval', '0.2'], stdin=slave, stdout=slave,
-                         start_new_session=True, preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
-    os.set_blocking(master, False)
-    seen = b''
+    terminal = Terminal(columns=100, rows=30)
+    before = terminal.attributes()
+    p = terminal.start([BIN / 'coterie', '--run-dir', d.run_dir, 'top', '--interval', '0.2'], controlling=True, stderr=None)
 
     def see(text):
-        nonlocal seen
-        try:
-            seen += os.read(master, 65536)
-        except BlockingIOError:
-            pass
-        return text in seen
+        return text in terminal.read_available()
 
     wait_until(lambda: see(b'NODE'), 100, 'the first picture')
-    eq(seen.count(b'\033[2J'), 1, 'it is cleared once, at the beginning')
-    wait_until(lambda: see(b'NODE') and seen.count(b'\033[H') >= 3, 100, 'pictures')
+    eq(terminal.seen.count(b'\033[2J'), 1, 'it is cleared once, at the beginning')
+    wait_until(lambda: see(b'NODE') and terminal.seen.count(b'\033[H') >= 3, 100, 'pictures')
 
     def busy():
         (d.mnt / 'a').write_text('x')
-        return see(b'REQUEST') and b'lookup' in seen.rsplit(b'REQUEST', 1)[1] and b' us ' in seen.rsplit(b'REQUEST', 1)[1]
+        return see(b'REQUEST') and b'lookup' in terminal.seen.rsplit(b'REQUEST', 1)[1] and b' us ' in terminal.seen.rsplit(b'REQUEST', 1)[1]
     wait_until(busy, 100, 'latencies')
-    eq(seen.count(b'\033[2J'), 1, 'later ones are drawn over it')
-    resize(10, 40)
-    seen = b''
+    eq(terminal.seen.count(b'\033[2J'), 1, 'later ones are drawn over it')
+    terminal.resize(columns=40, rows=10)
+    terminal.seen = b''
 
     def fits():
         """Of what may have been drawn before, the last whole picture."""
         see(b'')
-        pictures = seen.split(b'\033[H')
+        pictures = terminal.seen.split(b'\033[H')
         lines = [line.replace(b'\033[K', b'').replace(b'\033[J', b'').strip(b'\r') for line in pictures[-2 if len(pictures) > 2 else 0].split(b'\r\n')]
         return len(pictures) > 2 and len(lines) <= 10 and max(map(len, lines)) <= 40
     wait_until(fits, 100, 'a picture of another size')
-    os.write(master, b'q')
+    terminal.type(b'q')
     wait_until(lambda: p.poll() is not None, 100, 'the end')
     see(b'')
-    eq((p.returncode, seen.endswith(b'\033[?25h\033[?1049l'), termios.tcgetattr(slave) == before), (0, True, True))
-    os.close(master)
-    os.close(slave)
+    eq((p.returncode, terminal.seen.endswith(b'\033[?25h\033[?1049l'), terminal.attributes() == before), (0, True, True))
+    terminal.close()

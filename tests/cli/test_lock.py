@@ -1,9 +1,6 @@
 """coterie lock: one command at a time under a lease; what becomes of it when somebody dies."""
-import contextlib
 import json
 import os
-import pty
-import select
 import signal
 import subprocess
 import time
@@ -11,6 +8,7 @@ from pathlib import Path
 
 from daemon import BIN, process_state, wait_until
 from harness import eq, group_options, test
+from terminals import Terminal
 
 group_options(__name__, tier='quick', labels=['asan'])
 
@@ -144,15 +142,9 @@ def tokens_grow_across_restores(t):
 
 def with_errors_on_a_terminal(*words):
     """Returns standard output and standard error."""
-    screen, terminal = pty.openpty()
-    done = subprocess.run([BIN / 'coterie', *words], stdout=subprocess.PIPE, stderr=terminal)
-    os.close(terminal)
-    said = b''
-    with contextlib.suppress(OSError):  # it ends with EIO
-        while chunk := os.read(screen, 4096):
-            said += chunk
-    os.close(screen)
-    return done.stdout, said.decode()
+    with Terminal() as terminal:
+        process = terminal.start([BIN / 'coterie', *words], stdin=None, stdout=subprocess.PIPE)
+        return process.communicate()[0], terminal.read_to_end()
 
 
 @test
@@ -378,40 +370,31 @@ def a_command_with_piped_input_can_prompt(t):
     d = t.daemon()
     ask = 'stty -echo </dev/tty; read a </dev/tty; echo "$a and $(cat)"'
     script = 'echo piped | "$@"; read b; echo "then $b"'
-    pid, terminal = pty.fork()
-    if pid == 0:
-        os.execlp('sh', 'sh', '-c', script, 'sh', BIN / 'coterie', '--run-dir', d.run_dir, 'lock', 'a', '--', 'sh', '-c', ask)
-    os.write(terminal, b'typed\nmore\n')
-    out = b''
-    while b'then more' not in out:
-        assert select.select([terminal], [], [], 60)[0], out
-        out += os.read(terminal, 1000)
-    eq((b'typed and piped' in out, os.waitpid(pid, 0)[1], leases(d)), (True, 0, []))
-    os.close(terminal)
+    with Terminal() as terminal:
+        process = terminal.start(['sh', '-c', script, 'sh', BIN / 'coterie', '--run-dir', d.run_dir, 'lock', 'a', '--', 'sh', '-c', ask], controlling=True)
+        terminal.type('typed\nmore\n')
+        terminal.read_until(b'then more', timeout=60)
+        eq((b'typed and piped' in terminal.seen, process.wait(), leases(d)), (True, 0, []))
 
 
 @test
 def on_a_terminal(t):
     """The command reads from it, and Ctrl-C reaches it once."""
     d = t.daemon()
-    pid, terminal = pty.fork()
-    if pid == 0:
-        os.execv(str(BIN / 'coterie'), ['coterie', '--run-dir', str(d.run_dir), 'lock', 'a', '--', 'sh', '-c',
-                                        'n=0; trap "n=\\$((n + 1)); echo caught \\$n" INT; read x; (echo got $x; exec sleep 1000); sleep 1; exit $n'])
-    out = b''
+    script = 'n=0; trap "n=\\$((n + 1)); echo caught \\$n" INT; read x; (echo got $x; exec sleep 1000); sleep 1; exit $n'
+    terminal = Terminal()
+    process = terminal.start([BIN / 'coterie', '--run-dir', d.run_dir, 'lock', 'a', '--', 'sh', '-c', script], controlling=True)
 
     def seen(text):
-        nonlocal out
         wait_until(lambda: leases(d) != [], 100, 'the lease')
-        while text not in out:
-            out += os.read(terminal, 1000)
-    os.write(terminal, b'word\n')
+        terminal.read_until(text)
+    terminal.type('word\n')
     seen(b'got word')
-    os.write(terminal, b'\x03')
+    terminal.type('\x03')
     seen(b'caught 1')
-    eq(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), 1)
-    os.close(terminal)
-    eq((b'caught 2' in out, leases(d)), (False, []))
+    eq(process.wait(), 1)
+    terminal.close()
+    eq((b'caught 2' in terminal.seen, leases(d)), (False, []))
 
 
 @test

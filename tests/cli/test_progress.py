@@ -1,42 +1,33 @@
 """What commands show while they last, on a terminal: nothing for a second, then one line; nothing in a file or with --json."""
-import fcntl
 import io
 import os
-import pty
 import re
 import shutil
 import signal
-import struct
 import subprocess
 import tarfile
-import termios
 import time
 
 from daemon import BIN, preloading, wait_until
 from harness import at_least, eq, group_options, test
+from terminals import Terminal
 
 group_options(__name__, labels=['asan-nightly'])
 
 SLOW = 'libslowread.so'
 
 
-class Terminal:
+class Command:
     """A command with a terminal as its standard error; what it printed there is in .seen, its standard output in .out."""
 
     def __init__(self, *argv, columns=120, slow_us=None, stdin=subprocess.DEVNULL):
-        self.master, slave = pty.openpty()
-        fcntl.ioctl(self.master, termios.TIOCSWINSZ, struct.pack('HHHH', 24, columns, 0, 0))
-        os.set_blocking(self.master, False)
         env = {**os.environ, **preloading(SLOW), 'SLOWREAD_US': str(slow_us)} if slow_us else None
-        self.process = subprocess.Popen([str(BIN / 'coterie'), *map(str, argv)], stdin=stdin, stdout=subprocess.PIPE, stderr=slave, env=env)
-        os.close(slave)
+        self.terminal = Terminal(columns)
+        self.process = self.terminal.start([str(BIN / 'coterie'), *map(str, argv)], stdin=stdin, stdout=subprocess.PIPE, env=env)
         self.seen = ''
 
     def read(self):
-        try:
-            self.seen += os.read(self.master, 65536).decode(errors='replace')
-        except OSError:  # nothing there, or its end
-            pass
+        self.seen = self.terminal.read_available().decode(errors='replace')
         return self.seen
 
     def wait_for(self, pattern):
@@ -50,7 +41,7 @@ class Terminal:
         self.out = self.process.stdout.read().decode()
         self.process.stdout.close()
         self.read()
-        os.close(self.master)
+        self.terminal.close()
         return self.process.returncode
 
 
@@ -71,7 +62,7 @@ def database(t, files):
 def check_has_a_bar(t):
     d = database(t, 400)
     pages = d.db.stat().st_size // 4096
-    done = Terminal('check', d.db, slow_us=3000000 // pages)
+    done = Command('check', d.db, slow_us=3000000 // pages)
     eq(done.end(), 0, done.seen)
     eq('no errors' in done.out, True, done.out)
     bars = [m for m in (re.fullmatch(r"check: ([a-zA-Z' ]+) \((\d) of 6\) \[(#*)(\.*)\] +(\d+)%, (\d+) s", line) for line in lines(done.seen)) if m]
@@ -90,7 +81,7 @@ def check_has_a_bar(t):
 @test
 def nothing_in_a_file_or_beside_json(t):
     d = database(t, 20)
-    done = Terminal('check', d.db, '--json', slow_us=100000)
+    done = Command('check', d.db, '--json', slow_us=100000)
     eq((done.end(), done.seen), (0, ''))
     env = {**os.environ, **preloading(SLOW), 'SLOWREAD_US': '100000'}
     done = subprocess.run([str(BIN / 'coterie'), 'check', str(d.db)], capture_output=True, env=env)
@@ -98,7 +89,7 @@ def nothing_in_a_file_or_beside_json(t):
 
     def within_a_second():
         began = time.monotonic()
-        done = Terminal('check', d.db)
+        done = Command('check', d.db)
         code = done.end()
         return time.monotonic() - began < 1 and (code, done.seen)
     eq(wait_until(within_a_second, 100, 'a check that is too short for a progress bar'), (0, ''))
@@ -107,7 +98,7 @@ def nothing_in_a_file_or_beside_json(t):
 @test
 def a_narrow_terminal(t):
     d = database(t, 20)
-    done = Terminal('check', d.db, slow_us=200000, columns=30)
+    done = Command('check', d.db, slow_us=200000, columns=30)
     eq(done.end(), 0)
     eq({len(line) <= 29 for line in lines(done.seen)}, {True}, done.seen)
 
@@ -117,11 +108,11 @@ def sync_and_others_of_a_daemon_that_does_not_answer(t):
     d = t.daemon()
     d.freeze()
     patient = ['--run-dir', d.run_dir, '--timeout', '1000']
-    sync = Terminal(*patient, 'sync')
-    home = Terminal(*patient, 'sync', '--checkpoint')
-    get = Terminal(*patient, 'get', 'sync_level')
-    doctor = Terminal(*patient, 'doctor')
-    stop = Terminal(*patient, 'stop')
+    sync = Command(*patient, 'sync')
+    home = Command(*patient, 'sync', '--checkpoint')
+    get = Command(*patient, 'get', 'sync_level')
+    doctor = Command(*patient, 'doctor')
+    stop = Command(*patient, 'stop')
     sync.wait_for(r'sync: flushing to disk, \d+ s; the daemon is not responding')
     home.wait_for(r'sync: checkpointing, \d+ s; the daemon is not responding')
     get.wait_for(r'get: waiting for the daemon, \d+ s')
@@ -145,7 +136,7 @@ def sync_says_what_is_left(t):
     subprocess.run(['fsfreeze', '-f', str(image.directory)], check=True)
     writer = subprocess.Popen(['sh', '-c', 'echo y > %s/b' % d.mnt])
     try:
-        sync = Terminal('--run-dir', d.run_dir, 'sync')
+        sync = Command('--run-dir', d.run_dir, 'sync')
         sync.wait_for(r'sync: flushing to disk, \d+ s; [2-5] operations are not on disk yet')
     finally:
         subprocess.run(['fsfreeze', '-u', str(image.directory)], check=True)
@@ -159,7 +150,7 @@ def lock_says_who_has_it(t):
     odd.symlink_to(shutil.which('cat'))
     holder = subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), 'lock', 'name', '--', str(odd)], stdin=subprocess.PIPE)
     wait_until(lambda: 'name' in d.ask('locks'), 100, 'the lease')
-    waiter = Terminal('--run-dir', d.run_dir, 'lock', 'name', '--wait', '--', 'echo', 'mine')
+    waiter = Command('--run-dir', d.run_dir, 'lock', 'name', '--wait', '--', 'echo', 'mine')
     waiter.wait_for(r'lock: waiting for the lease, \d+ s; held by \S+ \(process %d, "\\x1b\[5mcat"\) for \d+ s' % holder.pid)
     holder.stdin.close()
     eq((holder.wait(), waiter.end(), waiter.out), (0, 0, 'mine\n'))
@@ -177,7 +168,7 @@ def load_from_a_pipe(t):
             entry.size = size
             tar.addfile(entry, io.BytesIO(bytes(size)))
     data = archive.getvalue()
-    load = Terminal('--run-dir', d.run_dir, 'load', stdin=subprocess.PIPE)
+    load = Command('--run-dir', d.run_dir, 'load', stdin=subprocess.PIPE)
     load.process.stdin.write(data[:200000])
     load.process.stdin.flush()
     load.wait_for(r'load: unpacking, \d+ s, \d+\.\d KiB')

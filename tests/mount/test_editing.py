@@ -2,17 +2,15 @@
 if it is not installed; --on ext4 shows that the test itself is right."""
 import mmap
 import os
-import pty
-import select
 import shutil
 import subprocess
-import termios
 from pathlib import Path
 
 from daemon import wait_until
 from harness import eq, test
 from machine import need_program
 from programs import and_after_a_restart, sh, shows
+from terminals import Terminal
 
 
 CONF = "printf 'a=1\\nb=2\\n' >conf; chmod 640 conf; chown 5:6 conf; setfattr -n user.note -v kept conf; "
@@ -30,28 +28,19 @@ def vim_saves(t):
 
 def type_into(argv, cwd, keys):
     """Runs a program on a terminal of its own and types at it, each text when the program waits for it: it has the terminal to itself and reads."""
-    pid, terminal = pty.fork()
-    if pid == 0:
-        os.chdir(cwd)
-        os.environ['TERM'] = 'xterm'
-        os.execvp(argv[0], argv)
-    screen, keys = b'', list(keys)
+    terminal, keys = Terminal(), list(keys)
+    process = terminal.start(argv, controlling=True, cwd=cwd, env={**os.environ, 'TERM': 'xterm'})
 
     def step():
         """Whether it has ended."""
-        nonlocal screen
-        if select.select([terminal], [], [], 0.1)[0]:
-            try:
-                screen += os.read(terminal, 65536)
-            except OSError:
-                return True
-        elif keys and not termios.tcgetattr(terminal)[3] & termios.ICANON and waits_for_input(pid):
-            os.write(terminal, keys.pop(0))
+        if terminal.read(timeout=0.1) or terminal.ended:
+            return terminal.ended
+        if keys and not terminal.is_canonical() and waits_for_input(process.pid):
+            terminal.type(keys.pop(0))
         return False
     wait_until(step, 100, 'the end of %s' % argv[0])
-    os.close(terminal)
-    status = os.waitpid(pid, 0)[1]
-    eq((status, keys), (0, []), screen[-500:])
+    terminal.close()
+    eq((process.wait(), keys), (0, []), terminal.seen[-500:])
 
 
 def waits_for_input(pid):

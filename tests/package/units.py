@@ -2,7 +2,6 @@
 import contextlib
 import json
 import os
-import pty
 import re
 import shutil
 import subprocess
@@ -13,6 +12,7 @@ from pathlib import Path
 
 from roots import Skip, group_options, install, make_root, need_programs, packages_of, run, test
 import releases  # after roots, which extends the path
+from terminals import Terminal
 
 group_options(__name__, tier='nightly', steps=True, properties={'FIXTURES_REQUIRED': 'packages'})
 
@@ -65,13 +65,11 @@ class Machine:
     def __init__(self, root, boot_seconds=60):
         self.root = root
         self.cgroup = make_cgroup()
-        master, slave = pty.openpty()
-        self.said = []
-        threading.Thread(target=self.read_console, args=(master,), daemon=True).start()
+        self.terminal = Terminal()
         boot = 'echo $$ >"$1/cgroup.procs"; shift; exec unshare --mount --pid --net --uts --ipc --cgroup --fork --kill-child "$@"'
-        self.unshare = subprocess.Popen(['bash', '-c', boot, 'bash', str(self.cgroup), str(HERE / 'boot.sh'), str(root), os.ttyname(slave)],
-                                        stdin=subprocess.DEVNULL, stdout=slave, stderr=slave, start_new_session=True)
-        os.close(slave)
+        self.unshare = self.terminal.start(['bash', '-c', boot, 'bash', str(self.cgroup), str(HERE / 'boot.sh'), str(root), self.terminal.name],
+                                           stdin=subprocess.DEVNULL, start_new_session=True)
+        threading.Thread(target=self.read_console, daemon=True).start()
         try:
             self.pid = wait(self.find_init, 10, lambda: 'systemd does not start: ' + self.console())
         except (AssertionError, Skip):
@@ -84,15 +82,12 @@ class Machine:
             self.end()
             raise Skip('systemd does not come up in namespaces here: %s' % str(e)[:300]) from None
 
-    def read_console(self, master):
-        try:
-            while True:
-                self.said.append(os.read(master, 4096))
-        except OSError:
-            pass  # nobody writes there any more
+    def read_console(self):
+        while self.terminal.read():
+            pass
 
     def console(self):
-        return b''.join(self.said).decode(errors='replace')[-2000:]
+        return self.terminal.seen.decode(errors='replace')[-2000:]
 
     def find_init(self):
         if self.unshare.poll() is not None:

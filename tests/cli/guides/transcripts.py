@@ -4,14 +4,14 @@
 next prompt are what it prints on a terminal of 80 columns, and the answer to a question such as
 `[y/N] y` is typed there. With COTERIE_WRITE_GOLDEN=1, the pages get the output of this run instead.
 """
-import contextlib
 import os
 import re
 import subprocess
 import tempfile
-import termios
 import time
 from pathlib import Path
+
+from terminals import run_on_terminal
 
 ROOT = Path(__file__).resolve().parents[3]
 BLOCK = re.compile(r'(?<=^```console\n).*?(?=^```$)', re.M | re.S)
@@ -46,23 +46,15 @@ def comparable(output):
 
 def on_terminal(argv, answers=()):
     """Errors go to a file, since a terminal would also get the progress of a slow command."""
-    master, slave = os.openpty()
-    termios.tcsetwinsize(slave, (50, 80))
-    output, left = b'', iter(answers)
+    left = iter(answers)
+    streams = {} if answers else {'stdin': subprocess.DEVNULL}
     with tempfile.TemporaryFile() as errors:
-        with subprocess.Popen(argv, cwd=ROOT, env={**os.environ, 'TERM': 'dumb'},
-                              stdin=slave if answers else subprocess.DEVNULL, stdout=slave,
-                              stderr=errors):
-            os.close(slave)
-            with contextlib.suppress(OSError):  # a terminal ends with EIO
-                while chunk := os.read(master, 65536):
-                    output += chunk
-                    if re.search(QUESTION.encode() + rb'\Z', output):
-                        os.write(master, next(left, '').encode() + b'\n')
-        os.close(master)
+        _, output = run_on_terminal(argv, columns=80, rows=50, question=QUESTION.encode(),
+                                    answer=lambda: next(left, '') + '\n', cwd=ROOT,
+                                    env={**os.environ, 'TERM': 'dumb'}, stderr=errors, **streams)
         errors.seek(0)
-        output += errors.read()
-    return re.sub(r'\x1b\[[\d;]*m| *\r', '', output.decode())
+        output += errors.read().decode()
+    return re.sub(r'\x1b\[[\d;]*m| *\r', '', output)
 
 
 def pages_with_blocks(root=ROOT):

@@ -1,12 +1,11 @@
 """`coterie lock` beside flock(1), typed into an interactive bash on a pseudo-terminal."""
 import os
-import pty
 import shlex
-import signal
 import subprocess
 
 from daemon import BIN, process_state, wait_until
 from harness import eq, group_options, test
+from terminals import Terminal
 
 group_options(__name__, tier='standard', labels=['asan'])
 
@@ -61,10 +60,10 @@ class Shell:
         for name, text in SCRIPTS.items():
             (directory / name).write_text(f'#!/bin/sh\n{text}\n')
             (directory / name).chmod(0o755)
-        self.pid, self.terminal = pty.fork()
-        if self.pid == 0:
-            os.execlp('env', 'env', '--default-signal', '-C', directory, 'HISTFILE=/dev/null',
-                      f'L={program}', 'bash', '--norc', '--noediting', '-i')
+        self.terminal = Terminal()
+        self.terminal.start(['env', '--default-signal', '-C', directory, 'HISTFILE=/dev/null',
+                             f'L={program}', 'bash', '--norc', '--noediting', '-i'],
+                            controlling=True)
 
     def _words(self, name):
         path = self.dir / name
@@ -75,7 +74,7 @@ class Shell:
                               capture_output=True).returncode
 
     def key(self, text):
-        os.write(self.terminal, text.encode())
+        self.terminal.type(text)
 
     def type(self, *words):
         self.key(' '.join(words) + '\n')
@@ -84,7 +83,7 @@ class Shell:
         os.write(self.gate, b'\n')
 
     def close(self):
-        os.dup2(self.gate, self.terminal)
+        self.terminal.close()
 
     def state(self, name, states):
         wait_until(lambda: any(str(process_state(int(pid))) in states for pid in self._words(name)),
@@ -110,9 +109,9 @@ class Shell:
 
     def end(self):
         os.write(self.gate, b'\n' * 9)
-        os.close(self.terminal)
-        os.kill(self.pid, signal.SIGKILL)
-        os.waitpid(self.pid, 0)
+        self.terminal.close()
+        self.terminal.process.kill()
+        self.terminal.process.wait()
         for pid in self._words('daemon'):
             wait_until(lambda pid=pid: not process_state(int(pid)), 60, 'the end of the daemon')
         os.close(self.gate)

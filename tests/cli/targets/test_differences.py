@@ -1,7 +1,6 @@
 """How a node differs from the tree, in `status`, `diff`, `wait`, `doctor` and the metrics."""
 import json
 import os
-import pty
 import re
 import shutil
 import subprocess
@@ -12,6 +11,7 @@ from harness import eq, group_options, test
 from machine import run
 from service_stage import Stage
 from target_site import USER, Site, contents, write
+from terminals import Terminal
 
 group_options(__name__, labels=['asan-nightly'])
 
@@ -109,11 +109,9 @@ def edit_warns_before_it_replaces_a_local_change(t):
     with s.runner():
         s.wait()
         write(s.target, {'conf': 'fix'})
-        master, slave = pty.openpty()
-        os.write(master, b'n\n')  # for a question, which must not come
-        status, said = attempt(s, 'edit', s.app / 'conf', stdin=slave)
-        os.close(master)
-        os.close(slave)
+        with Terminal() as terminal:
+            terminal.type('n\n')  # for a question, which must not come
+            status, said = attempt(s, 'edit', s.app / 'conf', stdin=terminal.device)
         eq((status, 'has a local change' in said, contents(s.app)), (0, True, {'conf': 'two\n'}))
 
 

@@ -1,15 +1,12 @@
 """Completion offers what is valid at the cursor, in real shells on a terminal."""
 import os
-import pty
-import re
-import select
 import signal
 import subprocess
-import termios
 
 from daemon import BIN, wait_until
 from harness import eq, group_options, test
 from machine import need_program
+from terminals import Terminal
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
@@ -126,27 +123,21 @@ def completes_in(t, shell):
         (t.dir / name).touch()
     option, setup = SHELLS[shell]
     (t.dir / 'setup').write_text(setup + 'echo @ready@\n')
-    master, slave = pty.openpty()
-    termios.tcsetwinsize(master, (24, 200))
+    terminal = Terminal(columns=200)
 
     def press(keys):
-        os.write(master, keys.encode())
-        seen = b''
-        while not (found := re.search(rb'@([^@\r\n]*)@\r*\n', seen)):
-            eq(bool(select.select([master], [], [], 60)[0]), True, (keys, seen))
-            seen += os.read(master, 65536)
-        return found[1].decode().rstrip()
+        start = len(terminal.seen)
+        terminal.type(keys)
+        return terminal.read_until(rb'@([^@\r\n]*)@\r*\n', start, timeout=60)[1].decode().rstrip()
 
-    with subprocess.Popen(['setsid', '--ctty', shell, option], stdin=slave, stdout=slave,
-                          stderr=slave, cwd=t.dir, env=environment(t)) as process:
+    with terminal, terminal.start([shell, option], controlling=True, cwd=t.dir,
+                                  env=environment(t)) as process:
         try:
             eq(press('source ./setup\n'), 'ready')
             for keys, line in TYPED.items():
                 eq((keys, press('coterie ' + keys + '\x14')), (keys, 'coterie ' + line))
         finally:
             process.kill()
-            os.close(master)
-            os.close(slave)
     eq((t.dir / 'ran').exists(), False)
 
 

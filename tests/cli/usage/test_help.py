@@ -1,15 +1,12 @@
 """Help follows the subcommand and the width of the terminal."""
-import contextlib
-import os
-import pty
 import re
 import shlex
 import subprocess
-import termios
 
 from daemon import BIN
 from harness import eq, group_options, test
 from machine import need_program
+from terminals import run_on_terminal
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
@@ -21,16 +18,8 @@ def piped(*argv):
 
 def shown(columns, program, *argv):
     """Standard output and standard error on a terminal."""
-    master, slave = pty.openpty()
-    termios.tcsetwinsize(master, (24, columns))
-    seen = b''
-    with subprocess.Popen([BIN / program, *argv], stdout=slave, stderr=slave):
-        os.close(slave)
-        with contextlib.suppress(OSError):  # EIO: the command has closed the terminal
-            while chunk := os.read(master, 65536):
-                seen += chunk
-    os.close(master)
-    return seen.decode().replace('\r', '')
+    _, text = run_on_terminal([BIN / program, *argv], columns, stdin=None)
+    return text.replace('\r', '')
 
 
 def pages(*words):

@@ -1,6 +1,4 @@
 """What a terminal gets and a pipe does not: the pager, colors, names, zones and renames."""
-import contextlib
-import fcntl
 import json
 import os
 import random
@@ -9,53 +7,40 @@ import shutil
 import signal
 import socket
 import subprocess
-import termios
 import time
 
 from daemon import BIN, wait_until
 from harness import eq, test
+from terminals import Terminal
 from versions import changes, position, refused
 
 COLOR = re.compile(r'\x1b\[\d+m')
 
 
-class Terminal:
+class Job(Terminal):
     """coterie as the foreground job of a terminal with 80 columns. A value of None unsets."""
 
     def __init__(self, d, *argv, prefix=(), **env):
         env = {**os.environ, 'TERM': 'xterm', 'PAGER': '', 'TZ': 'IST-5:30', 'NO_COLOR': None,
                'LESS': None, 'LESSSECURE': None, 'SUDO_UID': None, **env}
-        self.master, slave = os.openpty()
-        termios.tcsetwinsize(slave, (24, 80))
-        self.process = subprocess.Popen(
-            [*prefix, BIN / 'coterie', '--run-dir', d.run_dir, *argv], stdin=slave, stdout=slave,
-            stderr=slave, env={k: str(v) for k, v in env.items() if v is not None},
-            start_new_session=True, preexec_fn=self.take_over)
-        os.close(slave)
-        self.seen = b''
-
-    @staticmethod
-    def take_over():
-        fcntl.ioctl(0, termios.TIOCSCTTY, 0)
-        signal.signal(signal.SIGINT, signal.SIG_DFL)
+        super().__init__(columns=80)
+        self.start([*prefix, BIN / 'coterie', '--run-dir', d.run_dir, *argv], controlling=True,
+                   env={k: str(v) for k, v in env.items() if v is not None})
 
     def after(self, text, keys):
-        while text not in self.seen:
-            self.seen += os.read(self.master, 65536)
-        os.write(self.master, keys)
+        self.read_until(re.escape(text))
+        self.type(keys)
         return self
 
     def end(self):
-        with contextlib.suppress(OSError):  # a terminal ends with EIO
-            while chunk := os.read(self.master, 65536):
-                self.seen += chunk
+        text = self.read_to_end()
         status = self.process.wait(100)
-        os.close(self.master)
-        return status, self.seen.decode().replace('\r\n', '\n')
+        self.close()
+        return status, text.replace('\r\n', '\n')
 
 
 def shown(d, *argv, **env):
-    status, text = Terminal(d, *argv, **env).end()
+    status, text = Job(d, *argv, **env).end()
     eq(status, 0, text)
     return text
 
@@ -91,8 +76,8 @@ def listings_use_the_pager(t):
         eq(shown(d, *argv, '--no-pager', PAGER='false'), text)
         eq(shown(d, *argv, PAGER='echo paged; cat'), 'paged\n' + text)
     eq(json.loads(shown(d, 'log', '--json', PAGER='false'))[-1]['text'], 'hello')
-    eq(Terminal(d, 'log', '-f', PAGER='false').after(b'hello', b'\x03').end()[0], 0)
-    status, text = Terminal(d, 'log', PAGER='false').end()
+    eq(Job(d, 'log', '-f', PAGER='false').after(b'hello', b'\x03').end()[0], 0)
+    status, text = Job(d, 'log', PAGER='false').end()
     eq((status, 'the pager has failed' in text), (1, True), text)
 
 
@@ -110,18 +95,18 @@ def the_pager_has_the_terminal_until_it_ends(t):
 
     program(t, 'patient', 'trap "" INT; echo ready; read key </dev/tty; wc -l')
     patient = {'PAGER': f'exec {t.dir}/bin/patient'}
-    status, text = Terminal(d, 'diff', d.mnt, **patient).after(b'ready', b'\x03\n').end()
+    status, text = Job(d, 'diff', d.mnt, **patient).after(b'ready', b'\x03\n').end()
     eq((status, text.endswith(f'{whole.count(chr(10)) - 1}\n{last}')), (0, True), text)
     program(t, 'plain', 'echo ready; exec sleep 600')
-    killed = Terminal(d, 'diff', d.mnt, PAGER=t.dir / 'bin/plain').after(b'ready', b'\x03')
+    killed = Job(d, 'diff', d.mnt, PAGER=t.dir / 'bin/plain').after(b'ready', b'\x03')
     eq(killed.end()[0], -signal.SIGINT)
-    ended = Terminal(d, 'diff', d.mnt, **patient).after(b'ready', b'')
+    ended = Job(d, 'diff', d.mnt, **patient).after(b'ready', b'')
     ended.process.terminate()
     status, text = ended.after(b'', b'\n').end()
     eq((status, text.endswith(last)), (-signal.SIGTERM, True), text)
 
     d.coterie('history', 'forget', d.mnt / 'a')
-    status, text = Terminal(d, 'diff', d.mnt, '--from', before, PAGER='head -n1 >/dev/null').end()
+    status, text = Job(d, 'diff', d.mnt, '--from', before, PAGER='head -n1 >/dev/null').end()
     eq((status, 'pruned or forgotten' in text), (1, True), text)
 
 
@@ -140,13 +125,13 @@ def colors_are_optional_and_content_is_escaped(t):
     d.coterie('log', '--append', '--severity', 'err', 'bad')
     for argv, colored in ((['diff', file], '\x1b[31m-same'), (['status'], '\x1b[32mwritable'),
                           (['doctor'], '\x1b[32mok\x1b[0m   '), (['log'], 'bad\x1b[0m')):
-        text = Terminal(d, *argv).end()[1]
+        text = Job(d, *argv).end()[1]
         eq(colored in text, True, text)
         eq(colored in d.coterie(*argv, '--color', check=False).stdout, True, argv)
-        eq(colored in Terminal(d, '--color=always', *argv, NO_COLOR=1).end()[1], True)
-        eq('\x1b' in Terminal(d, *argv, '--color=never').end()[1], False)
+        eq(colored in Job(d, '--color=always', *argv, NO_COLOR=1).end()[1], True)
+        eq('\x1b' in Job(d, *argv, '--color=never').end()[1], False)
         for env in {'NO_COLOR': 1}, {'TERM': 'dumb'}:
-            plain = Terminal(d, *argv, **env).end()[1]
+            plain = Job(d, *argv, **env).end()[1]
             eq('\x1b' in plain, False, plain)
             eq(plain.splitlines()[:2], COLOR.sub('', text).splitlines()[:2])
         piped = subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, *argv],

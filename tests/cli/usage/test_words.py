@@ -1,15 +1,12 @@
 """What users read: it fits the terminal, uses the field's words, and says what happened."""
-import fcntl
 import json
 import os
-import pty
 import re
-import struct
 import subprocess
-import termios
 
 from daemon import BIN
 from harness import eq, group_options, test
+from terminals import run_on_terminal
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
@@ -22,19 +19,10 @@ def output(program, *argv):
 
 
 def on_terminal(d, columns, *argv, stream='stdout'):
-    master, slave = pty.openpty()
-    fcntl.ioctl(master, termios.TIOCSWINSZ, struct.pack('HHHH', 24, columns, 0, 0))
-    seen = b''
-    with subprocess.Popen([str(BIN / 'coterie'), '--run-dir', str(d.run_dir), *argv],
-                          env={**os.environ, 'NO_COLOR': '1'}, **{stream: slave}):
-        os.close(slave)
-        try:
-            while chunk := os.read(master, 65536):
-                seen += chunk
-        except OSError:  # EIO: the command has closed the terminal
-            pass
-    os.close(master)
-    return seen.decode()
+    inherited = {name: None for name in ('stdin', 'stdout', 'stderr') if name != stream}
+    _, text = run_on_terminal([BIN / 'coterie', '--run-dir', d.run_dir, *argv], columns,
+                              env={**os.environ, 'NO_COLOR': '1'}, **inherited)
+    return text
 
 
 def too_wide(text, columns):

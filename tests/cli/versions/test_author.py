@@ -1,7 +1,6 @@
 """A change records its process, its job and its login user, and every display shows them."""
 import json
 import os
-import pty
 import shlex
 import subprocess
 import sys
@@ -13,6 +12,7 @@ from logins import LOGIN, LOGIN_UID, PIPED, SHOWN
 from path_records import item, listed, save
 from released_files import unpack
 from service_stage import Stage
+from terminals import Terminal
 
 group_options(__name__, labels=['asan-nightly'])
 
@@ -118,12 +118,10 @@ def a_job_reaches_through_sudo_and_timeout(t):
                 'timeout 99 sh -c \'mkdir a5; :\'; setsid -w mkdir b1; :"',
                 'mkdir c1 | sudo mkdir c2', 'sudo mkdir d1', 'timeout 99 mkdir e1', '/bin/echo >f1',
                 'echo >g1', 'echo >g2']
-    keyboard, terminal = pty.openpty()
-    subprocess.run(['setsid', '-cw', 'env', '--default-signal', 'bash', '--norc', '-ic',
-                    '\n'.join(commands)], cwd=d.mnt, check=True, timeout=100, stdin=terminal,
-                   stdout=terminal, stderr=terminal)
-    os.close(terminal)
-    os.close(keyboard)
+    with Terminal() as terminal:
+        bash = terminal.start(['env', '--default-signal', 'bash', '--norc', '-ic',
+                               '\n'.join(commands)], controlling=True, cwd=d.mnt)
+        eq(bash.wait(100), 0)
     rows, jobs = last_rows(d), {}
     for name, row in sorted(rows.items()):
         jobs.setdefault(row['job'], []).append(name)

@@ -1,9 +1,7 @@
 """`coterie changes` lists what each job has done, and `undo --change` takes one of them back."""
-import contextlib
 import fcntl
 import json
 import os
-import pty
 import re
 import subprocess
 
@@ -12,6 +10,7 @@ from clocked import Clocked
 from daemon import BIN
 from harness import eq, group_options, test
 from logins import LOGIN, LOGIN_UID, PIPED
+from terminals import run_on_terminal
 from versions import refused, state
 
 group_options(__name__, labels=['asan-nightly'])
@@ -126,17 +125,8 @@ def changes_are_selected_by_user_and_time(t):
 
 
 def on_terminal(d, *words):
-    keyboard, terminal = pty.openpty()
-    said = ''
-    with subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, *words], stdin=terminal,
-                          stdout=terminal, stderr=terminal) as p, contextlib.suppress(OSError):
-        os.close(terminal)
-        while chunk := os.read(keyboard, 4096):  # it ends with EIO
-            said += chunk.decode()
-            if said.endswith('[y/N] '):
-                os.write(keyboard, b'\n')
-    os.close(keyboard)
-    return p.returncode, said
+    return run_on_terminal([BIN / 'coterie', '--run-dir', d.run_dir, *words],
+                           question=rb'\[y/N\] ', answer=lambda: '\n')
 
 
 @test

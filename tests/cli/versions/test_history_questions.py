@@ -1,32 +1,26 @@
 """`set` and `revert` warn on a terminal. Only an age with a doubtful unit makes them ask."""
-import fcntl
 import json
 import os
-import subprocess
-import termios
 
 import releases
 from daemon import BIN
 from harness import eq, test
 from history_queries import now
+from terminals import Terminal
 
 
 def typed(d, line, answer=None):
     """Into an interactive shell. Returns all up to its next prompt."""
-    keyboard, terminal = os.openpty()
     env = dict(os.environ, PATH=f'{BIN}:{os.environ["PATH"]}', COTERIE_RUN_DIR=str(d.run_dir),
                PS1='ready> ', HISTFILE='', TERM='dumb')
-    shell = subprocess.Popen(['bash', '--norc', '-i'], stdin=terminal, stdout=terminal,
-                             stderr=terminal, env=env, start_new_session=True,
-                             preexec_fn=lambda: fcntl.ioctl(0, termios.TIOCSCTTY, 0))
-    os.close(terminal)
+    terminal = Terminal()
+    shell = terminal.start(['bash', '--norc', '-i'], controlling=True, env=env)
 
     def enter(keys):
-        os.write(keyboard, keys.encode())
-        said = b''
-        while not said.endswith((b'ready> ', b'[y/N] ')):
-            said += os.read(keyboard, 4096)
-        return said.decode()
+        start = len(terminal.seen)
+        terminal.type(keys)
+        terminal.read_until(rb'(ready> |\[y/N\] )\Z', start)
+        return terminal.seen[start:].decode()
     try:
         enter('')
         said = enter(line + '\n')
@@ -35,7 +29,7 @@ def typed(d, line, answer=None):
     finally:
         shell.kill()
         shell.wait()
-        os.close(keyboard)
+        terminal.close()
 
 
 @test

@@ -2,7 +2,6 @@
 import contextlib
 import json
 import os
-import pty
 import random
 import shutil
 import subprocess
@@ -10,6 +9,7 @@ import subprocess
 from daemon import BIN
 from dying import interrupted
 from harness import eq, group_options, test, volume
+from terminals import Terminal
 from versions import position, refused, state
 from workload import difference
 
@@ -279,17 +279,12 @@ def it_says_first_if_it_cannot_be_undone(t):
     (d.mnt / 'large').write_bytes(random.randbytes(100000))
     warning = 'may be impossible to undo'
     eq(warning in d.coterie('revert', d.mnt, '--to', at, '--dry-run').stderr, True)
-    master, terminal = pty.openpty()
-    os.write(master, b'n\n')
-    done = subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'revert', d.mnt, '--to', at],
-                          stdin=terminal, stdout=terminal, stderr=terminal)
-    os.close(terminal)
-    said = b''
-    with contextlib.suppress(OSError):
-        while part := os.read(master, 4096):
-            said += part
-    os.close(master)
-    eq((done.returncode, warning.encode() in said, list(inodes(d))), (1, True, ['large']), said)
+    with Terminal() as terminal:
+        terminal.type('n\n')
+        revert = terminal.start([BIN / 'coterie', '--run-dir', d.run_dir, 'revert', d.mnt,
+                                 '--to', at])
+        said = terminal.read_to_end()
+    eq((revert.wait(), warning in said, list(inodes(d))), (1, True, ['large']), said)
     eq((warning in d.coterie('revert', d.mnt, '--to', at).stderr, inodes(d)), (True, {}))
 
     d.coterie('set', 'history_bytes_max=1M')

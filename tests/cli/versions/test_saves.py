@@ -2,7 +2,6 @@
 import hashlib
 import json
 import os
-import pty
 import random
 import signal
 import sqlite3
@@ -13,6 +12,7 @@ from harness import eq, group_options, test
 from history_queries import SEEDS, history, now, replace, shown
 from machine import need_root
 from saving import WAYS, changed_lines, save
+from terminals import Terminal
 from test_history_limits import GOLDEN
 from versions import changes, listing, refused, state
 from workload import Generator, carry_out
@@ -329,19 +329,18 @@ def forget_says_what_it_leaves(t):
 def forgetting_everything_needs_all_on_a_terminal(t):
     d = t.daemon()
     (d.mnt / 'conf').write_text('x')
-    primary, terminal = pty.openpty()
+    terminal = Terminal()
 
     def forget(*words):
         return subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'history', 'forget',
                                *words],
-                              cwd=d.mnt, stdin=terminal, capture_output=True, text=True)
+                              cwd=d.mnt, stdin=terminal.device, capture_output=True, text=True)
     for path in (d.mnt, '.'):
         refused(forget(path), 2, 'whole tree', '--all')
     eq(len(versions(d, d.mnt)), 1)
     eq((forget('.', '--all').returncode, versions(d, d.mnt)), (0, []))
     eq(forget('conf').returncode, 0)
-    os.close(terminal)
-    os.close(primary)
+    terminal.close()
 
 
 @test

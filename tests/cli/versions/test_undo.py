@@ -1,7 +1,6 @@
 """`coterie undo` takes back what a person calls one change, made by the real programs."""
 import json
 import os
-import pty
 import random
 import shlex
 import shutil
@@ -11,6 +10,7 @@ from daemon import BIN
 from harness import eq, group_options, test
 from history_queries import now
 from saving import WAYS, save
+from terminals import Terminal
 from versions import state
 
 group_options(__name__, labels=['asan-nightly'])
@@ -54,23 +54,18 @@ def undoes(d, command, path, program):
 
 
 def on_terminal(d, *words):
-    """Returns the process once it has asked, what it has printed, and the keyboard."""
-    keyboard, terminal = pty.openpty()
-    p = subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, *words], stdin=terminal,
-                         stdout=terminal, stderr=terminal)
-    os.close(terminal)
-    said = b''
-    while b'[y/N]' not in said:
-        said += os.read(keyboard, 4096)
-    return p, said.decode(), keyboard
+    """Returns the terminal once the command has asked, and what it has printed."""
+    terminal = Terminal()
+    terminal.start([BIN / 'coterie', '--run-dir', d.run_dir, *words])
+    terminal.read_until(rb'\[y/N\]')
+    return terminal, terminal.seen.decode()
 
 
 def answer(asked, text):
-    p, _, keyboard = asked
-    os.write(keyboard, text)
-    p.wait(100)
-    os.close(keyboard)
-    return p.returncode
+    terminal, _ = asked
+    with terminal:
+        terminal.type(text)
+        return terminal.process.wait(100)
 
 
 @test

@@ -1,22 +1,19 @@
 """On a terminal, `undo` numbers the recent changes, and takes back those that the answer names."""
-import contextlib
-import fcntl
 import os
-import pty
 import random
 import re
 import signal
 import subprocess
-import termios
 
 from daemon import BIN
 from harness import eq, group_options, test, volume
 from logins import LOGIN
+from terminals import Terminal
 from versions import state
 
 group_options(__name__, labels=['asan-nightly'], long=True)
 
-PROMPTS = (b'[y/N] ', b', or n: ')
+QUESTION = rb'\[y/N\] |, or n: '
 CTRL_C, CTRL_D = b'\x03', b'\x04'
 
 
@@ -30,31 +27,21 @@ def jobs(top, *scripts):
 
 def undo(d, top, *answers, options=(), columns=200):
     """Expects one question per answer: a line, keys, or a function that returns one of those."""
-    keyboard, terminal = pty.openpty()
-    termios.tcsetwinsize(terminal, (24, columns))
-    said, left = b'', list(answers)
-    with subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, 'undo', top, *options],
-                          stdin=terminal, stdout=terminal, stderr=terminal, start_new_session=True,
-                          env=dict(os.environ, TERM='dumb'),
-                          preexec_fn=take_terminal) as p, open(keyboard, 'r+b', 0) as keys:
-        os.close(terminal)
-        with contextlib.suppress(OSError):  # a terminal ends with EIO
-            while chunk := keys.read(4096):
-                said += chunk
-                if said.endswith(PROMPTS):
-                    assert left, said.decode()
-                    answer = left.pop(0)
-                    answer = answer() if callable(answer) else answer
-                    keys.write(answer if isinstance(answer, bytes) else answer.encode() + b'\n')
-        p.wait()
-    text = said.decode().replace('\r\n', '\n')
+    left = list(answers)
+
+    def next_answer():
+        assert left, terminal.seen.decode()
+        answer = left.pop(0)
+        answer = answer() if callable(answer) else answer
+        return answer if isinstance(answer, bytes) else answer + '\n'
+
+    with Terminal(columns) as terminal:
+        process = terminal.start([BIN / 'coterie', '--run-dir', d.run_dir, 'undo', top, *options],
+                                 controlling=True, env=dict(os.environ, TERM='dumb'))
+        text = terminal.read_to_end(QUESTION, next_answer).replace('\r\n', '\n')
+        process.wait()
     eq(left, [], text)
-    return p.returncode, text
-
-
-def take_terminal():
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-    fcntl.ioctl(0, termios.TIOCSCTTY, 0)
+    return process.returncode, text
 
 
 def listed(said):

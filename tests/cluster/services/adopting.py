@@ -2,11 +2,11 @@
 import contextlib
 import json
 import os
-import pty
 import shutil
 import subprocess
 
 from rollout import ALL, Rollout
+from terminals import Terminal
 
 # ssh NODE COMMAND. Addresses end in the id. It keeps our PID namespace, so that it can be nested.
 SSH = '''#!/bin/sh
@@ -71,17 +71,14 @@ class Machines(Rollout):
                          if f['check'] == 'service' and f['level'] != 'ok')
 
     def at_terminal(self, node, command, answer):
-        ours, theirs = pty.openpty()
-        with open(ours, 'w') as keyboard, open(theirs) as terminal:
-            print(answer, file=keyboard, flush=True)
-            said = subprocess.run([self.dir / 'ssh', str(node), command], stdin=terminal, text=True,
-                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=140,
-                                  check=True).stdout
-            os.write(theirs, b'\0')  # marks the end of the questions, which go to the terminal
-            asked = b''
-            while b'\0' not in asked:
-                asked += os.read(ours, 4096)
-            return said + asked.decode()
+        with Terminal() as terminal:
+            terminal.type(answer + '\n')
+            said = subprocess.run([self.dir / 'ssh', str(node), command], stdin=terminal.device,
+                                  text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                                  timeout=140, check=True).stdout
+            os.write(terminal.device, b'\0')  # marks the end of the questions, which go there
+            terminal.read_until(b'\0')
+            return said + terminal.seen.decode()
 
     def definitions(self):
         return [path.read_text() for path in sorted(self.dir.glob('[123]/*.conf'))]

@@ -8,14 +8,12 @@ import contextlib
 import datetime
 import itertools
 import os
-import pty
 import re
 import struct
-import subprocess
-import termios
 
 from harness import eq, test
 from logins import LOGIN, SHOWN
+from terminals import Terminal
 from versions import listing, position, state
 
 PRELOAD = 'libclockjump.so'
@@ -177,24 +175,22 @@ rm a; setsid -w sh -c 'for n in 1 2 3; do pause 5; echo $n >beside; done'
 '''.strip().splitlines()
 
 
-class Terminal:
-    """A login on a node."""
+class Login:
+    """An interactive shell on a node."""
 
     def __init__(self, c, node):
         self.c, self.top, self.since = c, '/mnt', '0.0'
-        self.keyboard, terminal = pty.openpty()
+        self.terminal = Terminal(columns=500, rows=50)
         env = {'PATH': f'/run/t/bin:{c.bin}:{os.environ["PATH"]}', 'T': '/run/t', 'HOME': '/run/t',
                'TERM': 'dumb', 'LC_ALL': 'C.UTF-8'}
-        termios.tcsetwinsize(terminal, (50, 500))
-        self.shell = subprocess.Popen(
+        self.shell = self.terminal.start(
             ['nsenter', '-t', str(c.init_pid(node)), '-m', '-n', '-p', 'setsid', '-cw', 'sh', '-ec',
              f"{LOGIN}; exec env --default-signal PS1='<ready $?>' bash --norc --noediting -i"],
-            env=os.environ | env, stdin=terminal, stdout=terminal, stderr=terminal)
-        os.close(terminal)
+            env=os.environ | env)
         self.read()
 
     def close(self):
-        os.close(self.keyboard)
+        self.terminal.close()
         self.c.wait_ended(self.shell, 'the shell ends')
 
     def choose(self, said):
@@ -210,19 +206,19 @@ class Terminal:
 
     def read(self):
         """Up to the next prompt. It answers every question."""
-        said, seen = '', 0
+        start = end = len(self.terminal.seen)
         while True:
-            while not (found := re.search(r'<(ready|pause) (\d+)>|\[y/N\]|, or n: ', said[seen:])):
-                said += os.read(self.keyboard, 65536).decode(errors='replace').replace('\r', '')
-            seen += found.end()
-            if found[1] == 'ready':
+            found = self.terminal.read_until(rb'<(ready|pause) (\d+)>|\[y/N\]|, or n: ', end)
+            end = found.end()
+            said = self.terminal.seen[start:].decode(errors='replace').replace('\r', '')
+            if found[1] == b'ready':
                 return int(found[2]), said
             if found[1]:
                 advance_clocks(self.c, int(found[2]))
-            os.write(self.keyboard, b'\n' if found[1] else self.choose(said).encode() + b'\n')
+            self.terminal.type('\n' if found[1] else self.choose(said) + '\n')
 
     def type(self, line, check=True):
-        os.write(self.keyboard, line.encode() + b'\n')
+        self.terminal.type(line + '\n')
         status, said = self.read()
         assert status == 0 or not check, said
         return said
@@ -299,7 +295,7 @@ def typed_commands_are_undone(c):
                   *((line, 'adjoining') for line in ADJOINING), (PAUSED, 'warned')]
     c.inside(1, 'sh', '-ec', SETUP)
     prepare(c, [f'{n}-0' for n in range(len(situations))])
-    with contextlib.closing(Terminal(c, 1)) as terminal, contextlib.closing(Terminal(c, 2)) as far:
+    with contextlib.closing(Login(c, 1)) as terminal, contextlib.closing(Login(c, 2)) as far:
         far.type('while sleep 0.5; do date >/mnt/heartbeat; done &')
         faults = [try_situation(c, terminal, n, *each) for n, each in enumerate(situations)]
         far.type('kill %1; wait')
@@ -313,7 +309,7 @@ def one_answer_gives_the_right_result(c):
     lines, misses = [*WHOLE, *ADJOINING, PAUSED, *FURTHER], {}
     c.inside(1, 'sh', '-ec', SETUP)
     prepare(c, [f'list{n}' for n in range(len(lines))])
-    with contextlib.closing(Terminal(c, 1)) as terminal:
+    with contextlib.closing(Login(c, 1)) as terminal:
         for n, line in enumerate(lines):
             earlier, _, command = line.replace(' ## ', '; pause 60 #+ ').rpartition(' #+ ')
             top = c.mnt(1) / f'list{n}'
@@ -330,7 +326,7 @@ def one_answer_gives_the_right_result(c):
 
 @test(timeout=240, programs=PROGRAMS)
 def a_script_that_calls_undo_gets_its_last_program(c):
-    with contextlib.closing(Terminal(c, 1)) as terminal:
+    with contextlib.closing(Login(c, 1)) as terminal:
         for n, wrapper in enumerate(('', 'sudo -E', 'timeout 900', 'setsid -w')):
             terminal.type(f"mkdir /mnt/own{n}; cd /mnt/own{n}; sh -ec 'echo 1 >a; sed -i s/1/2/ a; "
                           f"sudo sed -i s/2/3/ a; {wrapper} {c.bin}/coterie undo . --yes; :'")
