@@ -1,7 +1,15 @@
 /* engine_internal.h: what the engine's files share.
- * engine.c: queue, monitor, requests. engine_life.c: making, stopping, status. engine_effects.c: carrying out effects, the transport's
- * callbacks. engine_store.c: the store's thread, barriers, checkpoints, trouble. engine_jobs.c: what the store does while nothing is
- * stepped. engine_repair.c: scrubs and repairs. engine_timer.c: the engine's own thread. engine_latency.c: where the time of an operation goes. */
+ *
+ *   engine.c          the queue, the runner, one step of the machine
+ *   backend.c         what the request layer calls
+ *   submit.c          requests, from their submission to their answer
+ *   engine_effects.c  carrying out effects; the transport's callbacks
+ *   engine_store.c    the store's thread, barriers, checkpoints, trouble
+ *   engine_jobs.c     what the store does while nothing is stepped
+ *   engine_repair.c   scrubs and repairs
+ *   engine_timer.c    the engine's own thread
+ *   engine_life.c     making, stopping, status
+ *   engine_latency.c  where the time of an operation goes */
 #pragma once
 
 #include "disk_watch.h"
@@ -9,6 +17,7 @@
 #include "lazy_paths.h"
 #include "maintenance.h"
 #include "request_table.h"
+#include "submit.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -21,28 +30,6 @@
 #define ENGINE_WAITING_MAX 4096u  /* events that may wait for room: beyond that, the node leaves the group until it has room */
 #define ENGINE_DISK_FULL "the disk that holds the database is full: free some space, and the node resumes automatically"
 #define ENGINE_STOP_MS 10000u     /* for a stuck store, before stop goes on without it */
-
-struct request {
-        uint64_t token;
-        enum repl_request_kind kind;
-        void (*done)(void *ctx, const struct op_result *result);
-        void *ctx;
-        bool from_backend; /* the request layer's: it wants to know when it is applied */
-        bool withdrawn;    /* its caller was interrupted */
-        bool applied;      /* as this node's own, of which the kernel is not told */
-        bool is_unlock;
-        bool detached;     /* an unlock whose caller was answered while the disk hung */
-        bool accepted;     /* a gathered write, for which write(2) has found room */
-        uint64_t reserved; /* bytes of the store */
-        struct fence *fence;
-        unsigned flags;
-        bool ordered, is_member; /* see repl_event.request */
-        struct position upto; /* likewise */
-        /* The operation, copied, where another thread will step it: head as encoded with an empty origin. */
-        uint8_t *head;
-        size_t head_len;
-        struct op_payload payload;
-};
 
 enum event_kind { EVENT_REPL, EVENT_REQUEST, EVENT_CALL };
 struct event {
@@ -243,13 +230,17 @@ void engine_post(struct engine *e, struct event *ev, bool urgent);       /* may 
 void engine_post_async(struct engine *e, struct event *ev, bool urgent); /* never does */
 void engine_post_first(struct engine *e, struct event *ev);              /* likewise; ahead of all that is not urgent */
 void engine_post_call(struct engine *e, void (*call)(struct engine *e, void *ctx), void *ctx); /* urgent, asynchronous */
+void engine_post_queued_call(struct engine *e, void (*call)(struct engine *e, void *ctx), void *ctx);
 void engine_kick(struct engine *e, unsigned budget); /* become the runner if there is work and nobody runs; with lock not held */
 void engine_run(struct engine *e, unsigned budget);  /* is the runner; returns when it no longer is */
 void engine_step(struct engine *e, const struct repl_event *ev);
 void engine_deliver(struct engine *e, struct repl_event *ev); /* may become the runner; the message is borrowed for the call */
-void engine_finish(struct engine *e, struct request *q, const struct op_result *result);
-void engine_answer_withdrawn(struct engine *e); /* the runner, while everything waits for the disk */
 bool engine_has_work(const struct engine *e); /* lock held */
+bool engine_become_runner_if_idle(struct engine *e);             /* true: the caller is the runner, and nothing is queued */
+void engine_post_for_runner(struct engine *e, struct event *ev); /* if that has failed; only a standalone node may become the runner */
+void engine_run_event(struct engine *e, struct event *ev);       /* runner; frees it */
+void engine_run_after_request(struct engine *e);                 /* runner; returns when it no longer is */
+uint64_t engine_step_now_ms(struct engine *e);                   /* runner */
 /* engine_effects.c */
 void effects_run(struct engine *e, const struct repl_effects *effects);
 void effects_resend(struct engine *e, void *ctx);
@@ -271,13 +262,10 @@ void engine_update_stall(struct engine *e);                              /* runn
 void engine_job_start(struct engine *e, struct store_job *job);          /* runner */
 void engine_retry(struct engine *e);                                     /* the engine's thread: retry_at is over */
 struct waiter *waiter_new(void (*done)(void *ctx, errint_t error), void *ctx);
-void engine_post_queued_call(struct engine *e, void (*call)(struct engine *e, void *ctx), void *ctx);
 void waiters_done(struct waiter *w, errint_t error);
 errint_t engine_bring_home(struct engine *e); /* after the threads have ended: the clean stop */
 void engine_checkpointed(struct engine *e, uint64_t seq);    /* runner: the home has everything up to seq */
 void engine_end_trouble(struct engine *e);                   /* runner */
-void engine_take_waiting(struct engine *e, struct event_queue *ret); /* the requests that have not begun, and have a caller */
-void engine_refuse_waiting(struct engine *e, errint_t error); /* runner */
 /* engine_repair.c */
 bool engine_is_damaged(const struct engine *e);
 void engine_check_files(struct engine *e);    /* any thread, before a barrier request */

@@ -161,33 +161,6 @@ void engine_end_trouble(struct engine *e) {
         }
 }
 
-void engine_take_waiting(struct engine *e, struct event_queue *ret) {
-        struct event_queue all;
-        struct event *ev;
-
-        queue_init(ret);
-        engine_lock(e);
-        all = e->queue;
-        if (!all.first)
-                queue_init(&all);
-        queue_init(&e->queue);
-        while ((ev = queue_pop(&all)))
-                queue_push(ev->kind == EVENT_REQUEST && !ev->request->detached ? ret : &e->queue, ev);
-        engine_unlock(e);
-}
-
-/* Requests that have not begun: they surely did not happen. */
-void engine_refuse_waiting(struct engine *e, errint_t error) {
-        struct event_queue refused;
-        struct event *ev;
-
-        engine_take_waiting(e, &refused);
-        while ((ev = queue_pop(&refused))) {
-                engine_finish(e, ev->request, &(struct op_result){.error = error});
-                free(ev);
-        }
-}
-
 /* Rolled back for want of room. The log goes on while it can; after that, or when it is the log that cannot be written, only time helps:
  * what has begun waits for it, what has not is refused. */
 void engine_disk_full(struct engine *e) {
@@ -624,13 +597,6 @@ struct waiter *waiter_new(void (*done)(void *ctx, errint_t error), void *ctx) {
         w->ctx = ctx;
         w->seq = UINT64_MAX;
         return w;
-}
-
-void engine_post_queued_call(struct engine *e, void (*call)(struct engine *e, void *ctx), void *ctx) {
-        struct event *ev = event_new(EVENT_CALL, 0);
-        ev->call = call;
-        ev->call_ctx = ctx;
-        engine_post(e, ev, atomic_load(&e->unrepaired)); /* it is refused at once then */
 }
 
 void engine_set_commit_interval(struct engine *e, uint64_t ms) {

@@ -14,7 +14,7 @@
  *   accepted bytes, and changes under a lock       retry_flags in fs/write/retry.c
  *   a holder's further locks on the same file      fs/lock/locks.c
  *   the echo that admits a lock holder's call      fs/call/admit.c
- *   the barrier of an fsync                        backend_barrier in engine/engine.c
+ *   the barrier of an fsync                        backend_barrier in engine/backend.c
  *   any other operation with a fence               engine_submit_fenced
  *
  * STATES
