@@ -4,7 +4,9 @@
  *   backend.c         what the request layer calls
  *   submit.c          requests, from their submission to their answer
  *   engine_effects.c  carrying out effects; the transport's callbacks
- *   engine_store.c    the store's thread, barriers, checkpoints, trouble
+ *   engine_store.c    the store's thread: write-outs, barriers, and the queue of jobs
+ *   checkpoints.c     when a checkpoint begins, and who waits for it
+ *   trouble.c         a store that fails or has no room
  *   engine_jobs.c     what the store does while nothing is stepped
  *   engine_repair.c   scrubs and repairs
  *   engine_timer.c    the engine's own thread
@@ -12,12 +14,14 @@
  *   engine_latency.c  where the time of an operation goes */
 #pragma once
 
+#include "checkpoints.h"
 #include "disk_watch.h"
 #include "engine/engine.h"
 #include "lazy_paths.h"
 #include "maintenance.h"
 #include "request_table.h"
 #include "submit.h"
+#include "trouble.h"
 
 #include <glib.h>
 #include <pthread.h>
@@ -250,22 +254,14 @@ void engine_meet_node(struct engine *e); /* the transport's thread, before its f
 /* engine_store.c */
 void *engine_store_main(void *arg);
 void engine_settle(struct engine *e);                                    /* runner: write out, barriers, checkpoints that are due */
-void engine_check_stall(struct engine *e);                               /* runner: trouble to end, both halves full? */
-void engine_trouble(struct engine *e, errint_t error, const char *what); /* runner */
-void engine_disk_full(struct engine *e);
-void engine_failed(struct engine *e, errint_t error);                    /* runner */
 void engine_want_barrier(struct engine *e, uint64_t seq);                /* runner */
 void engine_write_out(struct engine *e);                                 /* runner */
 void engine_mark_written(struct engine *e, uint64_t seq);                /* lock held */
 void engine_mark_flushed(struct engine *e, uint64_t seq);                /* lock held */
-void engine_update_stall(struct engine *e);                              /* runner */
 void engine_job_start(struct engine *e, struct store_job *job);          /* runner */
-void engine_retry(struct engine *e);                                     /* the engine's thread: retry_at is over */
 struct waiter *waiter_new(void (*done)(void *ctx, errint_t error), void *ctx);
 void waiters_done(struct waiter *w, errint_t error);
 errint_t engine_bring_home(struct engine *e); /* after the threads have ended: the clean stop */
-void engine_checkpointed(struct engine *e, uint64_t seq);    /* runner: the home has everything up to seq */
-void engine_end_trouble(struct engine *e);                   /* runner */
 /* engine_repair.c */
 bool engine_is_damaged(const struct engine *e);
 void engine_check_files(struct engine *e);    /* any thread, before a barrier request */

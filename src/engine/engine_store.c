@@ -5,26 +5,11 @@
  * after commit_bytes. For lazy operations (lazy_paths.h), lazy_interval counts instead, at level none too.
  * Nothing is written while nothing changes.
  *
- * An ordinary checkpoint runs on the database's thread. It may take long, or wait for a reader of the history or for a scrub; flushes,
- * epochs and catching up need only the log, and go on meanwhile.
- *
- * Trouble: the first failed call stops stepping (the machine's deadlines show it to the others); a rescue checkpoint brings all home from
- * memory. If that fails for want of room, it is tried again until there is some. If it fails otherwise, the store is damaged, and a repair
- * follows (engine/scrub.h). A store that cannot be repaired has failed: the machine is told, and the node is read-only from there on. */
+ * Between flushes, the thread takes the runner's jobs in their order: see enum job_place. */
 #include "engine_internal.h"
 
-#include "base/log.h"
 #include "base/usdt.h"
 #include "base/work_queue.h"
-#include <malloc.h>
-#include <stdio.h>
-#include <string.h>
-
-void engine_update_stall(struct engine *e) {
-        engine_lock(e);
-        e->stalled = atomic_load(&e->troubled) || e->exclusive > 0 || e->full;
-        engine_unlock(e);
-}
 
 /* Best called after unlocking: on a busy processor, the thread would run at once and block on the lock. */
 static void wake_store(struct engine *e) {
@@ -101,235 +86,6 @@ void waiters_done(struct waiter *w, errint_t error) {
         }
 }
 
-/* --- failing for good */
-
-void engine_failed(struct engine *e, errint_t error) {
-        struct store *store = e->config.store;
-        const char *why = store->ops->fail(store);
-        struct event *ev;
-
-        engine_lock(e);
-        (void)snprintf(e->store_reason, sizeof(e->store_reason), "%s", why ? why : strerror(-error));
-        atomic_store(&e->troubled, false);
-        e->dirty_since_ms = 0;
-        e->retry_at = 0;
-        e->waits_for_room = false;
-        engine_unlock(e);
-        atomic_store(&e->failed, true);
-        e->full = false;
-        engine_update_stall(e);
-        engine_trace(e, "store failed: %s", e->store_reason);
-        log_error("store failed, the mount is read-only now: %s; free space or repair the disk, then restart the daemon", e->store_reason);
-        while (e->retry) {
-                struct store_job *job = e->retry;
-                e->retry = job->next;
-                waiters_done(job->waiters, -EROFS);
-                free(job);
-        }
-        waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
-        maintenance_abandon(e);
-        engine_abandon_repair(e);
-        ev = event_new(EVENT_REPL, 0);
-        ev->repl.kind = REPL_STORE_FAILED;
-        engine_post(e, ev, true);
-}
-
-/* --- checkpoints */
-
-static void checkpoint_start(struct engine *e, enum store_checkpoint_kind kind);
-
-static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
-        uint64_t began = env_monotonic_ns(env_system());
-
-        USDT2(checkpoint_begin, job->seq, job->kind);
-        engine_trace(e, "checkpoint: begins, up to %llu, kind %d", (unsigned long long)job->seq, (int)job->kind);
-        errint_t error = e->config.store->ops->checkpoint_run(e->config.store);
-        USDT2(checkpoint_end, job->seq, error);
-        engine_trace(e, "checkpoint: ended, up to %llu: %d", (unsigned long long)job->seq, error);
-        if (error == 0)
-                histogram_add(&e->config.metrics->histograms[HISTOGRAM_CHECKPOINT], env_monotonic_ns(env_system()) - began);
-        (void)malloc_trim(0); /* what it captured is freed all over the heap: 16 MB for 50,000 files, which would stay otherwise */
-        return error;
-}
-
-void engine_end_trouble(struct engine *e) {
-        atomic_store(&e->troubled, false);
-        while (e->retry) {
-                struct store_job *job = e->retry;
-                e->retry = job->next;
-                engine_job_start(e, job);
-        }
-}
-
-/* Rolled back for want of room. The log goes on while it can; after that, or when it is the log that cannot be written, only time helps:
- * what has begun waits for it, what has not is refused. */
-void engine_disk_full(struct engine *e) {
-        struct store *store = e->config.store;
-
-        if (store->ops->reserve(store, 0, true) == -ENOSPC) { /* it was a rescue: the store has found out by itself that it is in trouble */
-                atomic_store(&e->troubled, true);
-                engine_update_stall(e);
-        }
-        if (!e->no_room_told)
-                log_error("store: no disk space for a checkpoint; free some, and writes resume automatically");
-        e->no_room_told = e->pauses = true;
-        e->no_room = atomic_load(&e->troubled);
-        if (e->no_room)
-                engine_refuse_waiting(e, -ENOSPC);
-        engine_answer_withdrawn(e);
-        engine_lock(e);
-        bool waits = e->no_room || e->full, overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
-        e->waits_for_room = waits;
-        e->retry_at = engine_now_ms(e) + ENGINE_RETRY_MS;
-        (void)pthread_cond_signal(&e->engine_cond);
-        engine_unlock(e);
-        if (overflows)
-                engine_suspend_net(e, true);
-}
-
-void engine_checkpointed(struct engine *e, uint64_t seq) {
-        e->checkpoint_seq = seq;
-        e->no_room_told = e->pauses = false;
-        engine_lock(e);
-        e->waits_for_room = false;
-        engine_mark_written(e, seq);
-        if (seq >= e->flushed_seq) /* else a barrier has passed it, and the next one is due as before */
-                engine_mark_flushed(e, seq);
-        engine_unlock(e);
-}
-
-/* Those who wait for the checkpoint wait for the repair, too. */
-static void wait_for_repair(struct engine *e, struct waiter *waiters) {
-        struct waiter **last = &e->checkpoint_waiters;
-
-        while (*last)
-                last = &(*last)->next;
-        *last = waiters;
-        atomic_store(&e->troubled, true);
-        engine_update_stall(e);
-}
-
-static bool is_checkpointed(const struct engine *e, uint64_t seq) {
-        return e->checkpoint_seq != UINT64_MAX && seq <= e->checkpoint_seq;
-}
-
-/* They came while the checkpoint ran. A needless second one would empty the log, from which absent members catch up. */
-static void answer_late_waiters(struct engine *e) {
-        struct waiter *answered = NULL;
-
-        for (struct waiter **at = &e->checkpoint_waiters; *at;) {
-                struct waiter *w = *at;
-                if (!is_checkpointed(e, w->seq)) {
-                        at = &w->next;
-                        continue;
-                }
-                *at = w->next;
-                w->next = answered;
-                answered = w;
-        }
-        waiters_done(answered, 0);
-}
-
-static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_t error) {
-        e->checkpoint_running = false;
-        if (engine_is_damaged(e)) {
-                wait_for_repair(e, job->waiters);
-                free(job);
-                return;
-        }
-        if (error == 0) {
-                engine_checkpointed(e, job->seq);
-                if (job->kind == CHECKPOINT_RESCUE) {
-                        log_notice("store: the write succeeded at another location; resuming");
-                        engine_end_trouble(e);
-                }
-                answer_late_waiters(e);
-        }
-        waiters_done(job->waiters, error);
-        if (disk_is_full(error))
-                engine_disk_full(e);
-        else if (error < 0 && error != -EAGAIN && job->kind == CHECKPOINT_RESCUE)
-                engine_failed(e, error);
-        else if (error < 0)
-                engine_trouble(e, error, "checkpoint");
-        else if (e->checkpoint_waiters && !atomic_load(&e->troubled) && engine_may_checkpoint(e))
-                checkpoint_start(e, CHECKPOINT_NORMAL);
-        free(job);
-}
-
-static void checkpoint_start(struct engine *e, enum store_checkpoint_kind kind) {
-        if (kind == CHECKPOINT_RESCUE && engine_is_damaged(e)) {
-                engine_start_repair(e);
-                return;
-        }
-        struct store *store = e->config.store;
-        struct store_job *job = NEW(struct store_job);
-        const struct state *state = shared_state_read(e->config.state);
-
-        job->seq = state->pos.seq;
-        errint_t error = store->ops->checkpoint_prepare(store, state, kind);
-        shared_state_done_read(e->config.state);
-        job->kind = kind;
-        job->exclusive = kind == CHECKPOINT_RESCUE;
-        job->place = job->exclusive ? JOB_ALONE : JOB_BESIDE_FLUSHES;
-        job->run = checkpoint_job_run;
-        job->done = checkpoint_job_done;
-        job->waiters = steal_pointer(&e->checkpoint_waiters);
-        e->checkpoint_running = true;
-        if (error < 0)
-                checkpoint_job_done(e, job, error);
-        else
-                engine_job_start(e, job);
-}
-
-void engine_trouble(struct engine *e, errint_t error, const char *what) {
-        if (atomic_load(&e->failed))
-                return;
-        atomic_store(&e->troubled, true);
-        engine_update_stall(e);
-        metric_add(e->config.metrics, METRIC_STORE_ERRORS, 1);
-        engine_trace(e, "store: %s failed: %d", what, error);
-        if (!engine_is_damaged(e)) /* else the repair reports it */
-                log_error("store: %s failed: %s", what, strerror(-error));
-}
-
-/* Between steps, so that a rescue captures all that the store was given. */
-void engine_check_stall(struct engine *e) {
-        struct store *store = e->config.store;
-
-        if (atomic_load_explicit(&e->failed, memory_order_relaxed))
-                return;
-        if (engine_wants_rescue(e)) {
-                checkpoint_start(e, CHECKPOINT_RESCUE);
-                return;
-        }
-        bool full = store->ops->must_wait(store);
-        if (full == e->full)
-                return;
-        e->full = full;
-        engine_update_stall(e);
-        if (full && engine_may_checkpoint(e)) /* else engine_settle() does */
-                checkpoint_start(e, CHECKPOINT_NORMAL);
-}
-
-static void retry_call(struct engine *e, void *ctx) {
-        struct store *store = e->config.store;
-
-        (void)ctx;
-        e->pauses = false;
-        if (e->checkpoint_running || atomic_load(&e->failed))
-                return;
-        e->no_room = false;
-        if (engine_wants_rescue(e))
-                checkpoint_start(e, CHECKPOINT_RESCUE);
-        else if (engine_may_checkpoint(e) && (e->full || store->ops->wants_checkpoint(store)))
-                checkpoint_start(e, CHECKPOINT_NORMAL);
-}
-
-void engine_retry(struct engine *e) {
-        engine_post_call(e, retry_call, NULL);
-}
-
 /* --- writing out, barriers */
 
 /* True: the store's thread must be woken. */
@@ -396,21 +152,12 @@ static void barrier_by_size(struct engine *e) {
 }
 
 void engine_settle(struct engine *e) {
-        struct store *store = e->config.store;
-
         engine_write_out(e);
         if (atomic_load_explicit(&e->troubled, memory_order_relaxed) || atomic_load_explicit(&e->failed, memory_order_relaxed))
                 return;
         if (e->level == LEVEL_FILESYSTEM)
                 barrier_by_size(e);
-        if (!engine_may_checkpoint(e))
-                return;
-        /* Once per position: what a checkpoint could not make better it does not better by being repeated. */
-        bool news = !e->pauses && e->checkpoint_seq != atomic_load(&e->appended_seq);
-        if (e->checkpoint_waiters || (news && store->ops->wants_checkpoint(store)))
-                checkpoint_start(e, CHECKPOINT_NORMAL);
-        else
-                maintenance_continue(e);
+        checkpoints_settle(e);
 }
 
 /* --- the thread */
@@ -614,48 +361,6 @@ void engine_set_lazy(struct engine *e, const char *patterns, const char *mountpo
         e->want_barrier |= changed && e->lazy.since_ms != 0; /* what waits may not be lazy any more */
         engine_unlock(e);
         wake_store(e);
-}
-
-static void checkpoint_call(struct engine *e, void *ctx) {
-        struct waiter *w = ctx;
-
-        if (atomic_load(&e->failed)) {
-                waiters_done(w, -EROFS);
-                return;
-        }
-        if (e->checkpoint_seq == atomic_load(&e->appended_seq) || is_checkpointed(e, w->seq)) {
-                waiters_done(w, 0);
-                return;
-        }
-        w->next = e->checkpoint_waiters;
-        e->checkpoint_waiters = w;
-        engine_write_out(e);
-        if (engine_may_checkpoint(e) && !atomic_load(&e->troubled))
-                checkpoint_start(e, CHECKPOINT_NORMAL);
-}
-
-void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx) {
-        engine_post_queued_call(e, checkpoint_call, waiter_new(done, ctx));
-}
-
-void engine_checkpoint_up_to(struct engine *e, uint64_t seq, void (*done)(void *ctx, errint_t error), void *ctx) {
-        struct waiter *w = waiter_new(done, ctx);
-
-        w->seq = seq;
-        engine_post_queued_call(e, checkpoint_call, w);
-}
-
-static void ignore_result(void *ctx, errint_t error) {
-        (void)ctx, (void)error; /* the store has logged it */
-}
-
-static void forced_checkpoint_call(struct engine *e, void *ctx) {
-        e->checkpoint_seq = UINT64_MAX;
-        checkpoint_call(e, ctx);
-}
-
-void engine_force_checkpoint(struct engine *e) {
-        engine_post_queued_call(e, forced_checkpoint_call, waiter_new(ignore_result, NULL));
 }
 
 /* --- the end: this thread is the only one left */

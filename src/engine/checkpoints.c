@@ -1,0 +1,180 @@
+/* checkpoints.c: see checkpoints.h. */
+#include "engine_internal.h"
+
+#include "base/log.h"
+#include "base/usdt.h"
+#include <malloc.h>
+
+static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
+        uint64_t began = env_monotonic_ns(env_system());
+
+        USDT2(checkpoint_begin, job->seq, job->kind);
+        engine_trace(e, "checkpoint: begins, up to %llu, kind %d", (unsigned long long)job->seq,
+                     (int)job->kind);
+        errint_t error = e->config.store->ops->checkpoint_run(e->config.store);
+        USDT2(checkpoint_end, job->seq, error);
+        engine_trace(e, "checkpoint: ended, up to %llu: %d", (unsigned long long)job->seq, error);
+        if (error == 0)
+                histogram_add(&e->config.metrics->histograms[HISTOGRAM_CHECKPOINT],
+                              env_monotonic_ns(env_system()) - began);
+        /* What it captured is freed all over the heap: 16 MB for 50,000 files, which would stay
+         * otherwise. */
+        (void)malloc_trim(0);
+        return error;
+}
+
+void engine_checkpointed(struct engine *e, uint64_t seq) {
+        e->checkpoint_seq = seq;
+        e->no_room_told = e->pauses = false;
+        engine_lock(e);
+        e->waits_for_room = false;
+        engine_mark_written(e, seq);
+        /* Else a barrier has passed it, and the next one is due as before. */
+        if (seq >= e->flushed_seq)
+                engine_mark_flushed(e, seq);
+        engine_unlock(e);
+}
+
+/* Those who wait for the checkpoint wait for the repair, too. */
+static void wait_for_repair(struct engine *e, struct waiter *waiters) {
+        struct waiter **last = &e->checkpoint_waiters;
+
+        while (*last)
+                last = &(*last)->next;
+        *last = waiters;
+        atomic_store(&e->troubled, true);
+        engine_update_stall(e);
+}
+
+static bool is_checkpointed(const struct engine *e, uint64_t seq) {
+        return e->checkpoint_seq != UINT64_MAX && seq <= e->checkpoint_seq;
+}
+
+/* They came while the checkpoint ran. A needless second one would empty the log, from which absent
+ * members catch up. */
+static void answer_late_waiters(struct engine *e) {
+        struct waiter *answered = NULL;
+
+        for (struct waiter **at = &e->checkpoint_waiters; *at;) {
+                struct waiter *w = *at;
+                if (!is_checkpointed(e, w->seq)) {
+                        at = &w->next;
+                        continue;
+                }
+                *at = w->next;
+                w->next = answered;
+                answered = w;
+        }
+        waiters_done(answered, 0);
+}
+
+static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_t error) {
+        e->checkpoint_running = false;
+        if (engine_is_damaged(e)) {
+                wait_for_repair(e, job->waiters);
+                free(job);
+                return;
+        }
+        if (error == 0) {
+                engine_checkpointed(e, job->seq);
+                if (job->kind == CHECKPOINT_RESCUE) {
+                        log_notice("store: the write succeeded at another location; resuming");
+                        engine_end_trouble(e);
+                }
+                answer_late_waiters(e);
+        }
+        waiters_done(job->waiters, error);
+        if (disk_is_full(error))
+                engine_disk_full(e);
+        else if (error < 0 && error != -EAGAIN && job->kind == CHECKPOINT_RESCUE)
+                engine_failed(e, error);
+        else if (error < 0)
+                engine_trouble(e, error, "checkpoint");
+        else if (e->checkpoint_waiters && !atomic_load(&e->troubled) && engine_may_checkpoint(e))
+                checkpoints_start(e, CHECKPOINT_NORMAL);
+        free(job);
+}
+
+void checkpoints_start(struct engine *e, enum store_checkpoint_kind kind) {
+        if (kind == CHECKPOINT_RESCUE && engine_is_damaged(e)) {
+                engine_start_repair(e);
+                return;
+        }
+        struct store *store = e->config.store;
+        struct store_job *job = NEW(struct store_job);
+        const struct state *state = shared_state_read(e->config.state);
+
+        job->seq = state->pos.seq;
+        errint_t error = store->ops->checkpoint_prepare(store, state, kind);
+        shared_state_done_read(e->config.state);
+        job->kind = kind;
+        job->exclusive = kind == CHECKPOINT_RESCUE;
+        job->place = job->exclusive ? JOB_ALONE : JOB_BESIDE_FLUSHES;
+        job->run = checkpoint_job_run;
+        job->done = checkpoint_job_done;
+        job->waiters = steal_pointer(&e->checkpoint_waiters);
+        e->checkpoint_running = true;
+        if (error < 0)
+                checkpoint_job_done(e, job, error);
+        else
+                engine_job_start(e, job);
+}
+
+void checkpoints_settle(struct engine *e) {
+        struct store *store = e->config.store;
+
+        if (!engine_may_checkpoint(e))
+                return;
+        /* Once per position: what a checkpoint could not make better it does not better by being
+         * repeated. */
+        bool news = !e->pauses && e->checkpoint_seq != atomic_load(&e->appended_seq);
+        if (e->checkpoint_waiters || (news && store->ops->wants_checkpoint(store)))
+                checkpoints_start(e, CHECKPOINT_NORMAL);
+        else
+                maintenance_continue(e);
+}
+
+/* --- checkpoints on request */
+
+static void checkpoint_call(struct engine *e, void *ctx) {
+        struct waiter *w = ctx;
+
+        if (atomic_load(&e->failed)) {
+                waiters_done(w, -EROFS);
+                return;
+        }
+        if (e->checkpoint_seq == atomic_load(&e->appended_seq) || is_checkpointed(e, w->seq)) {
+                waiters_done(w, 0);
+                return;
+        }
+        w->next = e->checkpoint_waiters;
+        e->checkpoint_waiters = w;
+        engine_write_out(e);
+        if (engine_may_checkpoint(e) && !atomic_load(&e->troubled))
+                checkpoints_start(e, CHECKPOINT_NORMAL);
+}
+
+void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx) {
+        engine_post_queued_call(e, checkpoint_call, waiter_new(done, ctx));
+}
+
+void engine_checkpoint_up_to(struct engine *e, uint64_t seq,
+                             void (*done)(void *ctx, errint_t error), void *ctx) {
+        struct waiter *w = waiter_new(done, ctx);
+
+        w->seq = seq;
+        engine_post_queued_call(e, checkpoint_call, w);
+}
+
+static void ignore_result(void *ctx, errint_t error) {
+        (void)ctx, (void)error; /* the store has logged it */
+}
+
+static void forced_checkpoint_call(struct engine *e, void *ctx) {
+        e->checkpoint_seq = UINT64_MAX;
+        checkpoint_call(e, ctx);
+}
+
+void engine_force_checkpoint(struct engine *e) {
+        engine_post_queued_call(e, forced_checkpoint_call, waiter_new(ignore_result, NULL));
+}

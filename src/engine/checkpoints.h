@@ -1,0 +1,18 @@
+/* checkpoints.h (private to engine): when a checkpoint begins, and who waits for it.
+ *
+ * The runner captures the state, and the store writes it in a job. An ordinary checkpoint runs on
+ * the database's thread. It may take long, or wait for a reader of the history or for a scrub;
+ * flushes, epochs and catching up need only the log, and go on meanwhile. A rescue (trouble.h) runs
+ * while nothing is stepped.
+ *
+ * The runner alone calls these functions. Other threads use engine_checkpoint. */
+#pragma once
+
+#include "engine/engine.h"
+
+/* Only if engine_may_checkpoint. The rescue of a damaged store becomes a repair. */
+void checkpoints_start(struct engine *e, enum store_checkpoint_kind kind);
+/* Begins a checkpoint if one is due, and otherwise a step of maintenance if one is wanted. */
+void checkpoints_settle(struct engine *e);
+/* The database has everything up to seq. */
+void engine_checkpointed(struct engine *e, uint64_t seq);

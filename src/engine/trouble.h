@@ -1,0 +1,27 @@
+/* trouble.h (private to engine): what the engine does when the store fails or has no room.
+ *
+ * The first failed call stops stepping, which the machine's deadlines show to the other members. A
+ * rescue checkpoint then writes everything from memory to the database.
+ *
+ * - If that succeeds, the jobs that had failed are run again, and stepping resumes.
+ * - If it fails for lack of room, it is tried again until there is some.
+ * - If it fails otherwise, the store is damaged, and a repair follows (engine/scrub.h).
+ * - A store that cannot be repaired has failed. The machine is told, and the node stays read-only.
+ *
+ * Stepping also stops while both halves of the log are full, and during an exclusive job.
+ *
+ * The runner alone calls these functions, except for engine_retry. */
+#pragma once
+
+#include "engine/engine.h"
+
+/* Sets engine.stalled from all reasons to stop stepping. */
+void engine_update_stall(struct engine *e);
+/* Between steps: begins a rescue that is due, and notices whether the log is full. */
+void engine_check_stall(struct engine *e);
+
+void engine_trouble(struct engine *e, errint_t error, const char *what); /* a call has failed */
+void engine_end_trouble(struct engine *e);
+void engine_disk_full(struct engine *e); /* a checkpoint has found no room */
+void engine_retry(struct engine *e);     /* the engine's thread: retry_at is over */
+void engine_failed(struct engine *e, errint_t error);
