@@ -24,8 +24,8 @@ static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
 }
 
 void engine_checkpointed(struct engine *e, uint64_t seq) {
-        e->checkpoint_seq = seq;
-        e->no_room_told = e->pauses = false;
+        e->checkpoints.seq = seq;
+        e->trouble.no_room_told = e->trouble.pauses = false;
         engine_lock(e);
         e->waits_for_room = false;
         engine_mark_written(e, seq);
@@ -37,7 +37,7 @@ void engine_checkpointed(struct engine *e, uint64_t seq) {
 
 /* Those who wait for the checkpoint wait for the repair, too. */
 static void wait_for_repair(struct engine *e, struct waiter *waiters) {
-        struct waiter **last = &e->checkpoint_waiters;
+        struct waiter **last = &e->checkpoints.waiters;
 
         while (*last)
                 last = &(*last)->next;
@@ -47,7 +47,7 @@ static void wait_for_repair(struct engine *e, struct waiter *waiters) {
 }
 
 static bool is_checkpointed(const struct engine *e, uint64_t seq) {
-        return e->checkpoint_seq != UINT64_MAX && seq <= e->checkpoint_seq;
+        return e->checkpoints.seq != UINT64_MAX && seq <= e->checkpoints.seq;
 }
 
 /* They came while the checkpoint ran. A needless second one would empty the log, from which absent
@@ -55,7 +55,7 @@ static bool is_checkpointed(const struct engine *e, uint64_t seq) {
 static void answer_late_waiters(struct engine *e) {
         struct waiter *answered = NULL;
 
-        for (struct waiter **at = &e->checkpoint_waiters; *at;) {
+        for (struct waiter **at = &e->checkpoints.waiters; *at;) {
                 struct waiter *w = *at;
                 if (!is_checkpointed(e, w->seq)) {
                         at = &w->next;
@@ -90,7 +90,7 @@ static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_
                 engine_failed(e, error);
         else if (error < 0)
                 engine_trouble(e, error, "checkpoint");
-        else if (e->checkpoint_waiters && !atomic_load(&e->troubled) && engine_may_checkpoint(e))
+        else if (e->checkpoints.waiters && !atomic_load(&e->troubled) && engine_may_checkpoint(e))
                 checkpoints_start(e, CHECKPOINT_NORMAL);
         free(job);
 }
@@ -112,7 +112,7 @@ void checkpoints_start(struct engine *e, enum store_checkpoint_kind kind) {
         job->place = job->exclusive ? JOB_ALONE : JOB_BESIDE_FLUSHES;
         job->run = checkpoint_job_run;
         job->done = checkpoint_job_done;
-        job->waiters = steal_pointer(&e->checkpoint_waiters);
+        job->waiters = steal_pointer(&e->checkpoints.waiters);
         e->checkpoint_running = true;
         if (error < 0)
                 checkpoint_job_done(e, job, error);
@@ -127,8 +127,8 @@ void checkpoints_settle(struct engine *e) {
                 return;
         /* Once per position: what a checkpoint could not make better it does not better by being
          * repeated. */
-        bool news = !e->pauses && e->checkpoint_seq != atomic_load(&e->appended_seq);
-        if (e->checkpoint_waiters || (news && store->ops->wants_checkpoint(store)))
+        bool news = !e->trouble.pauses && e->checkpoints.seq != atomic_load(&e->appended_seq);
+        if (e->checkpoints.waiters || (news && store->ops->wants_checkpoint(store)))
                 checkpoints_start(e, CHECKPOINT_NORMAL);
         else
                 maintenance_continue(e);
@@ -143,12 +143,12 @@ static void checkpoint_call(struct engine *e, void *ctx) {
                 waiters_done(w, -EROFS);
                 return;
         }
-        if (e->checkpoint_seq == atomic_load(&e->appended_seq) || is_checkpointed(e, w->seq)) {
+        if (e->checkpoints.seq == atomic_load(&e->appended_seq) || is_checkpointed(e, w->seq)) {
                 waiters_done(w, 0);
                 return;
         }
-        w->next = e->checkpoint_waiters;
-        e->checkpoint_waiters = w;
+        w->next = e->checkpoints.waiters;
+        e->checkpoints.waiters = w;
         engine_write_out(e);
         if (engine_may_checkpoint(e) && !atomic_load(&e->troubled))
                 checkpoints_start(e, CHECKPOINT_NORMAL);
@@ -171,7 +171,7 @@ static void ignore_result(void *ctx, errint_t error) {
 }
 
 static void forced_checkpoint_call(struct engine *e, void *ctx) {
-        e->checkpoint_seq = UINT64_MAX;
+        e->checkpoints.seq = UINT64_MAX;
         checkpoint_call(e, ctx);
 }
 

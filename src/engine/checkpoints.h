@@ -10,6 +10,14 @@
 
 #include "engine/engine.h"
 
+struct waiter;
+
+/* The runner's own. */
+struct checkpoints {
+        uint64_t seq;           /* what the database has; UINT64_MAX: not known */
+        struct waiter *waiters; /* for a checkpoint that has not begun */
+};
+
 /* Only if engine_may_checkpoint. The rescue of a damaged store becomes a repair. */
 void checkpoints_start(struct engine *e, enum store_checkpoint_kind kind);
 /* Begins a checkpoint if one is due, and otherwise a step of maintenance if one is wanted. */

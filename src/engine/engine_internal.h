@@ -17,6 +17,7 @@
 #include "checkpoints.h"
 #include "disk_watch.h"
 #include "engine/engine.h"
+#include "engine_store.h"
 #include "lazy_paths.h"
 #include "maintenance.h"
 #include "request_table.h"
@@ -78,43 +79,6 @@ struct message { /* refused by the transport; sent again in order */
         uint8_t data[];
 };
 
-/* The store's thread takes all jobs in their order. */
-enum job_place {
-        JOB_BETWEEN_FLUSHES, /* it runs the job itself */
-        JOB_BESIDE_FLUSHES,  /* it hands the job to the database's thread, and goes on */
-        JOB_ALONE,           /* it runs the job itself, once the database's thread is idle */
-};
-
-/* Work for the store's thread: exclusive, while the runner steps nothing, or a checkpoint beside it. */
-struct store_job {
-        struct store_job *next;
-        errint_t (*run)(struct engine *e, struct store_job *job);              /* as `place` says */
-        void (*done)(struct engine *e, struct store_job *job, errint_t error); /* as the runner; frees the job. NULL: it is just freed */
-        enum job_place place;
-        bool exclusive;
-        unsigned tries;
-        errint_t error;
-        struct engine_level level;         /* set_level */
-        uint64_t promised, adopted;        /* persist, replace */
-        bool has_cluster_id;
-        uint8_t cluster_id[CLUSTER_ID_SIZE]; /* persist, found */
-        uint64_t seq;                      /* position that a checkpoint captured */
-        enum store_checkpoint_kind kind;   /* checkpoint */
-        struct repl_log_read read;         /* read_log */
-        uint64_t tag;                      /* replace: the serial of its invalidation; save: the machine's */
-        struct store *rebuilt;
-        struct discarded *discarded;       /* save */
-        uint8_t note[REPL_NOTE_SIZE];      /* note */
-        bool flush;                        /* note */
-        struct waiter *waiters;            /* checkpoint, set_level, found */
-};
-struct waiter {
-        struct waiter *next;
-        void (*done)(void *ctx, errint_t error);
-        void *ctx;
-        uint64_t seq; /* for a checkpoint: one that has this operation is enough; UINT64_MAX: it must begin later */
-};
-
 /* Lazy operations have a deadline of their own, and start none by commit_interval. */
 struct lazy_flush {
         struct lazy_paths *paths;
@@ -141,14 +105,9 @@ struct engine {
         uint64_t timer_at[ENGINE_TIMERS], tick_at;                      /* 0: not armed */
         uint64_t sleeps_until;                                          /* of the engine's thread; 0: it is awake */
         bool ticking;                                                   /* a thread is in hooks.tick */
-        bool want_write_out, want_barrier;
-        uint64_t barrier_moves; /* barriers begun and ended: odd while one is under way */
-        uint64_t retry_at; /* of a checkpoint that found the disk full; 0: none */
         struct store_job *jobs, **jobs_tail;
         uint64_t dirty_since_ms; /* 0: all is on the medium, or the level does not ask for it */
         uint64_t flushed_seq;    /* known to be on the medium */
-        uint64_t group;          /* level file: operations that the last flush answered */
-        uint64_t flush_ns;       /* and how long it took */
         uint64_t commit_interval_ms;
         struct lazy_flush lazy;
         enum sync_level level;
@@ -157,32 +116,28 @@ struct engine {
         char store_reason[480];
 
         pthread_t engine_thread, store_thread;
-        struct work_queue *database_jobs; /* the store's thread's own; NULL when that has ended */
         bool started;
         uint32_t told_node; /* the transport thread's own: as net told it; 0: not yet */
 
         struct repl *repl;          /* protected by repl_lock */
         pthread_mutex_t repl_lock; /* held for a step and for status alone; inside the state's lock */
 
+        struct submissions submissions;
+        struct store_work store_work;
+        struct trouble trouble;
         struct request_table *requests;
         struct disk_watch *watch; /* NULL: standalone */
 
         /* The runner's own: */
-        struct enc head;
         bool opened; /* REPL_START was stepped */
         _Atomic uint64_t appended_seq, written_seq; /* written by the runner, shown in status */
-        bool checkpoint_running /* or a step of maintenance */, full /* both halves of the log */;
-        bool no_room; /* a rescue found the disk full: the next one comes with retry_at */
-        bool no_room_told;
-        bool pauses; /* a checkpoint found the disk full: the next one that nobody waits for comes with retry_at */
+        bool checkpoint_running; /* or a step of maintenance */
         unsigned exclusive;        /* jobs that are not done */
-        struct store_job *retry;   /* failed with the store in trouble; again when that is over */
         struct store_job *replacing; /* another history is stored, the kernel's caches are not clear of the old one yet */
         uint64_t all_serial, all_cleared;
-        struct waiter *checkpoint_waiters;
+        struct checkpoints checkpoints;
         struct maintenance maintenance;
         uint64_t asked_seq;        /* write-out asked of the store's thread */
-        uint64_t checkpoint_seq;   /* what the home has, UINT64_MAX: not known */
         struct message *unsent, **unsent_tail;
         _Atomic size_t unsent_n; /* written by the runner, shown in status */
         unsigned since_settle;
@@ -190,7 +145,6 @@ struct engine {
         uint64_t now_ns;                /* of the event that is being stepped */
         struct engine_latency *latency; /* NULL: standalone */
 
-        _Atomic uint64_t next_token, in_flight;
         _Atomic bool accepts; /* primary, or about to be: requests are taken */
         _Atomic bool patient;  /* only requests with SUBMIT_PATIENT are taken */
         _Atomic bool outvoted; /* it has been in a minority since it was last primary */
@@ -220,7 +174,7 @@ static inline bool engine_may_checkpoint(const struct engine *e) { return !e->ch
 /* As the runner: trouble that no checkpoint is ending yet, nor could a moment ago. */
 static inline bool engine_wants_rescue(const struct engine *e) {
         return atomic_load_explicit(&e->troubled, memory_order_relaxed) && !atomic_load_explicit(&e->failed, memory_order_relaxed) &&
-               engine_may_checkpoint(e) && !e->no_room;
+               engine_may_checkpoint(e) && !e->trouble.no_room;
 }
 
 static inline void engine_suspend_net(struct engine *e, bool on) {
@@ -251,17 +205,6 @@ void effects_resend(struct engine *e, void *ctx);
 void effects_drop_unsent(struct engine *e);
 /* engine_life.c */
 void engine_meet_node(struct engine *e); /* the transport's thread, before its first event: it knows the node now */
-/* engine_store.c */
-void *engine_store_main(void *arg);
-void engine_settle(struct engine *e);                                    /* runner: write out, barriers, checkpoints that are due */
-void engine_want_barrier(struct engine *e, uint64_t seq);                /* runner */
-void engine_write_out(struct engine *e);                                 /* runner */
-void engine_mark_written(struct engine *e, uint64_t seq);                /* lock held */
-void engine_mark_flushed(struct engine *e, uint64_t seq);                /* lock held */
-void engine_job_start(struct engine *e, struct store_job *job);          /* runner */
-struct waiter *waiter_new(void (*done)(void *ctx, errint_t error), void *ctx);
-void waiters_done(struct waiter *w, errint_t error);
-errint_t engine_bring_home(struct engine *e); /* after the threads have ended: the clean stop */
 /* engine_repair.c */
 bool engine_is_damaged(const struct engine *e);
 void engine_check_files(struct engine *e);    /* any thread, before a barrier request */

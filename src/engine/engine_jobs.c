@@ -15,8 +15,8 @@ static bool retry_later(struct engine *e, struct store_job *job, errint_t error,
                 free(job);
                 return true;
         }
-        job->next = e->retry;
-        e->retry = job;
+        job->next = e->trouble.failed_jobs;
+        e->trouble.failed_jobs = job;
         if (++job->tries >= ENGINE_JOB_TRIES && !disk_is_full(error) && !engine_is_damaged(e)) {
                 engine_failed(e, error); /* a rescue works, this never does */
                 return true;
@@ -118,7 +118,7 @@ static void keep_call(struct engine *e, void *ctx) {
 /* It gets a number above those of all requests, by which the records of one position are sorted. */
 void engine_keep_lost(void *engine, const struct op *op) {
         struct engine *e = engine;
-        const uint64_t number = (UINT64_C(1) << 62) + atomic_fetch_add(&e->next_token, 1);
+        const uint64_t number = (UINT64_C(1) << 62) + atomic_fetch_add(&e->submissions.next_token, 1);
         CLEANUP(enc_done) struct enc head;
         struct op lost = *op;
 
@@ -178,7 +178,7 @@ void engine_note(struct engine *e, const struct repl_effect *f) {
 static void replace_over(struct engine *e) {
         struct store_job *job = steal_pointer(&e->replacing);
 
-        e->checkpoint_seq = job->seq;
+        e->checkpoints.seq = job->seq;
         e->asked_seq = job->seq;
         engine_lock(e);
         e->pending_written = e->pending_flushed = e->pending_invalidated = 0;

@@ -27,7 +27,7 @@ struct engine *engine_new(const struct engine_config *config) {
         env_cond_init(&e->quiet_cond);
         e->requests = request_table_new();
         e->watch = config->steps_out ? disk_watch_new(e) : NULL;
-        enc_init(&e->head, OP_HEAD_MAX);
+        enc_init(&e->submissions.head, OP_HEAD_MAX);
         if (config->read_only_reason) {
                 atomic_store(&e->failed, true);
                 atomic_store(&e->damaged, config->repl.damage != NULL);
@@ -38,7 +38,7 @@ struct engine *engine_new(const struct engine_config *config) {
         e->shared = shared_state_write(config->state);
         atomic_store(&e->appended_seq, e->shared->pos.seq);
         atomic_store(&e->written_seq, e->shared->pos.seq);
-        e->checkpoint_seq = config->clean ? e->shared->pos.seq : UINT64_MAX;
+        e->checkpoints.seq = config->clean ? e->shared->pos.seq : UINT64_MAX;
         e->repl = repl_new(&config->repl, e->shared);
         engine_review_tree(e);
         shared_state_done_write(config->state);
@@ -214,12 +214,12 @@ bool engine_quiesce(struct engine *e, uint64_t timeout_ms) {
         struct timespec until = engine_deadline(engine_now_ms(e) + timeout_ms);
         engine_lock(e);
         e->quiescing = true;
-        while (atomic_load(&e->in_flight) > 0)
+        while (atomic_load(&e->submissions.in_flight) > 0)
                 if (pthread_cond_timedwait(&e->quiet_cond, &e->lock, &until) == ETIMEDOUT)
                         break;
         e->quiescing = false;
         engine_unlock(e);
-        return atomic_load(&e->in_flight) == 0;
+        return atomic_load(&e->submissions.in_flight) == 0;
 }
 
 static void stop_machine(struct engine *e) {
@@ -246,7 +246,7 @@ static void refuse_leftovers(struct engine *e) {
                         engine_finish(e, ev->request, &result);
                 free(ev);
         }
-        waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
+        waiters_done(steal_pointer(&e->checkpoints.waiters), -EROFS);
         maintenance_abandon(e);
         for (struct request *q; (q = request_table_take_early(e->requests, false));)
                 engine_finish(e, q, &result);
@@ -285,7 +285,7 @@ void engine_free(struct engine *e) {
         lazy_paths_free(e->lazy.paths);
         request_table_free(e->requests);
         disk_watch_free(e->watch);
-        enc_done(&e->head);
+        enc_done(&e->submissions.head);
         latency_free(e->latency);
         free(e->repair);
         (void)pthread_cond_destroy(&e->engine_cond);
@@ -359,7 +359,7 @@ void engine_status(struct engine *e, struct engine_status *ret) {
         engine_unlock(e);
         ret->appended_seq = atomic_load(&e->appended_seq);
         ret->written_seq = atomic_load(&e->written_seq);
-        ret->in_flight = atomic_load(&e->in_flight);
+        ret->in_flight = atomic_load(&e->submissions.in_flight);
         ret->unsent = atomic_load(&e->unsent_n);
         if (disk_watch_is_out(e->watch))
                 report_stepped_out(ret);

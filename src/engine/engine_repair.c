@@ -175,7 +175,7 @@ static void become_unrepaired(struct engine *e) {
         engine_lock(e);
         bool news = !g_str_has_prefix(reason, e->store_reason) || !e->store_reason[0];
         (void)g_strlcpy(e->store_reason, reason, sizeof(e->store_reason));
-        e->retry_at = 0;
+        e->trouble.retry_at = 0;
         e->waits_for_room = false;
         atomic_store(&e->failed, true);
         bool was = atomic_exchange(&e->unrepaired, true);
@@ -188,7 +188,7 @@ static void become_unrepaired(struct engine *e) {
                 return;
         engine_suspend_net(e, true); /* the others would wait for a node that cannot answer */
         engine_refuse_waiting(e, -EROFS);
-        waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
+        waiters_done(steal_pointer(&e->checkpoints.waiters), -EROFS);
         maintenance_abandon(e);
         fail_begun_requests(e);
         if (e->hooks.role)
@@ -207,7 +207,7 @@ static void repair_done(struct engine *e, struct store_job *job, errint_t error)
                 atomic_store(&e->failed, false);
                 bool was_unrepaired = atomic_exchange(&e->unrepaired, false);
                 engine_unlock(e);
-                e->no_room = false;
+                e->trouble.no_room = false;
                 if (job->kind == CHECKPOINT_RESCUE)
                         engine_checkpointed(e, job->seq);
                 engine_end_trouble(e); /* other trouble shows again at the next write */
@@ -248,7 +248,7 @@ static void check_note_done(struct engine *e, struct store_job *job, errint_t er
                 end_call(e, call);
         } else {
                 e->repair->call = call;
-                e->no_room = false;
+                e->trouble.no_room = false;
                 atomic_store(&e->troubled, true);
                 if (engine_may_checkpoint(e))
                         engine_start_repair(e);

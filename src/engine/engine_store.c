@@ -100,7 +100,7 @@ static bool write_out(struct engine *e) {
                         return false;
                 e->asked_seq = appended;
                 engine_lock(e);
-                e->want_write_out = true;
+                e->store_work.want_write_out = true;
                 engine_unlock(e);
                 return true;
         }
@@ -127,7 +127,7 @@ void engine_want_barrier(struct engine *e, uint64_t seq) {
         if (known)
                 e->pending_flushed = MAX_OF(e->pending_flushed, e->flushed_seq);
         else
-                e->want_barrier = true;
+                e->store_work.want_barrier = true;
         engine_unlock(e);
         if (wake || !known)
                 wake_store(e);
@@ -139,13 +139,13 @@ static void barrier_by_size(struct engine *e) {
         struct store *store = e->config.store;
 
         engine_lock(e);
-        uint64_t moves = e->barrier_moves;
+        uint64_t moves = e->store_work.barrier_moves;
         engine_unlock(e);
         if (moves % 2 == 1 || !store->ops->wants_barrier(store))
                 return;
         engine_lock(e);
-        if (e->barrier_moves == moves) {
-                e->want_barrier = true;
+        if (e->store_work.barrier_moves == moves) {
+                e->store_work.want_barrier = true;
                 (void)pthread_cond_signal(&e->store_cond);
         }
         engine_unlock(e);
@@ -192,10 +192,10 @@ static void thread_trouble(struct engine *e, errint_t error, const char *what) {
  * A single writer never waits. Lock held. */
 static void gather_group(struct engine *e) {
         uint64_t now = env_monotonic_ns(env_system());
-        uint64_t until_ns = now + MIN_OF(MAX_OF(e->flush_ns, GROUP_WAIT_MIN_NS), GROUP_WAIT_MAX_NS);
+        uint64_t until_ns = now + MIN_OF(MAX_OF(e->store_work.flush_ns, GROUP_WAIT_MIN_NS), GROUP_WAIT_MAX_NS);
         struct timespec until = env_until(until_ns);
 
-        while (atomic_load(&e->appended_seq) < e->flushed_seq + e->group && !e->store_ending && now < until_ns) {
+        while (atomic_load(&e->appended_seq) < e->flushed_seq + e->store_work.group && !e->store_ending && now < until_ns) {
                 (void)pthread_cond_timedwait(&e->store_cond, &e->lock, &until);
                 now = env_monotonic_ns(env_system());
         }
@@ -207,7 +207,7 @@ static void thread_write_out(struct engine *e) {
 
         if (e->level == LEVEL_FILE)
                 gather_group(e);
-        e->want_write_out = false;
+        e->store_work.want_write_out = false;
         engine_unlock(e);
         uint64_t began = env_monotonic_ns(env_system());
         errint_t error = store->ops->write_out(store, &seq);
@@ -221,8 +221,8 @@ static void thread_write_out(struct engine *e) {
         if (e->level == LEVEL_FILE) {
                 histogram_add(&e->config.metrics->histograms[HISTOGRAM_FLUSH_LOG], took);
                 USDT2(log_flushed, seq, took);
-                e->flush_ns = took;
-                e->group = seq > before ? seq - before : 0;
+                e->store_work.flush_ns = took;
+                e->store_work.group = seq > before ? seq - before : 0;
                 engine_mark_flushed(e, seq);
         }
 }
@@ -238,15 +238,15 @@ static void thread_barrier(struct engine *e) {
         struct store *store = e->config.store;
         uint64_t seq = 0;
 
-        e->want_barrier = false;
+        e->store_work.want_barrier = false;
         e->dirty_since_ms = e->lazy.since_ms = 0;
-        e->barrier_moves++;
+        e->store_work.barrier_moves++;
         engine_unlock(e);
         uint64_t began = env_monotonic_ns(env_system());
         errint_t error = store->ops->barrier(store, &seq);
         uint64_t took = env_monotonic_ns(env_system()) - began;
         engine_lock(e);
-        e->barrier_moves++;
+        e->store_work.barrier_moves++;
         if (error < 0)
                 thread_trouble(e, error, "flushing the log");
         else
@@ -271,10 +271,10 @@ static void thread_job(struct engine *e) {
         if (!(e->jobs = job->next))
                 e->jobs_tail = &e->jobs;
         engine_unlock(e);
-        if (e->database_jobs && job->place == JOB_ALONE)
-                work_queue_wait(e->database_jobs);
-        else if (e->database_jobs && job->place == JOB_BESIDE_FLUSHES)
-                handed_over = work_queue_add(e->database_jobs, job) == 0;
+        if (e->store_work.database_jobs && job->place == JOB_ALONE)
+                work_queue_wait(e->store_work.database_jobs);
+        else if (e->store_work.database_jobs && job->place == JOB_BESIDE_FLUSHES)
+                handed_over = work_queue_add(e->store_work.database_jobs, job) == 0;
         if (!handed_over)
                 run_job(e, job);
         engine_lock(e);
@@ -297,9 +297,9 @@ static bool interval_over(const struct engine *e) {
 static bool thread_work(struct engine *e) {
         bool may_write = !atomic_load(&e->troubled) && !atomic_load(&e->failed);
 
-        if (may_write && e->want_write_out)
+        if (may_write && e->store_work.want_write_out)
                 thread_write_out(e);
-        else if (may_write && (e->want_barrier || interval_over(e)))
+        else if (may_write && (e->store_work.want_barrier || interval_over(e)))
                 thread_barrier(e);
         else if (e->jobs)
                 thread_job(e);
@@ -311,7 +311,7 @@ static bool thread_work(struct engine *e) {
 void *engine_store_main(void *arg) {
         struct engine *e = arg;
 
-        e->database_jobs = work_queue_new("store-db", run_job, e, -1);
+        e->store_work.database_jobs = work_queue_new("store-db", run_job, e, -1);
         engine_lock(e);
         for (;;) {
                 if (thread_work(e)) {
@@ -334,7 +334,7 @@ void *engine_store_main(void *arg) {
                 }
         }
         engine_unlock(e);
-        work_queue_free(steal_pointer(&e->database_jobs));
+        work_queue_free(steal_pointer(&e->store_work.database_jobs));
         return NULL;
 }
 
@@ -358,7 +358,7 @@ void engine_set_lazy(struct engine *e, const char *patterns, const char *mountpo
 
         engine_lock(e);
         e->lazy.interval_ms = interval_ms;
-        e->want_barrier |= changed && e->lazy.since_ms != 0; /* what waits may not be lazy any more */
+        e->store_work.want_barrier |= changed && e->lazy.since_ms != 0; /* what waits may not be lazy any more */
         engine_unlock(e);
         wake_store(e);
 }

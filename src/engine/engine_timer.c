@@ -23,8 +23,8 @@ static unsigned take_due(struct engine *e, uint64_t now_ms) {
 
 static uint64_t next_deadline(const struct engine *e) {
         uint64_t at = e->ticking ? 0 : e->tick_at;
-        if (e->retry_at != 0 && (at == 0 || e->retry_at < at))
-                at = e->retry_at;
+        if (e->trouble.retry_at != 0 && (at == 0 || e->trouble.retry_at < at))
+                at = e->trouble.retry_at;
         for (unsigned id = 0; id < ENGINE_TIMERS; id++)
                 if (e->timer_at[id] != 0 && (at == 0 || e->timer_at[id] < at))
                         at = e->timer_at[id];
@@ -60,8 +60,8 @@ static bool work_once(struct engine *e) {
                 engine_post(e, ev, false);
         } else if (engine_tick_if_due(e)) {
                 return true;
-        } else if (e->retry_at != 0 && e->retry_at <= now) {
-                e->retry_at = 0;
+        } else if (e->trouble.retry_at != 0 && e->trouble.retry_at <= now) {
+                e->trouble.retry_at = 0;
                 engine_unlock(e);
                 engine_retry(e);
         } else if (e->handover) {

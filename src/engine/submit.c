@@ -22,7 +22,7 @@ void engine_finish(struct engine *e, struct request *q, const struct op_result *
                 q->done(q->ctx, result);
         release_operation(q);
         free(q);
-        if (atomic_fetch_sub(&e->in_flight, 1) == 1) {
+        if (atomic_fetch_sub(&e->submissions.in_flight, 1) == 1) {
                 engine_lock(e);
                 if (e->quiescing)
                         (void)pthread_cond_broadcast(&e->quiet_cond);
@@ -33,11 +33,11 @@ void engine_finish(struct engine *e, struct request *q, const struct op_result *
 struct request *submit_new_request(struct engine *e, enum repl_request_kind kind,
                                    void (*done)(void *, const struct op_result *), void *ctx) {
         struct request *q = NEW(struct request);
-        q->token = atomic_fetch_add(&e->next_token, 1) + 1;
+        q->token = atomic_fetch_add(&e->submissions.next_token, 1) + 1;
         q->kind = kind;
         q->done = done;
         q->ctx = ctx;
-        atomic_fetch_add(&e->in_flight, 1);
+        atomic_fetch_add(&e->submissions.in_flight, 1);
         return q;
 }
 
@@ -126,11 +126,11 @@ static void step_operation(struct engine *e, struct request *q, const struct op 
         numbered.origin = repl_next_origin(e->repl);
         (void)pthread_mutex_unlock(&e->repl_lock);
         feature_level_fit(&numbered, state_feature_level(e->shared));
-        enc_reset(&e->head);
-        errint_t error = op_encode_head(&numbered, &e->head);
+        enc_reset(&e->submissions.head);
+        errint_t error = op_encode_head(&numbered, &e->submissions.head);
         POST(error == 0); /* the submitter tried it with the longest origin */
-        ev.request.head = e->head.data;
-        ev.request.head_len = e->head.len;
+        ev.request.head = e->submissions.head.data;
+        ev.request.head_len = e->submissions.head.len;
         ev.request.payload = op->payload;
         ev.request.fence = q->fence;
         ev.request.flags = q->flags;

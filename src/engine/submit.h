@@ -42,6 +42,12 @@ struct request {
         struct op_payload payload;
 };
 
+struct submissions {
+        _Atomic uint64_t next_token;
+        _Atomic uint64_t in_flight; /* requests that have not been answered */
+        struct enc head;            /* the runner's: of the operation that is being stepped */
+};
+
 /* Any thread. The functions that are given a request take it over, and may answer it at once. */
 struct request *submit_new_request(struct engine *e, enum repl_request_kind kind,
                                    void (*done)(void *, const struct op_result *), void *ctx);

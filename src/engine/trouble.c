@@ -7,7 +7,7 @@
 
 void engine_update_stall(struct engine *e) {
         engine_lock(e);
-        e->stalled = atomic_load(&e->troubled) || e->exclusive > 0 || e->full;
+        e->stalled = atomic_load(&e->troubled) || e->exclusive > 0 || e->trouble.log_full;
         engine_unlock(e);
 }
 
@@ -24,9 +24,9 @@ void engine_trouble(struct engine *e, errint_t error, const char *what) {
 
 void engine_end_trouble(struct engine *e) {
         atomic_store(&e->troubled, false);
-        while (e->retry) {
-                struct store_job *job = e->retry;
-                e->retry = job->next;
+        while (e->trouble.failed_jobs) {
+                struct store_job *job = e->trouble.failed_jobs;
+                e->trouble.failed_jobs = job->next;
                 engine_job_start(e, job);
         }
 }
@@ -42,9 +42,9 @@ void engine_check_stall(struct engine *e) {
                 return;
         }
         bool full = store->ops->must_wait(store);
-        if (full == e->full)
+        if (full == e->trouble.log_full)
                 return;
-        e->full = full;
+        e->trouble.log_full = full;
         engine_update_stall(e);
         if (full && engine_may_checkpoint(e)) /* else engine_settle() does */
                 checkpoints_start(e, CHECKPOINT_NORMAL);
@@ -62,18 +62,19 @@ void engine_disk_full(struct engine *e) {
                 atomic_store(&e->troubled, true);
                 engine_update_stall(e);
         }
-        if (!e->no_room_told)
+        if (!e->trouble.no_room_told)
                 log_error(
                         "store: no disk space for a checkpoint; free some, and writes resume automatically");
-        e->no_room_told = e->pauses = true;
-        e->no_room = atomic_load(&e->troubled);
-        if (e->no_room)
+        e->trouble.no_room_told = e->trouble.pauses = true;
+        e->trouble.no_room = atomic_load(&e->troubled);
+        if (e->trouble.no_room)
                 engine_refuse_waiting(e, -ENOSPC);
         engine_answer_withdrawn(e);
         engine_lock(e);
-        bool waits = e->no_room || e->full, overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
+        bool waits = e->trouble.no_room || e->trouble.log_full,
+             overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
         e->waits_for_room = waits;
-        e->retry_at = engine_now_ms(e) + ENGINE_RETRY_MS;
+        e->trouble.retry_at = engine_now_ms(e) + ENGINE_RETRY_MS;
         (void)pthread_cond_signal(&e->engine_cond);
         engine_unlock(e);
         if (overflows)
@@ -84,13 +85,14 @@ static void retry_call(struct engine *e, void *ctx) {
         struct store *store = e->config.store;
 
         (void)ctx;
-        e->pauses = false;
+        e->trouble.pauses = false;
         if (e->checkpoint_running || atomic_load(&e->failed))
                 return;
-        e->no_room = false;
+        e->trouble.no_room = false;
         if (engine_wants_rescue(e))
                 checkpoints_start(e, CHECKPOINT_RESCUE);
-        else if (engine_may_checkpoint(e) && (e->full || store->ops->wants_checkpoint(store)))
+        else if (engine_may_checkpoint(e) &&
+                 (e->trouble.log_full || store->ops->wants_checkpoint(store)))
                 checkpoints_start(e, CHECKPOINT_NORMAL);
 }
 
@@ -110,23 +112,23 @@ void engine_failed(struct engine *e, errint_t error) {
                        why ? why : strerror(-error));
         atomic_store(&e->troubled, false);
         e->dirty_since_ms = 0;
-        e->retry_at = 0;
+        e->trouble.retry_at = 0;
         e->waits_for_room = false;
         engine_unlock(e);
         atomic_store(&e->failed, true);
-        e->full = false;
+        e->trouble.log_full = false;
         engine_update_stall(e);
         engine_trace(e, "store failed: %s", e->store_reason);
         log_error(
                 "store failed, the mount is read-only now: %s; free space or repair the disk, then restart the daemon",
                 e->store_reason);
-        while (e->retry) {
-                struct store_job *job = e->retry;
-                e->retry = job->next;
+        while (e->trouble.failed_jobs) {
+                struct store_job *job = e->trouble.failed_jobs;
+                e->trouble.failed_jobs = job->next;
                 waiters_done(job->waiters, -EROFS);
                 free(job);
         }
-        waiters_done(steal_pointer(&e->checkpoint_waiters), -EROFS);
+        waiters_done(steal_pointer(&e->checkpoints.waiters), -EROFS);
         maintenance_abandon(e);
         engine_abandon_repair(e);
         ev = event_new(EVENT_REPL, 0);

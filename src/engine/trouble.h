@@ -15,6 +15,18 @@
 
 #include "engine/engine.h"
 
+struct store_job;
+
+/* Begins as zeros. The runner's own, except for retry_at. */
+struct trouble {
+        struct store_job *failed_jobs; /* are run again when the trouble is over */
+        bool log_full;                 /* both halves */
+        bool no_room; /* a rescue found the disk full: the next one comes with retry_at */
+        bool no_room_told;
+        bool pauses;       /* a checkpoint found it full: until retry_at, only waiters begin one */
+        uint64_t retry_at; /* in ms; 0: none; protected by the engine's lock */
+};
+
 /* Sets engine.stalled from all reasons to stop stepping. */
 void engine_update_stall(struct engine *e);
 /* Between steps: begins a rescue that is due, and notices whether the log is full. */
