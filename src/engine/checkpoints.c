@@ -69,7 +69,6 @@ static void answer_late_waiters(struct engine *e) {
 }
 
 static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_t error) {
-        e->checkpoint_running = false;
         if (engine_is_damaged(e)) {
                 wait_for_repair(e, job->waiters);
                 free(job);
@@ -110,10 +109,10 @@ void checkpoints_start(struct engine *e, enum store_checkpoint_kind kind) {
         job->kind = kind;
         job->exclusive = kind == CHECKPOINT_RESCUE;
         job->place = job->exclusive ? JOB_ALONE : JOB_BESIDE_FLUSHES;
+        job->is_database_work = true;
         job->run = checkpoint_job_run;
         job->done = checkpoint_job_done;
         job->waiters = steal_pointer(&e->checkpoints.waiters);
-        e->checkpoint_running = true;
         if (error < 0)
                 checkpoint_job_done(e, job, error);
         else

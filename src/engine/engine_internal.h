@@ -131,7 +131,6 @@ struct engine {
         /* The runner's own: */
         bool opened; /* REPL_START was stepped */
         _Atomic uint64_t appended_seq, written_seq; /* written by the runner, shown in status */
-        bool checkpoint_running; /* or a step of maintenance */
         unsigned exclusive;        /* jobs that are not done */
         struct store_job *replacing; /* another history is stored, the kernel's caches are not clear of the old one yet */
         uint64_t all_serial, all_cleared;
@@ -167,9 +166,9 @@ static inline struct timespec engine_deadline(uint64_t ms) { return env_until(ms
 static inline void engine_lock(struct engine *e) { (void)pthread_mutex_lock(&e->lock); } /* a default mutex used rightly does not fail */
 static inline void engine_unlock(struct engine *e) { (void)pthread_mutex_unlock(&e->lock); }
 
-/* As the runner: none is under way, nor an exclusive job: the state may be another history by now, of which the store knows nothing before
- * that job has told it. */
-static inline bool engine_may_checkpoint(const struct engine *e) { return !e->checkpoint_running && e->exclusive == 0; }
+/* As the runner: no database work is under way, nor an exclusive job: the state may be another history by now, of which the store knows
+ * nothing before that job has told it. */
+static inline bool engine_may_checkpoint(const struct engine *e) { return !e->store_work.database_work_running && e->exclusive == 0; }
 
 /* As the runner: trouble that no checkpoint is ending yet, nor could a moment ago. */
 static inline bool engine_wants_rescue(const struct engine *e) {

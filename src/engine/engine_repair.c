@@ -198,7 +198,6 @@ static void become_unrepaired(struct engine *e) {
 static void repair_done(struct engine *e, struct store_job *job, errint_t error) {
         struct scrub_call *call = steal_pointer(&e->repair->call);
 
-        e->checkpoint_running = false;
         if (error < 0) {
                 become_unrepaired(e);
         } else {
@@ -231,8 +230,8 @@ void engine_start_repair(struct engine *e) {
         *job = (struct store_job){.run = repair_run,
                                   .done = repair_done,
                                   .exclusive = true,
+                                  .is_database_work = true,
                                   .seq = e->shared->pos.seq};
-        e->checkpoint_running = true;
         engine_job_start(e, job);
 }
 

@@ -8,6 +8,7 @@
  * Between flushes, the thread takes the runner's jobs in their order: see enum job_place. */
 #include "engine_internal.h"
 
+#include "base/invariant.h"
 #include "base/usdt.h"
 #include "base/work_queue.h"
 
@@ -60,11 +61,17 @@ static void job_call(struct engine *e, void *ctx) {
         struct store_job *job = ctx;
         if (job->exclusive)
                 e->exclusive--;
+        if (job->is_database_work)
+                e->store_work.database_work_running = false;
         job->done(e, job, job->error);
         engine_update_stall(e);
 }
 
 void engine_job_start(struct engine *e, struct store_job *job) {
+        if (job->is_database_work) {
+                INVARIANT(!e->store_work.database_work_running);
+                e->store_work.database_work_running = true;
+        }
         if (job->exclusive) {
                 e->exclusive++;
                 engine_update_stall(e);

@@ -22,6 +22,8 @@ struct store_job {
         void (*done)(struct engine *e, struct store_job *job, errint_t error);
         enum job_place place;
         bool exclusive; /* the runner steps nothing until it is done */
+        /* A checkpoint, a step of maintenance or a repair. Only one of these runs at a time. */
+        bool is_database_work;
         unsigned tries;
         errint_t error;
         struct engine_level level;  /* set_level */
@@ -56,6 +58,10 @@ struct store_work {
         uint64_t flush_ns;      /* and how long it took */
 
         struct work_queue *database_jobs; /* the store's thread's own; NULL when that has ended */
+
+        /* The runner's own: a job with is_database_work was started, and `done` is still to come.
+         */
+        bool database_work_running;
 };
 
 void *engine_store_main(void *arg);

@@ -25,7 +25,6 @@ static errint_t step_run(struct engine *e, struct store_job *job) {
 
 static void step_done(struct engine *e, struct store_job *job, errint_t error) {
         free(job);
-        e->checkpoint_running = false;
         if (error < 0)
                 waiters_done(steal_pointer(&e->maintenance.waiters), error);
         if (engine_is_damaged(e))
@@ -46,8 +45,10 @@ void maintenance_continue(struct engine *e) {
         if (wanted(e) == MAINTENANCE_NONE || is_ending(e))
                 return;
         struct store_job *job = NEW(struct store_job);
-        *job = (struct store_job){.run = step_run, .done = step_done, .place = JOB_BESIDE_FLUSHES};
-        e->checkpoint_running = true;
+        *job = (struct store_job){.run = step_run,
+                                  .done = step_done,
+                                  .place = JOB_BESIDE_FLUSHES,
+                                  .is_database_work = true};
         engine_job_start(e, job);
 }
 

@@ -86,7 +86,7 @@ static void retry_call(struct engine *e, void *ctx) {
 
         (void)ctx;
         e->trouble.pauses = false;
-        if (e->checkpoint_running || atomic_load(&e->failed))
+        if (e->store_work.database_work_running || atomic_load(&e->failed))
                 return;
         e->trouble.no_room = false;
         if (engine_wants_rescue(e))
