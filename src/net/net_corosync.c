@@ -1,10 +1,7 @@
 /* net_corosync.c: the transport over corosync. One thread owns the connection: it connects, dispatches, sends what net_send queued, and
- * connects again when corosync went away. While the queue is empty, net_send hands its message to corosync itself, which saves waking
- * that thread. Everything else only touches the queue and the copy of what is known, under one lock. While a callback keeps the
- * thread waiting for the disk, another one may stand in for it. */
-#include "callback_gate.h"
-#include "corosync_link.h"
-#include "datagrams.h"
+ * connects again when corosync went away. Other threads only send (corosync_send.h) and read the copy of what is known (corosync_info.h).
+ * While a callback keeps the thread waiting for the disk, another one may stand in for it. */
+#include "corosync_private.h"
 
 #include "base/disk_wait.h"
 #include "base/env.h"
@@ -21,111 +18,14 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-#define QUEUE_BYTES_MAX (16u << 20) /* net_send refuses above; repl's window keeps well below */
-#define QUEUE_BYTES_LOW (QUEUE_BYTES_MAX / 2)
 #define RECONNECT_MS    200
 #define RECOUNT_MS      250  /* votes can change without a notice: see corosync_votes.h */
 #define STEADY_MS       3000 /* between recounts while the votes are steady */
 #define SETTLE_MS       5000 /* after a notice or a reload, the votes do not count as steady */
 #define RETRY_MS        2    /* after TRY_AGAIN: corosync gives no notice when it takes messages again */
 #define END_WAIT_MS     3000 /* for the thread to end; closing takes libqb two seconds when corosync was killed */
-#define SEND_BATCH      32u  /* messages between two looks at what was delivered */
-#define DIRECT_MAX      32u  /* direct sends since the last delivery: libqb spins once a stopped corosync's socket is full */
 #define STAND_IN_BATCH  256u /* events per call */
 #define STEPPED_OUT     "this node left the group when its disk hung, and rejoins once the disk keeps up"
-
-struct message {
-        struct message *next;
-        size_t len;
-        uint8_t data[];
-};
-
-struct net_corosync {
-        struct net net;
-        struct callback_gate gate;
-        struct net_handler handler; /* through the gate */
-        char group[CPG_MAX_NAME_LENGTH];
-        pthread_t thread;
-        bool started, abandoned; /* abandoned: the thread did not end, and keeps this struct */
-        int wake_fd, network;
-        bool ignores_shutdown;
-        _Atomic bool force_quorum, witnesses_changed;
-        struct corosync_link link; /* the thread's own, but for link_send while `connected` */
-        pthread_mutex_t link_lock; /* makes it so: held by the thread unless it allows a stand-in; taken before send_lock */
-        pthread_mutex_t send_lock; /* serializes link_send, and keeps the link open for it; taken before `lock` */
-        _Atomic unsigned direct_sends;
-        struct datagrams *datagrams; /* NULL without direct_port */
-        bool datagrams_stale;        /* the thread's own */
-        uint32_t votes_as_witness;   /* likewise: what the partner counts for this node while its daemon is away */
-
-        pthread_mutex_t lock; /* guards what follows */
-        struct message *first, **last;
-        size_t queued_bytes;
-        bool connected, want_writable, stop, leave;
-        bool suspended, suspend_pending; /* pending: the thread has not acted on it yet */
-        enum net_presence presence;
-        uint32_t node;
-        struct net_cluster_info info;
-        struct net_nodelist nodelist;
-        struct witnesses witnesses;
-        void (*nodes_changed)(void *ctx);
-        void *nodes_ctx;
-};
-
-/* A default mutex used rightly does not fail. */
-static void lock(struct net_corosync *c) {
-        (void)pthread_mutex_lock(&c->lock);
-}
-static void unlock(struct net_corosync *c) {
-        (void)pthread_mutex_unlock(&c->lock);
-}
-
-static struct net_corosync *corosync_of(struct net *n) {
-        return CONTAINER_OF(n, struct net_corosync, net);
-}
-
-static void drop_queue(struct net_corosync *c) { /* lock held */
-        while (c->first) {
-                struct message *m = c->first;
-
-                c->first = m->next;
-                free(m);
-        }
-        c->last = &c->first;
-        c->queued_bytes = 0;
-}
-
-static void refresh_info(struct net_corosync *c) {
-        const struct net_quorum *q = &c->link.votes.verdict;
-        struct net_cluster_info info = {.connected = true,
-                                        .quorate = q->quorate,
-                                        .node_votes = q->node_votes,
-                                        .total_votes = q->total_votes,
-                                        .quorum_votes = q->quorum_votes,
-                                        .expected_votes = q->expected_votes,
-                                        .weak = q->weak_reason && q->weak_reason[0],
-                                        .has_witnesses = q->has_witnesses,
-                                        .overridden = votes_are_overridden(&c->link.votes),
-                                        .lowered = q->lowered,
-                                        .two_node = q->two_node,
-                                        .weak_reason = q->weak_reason};
-
-        c->link.info_new = false;
-        c->votes_as_witness = q->partner != 0 ? q->node_votes : 0;
-        c->datagrams_stale = true;
-        link_read_info(&c->link, &info);
-        lock(c);
-        c->info = info;
-        c->nodelist = c->link.nodelist;
-        for (struct net_node *n = c->nodelist.node; n < c->nodelist.node + c->nodelist.n; n++) {
-                n->in_ring = false;
-                for (size_t i = 0; i < q->n_nodes; i++)
-                        n->in_ring |= q->nodes[i] == n->id;
-        }
-        unlock(c);
-        if (c->nodes_changed)
-                c->nodes_changed(c->nodes_ctx);
-}
 
 static void corosync_allow_stand_in(struct net *n, bool on) {
         struct net_corosync *c = corosync_of(n);
@@ -146,7 +46,7 @@ static bool connect_once(struct net_corosync *c) {
                         log_warning("not connected to the cluster: %s; trying again", reason);
                 return false;
         }
-        refresh_info(c);
+        corosync_refresh_info(c);
         lock(c);
         c->node = c->link.node;
         c->connected = true;
@@ -163,19 +63,13 @@ static bool connect_once(struct net_corosync *c) {
         return true;
 }
 
-/* Call it after clearing `connected`: from then on, no other thread uses the link. */
-static void await_direct_send(struct net_corosync *c) {
-        (void)pthread_mutex_lock(&c->send_lock);
-        (void)pthread_mutex_unlock(&c->send_lock);
-}
-
 static void mark_disconnected(struct net_corosync *c, const char *reason) {
         lock(c);
         c->connected = false;
         c->info.connected = false;
         c->info.total_votes = 0;
         (void)snprintf(c->info.problem, sizeof c->info.problem, "%s", reason);
-        drop_queue(c);
+        corosync_drop_queue(c);
         c->want_writable = false;
         unlock(c);
 }
@@ -183,54 +77,8 @@ static void mark_disconnected(struct net_corosync *c, const char *reason) {
 static void disconnected(struct net_corosync *c, const char *reason) {
         mark_disconnected(c, reason);
         c->handler.closed(c->handler.ctx, reason); /* first: to close takes libqb two seconds when corosync was killed */
-        await_direct_send(c);
+        corosync_await_direct_send(c);
         link_close(&c->link);
-}
-
-/* Sends from the head of the queue. ret_blocked: corosync refused one for now. */
-static errint_t send_some(struct net_corosync *c, bool *ret_blocked) {
-        *ret_blocked = false;
-        for (unsigned i = 0; i < SEND_BATCH; i++) {
-                struct message *m;
-                struct iovec iov;
-                errint_t e;
-
-                lock(c);
-                m = c->first;
-                unlock(c);
-                if (!m)
-                        return 0;
-                iov = (struct iovec){.iov_base = m->data, .iov_len = m->len};
-                (void)pthread_mutex_lock(&c->send_lock);
-                e = link_send(&c->link, &iov, 1);
-                (void)pthread_mutex_unlock(&c->send_lock);
-                if (e == -EAGAIN) {
-                        *ret_blocked = true;
-                        return 0;
-                }
-                if (e < 0)
-                        return e;
-                lock(c);
-                c->first = m->next;
-                if (!c->first)
-                        c->last = &c->first;
-                c->queued_bytes -= m->len;
-                unlock(c);
-                free(m);
-        }
-        return 0;
-}
-
-static void tell_writable(struct net_corosync *c) {
-        bool tell;
-
-        lock(c);
-        tell = c->want_writable && c->queued_bytes <= QUEUE_BYTES_LOW;
-        if (tell)
-                c->want_writable = false;
-        unlock(c);
-        if (tell)
-                c->handler.writable(c->handler.ctx);
 }
 
 static bool stopping(struct net_corosync *c) {
@@ -264,15 +112,6 @@ static bool may_connect(struct net_corosync *c) {
         enum net_presence presence = presence_of(c);
 
         return presence == NET_PRESENT || (presence == NET_IF_NEEDED && link_group_lacks_quorum(c->group, c->votes_as_witness));
-}
-
-static bool has_queued(struct net_corosync *c) {
-        bool queued;
-
-        lock(c);
-        queued = c->first != NULL;
-        unlock(c);
-        return queued;
 }
 
 #define WAKE (LINK_ALL + 1u) /* beside the link's parts */
@@ -331,13 +170,6 @@ static int recount_if_due(struct corosync_link *l, struct recounts *r) {
         return steady && !l->info_new ? 2 * STEADY_MS : RECOUNT_MS;
 }
 
-static void follow_witnesses(struct net_corosync *c) {
-        lock(c);
-        c->link.votes.witnesses = c->witnesses;
-        unlock(c);
-        c->link.votes.settled = false; /* so they are counted again */
-}
-
 /* A delivery shows that no membership is forming, so corosync can be asked (corosync_link.h). */
 static errint_t serve_datagrams(struct net_corosync *c, int epoll, unsigned parts) {
         datagrams_receive(c->datagrams, parts / FIRST_SOCKET, &c->handler);
@@ -371,9 +203,9 @@ static errint_t serve(struct net_corosync *c) {
         if (epoll < 0)
                 return epoll;
         atomic_store(&c->force_quorum, false); /* meant for an earlier connection */
-        follow_witnesses(c);
+        corosync_follow_witnesses(c);
         for (;;) {
-                int parts = await_parts(c, epoll, blocked ? RETRY_MS : has_queued(c) ? 0 : sleep_ms);
+                int parts = await_parts(c, epoll, blocked ? RETRY_MS : corosync_has_queued(c) ? 0 : sleep_ms);
                 errint_t e;
 
                 if (parts < 0)
@@ -390,19 +222,19 @@ static errint_t serve(struct net_corosync *c) {
                 if (atomic_exchange(&c->force_quorum, false))
                         votes_force(&c->link.votes);
                 if (atomic_exchange(&c->witnesses_changed, false)) {
-                        follow_witnesses(c);
+                        corosync_follow_witnesses(c);
                         recounts.last_ms = 0; /* now: a member that lacks votes ceases to be a survivor */
                 }
                 sleep_ms = recount_if_due(&c->link, &recounts);
                 if (sleep_ms < 0)
                         return sleep_ms;
                 if (c->link.info_new)
-                        refresh_info(c);
-                e = send_some(c, &blocked);
+                        corosync_refresh_info(c);
+                e = corosync_send_some(c, &blocked);
                 if (e < 0)
                         return e;
                 blocked |= leave_if_asked(c);
-                tell_writable(c);
+                corosync_tell_writable(c);
         }
 }
 
@@ -436,7 +268,7 @@ static void *corosync_thread(void *arg) {
                 }
                 e = serve(c);
                 if (e == 0) {
-                        await_direct_send(c);
+                        corosync_await_direct_send(c);
                         if (c->leave)
                                 link_leave(&c->link, c->group);
                         link_close(&c->link);
@@ -458,57 +290,6 @@ static errint_t corosync_start(struct net *n) {
         errint_t e = thread_start("corosync", corosync_thread, c, &c->thread);
         c->started = e == 0;
         return e;
-}
-
-/* Never waits. False: the message must be queued; the thread then deals with whatever error there is. */
-static bool send_directly(struct net_corosync *c, const struct iovec *iov, int n_iov) {
-        if (n_iov > LINK_IOV_MAX || pthread_mutex_trylock(&c->send_lock) != 0)
-                return false;
-        lock(c);
-        bool idle = c->connected && !c->stop && !c->first;
-        unlock(c);
-        bool sent = idle && atomic_fetch_add(&c->direct_sends, 1) < DIRECT_MAX && link_send(&c->link, iov, (unsigned)n_iov) == 0;
-        (void)pthread_mutex_unlock(&c->send_lock);
-        return sent;
-}
-
-static errint_t corosync_send(struct net *n, const struct iovec *iov, int n_iov) {
-        struct net_corosync *c = corosync_of(n);
-        struct message *m;
-        size_t len = 0, at = 0;
-        bool was_empty;
-
-        for (int i = 0; i < n_iov; i++)
-                len += iov[i].iov_len;
-        if (len == 0 || len > NET_MESSAGE_MAX)
-                return -EMSGSIZE;
-        if (send_directly(c, iov, n_iov))
-                return 0;
-        m = xmalloc(sizeof *m + len);
-        m->next = NULL;
-        m->len = len;
-        for (int i = 0; i < n_iov; i++) {
-                if (iov[i].iov_len > 0)
-                        memcpy(m->data + at, iov[i].iov_base, iov[i].iov_len);
-                at += iov[i].iov_len;
-        }
-        lock(c);
-        if (!c->connected || c->queued_bytes + len > QUEUE_BYTES_MAX) {
-                errint_t e = c->connected ? -EAGAIN : -ENOTCONN;
-
-                c->want_writable |= c->connected;
-                unlock(c);
-                free(m);
-                return e;
-        }
-        was_empty = c->first == NULL;
-        *c->last = m;
-        c->last = &m->next;
-        c->queued_bytes += len;
-        unlock(c);
-        if (was_empty && !pthread_equal(pthread_self(), c->thread)) /* that one looks before it sleeps */
-                waker_wake(c->wake_fd);
-        return 0;
 }
 
 static void corosync_send_datagram(struct net *n, uint32_t node, uint16_t port, const uint8_t *data) {
@@ -585,12 +366,12 @@ static int stand_in_locked(struct net_corosync *c) {
 
         if (!c->link.open || stopping(c))
                 return 0;
-        (void)send_some(c, &blocked); /* a lost connection shows below */
+        (void)corosync_send_some(c, &blocked); /* a lost connection shows below */
         (void)leave_if_asked(c);      /* the next call tries again */
         if (presence_of(c) != NET_ABSENT)
                 return dispatch_past_gate(c);
         mark_disconnected(c, STEPPED_OUT);
-        await_direct_send(c);
+        corosync_await_direct_send(c);
         link_abandon(&c->link, c->group);
         return 0;
 }
@@ -615,7 +396,7 @@ static void corosync_close(struct net *n) {
         end_thread(c, false);
         if (c->abandoned)
                 return;
-        drop_queue(c);
+        corosync_drop_queue(c);
         datagrams_free(c->datagrams);
         cleanup_fdp_(&c->wake_fd);
         cleanup_fdp_(&c->network);
@@ -623,43 +404,6 @@ static void corosync_close(struct net *n) {
         (void)pthread_mutex_destroy(&c->send_lock);
         (void)pthread_mutex_destroy(&c->link_lock);
         free(c);
-}
-
-static uint32_t corosync_node_id(struct net *n) {
-        struct net_corosync *c = corosync_of(n);
-        uint32_t node;
-
-        lock(c);
-        node = c->node;
-        unlock(c);
-        return node;
-}
-
-static errint_t corosync_node_name(struct net *n, uint32_t node, char *buf, size_t size) {
-        struct net_corosync *c = corosync_of(n);
-        errint_t e = -ENOENT;
-
-        lock(c);
-        for (size_t i = 0; i < c->nodelist.n; i++)
-                if (c->nodelist.node[i].id == node && c->nodelist.node[i].name[0] != '\0') {
-                        (void)snprintf(buf, size, "%s", c->nodelist.node[i].name);
-                        e = 0;
-                }
-        unlock(c);
-        return e;
-}
-
-static errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
-        struct net_corosync *c = corosync_of(n);
-
-        lock(c);
-        bool connected = c->connected;
-        if (connected)
-                *ret = c->nodelist;
-        for (size_t i = 0; connected && i < ret->n; i++)
-                ret->node[i].foreign = net_ids_has(&c->witnesses.foreign, ret->node[i].id);
-        unlock(c);
-        return connected ? 0 : -ENOTCONN;
 }
 
 static const struct net_ops corosync_ops = {
@@ -704,31 +448,6 @@ void net_corosync_force_quorum(struct net *n) {
 
         atomic_store(&c->force_quorum, true);
         waker_wake(c->wake_fd);
-}
-
-void net_corosync_set_witnesses(struct net *n, const struct witnesses *w) {
-        struct net_corosync *c = corosync_of(n);
-
-        lock(c);
-        if (c->witnesses.enabled != w->enabled || c->witnesses.empty != w->empty ||
-            memcmp(&c->witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
-            memcmp(&c->witnesses.foreign, &w->foreign, sizeof(w->foreign)) != 0) {
-                c->witnesses = *w;
-                atomic_store(&c->witnesses_changed, true);
-                waker_wake(c->wake_fd);
-        }
-        unlock(c);
-}
-
-void net_corosync_info(struct net *n, struct net_cluster_info *ret) {
-        struct net_corosync *c = corosync_of(n);
-
-        lock(c);
-        *ret = c->info;
-        ret->stepped_out = !c->info.connected && c->presence != NET_PRESENT;
-        unlock(c);
-        if (c->datagrams)
-                datagrams_problem(c->datagrams, ret->direct_problem, sizeof(ret->direct_problem));
 }
 
 int net_corosync_copy_socket(struct net *n, unsigned link) {

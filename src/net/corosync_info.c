@@ -1,0 +1,110 @@
+/* corosync_info.c: see corosync_info.h. */
+#include "corosync_private.h"
+
+#include "base/waker.h"
+
+#include <stdio.h>
+#include <string.h>
+
+void corosync_refresh_info(struct net_corosync *c) {
+        const struct net_quorum *q = &c->link.votes.verdict;
+        struct net_cluster_info info = {.connected = true,
+                                        .quorate = q->quorate,
+                                        .node_votes = q->node_votes,
+                                        .total_votes = q->total_votes,
+                                        .quorum_votes = q->quorum_votes,
+                                        .expected_votes = q->expected_votes,
+                                        .weak = q->weak_reason && q->weak_reason[0],
+                                        .has_witnesses = q->has_witnesses,
+                                        .overridden = votes_are_overridden(&c->link.votes),
+                                        .lowered = q->lowered,
+                                        .two_node = q->two_node,
+                                        .weak_reason = q->weak_reason};
+
+        c->link.info_new = false;
+        c->votes_as_witness = q->partner != 0 ? q->node_votes : 0;
+        c->datagrams_stale = true;
+        link_read_info(&c->link, &info);
+        lock(c);
+        c->info = info;
+        c->nodelist = c->link.nodelist;
+        for (struct net_node *n = c->nodelist.node; n < c->nodelist.node + c->nodelist.n; n++) {
+                n->in_ring = false;
+                for (size_t i = 0; i < q->n_nodes; i++)
+                        n->in_ring |= q->nodes[i] == n->id;
+        }
+        unlock(c);
+        if (c->nodes_changed)
+                c->nodes_changed(c->nodes_ctx);
+}
+
+void corosync_follow_witnesses(struct net_corosync *c) {
+        lock(c);
+        c->link.votes.witnesses = c->witnesses;
+        unlock(c);
+        c->link.votes.settled = false; /* so they are counted again */
+}
+
+/* --- any thread */
+
+uint32_t corosync_node_id(struct net *n) {
+        struct net_corosync *c = corosync_of(n);
+        uint32_t node;
+
+        lock(c);
+        node = c->node;
+        unlock(c);
+        return node;
+}
+
+errint_t corosync_node_name(struct net *n, uint32_t node, char *buf, size_t size) {
+        struct net_corosync *c = corosync_of(n);
+        errint_t e = -ENOENT;
+
+        lock(c);
+        for (size_t i = 0; i < c->nodelist.n; i++)
+                if (c->nodelist.node[i].id == node && c->nodelist.node[i].name[0] != '\0') {
+                        (void)snprintf(buf, size, "%s", c->nodelist.node[i].name);
+                        e = 0;
+                }
+        unlock(c);
+        return e;
+}
+
+errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
+        struct net_corosync *c = corosync_of(n);
+
+        lock(c);
+        bool connected = c->connected;
+        if (connected)
+                *ret = c->nodelist;
+        for (size_t i = 0; connected && i < ret->n; i++)
+                ret->node[i].foreign = net_ids_has(&c->witnesses.foreign, ret->node[i].id);
+        unlock(c);
+        return connected ? 0 : -ENOTCONN;
+}
+
+void net_corosync_set_witnesses(struct net *n, const struct witnesses *w) {
+        struct net_corosync *c = corosync_of(n);
+
+        lock(c);
+        if (c->witnesses.enabled != w->enabled || c->witnesses.empty != w->empty ||
+            memcmp(&c->witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
+            memcmp(&c->witnesses.foreign, &w->foreign, sizeof(w->foreign)) != 0) {
+                c->witnesses = *w;
+                atomic_store(&c->witnesses_changed, true);
+                waker_wake(c->wake_fd);
+        }
+        unlock(c);
+}
+
+void net_corosync_info(struct net *n, struct net_cluster_info *ret) {
+        struct net_corosync *c = corosync_of(n);
+
+        lock(c);
+        *ret = c->info;
+        ret->stepped_out = !c->info.connected && c->presence != NET_PRESENT;
+        unlock(c);
+        if (c->datagrams)
+                datagrams_problem(c->datagrams, ret->direct_problem, sizeof(ret->direct_problem));
+}

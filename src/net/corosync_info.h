@@ -1,0 +1,20 @@
+/* corosync_info.h (private to net): the copy of what is known about the cluster.
+ *
+ * Only the transport's thread may use the connection. It copies the nodes, the votes and the
+ * configuration when they change, and other threads read the copy without waiting for corosync.
+ * The witnesses go the other way: any thread sets them, and the transport's thread counts them. */
+#pragma once
+
+#include "net/net.h"
+#include "net/witnesses.h"
+
+struct net_corosync;
+
+/* The transport's thread. */
+void corosync_refresh_info(struct net_corosync *c); /* also calls nodes_changed */
+void corosync_follow_witnesses(struct net_corosync *c);
+
+/* Any thread: the net_ops of these names. */
+uint32_t corosync_node_id(struct net *n);
+errint_t corosync_node_name(struct net *n, uint32_t node, char *buf, size_t size);
+errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret);
