@@ -26,9 +26,10 @@ void corosync_refresh_info(struct net_corosync *c) {
         c->datagrams_stale = true;
         link_read_info(&c->link, &info);
         lock(c);
-        c->info = info;
-        c->nodelist = c->link.nodelist;
-        for (struct net_node *n = c->nodelist.node; n < c->nodelist.node + c->nodelist.n; n++) {
+        c->known.info = info;
+        c->known.nodelist = c->link.nodelist;
+        for (struct net_node *n = c->known.nodelist.node;
+             n < c->known.nodelist.node + c->known.nodelist.n; n++) {
                 n->in_ring = false;
                 for (size_t i = 0; i < q->n_nodes; i++)
                         n->in_ring |= q->nodes[i] == n->id;
@@ -40,7 +41,7 @@ void corosync_refresh_info(struct net_corosync *c) {
 
 void corosync_follow_witnesses(struct net_corosync *c) {
         lock(c);
-        c->link.votes.witnesses = c->witnesses;
+        c->link.votes.witnesses = c->known.witnesses;
         unlock(c);
         c->link.votes.settled = false; /* so they are counted again */
 }
@@ -52,7 +53,7 @@ uint32_t corosync_node_id(struct net *n) {
         uint32_t node;
 
         lock(c);
-        node = c->node;
+        node = c->known.node;
         unlock(c);
         return node;
 }
@@ -62,9 +63,10 @@ errint_t corosync_node_name(struct net *n, uint32_t node, char *buf, size_t size
         errint_t e = -ENOENT;
 
         lock(c);
-        for (size_t i = 0; i < c->nodelist.n; i++)
-                if (c->nodelist.node[i].id == node && c->nodelist.node[i].name[0] != '\0') {
-                        (void)snprintf(buf, size, "%s", c->nodelist.node[i].name);
+        for (size_t i = 0; i < c->known.nodelist.n; i++)
+                if (c->known.nodelist.node[i].id == node &&
+                    c->known.nodelist.node[i].name[0] != '\0') {
+                        (void)snprintf(buf, size, "%s", c->known.nodelist.node[i].name);
                         e = 0;
                 }
         unlock(c);
@@ -77,9 +79,9 @@ errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
         lock(c);
         bool connected = c->connected;
         if (connected)
-                *ret = c->nodelist;
+                *ret = c->known.nodelist;
         for (size_t i = 0; connected && i < ret->n; i++)
-                ret->node[i].foreign = net_ids_has(&c->witnesses.foreign, ret->node[i].id);
+                ret->node[i].foreign = net_ids_has(&c->known.witnesses.foreign, ret->node[i].id);
         unlock(c);
         return connected ? 0 : -ENOTCONN;
 }
@@ -88,10 +90,10 @@ void net_corosync_set_witnesses(struct net *n, const struct witnesses *w) {
         struct net_corosync *c = corosync_of(n);
 
         lock(c);
-        if (c->witnesses.enabled != w->enabled || c->witnesses.empty != w->empty ||
-            memcmp(&c->witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
-            memcmp(&c->witnesses.foreign, &w->foreign, sizeof(w->foreign)) != 0) {
-                c->witnesses = *w;
+        if (c->known.witnesses.enabled != w->enabled || c->known.witnesses.empty != w->empty ||
+            memcmp(&c->known.witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
+            memcmp(&c->known.witnesses.foreign, &w->foreign, sizeof(w->foreign)) != 0) {
+                c->known.witnesses = *w;
                 atomic_store(&c->witnesses_changed, true);
                 waker_wake(c->wake_fd);
         }
@@ -102,8 +104,8 @@ void net_corosync_info(struct net *n, struct net_cluster_info *ret) {
         struct net_corosync *c = corosync_of(n);
 
         lock(c);
-        *ret = c->info;
-        ret->stepped_out = !c->info.connected && c->presence != NET_PRESENT;
+        *ret = c->known.info;
+        ret->stepped_out = !c->known.info.connected && c->presence != NET_PRESENT;
         unlock(c);
         if (c->datagrams)
                 datagrams_problem(c->datagrams, ret->direct_problem, sizeof(ret->direct_problem));

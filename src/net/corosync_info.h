@@ -10,6 +10,14 @@
 
 struct net_corosync;
 
+/* Protected by the transport's `lock`. */
+struct known_cluster {
+        uint32_t node; /* this node's id; 0 until the first connection */
+        struct net_cluster_info info;
+        struct net_nodelist nodelist;
+        struct witnesses witnesses;
+};
+
 /* The transport's thread. */
 void corosync_refresh_info(struct net_corosync *c); /* also calls nodes_changed */
 void corosync_follow_witnesses(struct net_corosync *c);

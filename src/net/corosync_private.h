@@ -35,15 +35,11 @@ struct net_corosync {
         uint32_t votes_as_witness;   /* likewise: what the partner counts for an absent daemon */
 
         pthread_mutex_t lock; /* guards what follows */
-        struct message *first, **last;
-        size_t queued_bytes;
-        bool connected, want_writable, stop, leave;
+        struct send_queue queue;
+        struct known_cluster known;
+        bool connected, stop, leave;
         bool suspended, suspend_pending; /* pending: the thread has not acted on it yet */
         enum net_presence presence;
-        uint32_t node;
-        struct net_cluster_info info;
-        struct net_nodelist nodelist;
-        struct witnesses witnesses;
         void (*nodes_changed)(void *ctx);
         void *nodes_ctx;
 };

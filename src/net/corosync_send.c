@@ -23,7 +23,7 @@ static bool send_directly(struct net_corosync *c, const struct iovec *iov, int n
         if (n_iov > LINK_IOV_MAX || pthread_mutex_trylock(&c->send_lock) != 0)
                 return false;
         lock(c);
-        bool idle = c->connected && !c->stop && !c->first;
+        bool idle = c->connected && !c->stop && !c->queue.first;
         unlock(c);
         bool sent = idle && atomic_fetch_add(&c->direct_sends, 1) < DIRECT_MAX &&
                     link_send(&c->link, iov, (unsigned)n_iov) == 0;
@@ -52,18 +52,18 @@ errint_t corosync_send(struct net *n, const struct iovec *iov, int n_iov) {
                 at += iov[i].iov_len;
         }
         lock(c);
-        if (!c->connected || c->queued_bytes + len > QUEUE_BYTES_MAX) {
+        if (!c->connected || c->queue.bytes + len > QUEUE_BYTES_MAX) {
                 errint_t e = c->connected ? -EAGAIN : -ENOTCONN;
 
-                c->want_writable |= c->connected;
+                c->queue.want_writable |= c->connected;
                 unlock(c);
                 free(m);
                 return e;
         }
-        was_empty = c->first == NULL;
-        *c->last = m;
-        c->last = &m->next;
-        c->queued_bytes += len;
+        was_empty = c->queue.first == NULL;
+        *c->queue.last = m;
+        c->queue.last = &m->next;
+        c->queue.bytes += len;
         unlock(c);
         /* That one looks before it sleeps. */
         if (was_empty && !pthread_equal(pthread_self(), c->thread))
@@ -77,7 +77,7 @@ bool corosync_has_queued(struct net_corosync *c) {
         bool queued;
 
         lock(c);
-        queued = c->first != NULL;
+        queued = c->queue.first != NULL;
         unlock(c);
         return queued;
 }
@@ -90,7 +90,7 @@ errint_t corosync_send_some(struct net_corosync *c, bool *ret_blocked) {
                 errint_t e;
 
                 lock(c);
-                m = c->first;
+                m = c->queue.first;
                 unlock(c);
                 if (!m)
                         return 0;
@@ -105,10 +105,10 @@ errint_t corosync_send_some(struct net_corosync *c, bool *ret_blocked) {
                 if (e < 0)
                         return e;
                 lock(c);
-                c->first = m->next;
-                if (!c->first)
-                        c->last = &c->first;
-                c->queued_bytes -= m->len;
+                c->queue.first = m->next;
+                if (!c->queue.first)
+                        c->queue.last = &c->queue.first;
+                c->queue.bytes -= m->len;
                 unlock(c);
                 free(m);
         }
@@ -119,23 +119,23 @@ void corosync_tell_writable(struct net_corosync *c) {
         bool tell;
 
         lock(c);
-        tell = c->want_writable && c->queued_bytes <= QUEUE_BYTES_LOW;
+        tell = c->queue.want_writable && c->queue.bytes <= QUEUE_BYTES_LOW;
         if (tell)
-                c->want_writable = false;
+                c->queue.want_writable = false;
         unlock(c);
         if (tell)
                 c->handler.writable(c->handler.ctx);
 }
 
 void corosync_drop_queue(struct net_corosync *c) {
-        while (c->first) {
-                struct message *m = c->first;
+        while (c->queue.first) {
+                struct message *m = c->queue.first;
 
-                c->first = m->next;
+                c->queue.first = m->next;
                 free(m);
         }
-        c->last = &c->first;
-        c->queued_bytes = 0;
+        c->queue.last = &c->queue.first;
+        c->queue.bytes = 0;
 }
 
 void corosync_await_direct_send(struct net_corosync *c) {

@@ -7,7 +7,15 @@
 
 #include "net/net.h"
 
+struct message;
 struct net_corosync;
+
+/* Protected by the transport's `lock`. */
+struct send_queue {
+        struct message *first, **last;
+        size_t bytes;
+        bool want_writable; /* a message was refused for lack of room */
+};
 
 /* Any thread: net_ops.send. */
 errint_t corosync_send(struct net *n, const struct iovec *iov, int n_iov);

@@ -34,13 +34,13 @@ static void corosync_allow_stand_in(struct net *n, bool on) {
 }
 
 static bool connect_once(struct net_corosync *c) {
-        char reason[sizeof c->info.problem] = "";
+        char reason[sizeof c->known.info.problem] = "";
         bool news;
 
         if (link_open(&c->link, c->group, &c->handler, c->ignores_shutdown ? -1 : c->wake_fd, reason, sizeof reason) < 0) {
                 lock(c);
-                news = strcmp(c->info.problem, reason) != 0;
-                (void)memcpy(c->info.problem, reason, sizeof reason);
+                news = strcmp(c->known.info.problem, reason) != 0;
+                (void)memcpy(c->known.info.problem, reason, sizeof reason);
                 unlock(c);
                 if (news)
                         log_warning("not connected to the cluster: %s; trying again", reason);
@@ -48,15 +48,15 @@ static bool connect_once(struct net_corosync *c) {
         }
         corosync_refresh_info(c);
         lock(c);
-        c->node = c->link.node;
+        c->known.node = c->link.node;
         c->connected = true;
         unlock(c);
         if (c->nodes_changed)
                 c->nodes_changed(c->nodes_ctx);
-        const struct net_cluster_info info = c->info;
+        const struct net_cluster_info info = c->known.info;
         const bool has_watch = c->link.shutdown != NULL;
         corosync_allow_stand_in(&c->net, true); /* the log may be on a disk that hangs */
-        log_info("connected to corosync as node %u of cluster \"%s\"", c->node, info.cluster_name);
+        log_info("connected to corosync as node %u of cluster \"%s\"", c->known.node, info.cluster_name);
         if (!has_watch && !c->ignores_shutdown)
                 log_warning("cannot follow corosync's shutdown, so restarting it may cost locks; check that /dev/shm has free space");
         corosync_allow_stand_in(&c->net, false);
@@ -66,11 +66,11 @@ static bool connect_once(struct net_corosync *c) {
 static void mark_disconnected(struct net_corosync *c, const char *reason) {
         lock(c);
         c->connected = false;
-        c->info.connected = false;
-        c->info.total_votes = 0;
-        (void)snprintf(c->info.problem, sizeof c->info.problem, "%s", reason);
+        c->known.info.connected = false;
+        c->known.info.total_votes = 0;
+        (void)snprintf(c->known.info.problem, sizeof c->known.info.problem, "%s", reason);
         corosync_drop_queue(c);
-        c->want_writable = false;
+        c->queue.want_writable = false;
         unlock(c);
 }
 
@@ -436,7 +436,7 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
                 c->datagrams = datagrams_new(config->direct_port, c->group, config->metrics);
         errint_t error = waker_open(&c->wake_fd);
         POST(error == 0);
-        c->last = &c->first;
+        c->queue.last = &c->queue.first;
         (void)pthread_mutex_init(&c->lock, NULL); /* default attributes: cannot fail */
         (void)pthread_mutex_init(&c->send_lock, NULL);
         (void)pthread_mutex_init(&c->link_lock, NULL);
