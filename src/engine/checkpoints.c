@@ -29,7 +29,7 @@ void engine_checkpointed(struct engine *e, uint64_t seq) {
         engine_lock(e);
         e->waits_for_room = false;
         engine_mark_written(e, seq);
-        /* Else a barrier has passed it, and the next one is due as before. */
+        /* If a barrier has passed it, the next one is due as before. */
         if (seq >= e->flushed_seq)
                 engine_mark_flushed(e, seq);
         engine_unlock(e);

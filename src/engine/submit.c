@@ -43,8 +43,7 @@ struct request *submit_new_request(struct engine *e, enum repl_request_kind kind
 
 /* --- room in the store */
 
-/* Operations that give room back, or that an administrator needs to get there, may use the ballast.
- */
+/* Operations that free room, or that an administrator needs to get there, may use the ballast. */
 static bool frees_room(const struct op *op) {
         return op_kind_has(op->kind, OP_USES_BALLAST) ||
                (op->kind == OP_WRITE && op->write.n_extents == 0) || txn_only_deletes(op);
@@ -218,8 +217,7 @@ void submit_operation(struct engine *e, struct request *q, const struct op *op) 
                 disk_watch_refuse(e->watch, request_event(q, &head, op));
                 return;
         }
-        if (error == 0 && q->reserved)
-                /* The store must still take writes. */
+        if (error == 0 && q->reserved) /* the store must still take writes */
                 error = submit_reserve(e, 0, needs_no_ballast(q, op));
         else if (error == 0 && !runner_reserves(e, room))
                 error = reserve_for(e, q, op, room);
@@ -293,10 +291,9 @@ void engine_answer_withdrawn(struct engine *e) {
         bool any = false;
 
         for (struct request *q; e->stalled && (q = request_table_take_early(e->requests, true));) {
+                const errint_t error = q->kind == REQUEST_BARRIER ? -EINTR : -EIO;
                 any = true;
-                engine_finish(
-                        e, q,
-                        &(struct op_result){.error = q->kind == REQUEST_BARRIER ? -EINTR : -EIO});
+                engine_finish(e, q, &(struct op_result){.error = error});
         }
         if (any && e->hooks.invalidate_all) /* as effects_run() does */
                 e->hooks.invalidate_all(e->hooks.ctx, NULL);
@@ -336,9 +333,10 @@ void engine_take_waiting(struct engine *e, struct event_queue *ret) {
         if (!all.first)
                 queue_init(&all);
         queue_init(&e->queue);
-        while ((ev = queue_pop(&all)))
-                queue_push(ev->kind == EVENT_REQUEST && !ev->request->detached ? ret : &e->queue,
-                           ev);
+        while ((ev = queue_pop(&all))) {
+                const bool has_caller = ev->kind == EVENT_REQUEST && !ev->request->detached;
+                queue_push(has_caller ? ret : &e->queue, ev);
+        }
         engine_unlock(e);
 }
 

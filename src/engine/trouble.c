@@ -63,16 +63,16 @@ void engine_disk_full(struct engine *e) {
                 engine_update_stall(e);
         }
         if (!e->trouble.no_room_told)
-                log_error(
-                        "store: no disk space for a checkpoint; free some, and writes resume automatically");
+                log_error("store: no disk space for a checkpoint; free some, and writes resume "
+                          "automatically");
         e->trouble.no_room_told = e->trouble.pauses = true;
         e->trouble.no_room = atomic_load(&e->troubled);
         if (e->trouble.no_room)
                 engine_refuse_waiting(e, -ENOSPC);
         engine_answer_withdrawn(e);
         engine_lock(e);
-        bool waits = e->trouble.no_room || e->trouble.log_full,
-             overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
+        bool waits = e->trouble.no_room || e->trouble.log_full;
+        bool overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
         e->waits_for_room = waits;
         e->trouble.retry_at = engine_now_ms(e) + ENGINE_RETRY_MS;
         (void)pthread_cond_signal(&e->engine_cond);
@@ -119,9 +119,9 @@ void engine_failed(struct engine *e, errint_t error) {
         e->trouble.log_full = false;
         engine_update_stall(e);
         engine_trace(e, "store failed: %s", e->store_reason);
-        log_error(
-                "store failed, the mount is read-only now: %s; free space or repair the disk, then restart the daemon",
-                e->store_reason);
+        log_error("store failed, the mount is read-only now: %s; free space or repair the disk, "
+                  "then restart the daemon",
+                  e->store_reason);
         while (e->trouble.failed_jobs) {
                 struct store_job *job = e->trouble.failed_jobs;
                 e->trouble.failed_jobs = job->next;
