@@ -8,7 +8,7 @@
 static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
         uint64_t began = env_monotonic_ns(env_system());
 
-        USDT2(checkpoint_begin, job->seq, job->kind);
+        USDT2(checkpoint_begin, job->seq, (unsigned)job->kind);
         engine_trace(e, "checkpoint: begins, up to %llu, kind %d", (unsigned long long)job->seq,
                      (int)job->kind);
         errint_t error = e->config.store->ops->checkpoint_run(e->config.store);
