@@ -33,6 +33,13 @@ int extension_tick(const struct extension_slot *x) {
         return x->self ? x->ops->tick(x->self) : -1;
 }
 
+void extension_alarm(void *slot, const char *text) {
+        const struct extension_slot *x = slot;
+
+        if (x->self)
+                x->ops->alarm(x->self, text);
+}
+
 void extension_stop(const struct extension_slot *x, bool restarting) {
         if (x->self)
                 x->ops->stop(x->self, restarting);

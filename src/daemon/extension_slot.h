@@ -17,6 +17,7 @@ struct fs_root_files extension_files(const struct extension_slot *x);
 errint_t extension_load(const struct extension_slot *x, struct handover *state, struct fault *f);
 errint_t extension_start(const struct extension_slot *x, struct fault *f);
 int extension_tick(const struct extension_slot *x);
+void extension_alarm(void *slot, const char *text); /* fits struct conflict_listener */
 void extension_stop(const struct extension_slot *x, bool restarting);
 void extension_save(const struct extension_slot *x, struct handover_writer *w);
 void extension_free(struct extension_slot *x);

@@ -49,13 +49,14 @@ static void begin_liveness(struct daemon *d) {
 }
 
 static void run(struct daemon *d, int signals) {
+        const struct conflict_listener listener = {.raised = extension_alarm, .ctx = &d->extension};
         struct status_text status = {0};
         struct owner_lookup *lookup = NULL;
         uint64_t review_ms = 0;
 
         while (!atomic_load(&d->stop)) {
                 struct pollfd fds[2] = {{.fd = signals, .events = POLLIN}, {.fd = d->wake, .events = POLLIN}};
-                int due_ms = sooner(images_tick(d->admin.images), conflict_alarm_tick(d->admin.alarm));
+                int due_ms = sooner(images_tick(d->admin.images), conflict_alarm_tick(d->admin.alarm, &listener));
                 if (!d->cluster.standalone) {
                         due_ms = sooner(due_ms, conf_installer_tick(d->admin.installer));
                         due_ms = sooner(due_ms, daemon_heal(d));

@@ -309,6 +309,22 @@ static int tick(void *profile) {
         return sooner(sooner(setup_ms, config_ms), refresh_database(p));
 }
 
+static void write_log(struct profile *p, uint8_t priority, const char *tag, const char *text) {
+        logbook_write(p->service.logbook, &(struct log_entry){.time = (uint32_t)time(NULL),
+                                                              .pid = (uint32_t)getpid(),
+                                                              .priority = priority,
+                                                              .user = "root",
+                                                              .tag = tag,
+                                                              .text = text});
+}
+
+static void log_alarm(void *profile, const char *text) {
+        struct profile *p = profile;
+
+        write_log(p, LOG_WARNING, "coterie", text);
+        peers_flush(p->service.peers);
+}
+
 static void introduce(struct profile *p) {
         char address[NAME_SIZE];
         struct status_value v = {.key = STATUS_ADDRESS_KEY, .data = (const uint8_t *)address};
@@ -321,12 +337,7 @@ static void introduce(struct profile *p) {
                             "add one to /etc/hosts",
                             p->name);
         }
-        logbook_write(p->service.logbook, &(struct log_entry){.time = (uint32_t)time(NULL),
-                                                              .pid = (uint32_t)getpid(),
-                                                              .priority = LOG_INFO,
-                                                              .user = "root",
-                                                              .tag = "cluster",
-                                                              .text = "starting cluster log"});
+        write_log(p, LOG_INFO, "cluster", "starting cluster log");
 }
 
 /* A standalone node is writable as soon as it is mounted. */
@@ -419,6 +430,7 @@ const struct extension pmxcfs_profile = {.files = files,
                                          .load = load,
                                          .start = start,
                                          .tick = tick,
+                                         .alarm = log_alarm,
                                          .stop = stop,
                                          .save = save,
                                          .free = destroy,

@@ -19,6 +19,7 @@
 /* In the node status while saving fails: the number of records, saved or not. */
 #define UNSAVED_KEY  "coteried.unsaved-conflicts"
 #define UNSAVED_WORD "unsaved "
+#define LINE_SIZE    400u
 
 static_assert(sizeof(TAG) - 1 > LIMIT_PROGRAM, "users of .coterie/log cannot get this tag");
 
@@ -31,6 +32,9 @@ struct conflict_alarm {
         _Atomic unsigned in_flight;    /* entries that a tick has submitted */
         pthread_mutex_t lock;          /* taken after the state's lock */
         struct conflict_holders known; /* protected by lock */
+        /* The main thread's own: the holders at the last tick at which this node was primary. */
+        struct conflict_holders raised;
+        bool has_raised;
 };
 
 struct conflict_alarm *conflict_alarm_new(const struct cluster *cluster, struct shared_state *state,
@@ -186,13 +190,9 @@ void conflict_alarm_holders(struct conflict_alarm *a, struct conflict_holders *r
         compare_with_log(a, &logged, ret);
 }
 
-static void announce(struct conflict_alarm *a, struct conflict_holder h,
-                     void (*done)(void *ctx, const struct op_result *result), void *ctx) {
-        char name[200], line[400], text[LIMIT_LOG_TEXT];
-        struct op op = {
-                .kind = OP_LOG,
-                .caller = {.pid = (int32_t)getpid(), .program = "coteried"},
-                .log = {.severity = SEVERITY, .tag = TAG, .tag_len = strlen(TAG), .text = text}};
+static void describe(const struct conflict_alarm *a, struct conflict_holder h,
+                     char line[LINE_SIZE]) {
+        char name[200];
 
         if (a->cluster->net->ops->node_name(a->cluster->net, h.node, name, sizeof(name)) < 0)
                 (void)snprintf(name, sizeof(name), "that node");
@@ -202,9 +202,20 @@ static void announce(struct conflict_alarm *a, struct conflict_holder h,
                 why = "it cannot save them and stays read-only; run `coterie status` on ";
         else if (h.records > 0)
                 why = "changes were discarded; run `coterie conflicts` on ";
-        (void)snprintf(line, sizeof(line), "node %u holds %" PRIu64 " %sconflict record%s: %s%s",
+        (void)snprintf(line, LINE_SIZE, "node %u holds %" PRIu64 " %sconflict record%s: %s%s",
                        h.node, h.records, h.save_failed ? UNSAVED_WORD : "",
                        h.records == 1 ? "" : "s", why, h.records > 0 ? name : "");
+}
+
+static void announce(struct conflict_alarm *a, struct conflict_holder h,
+                     void (*done)(void *ctx, const struct op_result *result), void *ctx) {
+        char line[LINE_SIZE], text[LIMIT_LOG_TEXT];
+        struct op op = {
+                .kind = OP_LOG,
+                .caller = {.pid = (int32_t)getpid(), .program = "coteried"},
+                .log = {.severity = SEVERITY, .tag = TAG, .tag_len = strlen(TAG), .text = text}};
+
+        describe(a, h, line);
         (void)clusterlog_make_text(line, strlen(line), text, &op.log.text_len); /* fits */
         env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
         engine_submit(a->cluster->engine, &op, done, ctx, NULL);
@@ -223,15 +234,51 @@ static void correct(struct conflict_alarm *a, const struct conflict_holders *log
         announce(a, h, tick_done, a);
 }
 
-int conflict_alarm_tick(struct conflict_alarm *a) {
+static uint32_t reporter_of(const struct conflict_alarm *a, struct conflict_holder h) {
+        struct engine_status s;
+
+        if (!h.save_failed)
+                return h.node;
+        engine_status(a->cluster->engine, &s);
+        for (size_t i = 0; i < s.repl.n_members; i++) /* sorted by id */
+                if (s.repl.members[i].synced)
+                        return s.repl.members[i].node;
+        return 0;
+}
+
+static void raise_new(struct conflict_alarm *a, const struct conflict_holders *logged,
+                      const struct conflict_holders *actual,
+                      const struct conflict_listener *listener) {
+        char line[LINE_SIZE];
+
+        if (!a->has_raised)
+                a->raised = *logged;
+        for (size_t i = 0; i < actual->n; i++) {
+                const struct conflict_holder now = actual->items[i];
+                const struct conflict_holder before = holder_of(&a->raised, now.node);
+                const bool saved = before.save_failed && !now.save_failed;
+                if ((now.records > before.records || saved) && reporter_of(a, now) == own_node(a)) {
+                        describe(a, now, line);
+                        listener->raised(listener->ctx, line);
+                }
+        }
+        a->raised = *actual;
+        a->has_raised = true;
+}
+
+int conflict_alarm_tick(struct conflict_alarm *a, const struct conflict_listener *listener) {
         struct conflict_holders logged, actual;
         bool idle = atomic_load(&a->in_flight) == 0;
 
         if (a->cluster->standalone)
                 return -1;
+        /* Read before the log: until the node is primary, its log may be an old one. */
+        const bool primary = engine_primary_epoch(a->cluster->engine) != 0;
         compare_with_log(a, &logged, &actual);
         struct conflict_holder own = holder_of(&actual, own_node(a));
         publish_unsaved(a, own);
+        if (primary)
+                raise_new(a, &logged, &actual, listener);
         if (!idle || engine_writable(a->cluster->engine) < 0)
                 return TICK_MS;
         for (size_t i = 0; i < actual.n; i++)

@@ -5,6 +5,11 @@
  * so the alarm outlasts its holder. A node that cannot save its records cannot write to the log
  * either: it publishes the count in its node status, and the others announce it.
  *
+ * An alarm is *raised* when a node's count grows, and when a node has saved records that it could
+ * not save before. One node reports that to its listener: the holder or, while the holder cannot
+ * save, the synced member with the lowest id. A daemon that starts takes the alarms in the log as
+ * raised.
+ *
  * Any thread may call, but the engine's hooks may call only conflict_alarm_set_unsaved. The
  * object borrows the arguments of conflict_alarm_new and must outlive the engine. */
 #pragma once
@@ -25,6 +30,11 @@ struct conflict_holders {
         size_t n;
 };
 
+struct conflict_listener {
+        void (*raised)(void *ctx, const char *text); /* called by conflict_alarm_tick */
+        void *ctx;
+};
+
 struct conflict_alarm *conflict_alarm_new(const struct cluster *cluster, struct shared_state *state,
                                           struct conflicts *conflicts, struct nodekeys *nodekeys);
 void conflict_alarm_free(struct conflict_alarm *a);
@@ -32,8 +42,9 @@ void conflict_alarm_free(struct conflict_alarm *a);
 void conflict_alarm_set_unsaved(struct conflict_alarm *a, size_t records);
 bool conflict_alarm_save_failed(const struct conflict_alarm *a);
 bool conflict_alarm_is_clear(const struct conflict_alarm *a); /* this node has no open record */
-/* Brings the cluster log up to date. Returns the milliseconds until the next call, or -1. */
-int conflict_alarm_tick(struct conflict_alarm *a);
+/* Main thread only. Brings the cluster log up to date. Returns the milliseconds until the next
+ * call, or -1. */
+int conflict_alarm_tick(struct conflict_alarm *a, const struct conflict_listener *listener);
 /* Includes this node if it holds records. */
 void conflict_alarm_holders(struct conflict_alarm *a, struct conflict_holders *ret);
 void conflict_alarm_command(struct conflict_alarm *a, struct ctl_call *c);

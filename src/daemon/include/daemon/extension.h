@@ -33,6 +33,9 @@ struct extension {
         /* Returns the milliseconds until the next call is due, or -1 for never. Only this and start
          * may submit operations: a restart waits for those that are under way. */
         int (*tick)(void *self);
+        /* Between ticks: this node reports a new alarm for conflict records to the cluster
+         * (admin/conflict_alarm.h). */
+        void (*alarm)(void *self, const char *text);
         /* Ends the instance's threads. Also called if start has failed or was never called. The
          * functions for other threads are still called afterwards. */
         void (*stop)(void *self, bool restarting);
