@@ -1,6 +1,8 @@
 /* status_text.c: see status_text.h. */
 #include "status_text.h"
 
+#include "admin/awaited.h"
+#include "base/log.h"
 #include "fs/extension.h"
 #include "service.h"
 
@@ -14,6 +16,10 @@ static bool is_present(const struct repl_status *s, uint32_t node) {
         return false;
 }
 
+static bool needs_no_daemon(const struct net_node *node) {
+        return node->in_ring && node->witness == NET_WITNESS_TREELESS && !node->foreign;
+}
+
 static void append_missing(GString *line, const struct cluster *cluster,
                            const struct repl_status *s) {
         cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
@@ -24,7 +30,8 @@ static void append_missing(GString *line, const struct cluster *cluster,
                 return;
         for (size_t i = 0; i < nodes->n; i++) {
                 uint32_t node = nodes->node[i].id;
-                if (node == cluster->net->ops->node_id(cluster->net) || is_present(s, node))
+                if (node == cluster->net->ops->node_id(cluster->net) || is_present(s, node) ||
+                    needs_no_daemon(&nodes->node[i]))
                         continue;
                 g_string_append_printf(line, "%s%s", separator,
                                        cluster_label(cluster, node, label));
@@ -32,14 +39,30 @@ static void append_missing(GString *line, const struct cluster *cluster,
         }
 }
 
+static void log_wait(struct status_text *text, const struct cluster *cluster,
+                     const struct engine_status *s) {
+        char names[AWAITED_NAMES_SIZE], line[sizeof(text->logged)] = "";
+        struct awaited awaited;
+
+        awaited_find(cluster, s, &awaited);
+        /* The replication logs the wait for a newer node in full. */
+        if (awaited.nodes.n > 0 && !s->repl.stale)
+                (void)g_snprintf(line, sizeof(line), "waiting for %s%s",
+                                 awaited_names(cluster, &awaited, names), awaited_remedy(&awaited));
+        if (line[0] && strcmp(line, text->logged) != 0)
+                log_notice("%s", line);
+        (void)g_strlcpy(text->logged, line, sizeof(text->logged));
+}
+
 void status_text_update(struct status_text *text, const struct cluster *cluster, struct fs *fs) {
         struct engine_status s;
         char reason[512];
         char restriction[512];
 
+        engine_status(cluster->engine, &s);
+        log_wait(text, cluster, &s);
         if (service_manager() == 0)
                 return;
-        engine_status(cluster->engine, &s);
         cluster_reason(cluster, &s, reason, sizeof(reason));
         fs_restriction(fs, restriction, sizeof(restriction));
         g_autoptr(GString) line = g_string_new("writable");

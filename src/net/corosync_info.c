@@ -16,6 +16,8 @@ void corosync_refresh_info(struct net_corosync *c) {
                                         .expected_votes = q->expected_votes,
                                         .weak = q->weak_reason && q->weak_reason[0],
                                         .has_witnesses = q->has_witnesses,
+                                        .partner = q->partner,
+                                        .all_witness = c->link.votes.all_witness,
                                         .overridden = votes_are_overridden(&c->link.votes),
                                         .lowered = q->lowered,
                                         .two_node = q->two_node,
@@ -78,10 +80,10 @@ errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
 
         lock(c);
         bool connected = c->connected;
-        if (connected)
+        if (connected) {
                 *ret = c->known.nodelist;
-        for (size_t i = 0; connected && i < ret->n; i++)
-                ret->node[i].foreign = net_ids_has(&c->known.witnesses.foreign, ret->node[i].id);
+                witnesses_describe(&c->known.witnesses, &c->known.info, c->known.node, ret);
+        }
         unlock(c);
         return connected ? 0 : -ENOTCONN;
 }
@@ -90,6 +92,7 @@ void net_corosync_set_witnesses(struct net *n, const struct witnesses *w) {
         struct net_corosync *c = corosync_of(n);
 
         lock(c);
+        c->known.witnesses.with_directory = w->with_directory; /* it changes no count */
         if (c->known.witnesses.enabled != w->enabled || c->known.witnesses.empty != w->empty ||
             memcmp(&c->known.witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
             memcmp(&c->known.witnesses.foreign, &w->foreign, sizeof(w->foreign)) != 0) {

@@ -29,6 +29,15 @@ static uint32_t find_partner(const struct witnesses *w, const struct net_nodelis
         return other->id;
 }
 
+static enum net_witness kind_of(const struct witnesses *w, uint32_t partner, uint32_t self,
+                                uint32_t node) {
+        if (!w->enabled || node == self)
+                return NET_WITNESS_NONE;
+        if (net_ids_has(&w->treeless, node))
+                return NET_WITNESS_TREELESS;
+        return node == partner ? NET_WITNESS_PARTNER : NET_WITNESS_NONE;
+}
+
 void witnesses_count(const struct witnesses *w, const struct net_nodelist *nodes, uint32_t self,
                      struct net_quorum *q) {
         if (!w->enabled)
@@ -36,11 +45,21 @@ void witnesses_count(const struct witnesses *w, const struct net_nodelist *nodes
         q->has_witnesses = true;
         q->partner = w->empty ? 0 : find_partner(w, nodes, self, q);
         for (const struct net_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
-                if (n->id == self || !is_in_ring(q, n->id))
-                        continue;
-                if (n->id != q->partner && !net_ids_has(&w->treeless, n->id))
+                if (!is_in_ring(q, n->id) ||
+                    kind_of(w, q->partner, self, n->id) == NET_WITNESS_NONE)
                         continue;
                 q->device_votes += n->votes;
                 q->weak = true;
+        }
+}
+
+void witnesses_describe(const struct witnesses *w, const struct net_cluster_info *counted,
+                        uint32_t self, struct net_nodelist *nodes) {
+        for (struct net_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
+                n->foreign = net_ids_has(&w->foreign, n->id);
+                n->has_directory = net_ids_has(&w->with_directory, n->id);
+                n->witness = kind_of(w, counted->partner, self, n->id);
+                n->counts_without_daemon = n->in_ring && n->id != self && n->votes > 0 &&
+                                           (n->witness != NET_WITNESS_NONE || counted->all_witness);
         }
 }

@@ -1,6 +1,7 @@
 /* cluster.c: being one of several: who may found a cluster, and what status tells of it. */
 #include "admin/cluster.h"
 
+#include "admin/awaited.h"
 #include "base/env.h"
 #include "base/log.h"
 #include "store/conflict_dir.h"
@@ -25,11 +26,24 @@ const char *cluster_label(const struct cluster *cluster, uint32_t node, char buf
         return buf;
 }
 
-static void waiting_reason(const struct cluster *cluster, const struct repl_status *s, char *buf, size_t size) {
-        char nodes[256];
+static void waiting_reason(const struct cluster *cluster, const struct repl_status *s, const struct awaited *awaited, char *buf, size_t size) {
+        char nodes[AWAITED_NAMES_SIZE];
+        struct awaited unconditional = *awaited; /* the text says what is at risk */
 
-        absent_nodes(cluster, s, nodes, sizeof(nodes));
-        (void)snprintf(buf, size, "%s" REPL_STALE_REASON, s->stale ? "" : "no quorum: ", nodes);
+        unconditional.ring_lacks_votes = false;
+        (void)snprintf(buf, size, "%swaiting for %s, which may have newer changes%s", s->stale ? "" : "no quorum: ",
+                       awaited_names(cluster, awaited, nodes), awaited_remedy(&unconditional));
+}
+
+static void append_awaited(const struct cluster *cluster, const struct repl_status *s, const struct awaited *awaited, char *buf, size_t size) {
+        char nodes[AWAITED_NAMES_SIZE];
+
+        if (awaited->nodes.n > 0) {
+                (void)g_strlcat(buf, g_str_has_suffix(buf, "waiting for the other nodes") ? ": " : "; waiting for ", size);
+                (void)g_strlcat(buf, awaited_names(cluster, awaited, nodes), size);
+        }
+        if (!s->withholds) /* that reason has the remedy */
+                (void)g_strlcat(buf, awaited_remedy(awaited), size);
 }
 
 static void other_trees_reason(const struct cluster *cluster, const struct repl_status *s, char *buf, size_t size) {
@@ -49,7 +63,9 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
         bool empty = !s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0;
         const char *waits = s->repl.adopted > 0 ? "; this node waits for the cluster's tree" : "; this node is empty and waits for the cluster's tree";
         const char *own = NULL;
+        struct awaited awaited;
 
+        awaited_find(cluster, s, &awaited);
         if (s->repl.damaged)
                 (void)snprintf(buf, size, "%s; healing: %s", s->store_reason,
                                cluster_info(cluster, &info) && !info.connected && info.problem[0] ? info.problem : s->repl.reason);
@@ -57,9 +73,10 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
                 (void)snprintf(buf, size, "%s", s->store_reason);
         else if (cluster_info(cluster, &info) && !info.connected && info.problem[0])
                 (void)snprintf(buf, size, "not connected to the cluster: %s", info.problem);
-        else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.weak && !info.quorate))
-                waiting_reason(cluster, &s->repl, buf, size);
-        else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
+        else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.weak && !info.quorate)) {
+                waiting_reason(cluster, &s->repl, &awaited, buf, size);
+                return false;
+        } else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
                 (void)snprintf(buf, size, "no quorum%s", waits);
         else
                 own = s->repl.reason;
@@ -70,6 +87,7 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
                                empty && !s->repl.any_founded ? "; to create a cluster, run `coterie cluster init` on one node" : "");
         if (own && s->repl.few_votes)
                 other_trees_reason(cluster, &s->repl, buf + strlen(buf), size - strlen(buf));
+        append_awaited(cluster, &s->repl, &awaited, buf, size);
         return own != NULL;
 }
 

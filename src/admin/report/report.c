@@ -1,6 +1,7 @@
 /* report.c: what the daemon tells about itself: status as JSON (its keys are documented in coterie(1)). report_metrics.c: metrics. */
 #include "admin/report.h"
 
+#include "admin/awaited.h"
 #include "admin/holders.h"
 #include "base/disk_wait.h"
 #include "fields.h"
@@ -62,6 +63,15 @@ static bool has_stepped_out(const struct repl_status *r, uint32_t node) {
         return false;
 }
 
+static void add_vote(const struct net_node *node, json_t *o) {
+        static const char *const kinds[] = {[NET_WITNESS_NONE] = "none", [NET_WITNESS_TREELESS] = "voter", [NET_WITNESS_PARTNER] = "partner"};
+
+        set(o, "votes", number(node->votes));
+        set(o, "vote_counts", json_boolean(node->counts_without_daemon));
+        set(o, "witness", json_string(kinds[node->witness]));
+        set(o, "has_directory", json_boolean(node->has_directory));
+}
+
 static json_t *offline(const struct report_sources *src, const struct repl_status *r) {
         cleanup_free struct net_nodelist *nodes = xmalloc(sizeof(*nodes));
         json_t *list = json_array();
@@ -72,11 +82,14 @@ static json_t *offline(const struct report_sources *src, const struct repl_statu
                 bool present = nodes->node[i].id == src->cluster->net->ops->node_id(src->cluster->net);
                 for (size_t j = 0; j < r->n_members; j++)
                         present = present || r->members[j].node == nodes->node[i].id;
-                if (!present)
-                        (void)json_array_append_new(list, json_pack("{sososo*so*so*}", "node", number(nodes->node[i].id), "name", report_text(nodes->node[i].name),
-                                                                    "in_ring", nodes->node[i].in_ring ? json_true() : NULL, "stepped_out",
-                                                                    has_stepped_out(r, nodes->node[i].id) ? json_true() : NULL,
-                                                                    "new_pmxcfs", nodes->node[i].foreign ? json_true() : NULL));
+                if (present)
+                        continue;
+                json_t *o = json_pack("{sososo*so*so*}", "node", number(nodes->node[i].id), "name", report_text(nodes->node[i].name),
+                                      "in_ring", nodes->node[i].in_ring ? json_true() : NULL, "stepped_out",
+                                      has_stepped_out(r, nodes->node[i].id) ? json_true() : NULL,
+                                      "new_pmxcfs", nodes->node[i].foreign ? json_true() : NULL);
+                add_vote(&nodes->node[i], o);
+                (void)json_array_append_new(list, o); /* a new array and a new object */
         }
         return list;
 }
@@ -255,6 +268,17 @@ static void add_reason(const struct report_sources *src, const struct engine_sta
         set(root, "reason", report_text(both));
 }
 
+static void add_awaited(const struct report_sources *src, const struct engine_status *s, json_t *root) {
+        json_t *list = json_array();
+        struct awaited awaited;
+
+        awaited_find(src->cluster, s, &awaited);
+        for (size_t i = 0; i < awaited.nodes.n; i++)
+                (void)json_array_append_new(list, number(awaited.nodes.id[i])); /* a new array and a new number */
+        set(root, "waiting_for", list);
+        set(root, "force_quorum_helps", json_boolean(awaited.force == FORCE_HELPS));
+}
+
 uint64_t report_written_bytes(const struct metrics *m) {
         return metric_get(m, METRIC_LOG_BYTES) + metric_get(m, METRIC_CONTENT_BYTES) + metric_get(m, METRIC_HOME_BYTES);
 }
@@ -289,6 +313,7 @@ char *report_status(const struct report_sources *src, bool public) {
         set(root, "tree_id", tree_id(&s.repl));
         set(root, "has_tree", json_boolean(engine_has_tree(src->cluster->engine)));
         add_reason(src, &s, root);
+        add_awaited(src, &s, root);
         add_cluster(src, &s.repl, root);
         if (s.repl.progress.donor)
                 add_progress(&s.repl.progress, root);

@@ -1,6 +1,7 @@
 /* doctor_ring.c: does corosync's ring make progress, and if not, which link is to blame? */
 #include "common/profile_host.h"
 #include "doctor.h"
+#include "observe/absent_vote.h"
 #include "observe/overview.h"
 #include "ring_suspect.h"
 
@@ -60,8 +61,15 @@ static void report_offline(struct doctor *d, const struct ring_stats *stats) {
                 g_autofree char *start =
                         g_strdup_printf("start %s there, or run `coterie doctor` there",
                                         remedies_for(d->cli->run_dir)->daemon);
+                g_autofree char *both = absent_vote_remedies(d->cli, d->status, node);
                 if (cli_flag(node, "stepped_out")) /* the check "slow" names it */
                         continue;
+                if (absent_vote_is_voter(node)) {
+                        found(d, LEVEL_OK, "members", "",
+                              "node %" PRIu64 " (%s) has never had the tree, and needs no daemon%s",
+                              id, cli_text(node, "name"), absent_vote_finding(node));
+                        continue;
+                }
                 for (size_t j = 0; stats && j < stats->n_peers; j++) {
                         if (stats->peers[j].node != id)
                                 continue;
@@ -77,8 +85,10 @@ static void report_offline(struct doctor *d, const struct ring_stats *stats) {
                         cause = ": it is " NEW_NODE_FINDING;
                         remedy = NEW_NODE_REMEDY;
                 }
-                found(d, LEVEL_ADVICE, "members", remedy, "node %" PRIu64 " (%s) is offline%s", id,
-                      cli_text(node, "name"), cause);
+                if (both)
+                        remedy = both;
+                found(d, LEVEL_ADVICE, "members", remedy, "node %" PRIu64 " (%s) is offline%s%s",
+                      id, cli_text(node, "name"), cause, absent_vote_finding(node));
         }
 }
 

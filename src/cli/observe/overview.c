@@ -1,6 +1,7 @@
 /* overview.c: see overview.h. */
 #include "overview.h"
 
+#include "absent_vote.h"
 #include "common/command_line.h"
 #include "common/nodes.h"
 #include "common/profile_host.h"
@@ -149,10 +150,37 @@ static void quorum_rows(const struct cli *cli, struct table *t, const json_t *s)
                 add(&rows, "weak: %s; two partitions may both have been writable", weak);
 }
 
+/* The nodes without a daemon, except for those that need none. */
+static json_t *missing_nodes(const json_t *s) {
+        const json_t *offline = json_object_get(s, "offline");
+        json_t *list = json_array();
+
+        for (size_t i = 0; i < json_array_size(offline); i++) {
+                json_t *node = json_array_get(offline, i);
+                if (!absent_vote_is_voter(node))
+                        (void)json_array_append(list, node); /* fails only without memory */
+        }
+        return list;
+}
+
+static void voter_rows(const struct cli *cli, struct table *t, const json_t *s) {
+        const json_t *offline = json_object_get(s, "offline");
+        struct rows rows = {.cli = cli, .table = t, .label = "voter"};
+
+        for (size_t i = 0; i < json_array_size(offline); i++) {
+                const json_t *node = json_array_get(offline, i);
+                g_autofree char *label = node_label(node);
+                if (absent_vote_is_voter(node))
+                        add(&rows, "%s is in the ring without a daemon%s", label,
+                            absent_vote_finding(node));
+        }
+}
+
 /* Returns the number of members that lag although there is a quorum, for no known cause. */
 static size_t missing_rows(const struct cli *cli, struct table *t, const json_t *s) {
         const json_t *cluster = json_object_get(s, "cluster"), *node;
         struct rows rows = {.cli = cli, .table = t, .label = "missing", .color = COLOR_YELLOW};
+        json_auto_t *missing = missing_nodes(s);
         size_t i, lagging = 0;
 
         if (!cli_flag(cluster, "connected")) {
@@ -165,13 +193,14 @@ static size_t missing_rows(const struct cli *cli, struct table *t, const json_t 
                 add(&rows, "unknown: this node cannot follow the cluster while its disk hangs");
                 return 0;
         }
-        json_array_foreach(json_object_get(s, "offline"), i, node) {
+        json_array_foreach(missing, i, node) {
                 g_autofree char *label = node_label(node);
-                add(&rows, "%s is %s", label,
+                add(&rows, "%s is %s%s", label,
                     cli_flag(node, "stepped_out")  ? "out of the cluster until its disk keeps up"
                     : cli_flag(node, "new_pmxcfs") ? NEW_NODE_FINDING
                     : cli_flag(node, "in_ring")    ? "in the ring without a daemon"
-                                                   : "offline");
+                                                   : "offline",
+                    absent_vote_finding(node));
         }
         json_array_foreach(json_object_get(s, "members"), i, node) {
                 const char *state = overview_member_state(node, cli_flag(cluster, "quorate"));
@@ -189,12 +218,13 @@ static size_t missing_rows(const struct cli *cli, struct table *t, const json_t 
         }
         if (rows.n == 0)
                 add(&(struct rows){.cli = cli, .table = t, .label = rows.label}, "none");
+        voter_rows(cli, t, s);
         quorum_rows(cli, t, s);
         return lagging;
 }
 
 static bool lacks_only_daemons(const json_t *s) {
-        const json_t *offline = json_object_get(s, "offline");
+        json_auto_t *offline = missing_nodes(s);
 
         for (size_t i = 0; i < json_array_size(offline); i++)
                 if (!cli_flag(json_array_get(offline, i), "in_ring"))
@@ -205,7 +235,7 @@ static bool lacks_only_daemons(const json_t *s) {
 
 /* The advice on slow nodes covers these. */
 static bool lacks_only_disks(const json_t *s) {
-        const json_t *offline = json_object_get(s, "offline");
+        json_auto_t *offline = missing_nodes(s);
 
         for (size_t i = 0; i < json_array_size(offline); i++)
                 if (!cli_flag(json_array_get(offline, i), "stepped_out"))
@@ -227,15 +257,27 @@ static bool advise_on_new_nodes(struct rows *advice, const json_t *offline) {
         return n > 0 && n == json_array_size(offline);
 }
 
+static void advise_on_votes(struct rows *advice, const json_t *s) {
+        const json_t *offline = json_object_get(s, "offline");
+
+        for (size_t i = 0; i < json_array_size(offline); i++) {
+                g_autofree char *remedies =
+                        absent_vote_remedies(advice->cli, s, json_array_get(offline, i));
+                if (remedies)
+                        add(advice, "%s", remedies);
+        }
+}
+
 static void advise_on_nodes(struct rows *advice, const json_t *s, size_t lagging) {
         const json_t *cluster = json_object_get(s, "cluster");
-        bool offline = json_array_size(json_object_get(s, "offline")) > 0;
+        json_auto_t *missing = missing_nodes(s);
+        bool offline = json_array_size(missing) > 0;
         bool writable = cli_flag(s, "writable") && cli_flag(s, "primary");
         const struct remedies *remedies = remedies_for(advice->cli->run_dir);
         g_autofree char *other_trees = overview_other_trees_remedy(advice->cli, s);
         g_autofree char *without_device = overview_without_device(s);
 
-        if (advise_on_new_nodes(advice, json_object_get(s, "offline")) && writable)
+        if (advise_on_new_nodes(advice, missing) && writable)
                 return;
         if (lacks_only_disks(s) || (cli_flag(cluster, "stepped_out") && overview_disk_hangs(s)))
                 return;
@@ -356,6 +398,7 @@ void overview_print(const struct cli *cli, const json_t *status) {
                     node_described(status, cli_number(json_array_get(slow, i), "node")),
                     cli_text(json_array_get(slow, i), "remedy"));
         advise_on_nodes(&advice, status, lagging);
+        advise_on_votes(&advice, status);
         if (overview_is_local_mode(status))
                 add(&advice, LOCAL_MODE_FINDING "; " LOCAL_MODE_REMEDY);
         if (conflicts.n > 0)

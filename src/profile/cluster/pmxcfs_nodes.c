@@ -200,8 +200,12 @@ static void publish_witnesses(const struct pmxcfs_nodes *p, const struct tree *t
         for (size_t i = 0; i < p->conf.n && w.treeless.n < NET_NODES_MAX; i++) {
                 const struct conf_node *node = &p->conf.nodes[i];
                 cleanup_free char *name = conf_span_text(&p->conf, node->name);
-                if (name[0] && is_new(p, t, name) && !net_ids_has(foreign, node->id))
+                if (!name[0] || net_ids_has(foreign, node->id))
+                        continue;
+                if (is_new(p, t, name))
                         w.treeless.id[w.treeless.n++] = node->id;
+                else if (directory_of(t, name) != 0 && w.with_directory.n < NET_NODES_MAX)
+                        w.with_directory.id[w.with_directory.n++] = node->id;
         }
         net_corosync_set_witnesses(p->host->cluster->net, &w);
 }

@@ -80,7 +80,8 @@ def each_fault_is_named(c):
             for words in (['status'], ['cluster', 'status']):
                 head = c.coterie(1, *words).stdout.split('\n\n')[0].splitlines()
                 eq([line.split()[0] for line in head], ['state', 'missing', 'quorum', 'advice'])
-                eq(head[:2], ['state    writable', 'missing  node 3 (node3) is offline'])
+                eq(head[:2], ['state    writable',
+                              'missing  node 3 (node3) is offline; its vote does not count'])
                 eq('bring the missing nodes back' in head[3], True, head[3])
             eq([n['online'] for n in json.loads(c.coterie(1, 'nodes', '--json').stdout)],
                [True, True, False])

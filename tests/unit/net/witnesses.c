@@ -25,7 +25,8 @@ static const struct {
         {"three nodes and a voter", {1, 1, 1, 1}, 8, 15, 1, 0},
 };
 
-static struct net_quorum count(size_t c, bool enabled) {
+/* ret_reported: the votes that the description for reports says to count. */
+static struct net_quorum count(size_t c, bool enabled, uint32_t *ret_reported) {
         cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
         struct witnesses w = {.enabled = enabled};
         uint32_t ring[NODES];
@@ -36,17 +37,25 @@ static struct net_quorum count(size_t c, bool enabled) {
                 q.expected_votes += cases[c].votes[i];
                 if (cases[c].treeless >> i & 1)
                         w.treeless.id[w.treeless.n++] = i + 1;
-                if (cases[c].ring >> i & 1)
+                nodes->node[i].in_ring = cases[c].ring >> i & 1;
+                if (nodes->node[i].in_ring)
                         ring[q.n_nodes++] = i + 1;
         }
         witnesses_count(&w, nodes, 1, &q);
+        witnesses_describe(&w, &(struct net_cluster_info){.partner = q.partner}, 1, nodes);
+        *ret_reported = 0;
+        for (size_t i = 0; i < nodes->n; i++)
+                if (nodes->node[i].counts_without_daemon)
+                        *ret_reported += nodes->node[i].votes;
         q.nodes = NULL;
         return q;
 }
 
 START_TEST(each_layout) {
         for (size_t c = 0; c < ARRAY_LEN(cases); c++) {
-                const struct net_quorum q = count(c, true);
+                uint32_t reported;
+                const struct net_quorum q = count(c, true, &reported);
+                ck_assert_msg(reported == cases[c].lent, "%s: %u votes", cases[c].what, reported);
                 ck_assert_msg(q.device_votes == cases[c].lent && q.partner == cases[c].partner &&
                                       q.weak == (cases[c].lent > 0) && q.has_witnesses,
                               "%s: %u votes, partner %u", cases[c].what, q.device_votes, q.partner);
@@ -56,7 +65,9 @@ END_TEST
 
 START_TEST(the_plain_daemon_has_none) {
         for (size_t c = 0; c < ARRAY_LEN(cases); c++) {
-                const struct net_quorum q = count(c, false);
+                uint32_t reported;
+                const struct net_quorum q = count(c, false, &reported);
+                ck_assert_msg(reported == 0, "%s", cases[c].what);
                 ck_assert_msg(q.device_votes == 0 && q.partner == 0 && !q.weak && !q.has_witnesses,
                               "%s", cases[c].what);
         }

@@ -46,13 +46,16 @@ static inline bool net_ids_has(const struct net_ids *ids, uint32_t node) {
                         return true;
         return false;
 }
+enum net_witness { NET_WITNESS_NONE, NET_WITNESS_TREELESS, NET_WITNESS_PARTNER }; /* net/witnesses.h */
 /* The configured nodes, running or not. About 100 KB: allocate it on the heap. */
 struct net_nodelist {
         size_t n;
         struct net_node {
                 uint32_t id, votes;
                 bool in_ring;
-                bool foreign; /* as in struct witnesses */
+                bool foreign, has_directory; /* as in struct witnesses */
+                enum net_witness witness;    /* also while it is outside the ring */
+                bool counts_without_daemon;  /* now, for this node's quorum: as a witness, or because that was forced */
                 bool lacks_device_vote; /* it is in the ring, and a configured quorum device does not vote for it */
                 char name[256]; /* "" if it has none */
         } node[NET_NODES_MAX];
@@ -133,6 +136,8 @@ struct net_cluster_info {
         const char *weak_reason; /* static; "" or NULL: quorums intersect */
         bool weak; /* there is such a reason */
         bool lowered, two_node, has_witnesses; /* as in struct net_quorum */
+        uint32_t partner;                      /* likewise */
+        bool all_witness; /* net_corosync_force_quorum has made all other nodes of the ring witnesses */
 };
 struct net *net_corosync_new(const struct net_corosync_config *config, const struct net_handler *handler);
 /* Asks corosync to call the present nodes quorate. If it does already and has_witnesses is set, all other nodes of the ring are witnesses

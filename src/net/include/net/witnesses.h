@@ -19,11 +19,17 @@ struct witnesses {
         bool empty;              /* this node's tree has no files, and may not be the cluster's */
         struct net_ids treeless; /* the nodes that have never had the tree */
         struct net_ids foreign;  /* those of them that run another filesystem; only for reports */
+        /* The nodes that are not treeless because the tree has a directory for them; likewise. */
+        struct net_ids with_directory;
 };
 
 /* Adds the witnesses to a verdict that is complete otherwise. */
 void witnesses_count(const struct witnesses *w, const struct net_nodelist *nodes, uint32_t self,
                      struct net_quorum *q);
+
+/* For reports: fills in what `nodes` says about witnesses, given in_ring and the last count. */
+void witnesses_describe(const struct witnesses *w, const struct net_cluster_info *counted,
+                        uint32_t self, struct net_nodelist *nodes);
 
 /* For a transport over corosync. Any thread. */
 void net_corosync_set_witnesses(struct net *n, const struct witnesses *w);
