@@ -60,6 +60,8 @@ inline announce() {
         lent = ring & (partner | ~ME.holders);
         extra = (VOTES(lent) < extra -> VOTES(lent) : extra);
         weak = weak || lent != 0;
+        survivors = (ME.survivor -> survivors | BIT(i) : survivors);
+        of_survivors = (ME.survivor && VOTES(lent) < of_survivors -> VOTES(lent) : of_survivors);
 #ifndef NOBODY_NEEDED
         needed = (partner != 0 && (ME.survivor || !(ME.peers & partner)) -> needed | BIT(i) : needed);
 #endif
@@ -89,6 +91,7 @@ inline test_staleness() {
 
 inline choose() {
         extra = 255;
+        of_survivors = 255;
         needed = 0;
         expected = ALL;
         epoch = 0;
@@ -109,6 +112,9 @@ inline choose() {
                 :: else
                 fi
         }
+        /* Survivors that have a quorum by their own count keep it. */
+        extra = (survivors != 0 && VOTES(survivors) + of_survivors >= NEEDED
+                 -> of_survivors : extra);
         test_staleness();
         epoch++;
         joined = 0;
@@ -179,10 +185,11 @@ inline write() {
 }
 
 #define CLEAN i = 0; ring = 0; partner = 0; lent = 0; remember = 0; awaited = 0; expected = 0; \
-              donor = 0; holders = 0; weak = false; unsure = false
+              donor = 0; holders = 0; survivors = 0; of_survivors = 0; weak = false; unsure = false
 
 init {
         byte i, ring, partner, lent, remember, awaited, expected, donor, holders;
+        byte survivors, of_survivors;
         bool weak, unsure;
 
         d_step {
