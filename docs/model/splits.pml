@@ -1,0 +1,770 @@
+/* splits.pml: which tree survives an administrator's moves, and whether the cluster is writable
+ * after each, for spin. These are rules 4, 5, 11, 16, 17 and 27 of docs/internals/protocol.md in
+ * the pmxcfs profile; run.sh runs this.
+ *
+ * There are HOSTS nodes with a tree, then VOTERS that run only corosync, with one vote each. The
+ * model follows one ring, and the other nodes form a second one in which no epoch begins. As in
+ * witnesses.pml, a write reaches all synced members in one step. It counts as one operation or as
+ * three. Disks forget nothing, even where a daemon says that they may have, and only force ends a
+ * wait.
+ *
+ * A run has up to MOVES moves and WRITES writes; the limits are five nodes and three writes. The
+ * ring changes, hosts shut down and boot, and daemons stop and start. ONLY_NETWORK leaves only
+ * changes to quorate rings. These add more:
+ *
+ *   FORCE       `force-quorum`
+ *   LOCAL       a write in local mode
+ *   PAUSE       a daemon is paused while its corosync runs
+ *   POWER_CUTS  a host comes back forgetful
+ *   RELIST      a write makes or removes the voters' directories; LISTED says how the tree begins
+ *   SLOW        the one host, as a set, whose disk can be overdue at any time
+ *   FROZEN      the set of hosts that notice nothing while they are outside the ring
+ *   CUTS        the next move can come before all members have joined
+ *
+ * check_tree() and check_writable() have the manual's promises. They read the trees and the record
+ * of what happened, and nothing that the members announce except whether the quorum is weak.
+ *
+ * Each of these selects a fault of version 0.8.0:
+ *
+ *   EPOCH_WINS       of two sides, the one with the higher epoch wins
+ *   FEWEST_EXTRA     a round always counts the fewest extra votes that any member names
+ *   NEEDED_BY_VOTES  a slow member is needed only if the others lack votes
+ *   PAUSE_UNNOTICED  only a round ends a daemon's time as a survivor
+ *   JOIN_ENDS_FORCE  a forced member loses its witnesses when a node or daemon joins
+ *
+ * Each of these amends a rule, for runs in which the rule itself breaks a promise:
+ *
+ *   LOCAL_UNCOUNTED     sides are compared by their sequences without local mode
+ *   NEED_AFTER_JOINING  the need for a slow member is judged as after the others have promised
+ *   ANY_OWN_QUORUM      any survivors or forced members with a quorum by their count keep it
+ *   FORCE_UNTIL_SYNCED  only synced daemons count for the quorum that ends a force
+ *   ALWAYS_WEAK         a voter makes the quorum weak even while it is outside the ring
+ *
+ * To read a trace, run `spin -t` with the same definitions. Nodes are numbered from 0, and sets
+ * are printed as bits. */
+
+#ifndef VOTERS
+#define VOTERS 0
+#endif
+#ifndef WRITES
+#define WRITES 2
+#endif
+#ifndef LISTED
+#define LISTED false
+#endif
+#ifndef SLOW
+#define SLOW 0
+#endif
+#ifndef FROZEN
+#define FROZEN 0
+#endif
+#ifndef ONLY_LOSSES
+#define ONLY_LOSSES false /* omits the promises about which of two trees wins */
+#endif
+#ifndef IN_VAIN
+#define IN_VAIN 1 /* how often per move a member may be expelled although the others then wait */
+#endif
+
+#define BIT(i)       (1 << (i))
+#define IN(i, s)     (((s) & BIT(i)) != 0)
+#define SUBSET(a, b) (((a) & ~(b)) == 0)
+#define LESS(a, b)   ((a) != (b) && SUBSET(a, b))
+#define MIN(a, b)    ((a) < (b) -> (a) : (b))
+#define MAX(a, b)    ((a) > (b) -> (a) : (b))
+#define COUNT(s)     ones[s] /* the size of a set */
+#define ALL          (HOSTS + VOTERS)
+#define ALL_NODES    (BIT(ALL) - 1)
+#define ALL_HOSTS    (BIT(HOSTS) - 1)
+#define ALL_VOTERS   (ALL_NODES & ~ALL_HOSTS)
+#define EACH(i)      for (i : 0 .. HOSTS - 1)
+#define NOBODY       HOSTS
+
+typedef host_t {
+        byte promised, adopted;
+        byte writes; /* its tree: a bit for each write, and higher bits are newer */
+        byte acked;  /* the bit of the newest write that it knows to be acknowledged */
+        byte peers;  /* the other members of the round of its promise */
+};
+
+host_t host[HOSTS];
+
+/* Sets of hosts */
+byte running = ALL_HOSTS; /* has a daemon, which may be paused */
+byte paused, forgetful;
+byte survivors = ALL_HOSTS;
+byte no_peers; /* its note is older than its promise, as after local mode */
+byte forced;   /* counts all other nodes of the ring as witnesses */
+byte synced = ALL_HOSTS;
+
+/* corosync */
+byte ring = ALL_NODES, expected_votes = ALL;
+
+/* The writes */
+byte n_writes;
+byte epoch_of[WRITES];
+byte large;     /* those of three operations */
+byte relisting; /* those that make or remove the voters' directories */
+
+/* What really happened; no rule reads this. */
+byte local_writes; /* made in local mode, and no epoch has begun with them */
+byte safe_writes;  /* those that no later epoch may lack */
+byte confirmed[HOSTS]; /* the writes that a host has seen acknowledged */
+bool was_forced;
+byte moves;
+
+/* These last for one move. */
+byte who, synced_before, ring_before, running_before, expelled, in_vain;
+bool listed_before, lowered_before, forgiven, ordered, again, cut, expelled_by_primary;
+
+/* These last for one round. */
+byte members, reached, best, epoch, extra;
+bool ready, weak, lacks_votes, needed;
+
+/* These last for one d_step. */
+hidden byte ones[32], lacks[HOSTS], named[HOSTS];
+hidden byte i, j, lent, partner, remember, expected, newest, awaited, side;
+hidden byte eligible, from_local, epoch_i, epoch_best, count_i, count_best, wins;
+hidden byte lists, known, unsure, stale, saved_survivors, saved_no_peers;
+
+#define ME          host[i]
+#define CHOSEN      host[best].writes
+#define QUORUM      (expected_votes / 2 + 1)
+#define QUORATE     (COUNT(ring) >= QUORUM)
+#define LOWERED     (2 * QUORUM <= ALL)
+#define AWAKE       (ring & running & ~paused)
+#define SEQ(w)      (COUNT(w) + 2 * COUNT((w) & large))
+#define HEAD(w)     ((w) & 4 -> 2 : ((w) & 2 -> 1 : 0))
+#define EPOCH_OF(w) ((w) == 0 -> 0 : epoch_of[HEAD(w)])
+#define LISTS(k)    (LISTED != (COUNT(host[k].writes & relisting) & 1))
+#define ACKED(k)    (host[k].acked & host[k].writes)
+#define SAME(k, l)  (host[k].writes == host[l].writes && host[k].adopted == host[l].adopted)
+
+#define NEWEST_WRITE  BIT(n_writes - 1)
+#define SOMEBODY_LEFT (!SUBSET(ring_before, ring) || !SUBSET(ring & running_before, running))
+
+/* --- the rules */
+
+/* Rule 27: the partner of host i, and in `lent` all its witnesses, unless it is forced. */
+inline find_witnesses() {
+        partner = 0;
+        if
+        :: HOSTS == 2 && (VOTERS == 0 || !LISTS(i)) && expected_votes > 1 ->
+                partner = ALL_HOSTS & ~BIT(i)
+        :: else
+        fi;
+        lent = ring & (partner | (LISTS(i) -> 0 : ALL_VOTERS))
+}
+
+/* Raises `extra` if some of the members have a quorum by their own count. */
+inline count_own_quorum(set) {
+#ifdef ANY_OWN_QUORUM
+        EACH(i) {
+                side = 0;
+                EACH(j) {
+                        side = (named[j] >= named[i] -> side | BIT(j) : side)
+                }
+                side = side & set & (survivors | forced);
+                if
+                :: COUNT(set & ~forgetful) + extra < QUORUM && IN(i, side) &&
+                   COUNT(side) + named[i] >= QUORUM ->
+                        extra = named[i];
+                        break
+                :: else
+                fi
+        }
+#else
+        lent = ALL;
+        EACH(i) {
+                lent = (IN(i, set & survivors) -> MIN(lent, named[i]) : lent)
+        }
+        if
+        :: (set & survivors) != 0 && COUNT(set & survivors) + lent >= QUORUM -> extra = lent
+        :: else
+        fi
+#endif
+}
+
+inline count_extra_votes(set) {
+        extra = ALL;
+        expected = expected_votes;
+        weak = LOWERED;
+        EACH(i) {
+                find_witnesses();
+                named[i] = COUNT((IN(i, forced) -> ring & ~BIT(i) : lent));
+                if
+                :: IN(i, set) ->
+                        extra = MIN(extra, named[i]);
+                        expected = (SUBSET(partner, set) -> expected : 2 * expected_votes);
+#ifdef ALWAYS_WEAK
+                        weak = weak || (VOTERS > 0 && !LISTS(i));
+#endif
+                        weak = weak || named[i] > 0
+                :: else
+                fi
+        }
+#ifndef FEWEST_EXTRA
+        count_own_quorum(set)
+#endif
+}
+
+/* Rules 3, 5 and 17: whether a round of these members comes to an epoch. */
+inline judge(set, forgive) {
+        count_extra_votes(set);
+        newest = 0;
+        EACH(i) {
+                newest = (IN(i, set) -> MAX(newest, ME.promised) : newest)
+        }
+        known = false;
+        awaited = 0;
+        EACH(i) {
+                if
+                :: IN(i, set & ~no_peers) && ME.promised == newest ->
+                        known = true;
+                        awaited = awaited | (ME.peers & ~set)
+                :: else
+                fi
+        }
+        remember = COUNT(set & ~forgetful);
+        unsure = weak && 2 * remember <= expected && (set & survivors) == 0 &&
+                 (!known || awaited != 0);
+        stale = unsure && 2 * COUNT(set) <= expected;
+        lacks_votes = COUNT(set) + extra < QUORUM;
+        ready = set != 0 && QUORATE && !lacks_votes &&
+                (forgive || LOWERED || (set & forced) != 0 ||
+                 (!stale && ((remember + extra >= QUORUM && !unsure) ||
+                             COUNT(set) + extra >= expected)))
+}
+
+/* Leaves in `eligible` those that no other one beats by lacking less. */
+inline pass_over() {
+        side = eligible;
+        EACH(i) {
+                EACH(j) {
+                        if
+                        :: IN(j, side) && LESS(lacks[j], lacks[i]) ->
+                                eligible = eligible & ~BIT(i)
+                        :: else
+                        fi
+                }
+        }
+}
+
+/* Leaves in `wins` whether state i is higher than state k, by epoch and then sequence. */
+inline compare_epochs(k) {
+        epoch_i = (weak -> MAX(ME.adopted, EPOCH_OF(ME.writes)) : ME.adopted);
+        epoch_best = (weak -> MAX(host[k].adopted, EPOCH_OF(host[k].writes)) : host[k].adopted);
+        wins = epoch_i > epoch_best ||
+               (epoch_i == epoch_best && SEQ(ME.writes) > SEQ(host[k].writes))
+}
+
+/* Leaves in `eligible` only the best state of each side. It is in `from_local` if any member of its
+ * side is. */
+inline reduce_sides() {
+        EACH(j) {
+                for (i : j + 1 .. HOSTS - 1) {
+                        if
+                        :: IN(i, eligible) && IN(j, eligible) && lacks[i] == lacks[j] ->
+                                compare_epochs(j);
+                                side = BIT(i) | BIT(j);
+                                from_local = (from_local & side -> from_local | side : from_local);
+                                eligible = eligible & ~(wins -> BIT(j) : BIT(i))
+                        :: else
+                        fi
+                }
+        }
+}
+
+/* Leaves in `counted` the sequence of state k without its changes from local mode, which are those
+ * of epochs above its adopted one. */
+inline count_cluster_operations(k, counted) {
+        counted = host[k].writes;
+        for (j : 0 .. WRITES - 1) {
+                if
+                :: IN(k, from_local) && epoch_of[j] > host[k].adopted -> counted = counted & ~BIT(j)
+                :: else
+                fi
+        }
+        counted = SEQ(counted)
+}
+
+/* Whether the side of state i beats that of the best one. A tie leaves `wins` as it is. */
+inline compare_sides() {
+        wins = (SEQ(ME.writes) == SEQ(CHOSEN) -> wins : SEQ(ME.writes) > SEQ(CHOSEN));
+#ifdef LOCAL_UNCOUNTED
+        count_cluster_operations(i, count_i);
+        count_cluster_operations(best, count_best);
+        wins = (count_i == count_best -> wins : count_i > count_best)
+#else
+        wins = (IN(i, from_local) == IN(best, from_local) -> wins : IN(best, from_local))
+#endif
+}
+
+/* Rules 4 and 16 */
+inline choose() {
+        epoch = 0;
+        from_local = 0;
+        EACH(i) {
+                epoch = (IN(i, members) -> MAX(epoch, ME.promised + 1) : epoch);
+                from_local = (EPOCH_OF(ACKED(i)) > ME.adopted -> from_local | BIT(i) : from_local);
+                lacks[i] = 0;
+                EACH(j) {
+                        if
+                        :: IN(j, members) && !SUBSET(ACKED(j), ME.writes) ->
+                                lacks[i] = lacks[i] | BIT(j)
+                        :: else
+                        fi
+                }
+        }
+        eligible = members;
+        pass_over();
+        reduce_sides();
+        best = NOBODY;
+        EACH(i) {
+                if
+                :: IN(i, eligible) && best == NOBODY -> best = i
+                :: IN(i, eligible) && best != NOBODY ->
+                        compare_epochs(best);
+#ifndef EPOCH_WINS
+                        if
+                        :: weak -> compare_sides()
+                        :: else
+                        fi;
+#endif
+                        best = (wins -> i : best)
+                :: else
+                fi
+        }
+}
+
+/* Rule 17: who ceases to be a survivor, now that the members have been judged. */
+inline notice_absence() {
+        EACH(i) {
+                side = (IN(i, ring) -> ring : ALL_NODES & ~ring);
+                if
+                :: IN(i, FROZEN & ~ring)
+                :: IN(i, ring & ~members) && members != 0 -> /* expelled */
+                        survivors = survivors & ~BIT(i)
+                :: else ->
+                        if
+                        :: IN(i, ring) && QUORATE && (IN(i, paused) || !lacks_votes)
+                        :: else ->
+#ifndef PAUSE_UNNOTICED
+                                survivors = (SUBSET(ME.peers, side) -> survivors
+                                                                     : survivors & ~BIT(i));
+#endif
+                                survivors = (IN(i, paused) || SUBSET(ME.peers, side & running)
+                                             -> survivors : survivors & ~BIT(i))
+                        fi
+                fi
+        }
+}
+
+/* Rule 27: a forced member loses its witnesses if these daemons have a quorum without them. */
+inline end_force_for(daemons) {
+        EACH(i) {
+                find_witnesses();
+                forced = (COUNT(daemons) + COUNT(lent) >= QUORUM -> forced & ~BIT(i) : forced)
+        }
+}
+
+inline end_force() {
+        if
+        :: ring == ring_before && (ring & running) == (ring & running_before)
+        :: else ->
+#ifdef JOIN_ENDS_FORCE
+                forced = 0;
+#endif
+                forced = (SOMEBODY_LEFT -> 0 : forced);
+#ifndef FORCE_UNTIL_SYNCED
+                end_force_for(ring & running)
+#endif
+        fi
+}
+
+/* Rule 11: whether the others need the slow member. */
+inline ask_if_needed(others) {
+        judge((others), false);
+#ifdef NEEDED_BY_VOTES
+        needed = lacks_votes
+#else
+        needed = !ready
+#endif
+}
+
+/* The same for the round that an expulsion would begin. By then, those who lack the chosen state
+ * are no survivors, and anybody may have noted the slow member as a peer. */
+inline ask_if_needed_after_joining() {
+        saved_survivors = survivors;
+        saved_no_peers = no_peers;
+        no_peers = ALL_HOSTS;
+        EACH(i) {
+                survivors = (SAME(i, best) -> survivors : survivors & ~BIT(i))
+        }
+        ask_if_needed(members & ~SLOW);
+        survivors = saved_survivors;
+        no_peers = saved_no_peers;
+        judge(members, forgiven)
+}
+
+/* Rule 6: the members in `reached` catch up and promise. If they suffice, they adopt the epoch. */
+inline join() {
+        /* Those that the best state's holder has not noted promise only after it. */
+        if
+        :: weak && !IN(best, reached) && !IN(best, no_peers) -> reached = reached & host[best].peers
+        :: else
+        fi;
+        awaited = 0;
+        EACH(i) {
+                find_witnesses();
+                if
+                :: partner != 0 &&
+                   (IN(i, survivors) || (!IN(i, no_peers) && (ME.peers & partner) == 0)) ->
+                        awaited = awaited | (members & BIT(i))
+                :: else
+                fi;
+                survivors = (IN(i, members) && !SAME(i, best) -> survivors & ~BIT(i) : survivors);
+                if
+                :: IN(i, reached) ->
+                        again = again || LISTS(i) != LISTS(best); /* its votes change */
+                        forgetful = (SAME(i, best) -> forgetful : forgetful & ~BIT(i));
+                        ME.writes = host[best].writes;
+                        ME.adopted = host[best].adopted;
+                        ME.promised = epoch;
+                        ME.peers = members & ~BIT(i)
+                :: else
+                fi
+        }
+        no_peers = no_peers & ~reached;
+        if
+        :: reached != 0 && SUBSET(awaited, reached) && COUNT(reached) + extra >= QUORUM ->
+                synced = reached;
+                survivors = survivors | synced;
+                forgetful = forgetful & ~synced;
+                local_writes = local_writes & ~host[best].writes;
+                EACH(i) {
+                        if
+                        :: IN(i, synced) ->
+                                ME.adopted = epoch;
+                                confirmed[i] = ME.writes;
+                                ME.acked = ME.writes & BIT(HEAD(ME.writes))
+                        :: else
+                        fi
+                }
+        :: else
+        fi
+}
+
+/* --- the promises */
+
+#define OWN        (confirmed[i] & ME.writes)
+#define CLUSTER(w) ((w) & ~local_writes)
+
+inline check_tree() {
+        /* Unless somebody forces a quorum, what the cluster has acknowledged stays. */
+        assert(was_forced || SUBSET(safe_writes, CHOSEN));
+        EACH(i) {
+                if
+                :: IN(i, members) && !ONLY_LOSSES ->
+                        /* A tree that has all acknowledged changes of the other wins. */
+                        assert(!LESS(CHOSEN, OWN));
+                        /* A tree from local mode loses to a cluster that has written meanwhile. */
+                        assert(!LESS(CLUSTER(CHOSEN), CLUSTER(OWN)));
+                        /* Otherwise more operations win, except under a plain majority. */
+                        assert(!weak || OWN != CLUSTER(OWN) || SEQ(OWN) <= SEQ(CHOSEN))
+                :: else
+                fi
+        }
+}
+
+#define STAYED (synced_before & AWAKE)
+
+/* A slow disk excuses nothing. */
+inline check_writable() {
+        lists = false;
+        EACH(i) {
+                lists = lists || (IN(i, STAYED) && VOTERS > 0 && LISTS(i))
+        }
+        side = STAYED | (lists -> 0 : ring & (HOSTS == 2 -> ALL_NODES : ALL_VOTERS));
+        if
+        :: synced == 0 && QUORATE ->
+                /* Daemons with more than half of all votes write, if they remember. */
+                assert(2 * COUNT(AWAKE & ~forgetful) <= ALL);
+                /* So does a node after `force-quorum`. */
+                assert(!ordered);
+                /* Members go on while they are a majority with the voters, or with the partner. */
+                assert(STAYED == 0 || 2 * COUNT(side) <= ALL);
+                /* Nobody who returns makes a writable side wait, unless that ends corosync's forced
+                 * quorum, or the surviving tree takes the voters' votes away. */
+                assert(STAYED == 0 || STAYED != synced_before || SOMEBODY_LEFT ||
+                       (lowered_before && !LOWERED) || (lists && !listed_before))
+        :: else
+        fi
+}
+
+/* --- the moves */
+
+inline stop(set) {
+        running = running & ~(set);
+        paused = paused & running;
+        survivors = survivors & running
+}
+
+inline start(set) {
+#ifdef POWER_CUTS
+        if
+        :: forgetful = forgetful | (set & ~running); printf("forgetful %d\n", forgetful)
+        :: true
+        fi;
+#endif
+        running = running | (set)
+}
+
+/* The same ring stands for a new round. */
+inline change_ring() {
+        select (ring : 1 .. ALL_NODES);
+#ifdef ONLY_NETWORK
+        ring = (QUORATE -> ring : ring_before);
+#endif
+        expected_votes = (SUBSET(ring, ring_before) -> expected_votes : ALL);
+        if
+        :: printf("the network leaves ring %d\n", ring)
+#ifndef ONLY_NETWORK
+        :: printf("shutting down and booting leaves ring %d\n", ring);
+           stop(ring_before & ~ring);
+           start(ring & ~ring_before & ALL_HOSTS)
+#endif
+        fi
+}
+
+inline record_write(in_epoch) {
+        epoch_of[n_writes] = in_epoch;
+        n_writes++;
+        if
+        :: printf("one operation\n")
+        :: printf("three operations\n"); large = large | NEWEST_WRITE
+        fi
+}
+
+inline write() {
+        printf("hosts %d write ", synced);
+        d_step {
+                EACH(i) {
+                        if
+                        :: IN(i, synced) ->
+                                ME.writes = ME.writes | BIT(n_writes);
+                                ME.acked = BIT(n_writes);
+                                confirmed[i] = ME.writes;
+                                epoch = ME.adopted
+                        :: else
+                        fi
+                }
+                /* A frozen host can make the others lose what only a minority has. */
+                if
+                :: FROZEN == 0 || 2 * COUNT(synced) > ALL ->
+                        safe_writes = safe_writes | BIT(n_writes)
+                :: else
+                fi
+        }
+        record_write(epoch)
+}
+
+/* The daemon begins an epoch alone, and stops. The host gets its adopted epoch back. */
+inline write_locally() {
+        printf("host %d writes in local mode ", who);
+        stop(BIT(who));
+        host[who].promised++;
+        record_write(host[who].promised);
+        host[who].writes = host[who].writes | NEWEST_WRITE;
+        host[who].acked = NEWEST_WRITE;
+        confirmed[who] = host[who].writes;
+        no_peers = no_peers | BIT(who);
+        local_writes = local_writes | NEWEST_WRITE
+}
+
+inline force_quorum() {
+        printf("force-quorum on host %d\n", who);
+        d_step {
+                was_forced = true;
+                expected_votes = (QUORATE -> expected_votes : COUNT(ring));
+                judge(AWAKE, false);
+                forced = (lacks_votes -> forced | BIT(who) : forced);
+                forgiven = true;
+#ifdef ANY_OWN_QUORUM
+                ordered = true
+#else
+                ordered = !lacks_votes || SUBSET(AWAKE, forced) /* each daemon needs the command */
+#endif
+        }
+}
+
+inline move_host() {
+        select (who : 0 .. HOSTS - 1);
+        if
+        :: IN(who, running) -> printf("daemon %d stops\n", who); stop(BIT(who))
+        :: !IN(who, running) -> printf("daemon %d starts\n", who); start(BIT(who))
+#ifdef LOCAL
+        :: n_writes < WRITES && !IN(who, forgetful) -> write_locally()
+#endif
+#ifdef FORCE
+        :: IN(who, AWAKE) && synced == 0 -> force_quorum()
+#endif
+#ifdef PAUSE
+        :: IN(who, paused) -> printf("daemon %d continues\n", who); paused = paused & ~BIT(who)
+        :: IN(who, running & ~paused) ->
+                printf("daemon %d is paused\n", who);
+                paused = paused | BIT(who);
+                again = false /* nobody notices that yet */
+#endif
+        fi
+}
+
+/* --- the rounds that follow a move */
+
+inline begin_round() {
+        synced = 0;
+        again = false;
+        members = AWAKE & ~expelled;
+        if
+        :: SLOW != 0 -> ask_if_needed(members & ~SLOW)
+        :: else
+        fi;
+        judge(members, forgiven);
+        notice_absence();
+        if
+        :: ready ->
+                choose();
+                printf("  hosts %d choose host %d for epoch %d, weak: %d\n", members, best, epoch,
+                       weak);
+                check_tree();
+#ifdef NEED_AFTER_JOINING
+                if
+                :: (members & SLOW) != 0 -> ask_if_needed_after_joining()
+                :: else
+                fi
+#endif
+        :: else -> printf("  hosts %d wait, lack votes: %d\n", members, lacks_votes)
+        fi
+}
+
+/* Any subset of the candidates */
+inline select_reached(candidates) {
+        reached = candidates;
+        do
+        :: reached != 0 -> reached = (reached - 1) & candidates
+        :: break
+        od;
+        printf("  hosts %d join\n", reached)
+}
+
+inline expel() {
+        printf("  the slow host is expelled\n");
+        expelled = SLOW;
+        again = true
+}
+
+#define CAN_EXPEL ((members & SLOW) != 0 && members != SLOW)
+
+inline finish_round() {
+        if
+        :: reached = members
+        :: CAN_EXPEL && !needed -> select_reached((members & ~SLOW)); expel()
+#ifdef CUTS
+        :: select_reached(members); cut = true
+#endif
+        fi;
+        d_step {
+                join();
+#ifdef FORCE_UNTIL_SYNCED
+                awaited = forced;
+                end_force_for(synced);
+                again = again || forced != awaited
+#endif
+        }
+        if
+        :: CAN_EXPEL && synced == members && !expelled_by_primary -> /* it owes an ACK */
+                expelled_by_primary = true;
+                expel()
+        :: true
+        fi
+}
+
+inline run_rounds() {
+        do
+        :: again && !cut ->
+                d_step { begin_round() }
+                if
+                :: expelled != 0 && needed ->
+                        printf("  the slow host is readmitted\n");
+                        in_vain++;
+                        assert(in_vain <= IN_VAIN + expelled_by_primary);
+                        expelled = 0;
+                        again = true
+                :: else ->
+                        if
+                        :: ready -> finish_round()
+                        :: else
+                        fi
+                fi
+        :: else -> break
+        od
+}
+
+inline begin_move() {
+        synced_before = synced;
+        ring_before = ring;
+        running_before = running;
+        lowered_before = LOWERED;
+        again = true;
+        EACH(i) {
+                listed_before = listed_before || (IN(i, synced) && LISTS(i))
+        }
+}
+
+inline clean() {
+        who = 0; synced_before = 0; ring_before = 0; running_before = 0; expelled = 0; in_vain = 0;
+        listed_before = false; lowered_before = false; forgiven = false; ordered = false;
+        again = false; cut = false; expelled_by_primary = false;
+        members = 0; reached = 0; best = 0; epoch = 0; extra = 0;
+        ready = false; weak = false; lacks_votes = false; needed = false
+}
+
+#define CAN_WRITE (synced != 0 && (synced & paused) == 0 && n_writes < WRITES)
+
+init {
+        d_step {
+                for (i : 1 .. 31) {
+                        ones[i] = ones[i >> 1] + (i & 1)
+                }
+                EACH(i) {
+                        ME.peers = ALL_HOSTS & ~BIT(i)
+                }
+        }
+        do
+        :: atomic {
+                moves < MOVES ->
+                d_step { begin_move() }
+                if
+                :: moves++; change_ring()
+#ifndef ONLY_NETWORK
+                :: moves++; move_host()
+#endif
+                :: CAN_WRITE -> write(); again = false
+#ifdef RELIST
+                :: CAN_WRITE ->
+                        write();
+                        printf("  that changes whether the voters have directories\n");
+                        relisting = relisting | NEWEST_WRITE
+#endif
+                fi;
+                d_step { end_force() }
+                run_rounds();
+                d_step {
+                        if
+                        :: !cut -> check_writable()
+                        :: else
+                        fi;
+                        clean()
+                }
+           }
+        od
+}
