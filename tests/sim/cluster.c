@@ -1,6 +1,7 @@
 /* cluster.c: see cluster.h. */
 #include "cluster.h"
 
+#include "administrator.h"
 #include "net/witnesses.h"
 #include "simnet.h"
 
@@ -21,11 +22,15 @@ static const struct layout weights[] = {
 static const struct layout with_witnesses[] = {
         {2, {1, 1}},    {2, {1, 1}},    {2, {1, 1}, 1},       {2, {1, 1}, 1},   {2, {2, 1}},
         {2, {2, 1}, 1}, {3, {1, 1, 1}}, {2, {1, 1}, 0, true}, {3, {1, 1, 1}, 1}};
+static const struct layout of_hosts[] = {
+        {2, {1, 1}},       {2, {1, 1}, 1},       {2, {1, 1}, 1},      {2, {1, 1}, 1},
+        {2, {1, 1}, 2},    {2, {1, 1}, 0, true}, {3, {1, 1, 1}},      {3, {1, 1, 1}, 1},
+        {4, {1, 1, 1, 1}}, {4, {1, 1, 1, 1}, 1}, {5, {1, 1, 1, 1, 1}}};
 
 const char *cluster_kind_name(unsigned kind) {
-        static const char *const names[CLUSTER_KINDS] = {"plain",  "two-node", "device",
-                                                         "forced", "weighted", "rollback",
-                                                         "mixed",  "mixed-2",  "witnesses"};
+        static const char *const names[CLUSTER_KINDS] = {
+                "plain",    "two-node", "device",  "forced",    "weighted",
+                "rollback", "mixed",    "mixed-2", "witnesses", "hosts"};
         return names[kind];
 }
 
@@ -38,9 +43,19 @@ static const struct layout *draw_layout(struct sim *s) {
                 return &weights[sim_below(s, ARRAY_LEN(weights))];
         if (kind == CLUSTER_WITNESSES)
                 return &with_witnesses[sim_below(s, ARRAY_LEN(with_witnesses))];
+        if (kind == CLUSTER_HOSTS)
+                return &of_hosts[sim_below(s, ARRAY_LEN(of_hosts))];
         if (kind == CLUSTER_TWO_NODE || (kind != CLUSTER_FORCED && sim_chance(s, 30)))
                 return &pair;
         return &majorities[sim_below(s, ARRAY_LEN(majorities))];
+}
+
+static void draw_hosts(struct sim *s, struct cluster *c) {
+        c->has_witnesses = sim_chance(s, 80);
+        c->forces = sim_chance(s, 50);
+        c->edits_voter = c->has_witnesses && c->device_votes > 0 && sim_chance(s, 40);
+        if (sim_chance(s, 15))
+                c->earlier_choice = (uint32_t)sim_between(s, 1, (1u << s->config.nodes) - 1);
 }
 
 static void draw(struct sim *s, struct cluster *c) {
@@ -49,6 +64,8 @@ static void draw(struct sim *s, struct cluster *c) {
         uint64_t ticks = sim_between(s, 10, 20) * 1000;
         bool sqlite = sim_chance(s, 4);
 
+        if (kind == CLUSTER_HOSTS)
+                ticks = ADMINISTRATOR_TICKS;
         s->config.nodes = l->nodes;
         s->config.ticks = s->config.ticks ? s->config.ticks : ticks;
         s->config.store = s->config.store < 0 ? sqlite : s->config.store;
@@ -60,6 +77,7 @@ static void draw(struct sim *s, struct cluster *c) {
         if (kind == CLUSTER_WITNESSES) {
                 c->partitions = sim_chance(s, 50);
                 c->forces = false;
+                c->has_witnesses = true;
         }
         c->rollbacks = kind == CLUSTER_ROLLBACK;
         c->mixed = kind == CLUSTER_MIXED || kind == CLUSTER_MIXED_2;
@@ -73,6 +91,8 @@ static void draw(struct sim *s, struct cluster *c) {
                 c->first_level = c->old_version = 2;
         if (kind == CLUSTER_MIXED && c->two_node) /* 0.1.0 writes alone when stale */
                 c->promise = PROMISE_RECOVERABLE;
+        if (kind == CLUSTER_HOSTS)
+                draw_hosts(s, c);
 }
 
 struct cluster *cluster_new(struct sim *s) {
@@ -92,7 +112,7 @@ struct cluster *cluster_new(struct sim *s) {
         return c;
 }
 
-static uint32_t votes_of(const struct sim *s, uint32_t nodes) {
+uint32_t cluster_votes_of(const struct sim *s, uint32_t nodes) {
         uint32_t votes = 0;
 
         for (unsigned i = 0; i < s->n; i++)
@@ -101,24 +121,35 @@ static uint32_t votes_of(const struct sim *s, uint32_t nodes) {
 }
 
 static uint32_t all_votes(const struct sim *s) {
-        return votes_of(s, UINT32_MAX) + s->cluster->device_votes;
+        return cluster_votes_of(s, UINT32_MAX) + s->cluster->device_votes;
 }
 
 static uint32_t expected_by(const struct sim *s, unsigned i) {
         return s->cluster->expected[i] ? s->cluster->expected[i] : all_votes(s);
 }
 
+bool cluster_voter_is_host(const struct node *x) {
+        uint64_t ino = 0;
+
+        if (x->sim->quiet_phase) /* so that no wait for its daemon outlasts the faults */
+                return false;
+        return x->up && tree_lookup(x->state->tree, INO_ROOT, VOTER_DIRECTORY,
+                                    strlen(VOTER_DIRECTORY), &ino) == 0;
+}
+
 /* Counts the device as one more node, which has never had the tree. */
 static void count_witnesses(const struct sim *s, unsigned i, uint32_t nodes,
                             struct repl_event *ev) {
         cleanup_free struct net_nodelist *list = NEW(struct net_nodelist);
-        const struct witnesses witnesses = {.enabled = true, .treeless = {1, {s->n + 1}}};
+        struct witnesses witnesses = {.enabled = true, .treeless = {1, {s->n + 1}}};
         uint32_t ring[SIM_NODES_MAX + 1];
         struct net_quorum q = {.nodes = ring,
                                .expected_votes = ev->quorum.expected_votes,
                                .node_votes = ev->quorum.node_votes,
                                .weak = s->cluster->two_node};
 
+        if (cluster_voter_is_host(&s->nodes[i]))
+                witnesses.treeless.n = 0;
         for (unsigned k = 0; k < s->n; k++) {
                 list->node[list->n++] =
                         (struct net_node){.id = k + 1, .votes = s->cluster->votes[k]};
@@ -131,7 +162,7 @@ static void count_witnesses(const struct sim *s, unsigned i, uint32_t nodes,
                 ring[q.n_nodes++] = s->n + 1;
         witnesses_count(&witnesses, list, i + 1, &q);
         ev->quorum.device_votes = q.device_votes;
-        ev->quorum.weak = q.weak;
+        ev->quorum.weak = q.weak || 2 * ev->quorum.quorum_votes <= all_votes(s);
         ev->quorum.has_witnesses = q.has_witnesses;
         ev->quorum.partner = q.partner;
 }
@@ -146,25 +177,57 @@ void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsign
         ev->quorum.quorum_votes = needed;
         ev->quorum.node_votes = c->votes[i];
         ev->quorum.device_votes = c->device_ring == nodes ? c->device_votes : 0;
-        ev->quorum.total_votes = votes_of(s, nodes) + ev->quorum.device_votes;
+        ev->quorum.total_votes = cluster_votes_of(s, nodes) + ev->quorum.device_votes;
         ev->quorum.quorate = ev->quorum.total_votes >= needed;
         ev->quorum.weak = c->two_node || c->device_votes > 0 || 2 * needed <= all_votes(s);
-        if (s->config.cluster == CLUSTER_WITNESSES)
+        if (c->has_witnesses)
                 count_witnesses(s, i, nodes, ev);
+        if (c->forced[i].ring != 0) {
+                ev->quorum.device_votes = ev->quorum.total_votes - ev->quorum.node_votes;
+                ev->quorum.weak = true;
+        }
+}
+
+struct repl_event cluster_notice(const struct sim *s, unsigned i) {
+        struct repl_event ev = {.kind = REPL_QUORUM};
+
+        cluster_count_votes(s, i, simnet_ring_nodes(s, i), 0, &ev);
+        return ev;
+}
+
+bool cluster_is_weak(const struct sim *s, uint32_t nodes) {
+        const struct cluster *c = s->cluster;
+
+        for (unsigned i = 0; i < s->n; i++)
+                if (nodes >> i & 1 &&
+                    (c->edits_voter || c->forced[i].ring != 0 || !cluster_notice(s, i).quorum.weak))
+                        return false;
+        return true;
 }
 
 bool cluster_is_majority(const struct sim *s, uint32_t nodes) {
-        return 2 * votes_of(s, nodes) > all_votes(s);
+        return 2 * cluster_votes_of(s, nodes) > all_votes(s);
 }
 
 bool cluster_is_quorum(const struct sim *s, uint32_t nodes) {
-        const bool has_partner = s->config.cluster == CLUSTER_WITNESSES && s->n == 2 &&
+        const bool has_partner = s->cluster->has_witnesses && s->n == 2 &&
                                  !cluster_is_majority(s, 1) && !cluster_is_majority(s, 2);
-        uint32_t votes = votes_of(s, nodes) + s->cluster->device_votes;
+        uint32_t votes = cluster_votes_of(s, nodes) + s->cluster->device_votes;
 
         if (has_partner)
                 return nodes != 0;
         return votes >= (s->cluster->two_node ? 1 : all_votes(s) / 2 + 1);
+}
+
+/* The voter of the cluster `hosts` is in the ring of its side of the network. */
+static uint32_t voter_ring(const struct sim *s) {
+        const struct cluster *c = s->cluster;
+        uint32_t ring = 0;
+
+        for (unsigned i = 0; i < s->n && !c->device_down; i++)
+                if (simnet_is_up(s, i) && c->side[i] == c->voter_side)
+                        ring |= 1u << i;
+        return ring;
 }
 
 /* The device stays with its ring while that lasts, and then votes for one of the largest. */
@@ -173,11 +236,15 @@ static void arbitrate(struct sim *s) {
         unsigned first = (unsigned)sim_below(s, s->n);
         uint32_t best = 0;
 
+        if (s->config.cluster == CLUSTER_HOSTS) {
+                c->device_ring = voter_ring(s);
+                return;
+        }
         for (unsigned k = 0; k < s->n && !c->device_down; k++) {
                 uint32_t ring = simnet_ring_nodes(s, (first + k) % s->n);
                 if (ring != 0 && ring == c->device_ring)
                         return;
-                if (votes_of(s, ring) > votes_of(s, best))
+                if (cluster_votes_of(s, ring) > cluster_votes_of(s, best))
                         best = ring;
         }
         c->device_ring = best;
@@ -205,7 +272,7 @@ static void set_expected(struct sim *s, uint32_t nodes, uint32_t expected) {
 }
 
 void cluster_ring_formed(struct sim *s, uint32_t nodes) {
-        uint32_t highest = votes_of(s, nodes);
+        uint32_t highest = cluster_votes_of(s, nodes);
 
         for (unsigned i = 0; i < s->n; i++)
                 if (nodes >> i & 1)
@@ -213,15 +280,66 @@ void cluster_ring_formed(struct sim *s, uint32_t nodes) {
         set_expected(s, nodes, highest);
         if (s->cluster->device_votes == 0)
                 return;
-        if (sim_chance(s, 60))
+        if (s->config.cluster == CLUSTER_HOSTS || sim_chance(s, 60))
                 arbitrate(s);
         else
                 sim_after(s, sim_between(s, SIM_MS, SIM_S), arbitrate_late, NULL, 0);
 }
 
 void cluster_lower_expected(struct sim *s, uint32_t nodes) {
-        set_expected(s, nodes, votes_of(s, nodes));
+        set_expected(s, nodes, cluster_votes_of(s, nodes));
         simnet_tell_votes(s);
+}
+
+static uint32_t group_in(const struct sim *s, uint32_t ring) {
+        uint32_t daemons = 0;
+
+        for (unsigned i = 0; i < s->n; i++)
+                if (ring >> i & 1 && s->nodes[i].up && !s->nodes[i].local_mode.on)
+                        daemons |= 1u << i;
+        return daemons;
+}
+
+static void set_forced(struct sim *s, unsigned i, uint32_t ring) {
+        s->cluster->forced[i].ring = ring;
+        s->cluster->forced[i].daemons = group_in(s, ring);
+}
+
+void cluster_force_witnesses(struct sim *s, unsigned i) {
+        sim_probe(s, PROBE_FORCED_WITNESSES);
+        set_forced(s, i, simnet_ring_nodes(s, i));
+        simnet_tell_votes(s);
+}
+
+void cluster_end_forced_witnesses(struct sim *s, uint32_t nodes) {
+        bool any = false;
+
+        for (unsigned i = 0; i < s->n; i++) {
+                if (!(nodes >> i & 1))
+                        continue;
+                any = any || s->cluster->forced[i].ring != 0;
+                set_forced(s, i, 0);
+        }
+        if (any)
+                simnet_tell_votes(s);
+}
+
+void cluster_review_forced_witnesses(struct sim *s) {
+        struct cluster *c = s->cluster;
+
+        for (unsigned i = 0; i < s->n; i++) {
+                const uint32_t ring = simnet_ring_nodes(s, i), daemons = group_in(s, ring);
+                if (c->forced[i].ring == 0 || ring == 0 ||
+                    (ring == c->forced[i].ring && daemons == c->forced[i].daemons))
+                        continue;
+                set_forced(s, i, 0);
+                const struct repl_event unforced = cluster_notice(s, i);
+                if (cluster_votes_of(s, daemons) + unforced.quorum.device_votes <
+                    unforced.quorum.quorum_votes)
+                        set_forced(s, i, ring);
+                else
+                        simnet_tell_votes(s);
+        }
 }
 
 void cluster_weaken(struct sim *s, enum cluster_promise promise) {
@@ -235,7 +353,7 @@ void cluster_weaken(struct sim *s, enum cluster_promise promise) {
 void cluster_node_forgets(const struct node *x) {
         struct sim *s = x->sim;
 
-        if (s->config.cluster == CLUSTER_WITNESSES && cluster_is_majority(s, 1u << x->i)) {
+        if (s->cluster->has_witnesses && cluster_is_majority(s, 1u << x->i)) {
                 cluster_weaken(s, PROMISE_RECOVERABLE);
                 s->cluster->majority_forgot = true;
         }

@@ -14,9 +14,12 @@ enum cluster_kind {
         CLUSTER_MIXED,
         CLUSTER_MIXED_2,   /* the old release has feature level 2 */
         CLUSTER_WITNESSES, /* as the pmxcfs profile counts; the device stands for a voting node */
+        CLUSTER_HOSTS,     /* mostly the same, with an administrator's moves in place of faults */
         CLUSTER_KINDS
 };
 #define CLUSTER_LAST_OF_ALL CLUSTER_MIXED_2 /* `--cluster all` draws from the kinds up to this */
+
+#define VOTER_DIRECTORY "voter" /* with it in the tree, the voter counts as a host */
 
 enum cluster_promise {
         PROMISE_ONE_HISTORY, /* nothing that was acknowledged is lost */
@@ -27,6 +30,7 @@ enum cluster_promise {
 struct cluster {
         uint32_t votes[SIM_NODES_MAX], device_votes;
         bool two_node;
+        bool has_witnesses;                 /* the nodes count as the pmxcfs profile does */
         bool partitions, forces, rollbacks; /* the faults that this run may have */
         bool mixed;                         /* some nodes began with the old release */
         bool clocks_agree;                  /* the wall clocks are synchronized */
@@ -43,6 +47,16 @@ struct cluster {
         uint8_t old_version;
         uint32_t idle;     /* their programs do nothing */
         uint32_t founders; /* found a cluster of their own, and have not left it yet */
+
+        /* Only in the cluster `hosts`. */
+        bool edits_voter;                         /* its directory may come and go */
+        uint32_t earlier_choice;                  /* the nodes that choose as version 0.8.0 does */
+        unsigned side[SIM_NODES_MAX], voter_side; /* of the network */
+        /* By node: the ring and the daemons when it made the others witnesses by force, or when
+         * that was last reviewed. A ring of 0: it has not. */
+        struct {
+                uint32_t ring, daemons;
+        } forced[SIM_NODES_MAX];
 };
 
 const char *cluster_kind_name(unsigned kind);
@@ -55,12 +69,25 @@ struct cluster *cluster_new(struct sim *s);
 /* Fills in the figures of a quorum notice for node i in a ring of `nodes`. */
 void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsigned extra_votes,
                          struct repl_event *ev);
+/* The figures for the ring in which node i is now. */
+struct repl_event cluster_notice(const struct sim *s, unsigned i);
+/* Whether the quorum of each of these nodes is weak, by its layout and without any force. */
+bool cluster_is_weak(const struct sim *s, uint32_t nodes);
+static inline uint32_t cluster_all_nodes(const struct sim *s) {
+        return UINT32_MAX >> (SIM_NODES_MAX - s->n);
+}
+uint32_t cluster_votes_of(const struct sim *s, uint32_t nodes);
+bool cluster_voter_is_host(const struct node *x);            /* by its tree */
 bool cluster_is_quorum(const struct sim *s, uint32_t nodes); /* with device and witnesses */
 /* Whether the daemons of these nodes are a quorum with neither a device nor witnesses. */
 bool cluster_is_majority(const struct sim *s, uint32_t nodes);
 void cluster_ring_formed(struct sim *s, uint32_t nodes);
 void cluster_set_device(struct sim *s, bool up);
 void cluster_lower_expected(struct sim *s, uint32_t nodes); /* to the votes that they have */
+/* The profile's `force-quorum` while corosync is quorate; see src/net/corosync_votes.h. */
+void cluster_force_witnesses(struct sim *s, unsigned i);
+void cluster_end_forced_witnesses(struct sim *s, uint32_t nodes); /* a node or daemon has left */
+void cluster_review_forced_witnesses(struct sim *s);              /* one may have joined */
 
 void cluster_weaken(struct sim *s, enum cluster_promise promise);
 void cluster_node_forgets(const struct node *x);

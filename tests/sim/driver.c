@@ -59,6 +59,10 @@ static void resend_later(struct sim *s, void *object, uint64_t value) {
 static void effect_send(struct node *x, const struct repl_effect *f) {
         errint_t e = -EAGAIN;
 
+        if (x->local_mode.on) {
+                local_mode_send(x, f);
+                return;
+        }
         if (!x->unsent && x->refuse_until <= x->sim->now)
                 e = simnet_send(x->sim, x->i, f->send.data, f->send.len, f->send.data2, f->send.len2);
         if (e != -EAGAIN)

@@ -369,8 +369,8 @@ void history_role(struct node *x) {
                               "epoch %" G_GUINT64_FORMAT " begins on node %u without the acknowledged (%" G_GUINT64_FORMAT
                               ", %" G_GUINT64_FORMAT "); it is at %" G_GUINT64_FORMAT,
                               x->epoch, x->i + 1, f->epoch, f->seq, x->record ? x->record->seq : 0);
-        if (node_synced(x))
-                x->amnesia = false;
+        if (node_synced(x) && !x->local_mode.on)
+                x->amnesia = x->local_mode.has_changed_tree = false;
         if (x->epoch == s->history->epoch)
                 holds_epoch(x);
 }
@@ -396,6 +396,7 @@ void history_replace(struct node *x) {
 
         sim_probe(s, PROBE_REPLACED);
         x->takeovers++;
+        x->local_mode.has_changed_tree = false;
         if (!r && x->state->pos.seq > 0) {
                 sim_violation(s, VERDICT_SAFETY, "transfer", "node %u takes over a state that nobody had, at %" G_GUINT64_FORMAT, x->i + 1,
                               x->state->pos.seq);

@@ -17,3 +17,7 @@ struct history {
 };
 struct record *history_ancestor(struct record *r, uint64_t seq); /* the one with that seq in the history that led to r */
 char *history_request_key(const struct op_origin *o);           /* g_free */
+
+static inline bool history_is_change(const struct record *r) {
+        return r->changed && r->kind != OP_LOG;
+}

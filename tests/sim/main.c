@@ -62,7 +62,7 @@ static void usage(FILE *to) {
                     "  --store KIND      mem or sqlite (drawn)\n"
                     "  --script NAME     a scripted fault schedule instead of drawn faults; `all`: each in turn; --list-scripts\n"
                     "  --cluster KIND    plain (default), two-node, device, forced, weighted, rollback, mixed, mixed-2; `all`: those seven;\n"
-                    "                    witnesses\n"
+                    "                    witnesses, hosts\n"
                     "  --plan LIST       mem:N,sqlite:N,script:N[,cluster:N[,SCRIPT:N]]: so many seeds of each, one after the other\n"
                     "  --old-release     all nodes speak protocol version 1 until the faults end\n"
                     "  --slow-writers    the programs keep files open and locked across faults, and write in steps\n"
@@ -236,6 +236,8 @@ static int report(const struct plan *p, const struct totals *t) {
                 for (unsigned k = 0; k < PROBE_COUNT; k++) {
                         printf("%10" G_GUINT64_FORMAT "  %s\n", t->probes[k], probe_names[k]);
                         if (k == PROBE_WITNESSED && p->config.cluster != CLUSTER_WITNESSES)
+                                continue;
+                        if (k >= PROBE_DAEMON_RESTARTED && k <= PROBE_SIDES_MET && p->config.cluster != CLUSTER_HOSTS)
                                 continue;
                         if (k == PROBE_LOCK_CAME_BACK && !p->config.slow_writers)
                                 continue;

@@ -98,6 +98,8 @@ void node_clock_rate(struct node *x, int64_t ppm) {
 static void open_cluster(struct node *x, struct store_loaded *loaded) {
         static const uint8_t none[CLUSTER_ID_SIZE];
 
+        if (x->local_mode.on)
+                local_mode_open(x, loaded);
         if (x->sim->cluster->founders >> x->i & 1 && loaded->fresh) { /* with an id that would win a tie */
                 memcpy(loaded->cluster_id, "another cluster", CLUSTER_ID_SIZE);
                 POST(x->store->ops->set_cluster_id(x->store, loaded->cluster_id) == 0);
@@ -114,7 +116,7 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
         struct pending_event *ev;
         bool forgetful = loaded->forgetful;
 
-        if (x->i == 0 && x->life == 1)
+        if ((x->i == 0 && x->life == 1) || x->local_mode.on)
                 forgetful = false; /* the founder */
         if (forgetful)
                 sim_probe(s, PROBE_RESTART_FORGETFUL);
@@ -133,7 +135,8 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
         if (x->repl_config.incarnation & 2) /* trees and logs are small here: so that they take several portions too */
                 x->repl_config.portion_bytes = 512u << (x->repl_config.incarnation >> 2) % 8;
         memcpy(x->repl_config.cluster_id, loaded->cluster_id, sizeof x->repl_config.cluster_id);
-        side_files_read_note(x, x->repl_config.note);
+        if (!x->local_mode.on)
+                side_files_read_note(x, x->repl_config.note);
         early_configure(x, &x->repl_config);
         datagrams_configure(x, &x->repl_config);
         x->repl = repl_new(&x->repl_config, x->state);
@@ -189,7 +192,9 @@ void node_daemon_start(struct node *x) {
         sim_trace(s, "node %u daemon starts at seq %" G_GUINT64_FORMAT "%s", x->i + 1, x->state->pos.seq,
                   x->repl_config.forgetful ? ", forgetful" : "");
         driver_run(x);
-        if (x->up)
+        if (x->up && x->local_mode.on)
+                local_mode_connect(x);
+        else if (x->up)
                 simnet_join(s, x->i, (uint32_t)++x->pids);
 }
 
@@ -303,6 +308,18 @@ void node_boot(struct node *x) {
         x->powered = true;
         simnet_corosync(x->sim, x->i, true);
         node_daemon_start(x);
+}
+
+void node_shut_down(struct node *x, bool corosync_first) {
+        sim_trace(x->sim, "node %u is shut down", x->i + 1);
+        if (corosync_first)
+                simnet_corosync(x->sim, x->i, false);
+        node_daemon_stop(x);
+        simnet_corosync(x->sim, x->i, false);
+        x->files.flushed = x->files.note;
+        x->files.has_watermark = false;
+        x->powered = false;
+        x->boot += 2;
 }
 
 void node_power_cut(struct node *x) {
@@ -438,7 +455,7 @@ void node_net_quorum(struct sim *s, unsigned i, struct repl_ring ring, uint32_t 
         uint32_t ids[SIM_NODES_MAX];
         size_t n = 0;
 
-        if (!x->up)
+        if (!x->up || x->local_mode.on)
                 return;
         for (unsigned k = 0; k < s->n; k++)
                 if (nodes & (1u << k))
@@ -449,6 +466,7 @@ void node_net_quorum(struct sim *s, unsigned i, struct repl_ring ring, uint32_t 
         ev->ev.quorum.nodes = (const uint32_t *)(const void *)ev->data;
         ev->ev.quorum.n_nodes = n;
         cluster_count_votes(s, i, nodes, extra_votes, &ev->ev);
+        x->voter_was_host = cluster_voter_is_host(x);
         driver_post(x, ev);
         driver_run(x);
 }

@@ -1,6 +1,7 @@
 /* node.h: one simulated node: a disk, a daemon (store, machine, request layer) with the driver that coteried has, and the cache of its kernel. */
 #pragma once
 
+#include "local_mode.h"
 #include "side_files.h"
 #include "sim.h"
 #include "simdisk.h"
@@ -65,6 +66,7 @@ struct node {
         struct simdisk *disk;          /* sqlite */
         struct store_backing *backing; /* memory */
         struct side_files files;
+        struct local_mode local_mode;
         bool amnesia; /* may have forgotten since it last was in S: power cut below level file, or a wiped disk */
         uint64_t slow_disk_us, stuck_until, slow_until, slow_kernel_until;
         bool damaged; /* its state was changed behind its back, and is not yet replaced */
@@ -84,6 +86,7 @@ struct node {
         struct fs *fs;
         struct repl *repl;
         struct repl_config repl_config;
+        bool voter_was_host; /* by its tree, at the last quorum notice */
         struct pending_event *events, **events_tail;
         bool running, stalled;
         uint64_t pending_written, pending_flushed, pending_invalidated;
@@ -124,6 +127,7 @@ void node_daemon_start(struct node *x);
 void node_daemon_kill(struct node *x);
 void node_daemon_stop(struct node *x);   /* SIGTERM: leaves, clean stop */
 void node_daemon_pause(struct node *x, bool paused);
+void node_shut_down(struct node *x, bool corosync_first); /* in good order: the disk loses nothing */
 void node_power_cut(struct node *x);
 void node_wipe(struct node *x);          /* while it is off: a new, empty disk */
 void node_damage(struct node *x);        /* one attribute of its tree in memory changes, as by a broken bit */

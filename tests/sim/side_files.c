@@ -7,6 +7,8 @@
 void side_files_write_note(struct node *x, const struct repl_effect *f) {
         struct side_files *files = &x->files;
 
+        if (x->local_mode.on)
+                return;
         files->note_damaged = files->failing || x->repl_config.version_max == 1;
         if (files->note_damaged)
                 return;
@@ -29,7 +31,7 @@ static void damage_note(struct sim *s, struct side_files *files) {
 }
 
 void side_files_age(struct node *x) {
-        if (!cluster_is_plain(x->sim) && x->life > 1 && sim_chance(x->sim, 12))
+        if (x->sim->cluster_faults && x->life > 1 && sim_chance(x->sim, 12))
                 damage_note(x->sim, &x->files);
 }
 
@@ -51,7 +53,7 @@ static void save_done(struct sim *s, void *object, uint64_t tag) {
                 return;
         struct pending_event *e = driver_event(REPL_SAVED, 0);
         e->ev.saved.tag = tag;
-        if (x->files.failing || (!cluster_is_plain(s) && !s->quiet_phase && sim_chance(s, 25))) {
+        if (x->files.failing || (s->cluster_faults && !s->quiet_phase && sim_chance(s, 25))) {
                 sim_probe(s, PROBE_SAVE_FAILED);
                 e->ev.saved.error = "No space left on device";
         } else {

@@ -1,6 +1,7 @@
 /* sim.c: the world's frame: random numbers, virtual time, a run from its seed to its verdict. */
 #include "sim.h"
 
+#include "administrator.h"
 #include "client.h"
 #include "cluster.h"
 #include "cluster_faults.h"
@@ -218,6 +219,9 @@ void sim_run(struct sim *s, const struct sim_config *config) {
                 hung_disk_start(s);
         } else if (cluster_is_plain(s)) {
                 nemesis_start(s);
+        } else if (config->cluster == CLUSTER_HOSTS) {
+                editors_start(s);
+                s->administrator = administrator_start(s);
         } else {
                 editors_start(s);
                 s->cluster_faults = cluster_faults_start(s);
@@ -231,6 +235,8 @@ void sim_run(struct sim *s, const struct sim_config *config) {
                 sim_trace(s, "faults end");
                 s->quiet_phase = true;
                 s->quiet_since = s->now;
+                if (s->administrator)
+                        administrator_end(s);
                 nemesis_end(s);
                 cluster_faults_end(s);
                 run_until(s, s->now + (cluster_is_plain(s) ? 10 : 2) * SIM_S);
@@ -252,6 +258,7 @@ void sim_done(struct sim *s) {
         holds_free(s->holds);
         takeovers_free(s->takeovers);
         cluster_faults_free(s->cluster_faults);
+        administrator_free(s->administrator);
         free(s->flood);
         free(s->cluster);
         for (size_t k = 0; k < s->queue->n; k++)

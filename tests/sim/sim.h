@@ -109,6 +109,11 @@ enum fault {
         X(UPGRADED, "node upgraded")                                                                                                       \
         X(LEVEL_RAISED, "feature level raised")                                                                                            \
         X(LEVEL_REFUSED, "feature level refused")                                                                                          \
+        X(DAEMON_RESTARTED, "hosts: daemon restarted")                                                                                     \
+        X(LOCAL_MODE, "hosts: local mode entered")                                                                                         \
+        X(FORCED_WITNESSES, "hosts: the other nodes made witnesses by force")                                                              \
+        X(VOTER_EDITED, "hosts: the voter's directory made or removed")                                                                    \
+        X(SIDES_MET, "hosts: two sides met that had both written")                                                                         \
         X(RUN_FORKED, "runs that discarded acknowledged changes")                                                                          \
         X(RUN_SAVED, "runs that saved records of them")                                                                                    \
         X(CLOCKS_APART, "two nodes' clocks have drifted apart by half a second")
@@ -163,6 +168,7 @@ struct sim {
         struct takeovers *takeovers;
         struct cluster *cluster;
         struct cluster_faults *cluster_faults; /* NULL in a plain cluster */
+        struct administrator *administrator;   /* only in the cluster `hosts`, in place of those faults */
         struct clients *clients;
         struct flood *flood; /* NULL without config.flood */
         enum sync_level level;

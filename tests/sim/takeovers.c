@@ -58,17 +58,13 @@ static struct watched *watched(const struct node *x) {
         return &x->sim->takeovers->nodes[x->i];
 }
 
-static bool is_change(const struct record *r) {
-        return r->changed && r->kind != OP_LOG;
-}
-
 void takeovers_stepped(const struct node *x) {
         struct watched *w = watched(x);
         uint64_t seq = repl_stable_seq(x->repl);
 
         if (seq > w->stable_seq) {
                 w->known = history_ancestor(x->record, seq);
-                while (w->known && !is_change(w->known))
+                while (w->known && !history_is_change(w->known))
                         w->known = w->known->parent;
         }
         w->stable_seq = seq;
@@ -81,8 +77,12 @@ void takeovers_restarted(const struct node *x, bool note_intact) {
         if (!note_intact || (w->known && history_ancestor(x->record, w->known->seq) != w->known))
                 w->known = NULL;
         for (struct record *r = w->known; r && r->epoch == w->known->epoch; r = r->parent)
-                if (is_change(r))
+                if (history_is_change(r))
                         w->known = r;
+}
+
+struct record *takeovers_known(const struct node *x) {
+        return watched(x)->known;
 }
 
 void takeovers_moved(const struct node *x) {
@@ -250,7 +250,7 @@ static void check_winner_worked(const struct takeover *t) {
             history_ancestor(t->winner, known->seq) == known || t->x->sim->cluster->mixed)
                 return;
         for (const struct record *r = t->winner; r && r != t->fork; r = r->parent)
-                if (is_change(r) && r->applied_at <= w->moved_at)
+                if (history_is_change(r) && r->applied_at <= w->moved_at)
                         return;
         sim_violation(t->x->sim, VERDICT_SAFETY, "idle",
                       "node %u gives up the acknowledged %" PRIu64
@@ -296,8 +296,8 @@ void takeovers_check(const struct node *x, struct record *loser, struct record *
                 sim_violation(s, VERDICT_SAFETY, "saved-first",
                               "node %u takes over before its save has succeeded", x->i + 1);
         for (const struct record *r = loser; r && r != t.fork; r = r->parent) {
-                changed |= is_change(r);
-                acked |= is_change(r) && r->acked;
+                changed |= history_is_change(r);
+                acked |= history_is_change(r) && r->acked;
         }
         if (!changed) {
                 check_no_alarm(&t);

@@ -13,6 +13,7 @@ void takeovers_free(struct takeovers *t);
 /* What a node knows to be acknowledged: after each step, and after a restart. */
 void takeovers_stepped(const struct node *x);
 void takeovers_restarted(const struct node *x, bool note_intact);
+struct record *takeovers_known(const struct node *x); /* the newest such change, or NULL */
 
 void takeovers_moved(const struct node *x); /* to another phase, which abandons a takeover */
 void takeovers_saving(const struct node *x, uint64_t tag, struct discarded *list); /* takes it */
