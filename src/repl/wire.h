@@ -60,7 +60,12 @@ uint64_t wire_members_hash(const struct repl_member *members, size_t n);
 /* STATE: cluster id 16, promised u64, adopted u64, sequence u64, digest 16, votes u32, needed u32, extra u32, expected u32, flags u8, round's
  * members u64 (bit i: the i-th of the view's sorted members). Later versions append (election_info.h); these 81 bytes stay for ever. */
 #define WIRE_STATE_FIXED 81u
-enum { STATE_QUORATE = 1, STATE_FORGETFUL = 2, STATE_WEAK = 4 };
+enum {
+        STATE_QUORATE = 1,
+        STATE_FORGETFUL = 2,
+        STATE_WEAK = 4,
+        STATE_WEIGHS_SIDES = 8, /* the sender knows rule 29 */
+};
 struct wire_state {
         uint8_t cluster_id[16];
         uint64_t promised, adopted, seq;

@@ -137,6 +137,7 @@ static void machine_start(struct node *x, const struct store_loaded *loaded) {
         memcpy(x->repl_config.cluster_id, loaded->cluster_id, sizeof x->repl_config.cluster_id);
         if (!x->local_mode.on)
                 side_files_read_note(x, x->repl_config.note);
+        x->repl_config.earlier_choice = x->repl_config.version_max != 0 || s->cluster->earlier_choice >> x->i & 1;
         early_configure(x, &x->repl_config);
         datagrams_configure(x, &x->repl_config);
         x->repl = repl_new(&x->repl_config, x->state);

@@ -221,6 +221,7 @@ struct repl_config {
         bool acknowledge_local;     /* answer ordinary changes early (rule 23) */
         uint16_t direct_port;       /* where this node receives datagrams (rule 26); 0: it uses none */
         bool plain_acks;            /* for tests: know as little of that rule as version 0.3.0 */
+        bool earlier_choice;        /* for tests: know as little of rule 29 as version 0.8.0 */
         uint64_t portion_bytes;     /* that a donor reads of its log, or freezes of its inodes, before operations have their turn again */
         uint64_t burst_bytes;       /* that writers send before they yield to a newcomer (rule 21); the same on all members */
         uint8_t note[REPL_NOTE_SIZE]; /* the last EFFECT_NOTE; zeros: none */
