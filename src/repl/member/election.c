@@ -6,7 +6,8 @@ struct election {
         struct change_id written; /* note.acked as it was last written */
         struct change_id settled;
         bool survivor;
-        uint64_t synced_seq; /* a caller asked to flush up to here; 0: that is in the note */
+        uint64_t cut_off_ring; /* sequence of the newest ring that was cut off; 0: none */
+        uint64_t synced_seq;   /* a caller asked to flush up to here; 0: that is in the note */
         struct election_info infos[REPL_MEMBERS_MAX];
 };
 
@@ -64,11 +65,29 @@ static bool is_cut_off(const struct repl *r) {
         return present < peers->n;
 }
 
+/* A daemon that was paused reads the notices of the rings that it has missed, but has no round in
+ * them. Notices can overtake views, so it may even become primary in an earlier ring afterwards. */
+void election_quorum(struct repl *r, const struct repl_event *ev) {
+        struct election *s = r->election;
+        size_t present = 0;
+
+        if (ev->quorum.quorate || repl_variant(VARIANT_ABSENCE_UNNOTICED))
+                return;
+        for (size_t i = 0; i < ev->quorum.n_nodes; i++)
+                present += peers_has(&s->note.peers, ev->quorum.nodes[i]);
+        if (present == s->note.peers.n)
+                return;
+        s->survivor = false;
+        s->cut_off_ring = ev->quorum.ring.seq;
+}
+
 void election_moved(struct repl *r, enum phase from, enum phase to) {
         struct election *s = r->election;
 
+        if (to == PHASE_OFFLINE) /* the next corosync may count its rings anew */
+                s->cut_off_ring = 0;
         if (to == PHASE_ACTIVE) {
-                s->survivor = true;
+                s->survivor = r->ring.seq >= s->cut_off_ring;
         } else if (to == PHASE_OFFLINE || to == PHASE_EXPELLED || to == PHASE_CATCHUP ||
                    (to == PHASE_MINORITY && is_cut_off(r))) {
                 /* In each of these, others may acknowledge changes that we do not apply. */

@@ -11,6 +11,7 @@ struct election *election_new(const struct repl_config *config, const struct sta
 void election_free(struct election *s);
 
 void election_moved(struct repl *r, enum phase from, enum phase to);
+void election_quorum(struct repl *r, const struct repl_event *ev); /* each notice, of any ring */
 void election_promise(struct repl *r); /* the epoch of this round is about to be promised */
 
 /* The newest change that is older than the machine's recent operations. */
