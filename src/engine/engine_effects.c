@@ -377,6 +377,7 @@ static void net_quorum(void *ctx, const struct net_quorum *q) {
         ev->repl.quorum.node_votes = q->node_votes;
         ev->repl.quorum.quorum_votes = q->quorum_votes;
         ev->repl.quorum.device_votes = q->device_votes;
+        ev->repl.quorum.forced = q->lowered;
         ev->repl.quorum.has_witnesses = q->has_witnesses;
         ev->repl.quorum.partner = q->partner;
         disk_watch_observe(e->watch, &ev->repl);

@@ -110,7 +110,7 @@ static void on_confchg(cpg_handle_t handle, const struct cpg_name *group, const 
         }
         qsort(l->members, l->n_members, sizeof l->members[0], member_cmp);
         l->has_members = true;
-        votes_group_changed(&l->votes);
+        votes_group_changed(&l->votes, l->members, l->n_members);
         l->view_pending = true;
 }
 

@@ -10,14 +10,9 @@ static const char overridden[] = "forced quorum: the votes needed are not a majo
 static uint64_t absent_votes(const struct votes *v) {
         uint64_t votes = 0;
 
-        for (size_t i = 0; i < v->nodelist->n; i++) {
-                bool present = false;
-
-                for (size_t j = 0; j < v->verdict.n_nodes; j++)
-                        present |= v->ring_nodes[j] == v->nodelist->node[i].id;
-                if (!present)
+        for (size_t i = 0; i < v->nodelist->n; i++)
+                if (!net_ids_has(&v->ring, v->nodelist->node[i].id))
                         votes += v->nodelist->node[i].votes;
-        }
         return votes;
 }
 
@@ -55,16 +50,18 @@ static errint_t read_info(const struct votes *v, uint32_t node, struct votequoru
 
 /* Counts the votes of the notice's ring; votequorum's own total may be that of a newer one.
  * ret_settled is false if votequorum has moved on, in which case another notice follows. */
-static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_settled) {
+static errint_t count(struct votes *v, struct net_quorum *ret, bool *ret_settled) {
         struct net_quorum q = v->verdict;
         struct votequorum_info info = {0};
-        uint32_t present = 0;
+        uint32_t present = 0, of_daemons = 0;
         bool foreign_votes = false;
         errint_t error = 0;
 
         for (size_t i = 0; i < q.n_nodes && error == 0; i++) {
                 error = read_info(v, q.nodes[i], &info);
                 present += info.node_votes;
+                if (net_ids_has(&v->daemons, q.nodes[i]))
+                        of_daemons += info.node_votes;
                 if (q.nodes[i] != v->self && net_ids_has(&v->witnesses.foreign, q.nodes[i]))
                         foreign_votes |= info.node_votes > 0;
         }
@@ -86,6 +83,9 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
                 q.weak_reason = "new node: it votes, but does not have the tree";
         q.weak = q.weak_reason[0] != '\0';
         witnesses_count(&v->witnesses, v->nodelist, v->self, &q);
+        if (v->has_grown && of_daemons + q.device_votes >= q.quorum_votes)
+                v->all_witness = false;
+        v->has_grown = false;
         if (v->all_witness) {
                 q.device_votes = q.total_votes - q.node_votes;
                 q.weak = q.lowered = true;
@@ -108,22 +108,31 @@ static errint_t count(const struct votes *v, struct net_quorum *ret, bool *ret_s
         return 0;
 }
 
+/* Follows a change of the ring or the group. */
+static void nodes_changed(struct votes *v, const struct net_ids *before,
+                          const struct net_ids *now) {
+        v->has_grown = true;
+        for (size_t i = 0; i < before->n; i++)
+                if (!net_ids_has(now, before->id[i]))
+                        v->all_witness = false;
+}
+
 bool votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
                   size_t n_nodes) {
+        struct net_ids now = {.n = MIN_OF(n_nodes, ARRAY_LEN(now.id))};
         const bool new_ring = ring.node != v->verdict.ring.node || ring.seq != v->verdict.ring.seq;
 
+        for (size_t i = 0; i < now.n; i++)
+                now.id[i] = nodes[i];
         v->settled = false;
         if (quorate || new_ring)
                 v->forced = false;
         if (new_ring)
-                v->all_witness = false;
+                nodes_changed(v, &v->ring, &now);
+        v->ring = now;
         v->notice_quorate = quorate;
-        v->verdict = (struct net_quorum){.ring = ring,
-                                         .nodes = v->ring_nodes,
-                                         .n_nodes = MIN_OF(n_nodes, ARRAY_LEN(v->ring_nodes)),
-                                         .weak_reason = ""};
-        for (size_t i = 0; i < v->verdict.n_nodes; i++)
-                v->ring_nodes[i] = nodes[i];
+        v->verdict = (struct net_quorum){
+                .ring = ring, .nodes = v->ring.id, .n_nodes = v->ring.n, .weak_reason = ""};
         v->withheld = count(v, &v->verdict, &v->settled) < 0 && quorate;
         return !v->withheld;
 }
@@ -190,10 +199,15 @@ static uint32_t missing_device_votes(const struct votes *v) {
         return MAX_OF(info.qdevice_votes, (unsigned)v->device_configured);
 }
 
-void votes_group_changed(struct votes *v) {
+void votes_group_changed(struct votes *v, const struct net_member *members, size_t n) {
+        struct net_ids now = {.n = MIN_OF(n, ARRAY_LEN(now.id))};
+
+        for (size_t i = 0; i < now.n; i++)
+                now.id[i] = members[i].node;
         if (v->all_witness)
                 v->settled = false; /* so they are counted again */
-        v->all_witness = false;
+        nodes_changed(v, &v->daemons, &now);
+        v->daemons = now;
 }
 
 void votes_force(struct votes *v) {
@@ -202,6 +216,7 @@ void votes_force(struct votes *v) {
         if (q->quorate && q->has_witnesses && !v->all_witness) {
                 log_warning("forcing a quorum with the votes of the nodes whose daemons are down");
                 v->all_witness = true;
+                v->has_grown = false;
                 v->settled = false;
         }
         if (q->quorate || v->forced || v->withheld)

@@ -24,8 +24,9 @@ struct votes {
         bool withheld;    /* a quorate notice whose votes could not be read yet */
         bool settled;     /* the last count agreed with votequorum's own */
         bool forced;      /* for this daemon alone, until the ring changes or corosync is quorate */
-        bool all_witness; /* by an administrator's order, until the ring or the group changes */
-        uint32_t ring_nodes[NET_NODES_MAX];
+        bool all_witness; /* by an administrator's order; see votes_force */
+        bool has_grown;   /* the ring or the group, since the last count */
+        struct net_ids ring, daemons; /* the nodes of the last notice, and of the group */
 };
 
 /* Replaces the verdict, and returns whether to pass it on. A loss of quorum always is. A quorate
@@ -42,7 +43,8 @@ bool votes_have_changed(const struct votes *v);
 bool votes_check_device(const struct votes *v, struct net_node *node);
 /* Whether an administrator has lowered the votes needed, rather than an option of corosync. */
 bool votes_are_overridden(const struct votes *v);
-/* Makes the present votes a quorum. Logs the outcome. */
+/* Makes the present votes a quorum. Logs the outcome. If it makes the other nodes witnesses, that
+ * lasts until a node or daemon leaves, or enough have joined for an ordinary quorum. */
 void votes_force(struct votes *v);
 /* A daemon has joined or left. Unlike the others, this function makes no call to corosync. */
-void votes_group_changed(struct votes *v);
+void votes_group_changed(struct votes *v, const struct net_member *members, size_t n);

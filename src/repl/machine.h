@@ -139,7 +139,7 @@ struct member {
 
 struct quorum_notice {
         struct repl_ring ring;
-        bool known, quorate, weak, has_witnesses;
+        bool known, quorate, weak, forced, has_witnesses;
         uint32_t expected, votes, needed, extra, partner;
         uint64_t stamp;
 };

@@ -65,6 +65,7 @@ enum {
         STATE_FORGETFUL = 2,
         STATE_WEAK = 4,
         STATE_WEIGHS_SIDES = 8, /* the sender knows rule 29 */
+        STATE_FORCED = 16,      /* its figures are an administrator's */
 };
 struct wire_state {
         uint8_t cluster_id[16];

@@ -162,7 +162,7 @@ static void count_witnesses(const struct sim *s, unsigned i, uint32_t nodes,
                 ring[q.n_nodes++] = s->n + 1;
         witnesses_count(&witnesses, list, i + 1, &q);
         ev->quorum.device_votes = q.device_votes;
-        ev->quorum.weak = q.weak || 2 * ev->quorum.quorum_votes <= all_votes(s);
+        ev->quorum.weak = q.weak || ev->quorum.forced;
         ev->quorum.has_witnesses = q.has_witnesses;
         ev->quorum.partner = q.partner;
 }
@@ -180,11 +180,12 @@ void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsign
         ev->quorum.total_votes = cluster_votes_of(s, nodes) + ev->quorum.device_votes;
         ev->quorum.quorate = ev->quorum.total_votes >= needed;
         ev->quorum.weak = c->two_node || c->device_votes > 0 || 2 * needed <= all_votes(s);
+        ev->quorum.forced = !c->two_node && 2 * needed <= all_votes(s);
         if (c->has_witnesses)
                 count_witnesses(s, i, nodes, ev);
         if (c->forced[i].ring != 0) {
                 ev->quorum.device_votes = ev->quorum.total_votes - ev->quorum.node_votes;
-                ev->quorum.weak = true;
+                ev->quorum.weak = ev->quorum.forced = true;
         }
 }
 

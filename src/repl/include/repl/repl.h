@@ -91,6 +91,7 @@ struct repl_event {
                 struct { struct repl_ring ring; bool quorate; const uint32_t *nodes; size_t n_nodes; uint32_t expected_votes, total_votes; bool weak;
                          uint32_t node_votes /* this node's own */, quorum_votes /* needed; 0: half of expected, rounded down, and 1 */,
                                   device_votes /* of a quorum device, counted in total_votes now */;
+                         bool forced; /* an administrator has lowered the votes needed, or added extra ones */
                          bool has_witnesses; uint32_t partner; /* docs/internals/protocol.md, rule 27 */ } quorum;
                 struct { enum repl_request_kind kind; uint64_t token; /* the driver's, comes back in the reply */
                          const void *head; size_t head_len; struct op_payload payload;
