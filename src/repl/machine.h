@@ -14,6 +14,7 @@
  *   early.c     answers that do not wait for the other members    founding.c  one founder among many
  *   echo.c      finding out that this node is up to date      direct.c  acknowledgements as datagrams
  *   synced.c    how far all synced members have come    quorum_wait.c  checks of what may wait for a quorum
+ *   needed.c    whether the others can go on without a member
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
@@ -372,6 +373,7 @@ void view_round(struct repl *r, uint64_t members, const char *why); /* the next 
 void view_ask_round(struct repl *r, unsigned why);                  /* multicasts ROUND, once a round */
 uint64_t view_round_bits(const struct repl *r);
 const struct quorum_notice *view_notice(const struct repl *r);
+uint32_t view_expected_without_partner(const struct quorum_notice *q); /* what a STATE announces then */
 
 /* join.c */
 void join_chosen(struct repl *r); /* all STATEs are in */
@@ -381,6 +383,7 @@ void join_joined(struct repl *r, size_t from, const void *body, size_t len);
 void join_forgive(struct repl *r);
 void join_persisted(struct repl *r, const struct repl_event *ev);
 void join_persist(struct repl *r); /* starts the next persist if one is wanted and none is under way */
+bool join_holds_best(const struct repl *r, const struct wire_state *s); /* after the choice */
 bool join_quorum(const struct repl *r, bool (*counts)(const struct member *m));
 
 /* send.c */
@@ -468,7 +471,6 @@ bool conflict_one(struct repl *r, const struct state *now, struct opbuf *b, stru
 void expel_check(struct repl *r);
 void expel_delivered(struct repl *r, size_t from, const void *body, size_t len);
 void expel_readmit(struct repl *r, size_t from);
-bool expel_has_quorum_without(const struct repl *r, uint64_t members); /* bits of the view */
 
 /* catchup.c and donor.c */
 void catchup_begin(struct repl *r);

@@ -71,9 +71,12 @@ static void log_aside(struct repl *r, size_t i, const struct choice *c) {
                          m->state.highest, c->version);
 }
 
+bool join_holds_best(const struct repl *r, const struct wire_state *s) {
+        return s->adopted == r->best.adopted && s->seq == r->best.seq && hash128_equal(s->digest, r->best.digest);
+}
+
 static bool holds_best(const struct repl *r) {
-        const struct wire_state *mine = &r->members[r->self].state;
-        return !r->healing && mine->adopted == r->best.adopted && mine->seq == r->best.seq && hash128_equal(mine->digest, r->best.digest);
+        return !r->healing && join_holds_best(r, &r->members[r->self].state);
 }
 
 /* An empty node cannot tell, and leaves the warning to those with a tree. Nobody else has had a tree that was standalone until now. */

@@ -1,6 +1,7 @@
 /* readmit.c: see readmit.h. */
 #include "readmit.h"
 
+#include "needed.h"
 #include "stall.h"
 
 #define BACKOFF_MIN_MS UINT64_C(1000)
@@ -9,8 +10,9 @@
 #define DECAY_MS       60000u
 
 struct readmit {
-        bool out;  /* and not active since */
-        bool away; /* from the group, as opposed to expelled from the round */
+        bool out;    /* and not active since */
+        bool away;   /* from the group, as opposed to expelled from the round */
+        bool needed; /* by the last round without it, also after it has left the group */
         unsigned expulsions;
         uint64_t expelled_ms;
         unsigned attempts; /* test writes since then */
@@ -47,6 +49,8 @@ void readmit_moved(struct repl *r, enum phase to) {
         /* Of a hung disk's expulsion, readmit_stepped_out() knows the time. */
         if (to == PHASE_EXPELLED && !s->out && !stall_is_disk(r))
                 count_expulsion(s, r->now);
+        if (to != PHASE_OFFLINE)
+                s->needed = false;
         if (to == PHASE_ACTIVE)
                 s->out = false;
         if (s->away && to != PHASE_OFFLINE) {
@@ -64,14 +68,8 @@ void readmit_stepped_out(struct repl *r, uint64_t at_ms) {
         ask_to_rejoin(r, s->away);
 }
 
-/* Their votes come with their STATEs. */
-static bool is_needed(const struct repl *r) {
-        if (repl_phase(r) != PHASE_EXPELLED)
-                return false;
-        for (size_t i = 0; i < r->n_members; i++)
-                if (r->members[i].in_round && !r->members[i].heard)
-                        return false;
-        return !expel_has_quorum_without(r, 0);
+void readmit_judge(struct repl *r, bool forgiven) {
+        r->readmit->needed = needed_as_expelled(r, forgiven);
 }
 
 uint64_t readmit_next_check(const struct repl *r) {
@@ -80,7 +78,7 @@ uint64_t readmit_next_check(const struct repl *r) {
 
         if (!waits || r->probing || r->busy || stall_is_disk(r))
                 return 0;
-        if (is_needed(r))
+        if (s->needed)
                 return MAX_OF(s->attempted_ms + backoff_ms(s->attempts > 0), UINT64_C(1));
         return MAX_OF(s->expelled_ms + backoff_ms(s->expulsions),
                       s->attempted_ms + backoff_ms(s->attempts))
@@ -102,7 +100,7 @@ void readmit_probed(struct repl *r, uint64_t took_ms) {
 
         s->attempts++;
         s->attempted_ms = r->now;
-        if (took_ms * 4 >= repl_ack_timeout(r) && !is_needed(r))
+        if (took_ms * 4 >= repl_ack_timeout(r) && !s->needed)
                 return;
         if (repl_phase(r) == PHASE_EXPELLED) {
                 send_message(r, WIRE_READMIT, NULL, 0, NULL, 0);

@@ -2,7 +2,7 @@
  * of the group because its disk hung (protocol.md, rules 11 and 24).
  *
  * It returns when its back-off is over and a test write shows that its disk keeps up. If the others
- * have no quorum without it, any test write that ends will do, and there is no back-off.
+ * have to wait for it (needed.h), any test write that ends will do, and there is no back-off.
  *
  * The back-off runs from the expulsion, so a long freeze uses it up. It doubles with each
  * expulsion, and halves for each minute since the previous one.
@@ -14,6 +14,8 @@
 
 struct readmit *readmit_new(void);                 /* release with free() */
 void readmit_moved(struct repl *r, enum phase to); /* before the phase changes */
+/* This node is expelled, and has the STATEs of the others. `forgiven`: FORGIVE has followed. */
+void readmit_judge(struct repl *r, bool forgiven);
 /* The driver left the group at this time. Its disk works again. */
 void readmit_stepped_out(struct repl *r, uint64_t at_ms);
 /* After each event: starts a test write if one is due. */
