@@ -10,6 +10,7 @@
 #define REPLACE_PATIENCE_MS 60000u /* for the store to take a new state over, before this member counts as overdue */
 #define PAUSE_FIRST_MS      250u
 #define PAUSE_DOUBLINGS     6u
+#define SILENCE_DOUBLINGS   3u
 
 static void built_drop(struct catchup *c) {
         if (c->has_built)
@@ -76,7 +77,7 @@ static void ask_begin(struct repl *r) {
 void catchup_begin(struct repl *r) {
         if (!r->catchup)
                 r->catchup = NEW(struct catchup);
-        r->catchup->attempt = r->catchup->faults = 0;
+        r->catchup->attempt = r->catchup->faults = r->catchup->silences = 0;
         r->catchup->by_difference = r->healing || (!repl_is_founded(r) && r->adopted > 0); /* which replaces the epoch of another cluster too */
         ask_begin(r);
 }
@@ -303,6 +304,20 @@ static void tell_progress(struct repl *r) {
 }
 
 /* Half the patience without a piece: another donor, if there is one, before anybody is called overdue. */
+/* Beginning anew with the same donor discards what it has prepared. If its disk is slow, it would never be ready in time, so it gets
+ * twice as long for each further attempt. */
+static void donor_is_silent(struct repl *r) {
+        struct catchup *c = r->catchup;
+        const bool has_other = pick_donor(r, c->attempt + 1) != c->donor;
+        if (!has_other && r->quiet - c->last_piece < repl_ack_timeout(r) / 2 << MIN_OF(c->silences, SILENCE_DOUBLINGS)) {
+                catchup_send(r, NULL, 0); /* this node is not idle */
+                return;
+        }
+        c->silences++;
+        c->attempt++;
+        ask_begin(r);
+}
+
 void catchup_check(struct repl *r) {
         struct catchup *c = r->catchup;
         if (!c || repl_phase(r) != PHASE_CATCHUP || r->busy)
@@ -320,8 +335,7 @@ void catchup_check(struct repl *r) {
         }
         if (r->quiet - c->last_piece < repl_ack_timeout(r) / 2)
                 return;
-        c->attempt++;
-        ask_begin(r);
+        donor_is_silent(r);
 }
 
 void catchup_replaced(struct repl *r) {

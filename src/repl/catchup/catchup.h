@@ -30,6 +30,7 @@ struct catchup {
         uint64_t transfer; /* the name of this attempt */
         size_t donor;
         unsigned attempt, faults;
+        unsigned silences; /* attempts that ended because the donor gave nothing in time */
         uint64_t resume_at; /* now, when a pause ends */
         bool by_difference; /* no log any more */
         uint64_t last_piece; /* on the quiet clock */
