@@ -156,6 +156,19 @@ static bool could_go_on_alone(const struct repl *r) {
         return s->survivor || (s->note.peers.known && !peers_has(&s->note.peers, q->partner));
 }
 
+/* The note has no peers for a promise from local mode. In a pair, nobody but the partner can have
+ * written meanwhile. */
+static struct peers last_peers(const struct repl *r) {
+        const struct epoch_note *note = &r->election->note;
+        const struct quorum_notice *q = view_notice(r);
+
+        if (note->promised == r->promised && note->peers.known)
+                return note->peers;
+        if (q && q->partner != 0)
+                return (struct peers){.known = true, .n = 1, .nodes = {q->partner}};
+        return (struct peers){0};
+}
+
 void election_encode_info(const struct repl *r, struct enc *e) {
         const struct election *s = r->election;
         struct tree_usage usage;
@@ -168,10 +181,9 @@ void election_encode_info(const struct repl *r, struct enc *e) {
                                   .answers_early = r->config.acknowledge_local,
                                   .direct_port = r->config.direct_port,
                                   .empty = usage.next_ino == INO_ROOT + 1,
+                                  .peers = last_peers(r),
                                   .acked = election_acked(r),
                                   .lineage = r->state->lineage};
-        if (s->note.promised == r->promised)
-                c.peers = s->note.peers;
         election_info_encode(&c, e);
 }
 
