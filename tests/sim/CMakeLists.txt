@@ -103,6 +103,10 @@ set_tests_properties(sim.witnesses_stale PROPERTIES PASS_REGULAR_EXPRESSION "clu
 set_tests_properties(sim.witnesses sim.witnesses_stale PROPERTIES LABELS full)
 sim_long(witnesses NIGHTLY 300 SOAK 3000
   OPTIONS --cluster witnesses --count)
+add_test(NAME sim.hosts COMMAND coterie-sim --cluster hosts --seed 1 --count 400 --keep-going)
+set_tests_properties(sim.hosts PROPERTIES LABELS full)
+sim_long(hosts NIGHTLY 3000 SOAK 30000
+  OPTIONS --cluster hosts --count)
 add_test(NAME sim.flood COMMAND coterie-sim --flood --faults none --ticks 7000 --count 6 --keep-going)
 add_test(NAME sim.many COMMAND coterie-sim --nodes 32 --store mem --ticks 8000)
 add_test(NAME sim.hung_disk COMMAND coterie-sim --hung-disk --store mem --ticks 14000 --count 30 --keep-going)
