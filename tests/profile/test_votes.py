@@ -200,6 +200,16 @@ def a_host_of_three_counts_only_with_its_daemon(t):
     force(alder)
 
 
+@test(timeout=600)
+def forcing_one_member_helps_all_that_lack_a_daemon(t):
+    cluster = Cluster(t.dir, Layout((1, 1, 3)))
+    alder, birch, cedar = cluster.nodes
+    cluster.stop(cedar)
+    waits(alder, FEW_VOTES, [cedar], True)
+    force(alder)
+    eq(cluster.outcome(birch, WRITES), WRITES)
+
+
 def start_ordinary(host):
     host.run('mkdir', '-p', '/run/tree')
     process = host.spawn(daemon.BIN / 'coteried', '--foreground', '--ack-timeout=2s',
