@@ -45,11 +45,12 @@ void witnesses_count(const struct witnesses *w, const struct net_nodelist *nodes
         q->has_witnesses = true;
         q->partner = w->empty ? 0 : find_partner(w, nodes, self, q);
         for (const struct net_node *n = nodes->node; n < nodes->node + nodes->n; n++) {
-                if (!is_in_ring(q, n->id) ||
-                    kind_of(w, q->partner, self, n->id) == NET_WITNESS_NONE)
+                if (kind_of(w, q->partner, self, n->id) == NET_WITNESS_NONE)
                         continue;
-                q->device_votes += n->votes;
+                /* Also while it is absent, or the rule for splits would change with the ring. */
                 q->weak = true;
+                if (is_in_ring(q, n->id))
+                        q->device_votes += n->votes;
         }
 }
 

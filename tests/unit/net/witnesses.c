@@ -57,7 +57,8 @@ START_TEST(each_layout) {
                 const struct net_quorum q = count(c, true, &reported);
                 ck_assert_msg(reported == cases[c].lent, "%s: %u votes", cases[c].what, reported);
                 ck_assert_msg(q.device_votes == cases[c].lent && q.partner == cases[c].partner &&
-                                      q.weak == (cases[c].lent > 0) && q.has_witnesses,
+                                      q.weak == (cases[c].lent > 0 || cases[c].partner != 0) &&
+                                      q.has_witnesses,
                               "%s: %u votes, partner %u", cases[c].what, q.device_votes, q.partner);
         }
 }
