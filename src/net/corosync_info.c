@@ -95,6 +95,7 @@ void net_corosync_set_witnesses(struct net *n, const struct witnesses *w) {
         c->known.witnesses.with_directory = w->with_directory; /* it changes no count */
         if (c->known.witnesses.enabled != w->enabled || c->known.witnesses.empty != w->empty ||
             memcmp(&c->known.witnesses.treeless, &w->treeless, sizeof(w->treeless)) != 0 ||
+            memcmp(&c->known.witnesses.synced, &w->synced, sizeof(w->synced)) != 0 ||
             memcmp(&c->known.witnesses.foreign, &w->foreign, sizeof(w->foreign)) != 0) {
                 c->known.witnesses = *w;
                 atomic_store(&c->witnesses_changed, true);

@@ -53,15 +53,15 @@ static errint_t read_info(const struct votes *v, uint32_t node, struct votequoru
 static errint_t count(struct votes *v, struct net_quorum *ret, bool *ret_settled) {
         struct net_quorum q = v->verdict;
         struct votequorum_info info = {0};
-        uint32_t present = 0, of_daemons = 0;
+        uint32_t present = 0, synced = 0;
         bool foreign_votes = false;
         errint_t error = 0;
 
         for (size_t i = 0; i < q.n_nodes && error == 0; i++) {
                 error = read_info(v, q.nodes[i], &info);
                 present += info.node_votes;
-                if (net_ids_has(&v->daemons, q.nodes[i]))
-                        of_daemons += info.node_votes;
+                if (net_ids_has(&v->witnesses.synced, q.nodes[i]))
+                        synced += info.node_votes;
                 if (q.nodes[i] != v->self && net_ids_has(&v->witnesses.foreign, q.nodes[i]))
                         foreign_votes |= info.node_votes > 0;
         }
@@ -83,9 +83,8 @@ static errint_t count(struct votes *v, struct net_quorum *ret, bool *ret_settled
                 q.weak_reason = "new node: it votes, but does not have the tree";
         q.weak = q.weak_reason[0] != '\0';
         witnesses_count(&v->witnesses, v->nodelist, v->self, &q);
-        if (v->has_grown && of_daemons + q.device_votes >= q.quorum_votes)
+        if (v->witnesses.synced.n > 0 && synced + q.device_votes >= q.quorum_votes)
                 v->all_witness = false;
-        v->has_grown = false;
         if (v->all_witness) {
                 q.device_votes = q.total_votes - q.node_votes;
                 q.weak = q.lowered = true;
@@ -108,10 +107,8 @@ static errint_t count(struct votes *v, struct net_quorum *ret, bool *ret_settled
         return 0;
 }
 
-/* Follows a change of the ring or the group. */
-static void nodes_changed(struct votes *v, const struct net_ids *before,
-                          const struct net_ids *now) {
-        v->has_grown = true;
+static void end_force_if_any_left(struct votes *v, const struct net_ids *before,
+                                  const struct net_ids *now) {
         for (size_t i = 0; i < before->n; i++)
                 if (!net_ids_has(now, before->id[i]))
                         v->all_witness = false;
@@ -128,7 +125,7 @@ bool votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uin
         if (quorate || new_ring)
                 v->forced = false;
         if (new_ring)
-                nodes_changed(v, &v->ring, &now);
+                end_force_if_any_left(v, &v->ring, &now);
         v->ring = now;
         v->notice_quorate = quorate;
         v->verdict = (struct net_quorum){
@@ -206,7 +203,7 @@ void votes_group_changed(struct votes *v, const struct net_member *members, size
                 now.id[i] = members[i].node;
         if (v->all_witness)
                 v->settled = false; /* so they are counted again */
-        nodes_changed(v, &v->daemons, &now);
+        end_force_if_any_left(v, &v->daemons, &now);
         v->daemons = now;
 }
 
@@ -216,7 +213,6 @@ void votes_force(struct votes *v) {
         if (q->quorate && q->has_witnesses && !v->all_witness) {
                 log_warning("forcing a quorum with the votes of the nodes whose daemons are down");
                 v->all_witness = true;
-                v->has_grown = false;
                 v->settled = false;
         }
         if (q->quorate || v->forced || v->withheld)

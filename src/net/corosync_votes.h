@@ -25,7 +25,6 @@ struct votes {
         bool settled;     /* the last count agreed with votequorum's own */
         bool forced;      /* for this daemon alone, until the ring changes or corosync is quorate */
         bool all_witness; /* by an administrator's order; see votes_force */
-        bool has_grown;   /* the ring or the group, since the last count */
         struct net_ids ring, daemons; /* the nodes of the last notice, and of the group */
 };
 
@@ -44,7 +43,7 @@ bool votes_check_device(const struct votes *v, struct net_node *node);
 /* Whether an administrator has lowered the votes needed, rather than an option of corosync. */
 bool votes_are_overridden(const struct votes *v);
 /* Makes the present votes a quorum. Logs the outcome. If it makes the other nodes witnesses, that
- * lasts until a node or daemon leaves, or enough have joined for an ordinary quorum. */
+ * lasts until a node or daemon leaves, or the synced members have an ordinary quorum. */
 void votes_force(struct votes *v);
 /* A daemon has joined or left. Unlike the others, this function makes no call to corosync. */
 void votes_group_changed(struct votes *v, const struct net_member *members, size_t n);

@@ -20,8 +20,9 @@
 #include <syslog.h>
 #include <unistd.h>
 
-#define SETUP_POLL_MS 100
-#define REFRESH_MS    50000 /* with the checkpoint itself, a copy of config.db lacks a minute */
+#define SETUP_POLL_MS  100
+#define REFRESH_MS     50000 /* with the checkpoint itself, a copy of config.db lacks a minute */
+#define FORCED_TICK_MS 250
 
 struct profile {
         struct extension_host host;
@@ -268,16 +269,19 @@ static void load(void *profile, struct dec *d) {
         peers_load(((struct profile *)profile)->service.peers, d);
 }
 
-/* Whoever runs `pvecm expected 1` has decided not to wait for the absent nodes. */
-static void obey_expected_votes(const struct cluster *cluster) {
+/* Whoever runs `pvecm expected 1` has decided not to wait for the absent nodes. Returns the
+ * milliseconds until the next call is due, or -1. */
+static int obey_expected_votes(const struct cluster *cluster) {
         struct net_cluster_info info;
         struct engine_status s;
 
         if (!cluster_info(cluster, &info) || !info.quorate || !info.overridden)
-                return;
+                return -1;
         engine_status(cluster->engine, &s);
         if (s.repl.holding)
                 engine_force(cluster->engine);
+        /* Nothing wakes this thread when a member becomes synced, which can end the force. */
+        return info.all_witness ? FORCED_TICK_MS : -1;
 }
 
 /* Keeps config.db fit to be copied. Returns the milliseconds until the next call is due. */
@@ -303,10 +307,10 @@ static int tick(void *profile) {
         int setup_ms = setup_advance(p->setup);
 
         pmxcfs_nodes_tick(p->pmxcfs);
-        obey_expected_votes(p->host.cluster);
+        int forced_ms = obey_expected_votes(p->host.cluster);
         p->was_primary = p->was_primary || engine_primary_epoch(p->host.cluster->engine) != 0;
         int config_ms = p->host_config ? host_config_tick(p->host_config) : -1;
-        return sooner(sooner(setup_ms, config_ms), refresh_database(p));
+        return sooner(sooner(setup_ms, config_ms), sooner(forced_ms, refresh_database(p)));
 }
 
 static void write_log(struct profile *p, uint8_t priority, const char *tag, const char *text) {

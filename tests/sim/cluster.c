@@ -183,7 +183,7 @@ void cluster_count_votes(const struct sim *s, unsigned i, uint32_t nodes, unsign
         ev->quorum.forced = !c->two_node && 2 * needed <= all_votes(s);
         if (c->has_witnesses)
                 count_witnesses(s, i, nodes, ev);
-        if (c->forced[i].ring != 0) {
+        if (c->forced_witnesses >> i & 1) {
                 ev->quorum.device_votes = ev->quorum.total_votes - ev->quorum.node_votes;
                 ev->quorum.weak = ev->quorum.forced = true;
         }
@@ -200,8 +200,8 @@ bool cluster_is_weak(const struct sim *s, uint32_t nodes) {
         const struct cluster *c = s->cluster;
 
         for (unsigned i = 0; i < s->n; i++)
-                if (nodes >> i & 1 &&
-                    (c->edits_voter || c->forced[i].ring != 0 || !cluster_notice(s, i).quorum.weak))
+                if (nodes >> i & 1 && (c->edits_voter || c->forced_witnesses >> i & 1 ||
+                                       !cluster_notice(s, i).quorum.weak))
                         return false;
         return true;
 }
@@ -292,52 +292,42 @@ void cluster_lower_expected(struct sim *s, uint32_t nodes) {
         simnet_tell_votes(s);
 }
 
-static uint32_t group_in(const struct sim *s, uint32_t ring) {
-        uint32_t daemons = 0;
-
-        for (unsigned i = 0; i < s->n; i++)
-                if (ring >> i & 1 && s->nodes[i].up && !s->nodes[i].local_mode.on)
-                        daemons |= 1u << i;
-        return daemons;
-}
-
-static void set_forced(struct sim *s, unsigned i, uint32_t ring) {
-        s->cluster->forced[i].ring = ring;
-        s->cluster->forced[i].daemons = group_in(s, ring);
-}
-
 void cluster_force_witnesses(struct sim *s, unsigned i) {
         sim_probe(s, PROBE_FORCED_WITNESSES);
-        set_forced(s, i, simnet_ring_nodes(s, i));
+        s->cluster->forced_witnesses |= 1u << i;
         simnet_tell_votes(s);
 }
 
 void cluster_end_forced_witnesses(struct sim *s, uint32_t nodes) {
-        bool any = false;
+        if ((s->cluster->forced_witnesses & nodes) == 0)
+                return;
+        s->cluster->forced_witnesses &= ~nodes;
+        simnet_tell_votes(s);
+}
 
-        for (unsigned i = 0; i < s->n; i++) {
-                if (!(nodes >> i & 1))
-                        continue;
-                any = any || s->cluster->forced[i].ring != 0;
-                set_forced(s, i, 0);
-        }
-        if (any)
-                simnet_tell_votes(s);
+static uint32_t synced_members(const struct node *x) {
+        struct repl_status status;
+        uint32_t synced = 0;
+
+        repl_status(x->repl, &status);
+        for (size_t k = 0; k < status.n_members; k++)
+                if (status.members[k].synced && status.members[k].acked_seq > 0)
+                        synced |= 1u << (status.members[k].node - 1);
+        return synced;
 }
 
 void cluster_review_forced_witnesses(struct sim *s) {
         struct cluster *c = s->cluster;
 
         for (unsigned i = 0; i < s->n; i++) {
-                const uint32_t ring = simnet_ring_nodes(s, i), daemons = group_in(s, ring);
-                if (c->forced[i].ring == 0 || ring == 0 ||
-                    (ring == c->forced[i].ring && daemons == c->forced[i].daemons))
+                if (!(c->forced_witnesses >> i & 1) || !s->nodes[i].up)
                         continue;
-                set_forced(s, i, 0);
+                c->forced_witnesses &= ~(1u << i);
                 const struct repl_event unforced = cluster_notice(s, i);
-                if (cluster_votes_of(s, daemons) + unforced.quorum.device_votes <
-                    unforced.quorum.quorum_votes)
-                        set_forced(s, i, ring);
+                const uint32_t votes = cluster_votes_of(s, synced_members(&s->nodes[i]));
+                if (votes == 0 ||
+                    votes + unforced.quorum.device_votes < unforced.quorum.quorum_votes)
+                        c->forced_witnesses |= 1u << i;
                 else
                         simnet_tell_votes(s);
         }

@@ -52,11 +52,7 @@ struct cluster {
         bool edits_voter;                         /* its directory may come and go */
         uint32_t earlier_choice;                  /* the nodes that choose as version 0.8.0 does */
         unsigned side[SIM_NODES_MAX], voter_side; /* of the network */
-        /* By node: the ring and the daemons when it made the others witnesses by force, or when
-         * that was last reviewed. A ring of 0: it has not. */
-        struct {
-                uint32_t ring, daemons;
-        } forced[SIM_NODES_MAX];
+        uint32_t forced_witnesses; /* the nodes that have made all others witnesses by force */
 };
 
 const char *cluster_kind_name(unsigned kind);
@@ -87,7 +83,7 @@ void cluster_lower_expected(struct sim *s, uint32_t nodes); /* to the votes that
 /* The profile's `force-quorum` while corosync is quorate; see src/net/corosync_votes.h. */
 void cluster_force_witnesses(struct sim *s, unsigned i);
 void cluster_end_forced_witnesses(struct sim *s, uint32_t nodes); /* a node or daemon has left */
-void cluster_review_forced_witnesses(struct sim *s);              /* one may have joined */
+void cluster_review_forced_witnesses(struct sim *s);              /* more members may be synced */
 
 void cluster_weaken(struct sim *s, enum cluster_promise promise);
 void cluster_node_forgets(const struct node *x);

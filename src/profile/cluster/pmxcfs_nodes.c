@@ -189,10 +189,20 @@ static void on_recorded(void *ctx, const struct op_result *result) {
                 waker_wake(p->host->wake);
 }
 
+static struct net_ids synced_members(const struct repl_status *s) {
+        struct net_ids synced = {0};
+
+        for (size_t i = 0; i < s->n_members; i++)
+                if (s->members[i].synced && s->members[i].acked_seq > 0)
+                        synced.id[synced.n++] = s->members[i].node;
+        return synced;
+}
+
 /* foreign: the new nodes that run pmxcfs. */
 static void publish_witnesses(const struct pmxcfs_nodes *p, const struct tree *t,
-                              const struct net_ids *foreign) {
-        struct witnesses w = {.enabled = true, .treeless = *foreign, .foreign = *foreign};
+                              const struct net_ids *foreign, struct net_ids synced) {
+        struct witnesses w = {
+                .enabled = true, .treeless = *foreign, .foreign = *foreign, .synced = synced};
         struct tree_usage usage;
 
         tree_usage(t, &usage);
@@ -281,7 +291,7 @@ void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
                 note_old(p, t, new_nodes.id[--new_nodes.n]);
         const bool due =
                 s.repl.primary && !atomic_load(&p->submitted) && plan_record(p, t, &s.repl, &op);
-        publish_witnesses(p, t, &new_nodes);
+        publish_witnesses(p, t, &new_nodes, synced_members(&s.repl));
         shared_state_done_read(p->host->state);
         publish(p, obstacle, &new_nodes);
         if (!due)
@@ -322,7 +332,7 @@ void pmxcfs_nodes_load(struct pmxcfs_nodes *p, const struct tree *t) {
                 if (vouch_note_has_peer(note, p->conf.nodes[i].id) && directory_of(t, name) == 0)
                         (void)g_hash_table_insert(p->news, g_strdup(name), NULL);
         }
-        publish_witnesses(p, t, &p->new_nodes);
+        publish_witnesses(p, t, &p->new_nodes, (struct net_ids){0});
 }
 
 errint_t pmxcfs_nodes_start(struct pmxcfs_nodes *p) {

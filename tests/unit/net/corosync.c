@@ -79,6 +79,53 @@ START_TEST(an_unusable_connection_is_given_up) {
 }
 END_TEST
 
+static void set_group(struct votes *v, size_t n) {
+        static const struct net_member members[] = {{1, 10}, {2, 20}, {3, 30}};
+
+        votes_group_changed(v, members, n);
+        ck_assert_int_ge(votes_recount(v), 0);
+}
+
+/* Node 1 is the only daemon of three hosts. */
+static void force_witnesses(struct votes *v) {
+        ck_assert(notice(v, true, CS_OK));
+        v->witnesses = (struct witnesses){.enabled = true};
+        set_group(v, 1);
+        votes_force(v);
+        v->witnesses.synced = (struct net_ids){1, {1}};
+        ck_assert_int_eq(votes_recount(v), 1);
+        ck_assert_uint_eq(v->verdict.device_votes, 2);
+}
+
+/* The daemon that joins may be forgetful, or never get as far. */
+START_TEST(a_forced_quorum_lasts_until_enough_members_are_synced) {
+        struct votes v;
+
+        force_witnesses(&v);
+        set_group(&v, 2);
+        ck_assert(v.verdict.lowered);
+        v.witnesses.synced = (struct net_ids){2, {1, 2}};
+        ck_assert_int_eq(votes_recount(&v), 1);
+        ck_assert(!v.verdict.lowered);
+        ck_assert_uint_eq(v.verdict.device_votes, 0);
+}
+END_TEST
+
+START_TEST(a_forced_quorum_ends_when_a_daemon_or_node_leaves) {
+        static const uint32_t fewer[] = {1, 2};
+        struct votes v;
+
+        force_witnesses(&v);
+        set_group(&v, 2);
+        if (_i == 0)
+                set_group(&v, 1);
+        else
+                ck_assert(votes_notice(&v, (struct net_ring){.node = 1, .seq = 8}, true, fewer, 2));
+        ck_assert(!v.verdict.lowered);
+        ck_assert_uint_eq(v.verdict.device_votes, 0);
+}
+END_TEST
+
 static void *connect_often(void *failures) {
         struct corosync_link link;
         char reason[200];
@@ -107,6 +154,8 @@ static Suite *suite(void) {
 
         tcase_add_test(t, a_busy_corosync_is_no_minority);
         tcase_add_test(t, a_loss_of_quorum_needs_no_count);
+        tcase_add_test(t, a_forced_quorum_lasts_until_enough_members_are_synced);
+        tcase_add_loop_test(t, a_forced_quorum_ends_when_a_daemon_or_node_leaves, 0, 2);
         tcase_add_loop_test(t, an_unusable_connection_is_given_up, 0, 2);
         tcase_add_test(t, threads_connect_one_at_a_time);
         suite_add_tcase(s, t);

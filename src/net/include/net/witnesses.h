@@ -19,6 +19,9 @@ struct witnesses {
         bool empty;              /* this node's tree has no files, and may not be the cluster's */
         struct net_ids treeless; /* the nodes that have never had the tree */
         struct net_ids foreign;  /* those of them that run another filesystem; only for reports */
+        /* The members that have acknowledged something in the present epoch. A forced quorum ends
+         * when they can do without it. */
+        struct net_ids synced;
         /* The nodes that are not treeless because the tree has a directory for them; likewise. */
         struct net_ids with_directory;
 };
