@@ -18,6 +18,8 @@ void local_mode_open(struct node *x, struct store_loaded *loaded) {
         struct local_mode *m = &x->local_mode;
 
         if (!m->has_membership) {
+                if (!m->has_changed_tree)
+                        m->before = x->record;
                 memcpy(m->cluster_id, loaded->cluster_id, CLUSTER_ID_SIZE);
                 m->adopted = loaded->adopted;
                 m->has_membership = true;

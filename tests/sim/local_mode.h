@@ -10,6 +10,7 @@
 struct local_mode {
         bool on;
         bool has_changed_tree; /* and no cluster has begun an epoch with that tree */
+        struct record *before; /* the tree without those changes */
         bool has_membership;   /* the next two are known */
         uint8_t cluster_id[CLUSTER_ID_SIZE];
         uint64_t adopted;

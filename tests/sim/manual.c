@@ -16,6 +16,7 @@
 struct side {
         struct record *last;
         struct record *acknowledged, *known; /* the newest change of each kind; NULL: none */
+        struct record *by_cluster;           /* the newest acknowledged one outside local mode */
         bool is_local;
 };
 
@@ -91,6 +92,8 @@ void manual_move_made(struct manual *m, struct node *forced) {
                                             .acknowledged = newest_acknowledged(x->record),
                                             .known = takeovers_known(x),
                                             .is_local = x->local_mode.has_changed_tree};
+                m->sides[i].by_cluster = newest_acknowledged(
+                        m->sides[i].is_local ? x->local_mode.before : x->record);
                 m->probes[i].succeeded = false;
                 if (x->life != m->lives[i])
                         m->writers &= ~(1u << i);
@@ -239,13 +242,20 @@ static uint32_t without_those_behind(const struct manual *m, uint32_t nodes) {
         return rest;
 }
 
+/* Whether the tree of node k has all that a cluster has written in that of node i, and more. */
+static bool has_written_meanwhile(const struct manual *m, unsigned k, unsigned i) {
+        return contains(m->sides[k].last, m->sides[i].by_cluster) &&
+               !contains(m->sides[i].last, m->sides[k].by_cluster);
+}
+
 static uint32_t without_local_mode(const struct manual *m, uint32_t nodes, uint32_t candidates) {
         uint32_t rest = candidates;
 
         FOR_NODES (i, candidates)
-                if (m->sides[i].is_local)
-                        rest &= ~side_of(m, nodes, i);
-        return rest != 0 ? rest : candidates;
+                FOR_NODES (k, candidates)
+                        if (m->sides[i].is_local && has_written_meanwhile(m, k, i))
+                                rest &= ~side_of(m, nodes, i);
+        return rest;
 }
 
 static uint64_t seq_of(const struct record *r) {
@@ -255,6 +265,9 @@ static uint64_t seq_of(const struct record *r) {
 static uint32_t without_fewer_operations(const struct manual *m, uint32_t candidates) {
         uint32_t rest = candidates;
 
+        FOR_NODES (i, candidates)
+                if (m->sides[i].is_local) /* not all of its operations count */
+                        return candidates;
         FOR_NODES (i, candidates)
                 FOR_NODES (k, candidates)
                         if (seq_of(m->sides[i].last) + SLACK_OPS < seq_of(m->sides[k].acknowledged))

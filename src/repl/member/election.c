@@ -22,6 +22,10 @@ struct change_id election_acked(const struct repl *r) {
         return m && m->last.number < acked->number ? m->last : (struct change_id){0};
 }
 
+static bool was_alone(const struct epoch_note *note, uint64_t adopted) {
+        return note->peers.known && note->peers.n == 0 && note->promised == adopted;
+}
+
 struct election *election_new(const struct repl_config *config, const struct state *state) {
         struct election *s = NEW(struct election);
 
@@ -29,7 +33,7 @@ struct election *election_new(const struct repl_config *config, const struct sta
         if (epoch_note_decode(config->note, &s->note) < 0)
                 return s;
         /* A node that is alone in its epoch acknowledges whatever it has written. */
-        if (s->note.peers.known && s->note.peers.n == 0 && s->note.promised == config->adopted)
+        if (was_alone(&s->note, config->adopted))
                 s->note.acked = lineage_head(&state->lineage);
         s->written = s->note.acked;
         return s;
@@ -181,6 +185,7 @@ void election_encode_info(const struct repl *r, struct enc *e) {
                                   .answers_early = r->config.acknowledge_local,
                                   .direct_port = r->config.direct_port,
                                   .empty = usage.next_ino == INO_ROOT + 1,
+                                  .was_alone = was_alone(&s->note, r->adopted),
                                   .peers = last_peers(r),
                                   .acked = election_acked(r),
                                   .lineage = r->state->lineage};

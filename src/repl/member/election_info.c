@@ -11,6 +11,7 @@ enum {
         INFO_BATCHES = 4,
         INFO_EARLY = 8,
         INFO_DIRECT = 16,
+        INFO_ALONE = 32,
         INFO_RESTARTED = 128
 };
 
@@ -43,7 +44,7 @@ void election_info_encode(const struct election_info *c, struct enc *e) {
                (uint8_t)((c->survivor ? INFO_SURVIVOR : 0) | (c->empty ? INFO_EMPTY : 0) |
                          (c->batches_acks ? INFO_BATCHES : 0) |
                          (c->answers_early ? INFO_EARLY : 0) | (c->direct_port ? INFO_DIRECT : 0) |
-                         (c->restarted ? INFO_RESTARTED : 0)));
+                         (c->was_alone ? INFO_ALONE : 0) | (c->restarted ? INFO_RESTARTED : 0)));
         peers_encode(&c->peers, e);
         change_id_encode(&c->acked, e);
         lineage_encode_brief(&c->lineage, e);
@@ -59,6 +60,7 @@ errint_t election_info_decode(const void *p, size_t n, struct election_info *ret
         struct election_info c = {.survivor = flags & INFO_SURVIVOR, .empty = flags & INFO_EMPTY};
         c.batches_acks = flags & INFO_BATCHES;
         c.answers_early = flags & INFO_EARLY;
+        c.was_alone = flags & INFO_ALONE;
         c.restarted = flags & INFO_RESTARTED;
         c.peers = peers_decode(&d);
         c.acked = change_id_decode(&d);

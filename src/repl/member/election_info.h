@@ -19,6 +19,7 @@ struct election_info {
         bool restarted; /* no epoch without it: its kernel still serves cached data, or rule 27 */
         bool batches_acks;  /* it knows TRAFFIC_UNHURRIED */
         bool answers_early; /* it may, in this round */
+        bool was_alone;     /* in the last epoch that it has adopted */
         uint16_t direct_port;
         struct peers peers;
         struct change_id acked; /* the newest change that it knows to be acknowledged */

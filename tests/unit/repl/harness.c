@@ -280,6 +280,7 @@ void hc_config(struct hcluster *c, size_t i, struct repl_config *config) {
                 .forgetful_wait_ms = 60000,
                 .read_only_grace_ms = 2000,
                 .version_max = x->version_max,
+                .earlier_choice = x->earlier_choice,
         };
         memcpy(config->note, x->note, sizeof(x->note));
         memcpy(config->cluster_id, x->cluster_id, 16);

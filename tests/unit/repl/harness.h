@@ -50,6 +50,7 @@ struct hnode {
         const char *save_error;
         size_t n_saves;
         uint8_t note[REPL_NOTE_SIZE], version_max;
+        bool earlier_choice; /* as in struct repl_config */
         bool left, fatal;
         bool rejoins, rejoins_if_needed; /* by EFFECT_REJOIN */
         char last_line[400];

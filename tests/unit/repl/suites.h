@@ -23,6 +23,7 @@ Suite *suite_nodestatus_messages(void);
 Suite *suite_portions(void);
 Suite *suite_share(void);
 Suite *suite_split(void);
+Suite *suite_sides(void);
 Suite *suite_stall(void);
 Suite *suite_vouch(void);
 Suite *suite_wire(void);

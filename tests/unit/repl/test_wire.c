@@ -276,6 +276,16 @@ START_TEST(damaged_messages_are_none) {
 }
 END_TEST
 
+START_TEST(the_flags_for_splits_are_golden) {
+        CLEANUP(enc_done) struct enc e;
+        enc_init(&e, WIRE_BODY_MAX);
+        wire_state_encode(&(struct wire_state){.flags = STATE_WEIGHS_SIDES}, &e);
+        wire_state_encode(&(struct wire_state){.flags = STATE_FORCED}, &e);
+        election_info_encode(&(struct election_info){.was_alone = true}, &e);
+        golden(4, "STATE-splits", &e);
+}
+END_TEST
+
 START_TEST(version_2_is_pinned) {
         struct lineage_mark mark = {{11, 345, 0xabcdef, 17}, 2, 99, 1000, 2000, 5, 8, 90};
         struct touch touches[] = {{touch_key_inode(7), 300}, {touch_key_name(1, "name", 4), 345}};
@@ -358,6 +368,7 @@ Suite *suite_wire(void) {
         tcase_add_test(t, bodies_come_back);
         tcase_add_test(t, damaged_messages_are_none);
         tcase_add_test(t, version_2_is_pinned);
+        tcase_add_test(t, the_flags_for_splits_are_golden);
         tcase_add_test(t, other_versions_are_told_apart);
         tcase_add_test(t, bodies_cut_or_too_long_are_refused);
         tcase_add_test(t, sparse_content_is_golden);

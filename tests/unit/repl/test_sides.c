@@ -1,0 +1,166 @@
+/* test_sides.c: which side wins when both have written (protocol.md, rule 29). */
+#include "harness.h"
+#include "suites.h"
+
+#include "repl/vouch.h"
+
+#define BOTH HC_SET(0, 1)
+
+static void two_node(size_t i, struct repl_event *notice) {
+        (void)i;
+        notice->quorum.quorate = notice->quorum.weak = true;
+        notice->quorum.quorum_votes = 1;
+}
+
+static void view(struct hcluster *c, const size_t *members, size_t n) {
+        hc_view(c, members, n);
+        hc_settle(c);
+}
+
+/* earlier: the nodes that choose as version 0.8.0 does, as bits. */
+static void start_pair(struct hcluster *c, unsigned earlier) {
+        hc_init(c, 2);
+        c->votes = two_node;
+        for (size_t i = 0; i < 2; i++) {
+                c->nodes[i].earlier_choice = earlier >> i & 1;
+                hc_boot(c, i);
+        }
+        view(c, BOTH);
+        hc_work(c, 0, 2, "shared");
+}
+
+static void work_alone(struct hcluster *c, size_t i, unsigned operations, const char *prefix) {
+        view(c, HC_SET(i));
+        hc_work(c, i, operations, prefix);
+}
+
+/* Leaves the database as src/profile/start/local_mode.c does. */
+static void work_in_local_mode(struct hcluster *c, size_t i, unsigned operations,
+                               const char *prefix) {
+        struct hnode *x = &c->nodes[i];
+        const uint64_t adopted = x->adopted;
+        uint8_t note[REPL_NOTE_SIZE];
+
+        memcpy(note, x->note, sizeof(note));
+        work_alone(c, i, operations, prefix);
+        hc_crash(c, i);
+        x->adopted = adopted;
+        const struct vouch_evidence evidence = {.state = &x->state,
+                                                .cluster_id = x->cluster_id,
+                                                .promised = x->promised,
+                                                .note = note};
+        ck_assert(vouch_for_all(&evidence, x->note));
+        hc_boot(c, i);
+}
+
+static void meet_and_keep(struct hcluster *c, const char *name) {
+        view(c, BOTH);
+        hc_alike(c, BOTH);
+        ck_assert(c->nodes[0].primary && c->nodes[1].primary);
+        ck_assert_msg(hc_has(c, 0, name), "%s has not survived", name);
+        hc_done(c);
+}
+
+/* One node has more operations, and the other has the higher epoch. */
+static void work_apart(struct hcluster *c, size_t busy) {
+        hc_view(c, HC_SET(1 - busy));
+        work_alone(c, busy, 5, "many");
+        for (int k = 0; k < 3; k++)
+                view(c, HC_SET(1 - busy));
+        hc_work(c, 1 - busy, 1, "few");
+}
+
+START_TEST(more_operations_beat_a_higher_epoch) {
+        struct hcluster c;
+
+        start_pair(&c, 0);
+        work_apart(&c, (size_t)_i);
+        meet_and_keep(&c, "many0");
+}
+END_TEST
+
+START_TEST(beside_an_earlier_release_all_go_by_the_epoch) {
+        struct hcluster c;
+
+        start_pair(&c, (unsigned)_i);
+        work_apart(&c, 0);
+        meet_and_keep(&c, "few0");
+}
+END_TEST
+
+START_TEST(a_plain_majority_goes_by_the_epoch) {
+        struct hcluster c;
+
+        start_pair(&c, 0);
+        work_apart(&c, 0);
+        c.votes = NULL;
+        meet_and_keep(&c, "few0");
+}
+END_TEST
+
+START_TEST(local_mode_loses_to_a_cluster_that_has_written) {
+        struct hcluster c;
+
+        start_pair(&c, 0);
+        work_alone(&c, 1 - (size_t)_i, 1, "cluster");
+        work_in_local_mode(&c, (size_t)_i, 9, "local");
+        meet_and_keep(&c, "cluster0");
+}
+END_TEST
+
+START_TEST(local_mode_wins_if_the_cluster_has_changed_nothing) {
+        struct hcluster c;
+
+        start_pair(&c, 0);
+        view(&c, HC_SET(0));
+        work_in_local_mode(&c, 1, 1, "local");
+        meet_and_keep(&c, "local0");
+}
+END_TEST
+
+START_TEST(what_the_cluster_has_written_stays_if_both_were_in_local_mode) {
+        struct hcluster c;
+
+        start_pair(&c, 0);
+        work_alone(&c, 1, 1, "cluster");
+        work_in_local_mode(&c, 1, 1, "repair");
+        work_in_local_mode(&c, 0, 9, "local");
+        meet_and_keep(&c, "cluster0");
+}
+END_TEST
+
+START_TEST(local_mode_does_not_cost_a_side_its_earlier_work) {
+        struct hcluster c;
+
+        start_pair(&c, 0);
+        work_apart(&c, 1);
+        work_in_local_mode(&c, 1, 1, "repair");
+        meet_and_keep(&c, "many0");
+}
+END_TEST
+
+START_TEST(operations_of_local_mode_do_not_add_to_that_work) {
+        struct hcluster c;
+
+        start_pair(&c, 0);
+        work_apart(&c, 0);
+        work_in_local_mode(&c, 1, 9, "local");
+        meet_and_keep(&c, "many0");
+}
+END_TEST
+
+Suite *suite_sides(void) {
+        Suite *s = suite_create("sides");
+        TCase *t = tcase_create("sides");
+
+        tcase_add_loop_test(t, more_operations_beat_a_higher_epoch, 0, 2);
+        tcase_add_loop_test(t, beside_an_earlier_release_all_go_by_the_epoch, 1, 3);
+        tcase_add_test(t, a_plain_majority_goes_by_the_epoch);
+        tcase_add_loop_test(t, local_mode_loses_to_a_cluster_that_has_written, 0, 2);
+        tcase_add_test(t, local_mode_wins_if_the_cluster_has_changed_nothing);
+        tcase_add_test(t, what_the_cluster_has_written_stays_if_both_were_in_local_mode);
+        tcase_add_test(t, local_mode_does_not_cost_a_side_its_earlier_work);
+        tcase_add_test(t, operations_of_local_mode_do_not_add_to_that_work);
+        suite_add_tcase(s, t);
+        return s;
+}
