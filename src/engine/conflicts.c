@@ -174,7 +174,7 @@ static struct conflicts_count count_directory(const char *db) {
         }
         for (size_t i = 0; i < dir->files->len; i++) /* a damaged file needs an administrator too */
                 count.records += ((const struct conflict_file *)dir->files->pdata[i])->error < 0;
-        g_hash_table_iter_init(&names, dir->legacy);
+        g_hash_table_iter_init(&names, dir->op_files);
         for (void *name; g_hash_table_iter_next(&names, &name, NULL);)
                 if (fstatat(dir->fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode)) {
                         count.records++;

@@ -294,7 +294,7 @@ static int apply(struct command *c) {
         for (size_t i = 0; i < held->len; i++) {
                 const struct row *row = held->pdata[i];
                 /* If it was converted with a path that depends on it, apply_records reports it. */
-                if (g_hash_table_contains(c->dir->legacy, row->id))
+                if (g_hash_table_contains(c->dir->op_files, row->id))
                         converted = print_held_back(c->cli, row->record, row->later);
         }
         for (size_t i = 0; i < c->selected->len; i++)

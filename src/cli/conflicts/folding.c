@@ -361,7 +361,7 @@ GPtrArray *folding_load(const struct cli *cli, const struct conflict_dir *dir, s
         struct folding *l = NULL;
         GHashTableIter names;
 
-        g_hash_table_iter_init(&names, dir->legacy);
+        g_hash_table_iter_init(&names, dir->op_files);
         for (void *name; g_hash_table_iter_next(&names, &name, NULL);) {
                 struct saved_op *o = NEW(struct saved_op);
                 errint_t r = read_op(dir, name, o);

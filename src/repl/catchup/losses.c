@@ -47,7 +47,7 @@ static void push_dir(struct walk *w, const struct path_pair *p) {
         push_pair(&w->dirs, &w->n_dirs, p);
 }
 
-static char *path_of(const struct walk *w, const struct path_pair *p) {
+static char *pair_path(const struct walk *w, const struct path_pair *p) {
         size_t len = 0;
 
         for (const struct path_pair *q = p; q->name; q = &w->dirs[q->parent])
@@ -216,7 +216,8 @@ static struct discarded_item *add_item(struct walk *w, enum discarded_kind kind,
 
 static void add_entry(struct walk *w, struct path_pair *p, enum op_kind operation,
                       const struct fork_span *span) {
-        struct discarded_item *item = add_item(w, DISCARDED_ENTRY, path_of(w, p), operation, span);
+        struct discarded_item *item =
+                add_item(w, DISCARDED_ENTRY, pair_path(w, p), operation, span);
         struct enc xattrs = xattrs_of(w->ours, &p->ours);
 
         p->item = w->list->n;
@@ -358,7 +359,7 @@ static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t le
         p.moved = p.ours.ino == 0 ? removed_by(w, &p) : NULL;
         if (!p.moved && !may_have_removed(w, &p))
                 return true;
-        struct discarded_item *item = add_item(w, DISCARDED_REMOVAL, path_of(w, &p),
+        struct discarded_item *item = add_item(w, DISCARDED_REMOVAL, pair_path(w, &p),
                                                S_ISDIR(mode) ? OP_RMDIR : OP_UNLINK, p.moved);
         p.original = is_original(w, &p);
         item->certainty = certainty_of(p.moved, removal_is_proven(w, &p));
@@ -398,7 +399,7 @@ static void name_hard_links(struct walk *w) {
                         first = i;
                 size_t other = i == first ? i + 1 : first;
                 if (p->item > 0 && other < w->n_links && w->links[other].ours.ino == p->ours.ino)
-                        w->list->items[p->item - 1].hard_link = path_of(w, &w->links[other]);
+                        w->list->items[p->item - 1].hard_link = pair_path(w, &w->links[other]);
         }
 }
 

@@ -47,14 +47,14 @@ errint_t conflict_dir_open(const char *db, bool create, struct conflict_dir **re
                 .files = g_ptr_array_new_with_free_func(file_free),
                 .records = g_ptr_array_new(),
                 .open = g_hash_table_new(g_str_hash, g_str_equal),
-                .legacy = g_hash_table_new_full(g_str_hash, g_str_equal, free, NULL)};
+                .op_files = g_hash_table_new_full(g_str_hash, g_str_equal, free, NULL)};
         return 0;
 }
 
 void conflict_dir_free(struct conflict_dir *dir) {
         if (!dir)
                 return;
-        g_hash_table_unref(dir->legacy);
+        g_hash_table_unref(dir->op_files);
         g_hash_table_unref(dir->open);
         g_ptr_array_unref(dir->records);
         g_ptr_array_unref(dir->files);
@@ -130,7 +130,7 @@ static void index_record(struct conflict_dir *dir, struct stored_conflict *s) {
         g_auto(GStrv) sources = s->record.sources ? g_strsplit(s->record.sources, " ", 0) : NULL;
 
         for (size_t i = 0; sources && sources[i]; i++)
-                g_hash_table_remove(dir->legacy, sources[i]);
+                g_hash_table_remove(dir->op_files, sources[i]);
         if (s->record.status != CONFLICT_OPEN || s->record.incomplete)
                 return;
         struct stored_conflict *older = g_hash_table_lookup(dir->open, s->record.item.path);
@@ -147,7 +147,7 @@ errint_t conflict_dir_load(struct conflict_dir *dir) {
         DIR *listing = opendir(dir->path);
         if (!listing)
                 return -errno;
-        g_hash_table_remove_all(dir->legacy);
+        g_hash_table_remove_all(dir->op_files);
         g_hash_table_remove_all(dir->open);
         g_ptr_array_set_size(dir->records, 0);
         g_ptr_array_set_size(dir->files, 0);
@@ -159,7 +159,7 @@ errint_t conflict_dir_load(struct conflict_dir *dir) {
                         f->error = load_file(dir, f);
                         g_ptr_array_add(dir->files, f);
                 } else if (strchr(e->d_name, '-')) {
-                        g_hash_table_add(dir->legacy, xstrdup(e->d_name));
+                        g_hash_table_add(dir->op_files, xstrdup(e->d_name));
                 }
         }
         errint_t r = -errno;

@@ -31,10 +31,10 @@ struct conflict_dir {
         char *path;
         int fd; /* -1 if the directory does not exist */
         bool locked;
-        GPtrArray *files;   /* struct conflict_file */
-        GPtrArray *records; /* struct stored_conflict, by path, then oldest first */
-        GHashTable *open;   /* path -> its open record, as of the last load */
-        GHashTable *legacy; /* names of version 1 files that no record stands for */
+        GPtrArray *files;     /* struct conflict_file */
+        GPtrArray *records;   /* struct stored_conflict, by path, then oldest first */
+        GHashTable *open;     /* path -> its open record, as of the last load */
+        GHashTable *op_files; /* names of version 1 files that no record stands for */
 };
 
 /* Without `create`, a missing directory counts as empty. */
