@@ -73,7 +73,7 @@ def a_capital_m_is_not_taken_for_minutes_in_silence(t):
 
 
 @test
-def months_and_years_also_reach_the_last_release(t):
+def months_and_years_also_reach_0_7_0(t):
     d = t.daemon(start=False)
     ours, old = d.command, releases.programs(BIN.parent, '0.7.0') / 'coteried'
     for d.command, kept in ((lambda: [old, *ours()[1:]], 30), (ours, 90),

@@ -256,7 +256,7 @@ def a_rollout_reverts_beside_ignored_names(t: Context) -> None:
 
 
 @test
-def a_daemon_of_the_last_release_gives_the_same_results(t: Context) -> None:
+def an_older_daemon_gives_the_same_results(t: Context) -> None:
     """It knows neither `catch-up` nor `events`, until `coterie restart` replaces it."""
     d = t.daemon()
     unknown = (b'catch-up', b'events')
