@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """map.py SOURCE_DIR: the code map of docs/ARCHITECTURE.md names every folder of src, tests and bench, and no file or folder that is not there;
-its tables of threads agree with the source; and these checks can fail."""
+its tables of threads, and the functions of a write, agree with the source; and these checks can fail."""
 import glob
 import os
 import re
@@ -59,6 +59,15 @@ def wrong_threads(started, text):
             + ['no such thread: %s of %s' % thread for thread in sorted(listed - started)])
 
 
+def unknown_functions(source, text):
+    """Names in the table of "Life of a write" that the source does not have."""
+    section = text.partition('\n## Life of a write\n')[2].partition('\n## ')[0]
+    rows = ''.join(line for line in section.splitlines() if line.startswith('|'))
+    code = ''.join(Path(name).read_text(encoding='utf-8')
+                   for name in glob.glob(os.path.join(source, 'src/**/*.[ch]'), recursive=True))
+    return sorted(set(re.findall(r'`(\w+)`', rows)) - set(re.findall(r'\w+', code)))
+
+
 def main():
     source = sys.argv[1]
     with open(os.path.join(source, 'docs/ARCHITECTURE.md'), encoding='utf-8') as f:
@@ -70,6 +79,9 @@ def main():
     bad += wrong_threads(started, text)
     if len(wrong_threads(started, text.replace('| `store` |', '| `other` |'))) < 2:
         bad.append('the check of threads cannot fail')
+    bad += ['no such function: ' + name for name in unknown_functions(source, text)]
+    if unknown_functions(source, text.replace('`flight_done`', '`flight_gone`')) != ['flight_gone']:
+        bad.append('the check of functions cannot fail')
     print('\n'.join(bad), end='\n' if bad else '')
     return 1 if bad else 0
 
