@@ -118,7 +118,7 @@ sim_long(many NIGHTLY 2 SOAK 20
   OPTIONS --nodes 32 --count)
 sim_long(hung_disk NIGHTLY 100 SOAK 1000
   OPTIONS --hung-disk --count)
-# The protocol's model, exhaustively within its bounds: about a minute of one processor, and 2 GB.
+# The protocol's model, exhaustively within its bounds: a few minutes of one processor, and 2 GB.
 add_test(NAME model.spin COMMAND ${CMAKE_SOURCE_DIR}/docs/model/run.sh ${CMAKE_CURRENT_BINARY_DIR}/model)
 set_tests_properties(model.spin PROPERTIES LABELS nightly SKIP_RETURN_CODE 77)
 
