@@ -15,7 +15,7 @@ import struct
 import time
 from pathlib import Path
 
-from daemon import process_state, wait_until
+from daemon import BIN, process_state, wait_until
 from harness import eq
 from hosts import DATABASE, PATIENCE, Network, corosync_conf, hold
 from machine import MKFS, image_directory, need_loop, need_program, run, syncfs
@@ -121,10 +121,11 @@ def signal_all(hosts, how):
 
 
 class Cluster:
-    def __init__(self, directory, layout):
+    def __init__(self, directory, layout, commands=None):
+        """`commands` has, by node number, other commands that start the daemon."""
         need_loop()
-        self.directory, self.layout = Path(directory), layout
-        network = Network(directory, len(layout.votes) or 1)
+        self.directory, self.layout, self.commands = Path(directory), layout, commands or {}
+        self.network = network = Network(directory, len(layout.votes) or 1)
         self.nodes = network.hosts
         self.hosts = self.nodes[:-1] if layout.voter else self.nodes  # those with a daemon
         self.disks = {host: Disk(host) for host in self.hosts}
@@ -162,9 +163,10 @@ class Cluster:
 
     # Programs and power
 
-    def start(self, host):
+    def start(self, host, *flags):
         """A daemon that refuses to start is an outcome, not a failure."""
-        done = host.run(PMXCFS, check=False) if PMXCFS else host.start(check=False)
+        command = self.commands.get(host.number, [PMXCFS or BIN / 'coteried-pmxcfs'])
+        done = host.run(*command, *flags, check=False)
         self.said_at_start[host] = done.stderr
         if done.returncode == 0:
             self.daemons[host] = host.pid()
@@ -195,6 +197,14 @@ class Cluster:
             self.wait_for_ring('Nodes', len(self.powered))
             for node in nodes:
                 node.spawn('corosync-qdevice', '-f')
+        self.wait_for_votes()
+
+    def shut_down(self, host):
+        """In the order of the units."""
+        host.run('corosync-cfgtool', '-H', '--force')
+        host.corosync.wait(PATIENCE)
+        self.stop(host)
+        self.powered.remove(host)
         self.wait_for_votes()
 
     def cut_power(self, *nodes):
@@ -242,8 +252,8 @@ class Cluster:
     def votes(self):
         return sum(self.layout.votes[node.number - 1] for node in self.powered) + self.has_device
 
-    def wait_for_ring(self, label, wanted):
-        for node in self.powered:
+    def wait_for_ring(self, label, wanted, nodes=None):
+        for node in nodes or self.powered:
             wait_until(lambda: re.search(r'^%s: +%d\b' % (label, wanted),
                                          node.run('corosync-quorumtool', check=False).stdout, re.M),
                        PATIENCE, 'corosync on %s shows "%s: %d"' % (node.name, label, wanted))

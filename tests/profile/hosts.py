@@ -13,7 +13,7 @@ from daemon import process_state, wait_until
 from machine import need_fuse, need_program
 
 DATA = Path(__file__).resolve().parents[1] / 'data' / 'pmxcfs'
-NAMES = ('alder', 'birch', 'cedar')
+NAMES = ('alder', 'birch', 'cedar', 'elm', 'fir')
 DATABASE = '/var/lib/pve-cluster/config.db'
 WWW_DATA = 33
 PATIENCE = 120 * float(os.environ.get('COTERIE_TIMEOUT_FACTOR', '1'))
