@@ -25,7 +25,7 @@ struct net_corosync {
         bool started, abandoned; /* abandoned: the thread did not end, and keeps this struct */
         int wake_fd, network;
         bool ignores_shutdown;
-        _Atomic bool force_quorum, witnesses_changed;
+        _Atomic bool force_quorum, force_witnesses, witnesses_changed;
         struct corosync_link link; /* the thread's own, but for link_send while `connected` */
         pthread_mutex_t link_lock; /* makes it so: held by the thread unless it allows a stand-in */
         pthread_mutex_t send_lock; /* serializes link_send, and keeps the link open for it */

@@ -207,7 +207,7 @@ void votes_group_changed(struct votes *v, const struct net_member *members, size
         v->daemons = now;
 }
 
-void votes_force(struct votes *v) {
+void votes_force_witnesses(struct votes *v) {
         const struct net_quorum *q = &v->verdict;
 
         if (q->quorate && q->has_witnesses && !v->all_witness) {
@@ -215,6 +215,12 @@ void votes_force(struct votes *v) {
                 v->all_witness = true;
                 v->settled = false;
         }
+}
+
+void votes_force(struct votes *v) {
+        const struct net_quorum *q = &v->verdict;
+
+        votes_force_witnesses(v);
         if (q->quorate || v->forced || v->withheld)
                 return;
         cs_error_t e = CS_OK;

@@ -42,6 +42,8 @@ bool votes_have_changed(const struct votes *v);
 bool votes_check_device(const struct votes *v, struct net_node *node);
 /* Whether an administrator has lowered the votes needed, rather than an option of corosync. */
 bool votes_are_overridden(const struct votes *v);
+/* If corosync is quorate, makes all other nodes of the ring witnesses. Corosync is not told. */
+void votes_force_witnesses(struct votes *v);
 /* Makes the present votes a quorum. Logs the outcome. If it makes the other nodes witnesses, that
  * lasts until a node or daemon leaves, or the synced members have an ordinary quorum. */
 void votes_force(struct votes *v);

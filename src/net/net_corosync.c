@@ -203,6 +203,7 @@ static errint_t serve(struct net_corosync *c) {
         if (epoll < 0)
                 return epoll;
         atomic_store(&c->force_quorum, false); /* meant for an earlier connection */
+        atomic_store(&c->force_witnesses, false);
         corosync_follow_witnesses(c);
         for (;;) {
                 int parts = await_parts(c, epoll, blocked ? RETRY_MS : corosync_has_queued(c) ? 0 : sleep_ms);
@@ -221,6 +222,8 @@ static errint_t serve(struct net_corosync *c) {
                         return e;
                 if (atomic_exchange(&c->force_quorum, false))
                         votes_force(&c->link.votes);
+                if (atomic_exchange(&c->force_witnesses, false))
+                        votes_force_witnesses(&c->link.votes);
                 if (atomic_exchange(&c->witnesses_changed, false)) {
                         corosync_follow_witnesses(c);
                         recounts.last_ms = 0; /* now: a member that lacks votes ceases to be a survivor */
@@ -447,6 +450,13 @@ void net_corosync_force_quorum(struct net *n) {
         struct net_corosync *c = corosync_of(n);
 
         atomic_store(&c->force_quorum, true);
+        waker_wake(c->wake_fd);
+}
+
+void net_corosync_force_witnesses(struct net *n) {
+        struct net_corosync *c = corosync_of(n);
+
+        atomic_store(&c->force_witnesses, true);
         waker_wake(c->wake_fd);
 }
 

@@ -38,7 +38,7 @@ static json_t *text(const char *s) {
         return json_string(valid);
 }
 
-void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
+void absent_force_command(const struct cluster *cluster, struct ctl_call *c, bool if_quorate) {
         struct net_cluster_info info;
         struct engine_status s;
         char absent[512], reason[512];
@@ -53,6 +53,10 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
                 cluster_fail_call(cluster, c, -EROFS, "forcing a quorum would not help");
                 return;
         }
+        if (if_quorate && !(info.connected && info.quorate)) {
+                ctl_call_fail(c, CTL_NO_QUORUM, "corosync has no quorum, so none is forced");
+                return;
+        }
         /* Until corosync has reported its votes, there is nothing to decide. */
         bool inquorate = info.connected && info.expected_votes > 0 && !info.quorate;
         if (inquorate && info.total_votes == 0) {
@@ -62,7 +66,9 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c) {
                 return;
         }
         bool lacks_daemons = info.connected && info.has_witnesses && s.repl.few_votes;
-        if (inquorate || lacks_daemons)
+        if (if_quorate && lacks_daemons) /* corosync may have lost its quorum since `info` */
+                net_corosync_force_witnesses(cluster->net);
+        else if (inquorate || lacks_daemons)
                 net_corosync_force_quorum(cluster->net);
         else if (waits)
                 engine_force(cluster->engine);

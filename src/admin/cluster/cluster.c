@@ -133,7 +133,11 @@ void cluster_command(const struct cluster *cluster, struct ctl_call *c) {
                 return;
         }
         if (!name && strcmp(ctl_call_word(c, 0), "force-quorum") == 0) {
-                absent_force_command(cluster, c);
+                absent_force_command(cluster, c, false);
+                return;
+        }
+        if (!name && strcmp(ctl_call_word(c, 0), "force-quorum-if-quorate") == 0) {
+                absent_force_command(cluster, c, true);
                 return;
         }
         if (name && strcmp(ctl_call_word(c, 0), "init-if-needed") == 0) {

@@ -143,6 +143,8 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
 /* Asks corosync to call the present nodes quorate. If it does already and has_witnesses is set, all other nodes of the ring are witnesses
  * until one leaves, or enough have joined. Any thread; returns at once, and a failure is logged. */
 void net_corosync_force_quorum(struct net *n);
+/* The same, but does nothing if corosync has no quorum by then. */
+void net_corosync_force_witnesses(struct net *n);
 void net_corosync_info(struct net *n, struct net_cluster_info *ret);
 /* The sockets of direct_port, for a successor: the caller owns a copy, or gets -1. Adopting takes it, before `start`. */
 int net_corosync_copy_socket(struct net *n, unsigned link);
