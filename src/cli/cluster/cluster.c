@@ -101,7 +101,8 @@ const struct cli_command command_cluster = COMMAND(
                 COMMAND("upgrade", NULL, cluster_upgrade, "raise the feature level once all nodes support it; this cannot be undone"),
                 COMMAND("force-quorum", NULL, cluster_force_quorum,
                            "make this node writable without the nodes that it waits for; switch those off first",
-                           .options = OPTIONS(YES_OPTION)),
+                           .options = OPTIONS(OPTION("--if-quorate", "only while corosync has a quorum; never lower its expected votes"),
+                                              YES_OPTION)),
                 COMMAND("init", "[NAME]", cluster_init,
                            "make the running daemon's tree the cluster's; NAME must be corosync's cluster_name",
                            .options = OPTIONS(

@@ -71,11 +71,15 @@ static int report_writable(const struct cli *cli, const json_t *forced) {
 }
 
 int cluster_force_quorum(struct cli *cli) {
+        /* The daemon checks the condition, because corosync's quorum can end at any moment. */
+        const bool if_quorate = arg_given(&cli->args, "--if-quorate");
+        const char *request = if_quorate ? "force-quorum-if-quorate" : "force-quorum";
         json_auto_t *before = NULL;
         json_auto_t *forced = NULL;
         int exit = cli_ask_json(cli, 1, (const char *[]){"status"}, &before);
 
-        if (json_is_false(json_object_get(json_object_get(before, "cluster"), "quorate")))
+        if (!if_quorate &&
+            json_is_false(json_object_get(json_object_get(before, "cluster"), "quorate")))
                 exit = ring_users_confirm(
                         cli, before, NULL,
                         "They get a quorum too: a cluster manager may fence the absent nodes, or start resources that still run there");
@@ -84,8 +88,7 @@ int cluster_force_quorum(struct cli *cli) {
         const uint64_t began = env_monotonic_ms(env_system());
         for (;; (void)usleep(FORCE_POLL_US)) {
                 json_auto_t *answer = NULL;
-                int status =
-                        cli_ask_json(cli, 2, (const char *[]){"cluster", "force-quorum"}, &answer);
+                int status = cli_ask_json(cli, 2, (const char *[]){"cluster", request}, &answer);
                 if (status != 0)
                         return status;
                 if (!forced && cli_flag(answer, "forced")) {
