@@ -224,9 +224,7 @@ static int plan(struct removal *r) {
         if (exit != 0)
                 return exit;
         if (!cli_flag(r->where.status, "writable"))
-                return cli_fail(r->cli, CTL_NO_QUORUM,
-                                "this node is read-only: %s; if the other nodes are switched off "
-                                "for good, run `coterie cluster force-quorum` first",
+                return cli_fail(r->cli, CTL_NO_QUORUM, "this node is read-only: %s",
                                 cli_text(r->where.status, "reason"));
         if (r->keep_corosync && !can_spare_leavers(r))
                 return cli_fail(
