@@ -52,15 +52,10 @@ moves() { # NAME holds|fails DEFINITIONS, the last without -D
     # shellcheck disable=SC2046,SC2086 # an option for each word
     check "$1" "$2" $(printf -- '-D%s ' $3)
 }
-# mended NAME DEFINITIONS FAULT: the promises hold, and are broken with the fault.
+# mended NAME DEFINITIONS FAULT: the promises hold, and are broken with the fault or omission.
 mended() {
     moves "$1" holds "$2"
     moves "$1-fault" fails "$2 $3"
-}
-# amended NAME DEFINITIONS AMENDMENT: the promises hold only with the amendment.
-amended() {
-    moves "$1" fails "$2"
-    moves "$1-amended" holds "$2 $3"
 }
 pair="HOSTS=2 VOTERS=1" four="HOSTS=4 VOTERS=1"
 mended forced-host "$pair MOVES=6 FORCE" EPOCH_WINS
@@ -72,23 +67,28 @@ mended paused "$pair MOVES=5 PAUSE SLOW=2" PAUSE_UNNOTICED
 mended join-after-force "HOSTS=4 MOVES=4 WRITES=1 FORCE" JOIN_ENDS_FORCE
 moves plain-majority holds "HOSTS=3 MOVES=4 LOCAL FORCE"
 moves frozen-pair holds "$pair MOVES=5 RELIST FROZEN=3"
-amended both-local "$pair MOVES=4 WRITES=3 LOCAL FORCE" LOCAL_UNCOUNTED
-amended second-survivor "HOSTS=4 MOVES=5 WRITES=1 FORCE" ANY_OWN_QUORUM
-amended forgetful-after-force "HOSTS=3 MOVES=4 WRITES=1 FORCE POWER_CUTS ANY_OWN_QUORUM" FORCE_UNTIL_SYNCED
-amended paused-after-force "HOSTS=3 MOVES=4 WRITES=1 FORCE PAUSE ANY_OWN_QUORUM" FORCE_UNTIL_SYNCED
-amended slow-donor "HOSTS=3 VOTERS=2 MOVES=3 WRITES=1 LOCAL SLOW=2" "NEED_AFTER_JOINING IN_VAIN=0"
+mended both-local "$pair MOVES=4 WRITES=3 LOCAL FORCE" NO_EARLIER_WORK
+mended forgetful-after-force "HOSTS=3 MOVES=4 WRITES=1 FORCE POWER_CUTS" NO_WAIT_FOR_SYNC
+mended paused-after-force "HOSTS=3 MOVES=4 WRITES=1 FORCE PAUSE" NO_WAIT_FOR_SYNC
+mended slow-donor "HOSTS=3 VOTERS=2 MOVES=3 WRITES=1 LOCAL SLOW=2" NO_STATE_UPDATE
 # A limit: members that are slow to join remain survivors, although an epoch begins without them.
 moves late-joiners fails "$four MOVES=2 WRITES=1 ONLY_NETWORK CUTS"
 if [ "${FULL:-0}" = 1 ]; then # up to a minute each
     frozen="$four MOVES=5 WRITES=3 ONLY_NETWORK FROZEN=4"
-    amended frozen-four "$frozen" ALWAYS_WEAK
+    mended frozen-four "$frozen" NO_ABSENT_WEAK
     moves frozen-four-by-epoch holds "$frozen EPOCH_WINS ONLY_LOSSES"
+    mended second-survivor "HOSTS=4 MOVES=5 WRITES=1 FORCE" NO_FORCED_COUNT
     moves paused-four holds "$four MOVES=4 WRITES=1 PAUSE"
-    all="LOCAL_UNCOUNTED ANY_OWN_QUORUM FORCE_UNTIL_SYNCED NEED_AFTER_JOINING ALWAYS_WEAK IN_VAIN=0"
-    moves amended-pair holds "$all $pair MOVES=5 FORCE RELIST POWER_CUTS SLOW=2"
-    moves amended-pair-cuts holds "$all $pair MOVES=5 FORCE LOCAL CUTS"
-    moves amended-three holds "$all HOSTS=3 MOVES=4 FORCE LOCAL CUTS"
-    moves amended-four holds "$all $four MOVES=4 WRITES=1 FORCE RELIST"
+    moves mixed-pair holds "$pair MOVES=5 FORCE RELIST POWER_CUTS SLOW=2"
+    moves mixed-pair-cuts holds "$pair MOVES=5 FORCE LOCAL CUTS"
+    moves mixed-three holds "HOSTS=3 MOVES=4 FORCE LOCAL CUTS"
+    moves mixed-four holds "$four MOVES=4 WRITES=1 FORCE RELIST"
+    # A limit: if a member that was not alone writes in local mode, its side's earlier operations do
+    # not count, even if another member knows them to be acknowledged. A side with fewer then wins.
+    moves local-mode-forfeits fails "HOSTS=3 VOTERS=1 MOVES=5 WRITES=3 LOCAL FORCE"
+    # A limit: a plain majority chooses by epoch and sequence. So a host that was forced and then
+    # wrote in local mode can win over a cluster that has written meanwhile.
+    moves forced-then-local fails "HOSTS=3 MOVES=5 LOCAL FORCE"
 fi
 
 model=$models/coterie.pml

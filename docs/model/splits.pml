@@ -1,6 +1,6 @@
 /* splits.pml: which tree survives an administrator's moves, and whether the cluster is writable
- * after each, for spin. These are rules 4, 5, 11, 16, 17 and 27 of docs/internals/protocol.md in
- * the pmxcfs profile; run.sh runs this.
+ * after each, for spin. These are rules 4, 5, 11, 16, 17, 27 and 29 of docs/internals/protocol.md
+ * in the pmxcfs profile; run.sh runs this.
  *
  * There are HOSTS nodes with a tree, then VOTERS that run only corosync, with one vote each. The
  * model follows one ring, and the other nodes form a second one in which no epoch begins. As in
@@ -32,13 +32,13 @@
  *   PAUSE_UNNOTICED  only a round ends a daemon's time as a survivor
  *   JOIN_ENDS_FORCE  a forced member loses its witnesses when a node or daemon joins
  *
- * Each of these amends a rule, for runs in which the rule itself breaks a promise:
+ * Each of these omits a part of a rule, to show that the promises depend on it:
  *
- *   LOCAL_UNCOUNTED     sides are compared by their sequences without local mode
- *   NEED_AFTER_JOINING  the need for a slow member is judged as after the others have promised
- *   ANY_OWN_QUORUM      any survivors or forced members with a quorum by their count keep it
- *   FORCE_UNTIL_SYNCED  only synced daemons count for the quorum that ends a force
- *   ALWAYS_WEAK         a voter makes the quorum weak even while it is outside the ring
+ *   NO_EARLIER_WORK   a side from local mode counts none of its operations before that
+ *   NO_FORCED_COUNT   only survivors keep a quorum that they have by their own count
+ *   NO_WAIT_FOR_SYNC  daemons that are not synced count for the quorum that ends a force
+ *   NO_STATE_UPDATE   the need for a slow member is judged by the states that began the round
+ *   NO_ABSENT_WEAK    a witness makes the quorum weak only while it is in the ring
  *
  * To read a trace, run `spin -t` with the same definitions. Nodes are numbered from 0, and sets
  * are printed as bits. */
@@ -60,9 +60,6 @@
 #endif
 #ifndef ONLY_LOSSES
 #define ONLY_LOSSES false /* omits the promises about which of two trees wins */
-#endif
-#ifndef IN_VAIN
-#define IN_VAIN 1 /* how often per move a member may be expelled although the others then wait */
 #endif
 
 #define BIT(i)       (1 << (i))
@@ -92,7 +89,7 @@ host_t host[HOSTS];
 byte running = ALL_HOSTS; /* has a daemon, which may be paused */
 byte paused, forgetful;
 byte survivors = ALL_HOSTS;
-byte no_peers; /* its note is older than its promise, as after local mode */
+byte old_note; /* its note is older than its promise, as after local mode */
 byte forced;   /* counts all other nodes of the ring as witnesses */
 byte synced = ALL_HOSTS;
 
@@ -122,9 +119,10 @@ bool ready, weak, lacks_votes, needed;
 
 /* These last for one d_step. */
 hidden byte ones[32], lacks[HOSTS], named[HOSTS];
-hidden byte i, j, lent, partner, remember, expected, newest, awaited, side;
-hidden byte eligible, from_local, epoch_i, epoch_best, count_i, count_best, wins;
-hidden byte lists, known, unsure, stale, saved_survivors, saved_no_peers;
+hidden byte i, j, witnesses, lent, partner, remember, expected, newest, awaited, side;
+hidden byte eligible, from_local, local_member, epoch_i, epoch_best, wins;
+hidden byte cluster_seq[HOSTS], own_work[HOSTS];
+hidden byte lists, known, knows_peers, last_peers, unsure, stale, holders, saved_survivors;
 
 #define ME          host[i]
 #define CHOSEN      host[best].writes
@@ -132,19 +130,32 @@ hidden byte lists, known, unsure, stale, saved_survivors, saved_no_peers;
 #define QUORATE     (COUNT(ring) >= QUORUM)
 #define LOWERED     (2 * QUORUM <= ALL)
 #define AWAKE       (ring & running & ~paused)
-#define SEQ(w)      (COUNT(w) + 2 * COUNT((w) & large))
+#define SEQ(w)      (1 + COUNT(w) + 2 * COUNT((w) & large)) /* no cluster's tree is empty */
 #define HEAD(w)     ((w) & 4 -> 2 : ((w) & 2 -> 1 : 0))
 #define EPOCH_OF(w) ((w) == 0 -> 0 : epoch_of[HEAD(w)])
 #define LISTS(k)    (LISTED != (COUNT(host[k].writes & relisting) & 1))
 #define ACKED(k)    (host[k].acked & host[k].writes)
 #define SAME(k, l)  (host[k].writes == host[l].writes && host[k].adopted == host[l].adopted)
 
+/* A host without peers adopts its epoch in the step in which it promises it. */
+#define WAS_ALONE(k) (host[k].peers == 0)
+
+/* The profile takes forced votes as FORGIVE. */
+#define FORGIVEN (forgiven || LOWERED || (members & forced) != 0)
+
+#ifdef NO_FORCED_COUNT
+#define VALID_COUNTS survivors
+#else
+#define VALID_COUNTS (LOWERED -> ALL_HOSTS : survivors | forced)
+#endif
+
 #define NEWEST_WRITE  BIT(n_writes - 1)
 #define SOMEBODY_LEFT (!SUBSET(ring_before, ring) || !SUBSET(ring & running_before, running))
 
 /* --- the rules */
 
-/* Rule 27: the partner of host i, and in `lent` all its witnesses, unless it is forced. */
+/* Rule 27: the partner and the witnesses of host i, unless it is forced. Those in the ring are
+ * left in `lent`. */
 inline find_witnesses() {
         partner = 0;
         if
@@ -152,18 +163,26 @@ inline find_witnesses() {
                 partner = ALL_HOSTS & ~BIT(i)
         :: else
         fi;
-        lent = ring & (partner | (LISTS(i) -> 0 : ALL_VOTERS))
+        witnesses = partner | (LISTS(i) -> 0 : ALL_VOTERS);
+        lent = ring & witnesses
 }
 
-/* Raises `extra` if some of the members have a quorum by their own count. */
+/* Rule 17: the peers that host i announces. The note has none for a promise from local mode, but in
+ * a pair only the partner can have written meanwhile. */
+inline find_last_peers() {
+        find_witnesses();
+        knows_peers = !IN(i, old_note) || partner != 0;
+        last_peers = (IN(i, old_note) -> partner : ME.peers)
+}
+
+/* Raises `extra` if some of the members have a quorum by themselves, by a valid count. */
 inline count_own_quorum(set) {
-#ifdef ANY_OWN_QUORUM
         EACH(i) {
                 side = 0;
                 EACH(j) {
                         side = (named[j] >= named[i] -> side | BIT(j) : side)
                 }
-                side = side & set & (survivors | forced);
+                side = side & set & VALID_COUNTS;
                 if
                 :: COUNT(set & ~forgetful) + extra < QUORUM && IN(i, side) &&
                    COUNT(side) + named[i] >= QUORUM ->
@@ -172,16 +191,6 @@ inline count_own_quorum(set) {
                 :: else
                 fi
         }
-#else
-        lent = ALL;
-        EACH(i) {
-                lent = (IN(i, set & survivors) -> MIN(lent, named[i]) : lent)
-        }
-        if
-        :: (set & survivors) != 0 && COUNT(set & survivors) + lent >= QUORUM -> extra = lent
-        :: else
-        fi
-#endif
 }
 
 inline count_extra_votes(set) {
@@ -195,10 +204,10 @@ inline count_extra_votes(set) {
                 :: IN(i, set) ->
                         extra = MIN(extra, named[i]);
                         expected = (SUBSET(partner, set) -> expected : 2 * expected_votes);
-#ifdef ALWAYS_WEAK
-                        weak = weak || (VOTERS > 0 && !LISTS(i));
+#ifdef NO_ABSENT_WEAK
+                        witnesses = lent;
 #endif
-                        weak = weak || named[i] > 0
+                        weak = weak || witnesses != 0 || IN(i, forced)
                 :: else
                 fi
         }
@@ -207,8 +216,9 @@ inline count_extra_votes(set) {
 #endif
 }
 
-/* Rules 3, 5 and 17: whether a round of these members comes to an epoch. */
-inline judge(set, forgive) {
+/* Rules 3, 5 and 17: whether a round of these members comes to an epoch. Those in `noted` have
+ * made a newer promise, with unknown peers. */
+inline judge(set, forgive, noted) {
         count_extra_votes(set);
         newest = 0;
         EACH(i) {
@@ -217,10 +227,11 @@ inline judge(set, forgive) {
         known = false;
         awaited = 0;
         EACH(i) {
+                find_last_peers();
                 if
-                :: IN(i, set & ~no_peers) && ME.promised == newest ->
-                        known = true;
-                        awaited = awaited | (ME.peers & ~set)
+                :: IN(i, set) && ME.promised == newest && (noted) == 0 ->
+                        known = known || knows_peers;
+                        awaited = awaited | (last_peers & ~set)
                 :: else
                 fi
         }
@@ -230,7 +241,7 @@ inline judge(set, forgive) {
         stale = unsure && 2 * COUNT(set) <= expected;
         lacks_votes = COUNT(set) + extra < QUORUM;
         ready = set != 0 && QUORATE && !lacks_votes &&
-                (forgive || LOWERED || (set & forced) != 0 ||
+                (forgive ||
                  (!stale && ((remember + extra >= QUORUM && !unsure) ||
                              COUNT(set) + extra >= expected)))
 }
@@ -257,16 +268,13 @@ inline compare_epochs(k) {
                (epoch_i == epoch_best && SEQ(ME.writes) > SEQ(host[k].writes))
 }
 
-/* Leaves in `eligible` only the best state of each side. It is in `from_local` if any member of its
- * side is. */
+/* Leaves in `eligible` only the best state of each side. */
 inline reduce_sides() {
         EACH(j) {
                 for (i : j + 1 .. HOSTS - 1) {
                         if
                         :: IN(i, eligible) && IN(j, eligible) && lacks[i] == lacks[j] ->
                                 compare_epochs(j);
-                                side = BIT(i) | BIT(j);
-                                from_local = (from_local & side -> from_local | side : from_local);
                                 eligible = eligible & ~(wins -> BIT(j) : BIT(i))
                         :: else
                         fi
@@ -274,29 +282,40 @@ inline reduce_sides() {
         }
 }
 
-/* Leaves in `counted` the sequence of state k without its changes from local mode, which are those
- * of epochs above its adopted one. */
-inline count_cluster_operations(k, counted) {
-        counted = host[k].writes;
-        for (j : 0 .. WRITES - 1) {
-                if
-                :: IN(k, from_local) && epoch_of[j] > host[k].adopted -> counted = counted & ~BIT(j)
-                :: else
-                fi
+/* Weighs the side whose best state is i. Its changes from local mode, which are those of epochs
+ * above the adopted one, never count. Unless that member was alone before, it may differ from the
+ * cluster only by operations that were never acknowledged, so its earlier ones only break ties. */
+inline weigh_side() {
+        local_member = NOBODY;
+        EACH(j) {
+                local_member = (IN(j, members & from_local) && lacks[j] == lacks[i]
+                                -> j : local_member)
         }
-        counted = SEQ(counted)
+        if
+        :: local_member == NOBODY ->
+                cluster_seq[i] = SEQ(ME.writes);
+                own_work[i] = cluster_seq[i]
+        :: else ->
+                side = host[local_member].writes;
+                for (j : 0 .. WRITES - 1) {
+                        side = (epoch_of[j] > host[local_member].adopted -> side & ~BIT(j) : side)
+                }
+                cluster_seq[i] = SEQ(side);
+#ifdef NO_EARLIER_WORK
+                cluster_seq[i] = 0;
+#endif
+                own_work[i] = (WAS_ALONE(local_member) -> cluster_seq[i] : 0)
+        fi
 }
 
-/* Whether the side of state i beats that of the best one. A tie leaves `wins` as it is. */
+/* Rule 29: whether the side of state i beats that of the best one. A tie leaves `wins` as it is. */
 inline compare_sides() {
-        wins = (SEQ(ME.writes) == SEQ(CHOSEN) -> wins : SEQ(ME.writes) > SEQ(CHOSEN));
-#ifdef LOCAL_UNCOUNTED
-        count_cluster_operations(i, count_i);
-        count_cluster_operations(best, count_best);
-        wins = (count_i == count_best -> wins : count_i > count_best)
-#else
-        wins = (IN(i, from_local) == IN(best, from_local) -> wins : IN(best, from_local))
-#endif
+        if
+        :: own_work[i] != own_work[best] -> wins = own_work[i] > own_work[best]
+        :: own_work[i] == own_work[best] && cluster_seq[i] != cluster_seq[best] ->
+                wins = cluster_seq[i] > cluster_seq[best]
+        :: else -> wins = (SEQ(ME.writes) == SEQ(CHOSEN) -> wins : SEQ(ME.writes) > SEQ(CHOSEN))
+        fi
 }
 
 /* Rules 4 and 16 */
@@ -320,6 +339,7 @@ inline choose() {
         reduce_sides();
         best = NOBODY;
         EACH(i) {
+                weigh_side();
                 if
                 :: IN(i, eligible) && best == NOBODY -> best = i
                 :: IN(i, eligible) && best != NOBODY ->
@@ -363,10 +383,15 @@ inline notice_absence() {
 inline end_force_for(daemons) {
         EACH(i) {
                 find_witnesses();
-                forced = (COUNT(daemons) + COUNT(lent) >= QUORUM -> forced & ~BIT(i) : forced)
+                if
+                :: IN(i, daemons) && COUNT(daemons) + COUNT(lent) >= QUORUM ->
+                        forced = forced & ~BIT(i)
+                :: else
+                fi
         }
 }
 
+/* The votes of a new ring are first counted with the members that were synced in the old one. */
 inline end_force() {
         if
         :: ring == ring_before && (ring & running) == (ring & running_before)
@@ -375,50 +400,53 @@ inline end_force() {
                 forced = 0;
 #endif
                 forced = (SOMEBODY_LEFT -> 0 : forced);
-#ifndef FORCE_UNTIL_SYNCED
-                end_force_for(ring & running)
+#ifdef NO_WAIT_FOR_SYNC
+                end_force_for(ring & running);
 #endif
+                end_force_for(synced)
         fi
 }
 
-/* Rule 11: whether the others need the slow member. */
-inline ask_if_needed(others) {
-        judge((others), false);
+/* Rule 11: whether the members that were judged last have to wait for the slow one. */
 #ifdef NEEDED_BY_VOTES
-        needed = lacks_votes
+#define WOULD_WAIT lacks_votes
 #else
-        needed = !ready
+#define WOULD_WAIT (!ready)
 #endif
+
+/* Rule 11, for the round that an expulsion would begin. By then, those who lack the chosen state
+ * are no survivors. Those who hold it or have joined have noted the slow member as a peer. */
+inline ask_if_needed() {
+        holders = 0;
+        EACH(i) {
+                holders = (IN(i, members & ~SLOW) && SAME(i, best) -> holders | BIT(i) : holders)
+        }
+        saved_survivors = survivors;
+#ifdef NO_STATE_UPDATE
+        judge((members & ~SLOW), false, 0);
+#else
+        survivors = survivors & holders;
+        judge((members & ~SLOW), false, holders | reached);
+#endif
+        needed = WOULD_WAIT;
+        survivors = saved_survivors;
+        judge(members, FORGIVEN, 0)
 }
 
-/* The same for the round that an expulsion would begin. By then, those who lack the chosen state
- * are no survivors, and anybody may have noted the slow member as a peer. */
-inline ask_if_needed_after_joining() {
-        saved_survivors = survivors;
-        saved_no_peers = no_peers;
-        no_peers = ALL_HOSTS;
-        EACH(i) {
-                survivors = (SAME(i, best) -> survivors : survivors & ~BIT(i))
-        }
-        ask_if_needed(members & ~SLOW);
-        survivors = saved_survivors;
-        no_peers = saved_no_peers;
-        judge(members, forgiven)
+/* Members that the best state's holder has not noted promise only after it. */
+inline follow_best() {
+        i = best;
+        find_last_peers();
+        reached = (weak && !IN(best, reached) && knows_peers -> reached & last_peers : reached)
 }
 
 /* Rule 6: the members in `reached` catch up and promise. If they suffice, they adopt the epoch. */
 inline join() {
-        /* Those that the best state's holder has not noted promise only after it. */
-        if
-        :: weak && !IN(best, reached) && !IN(best, no_peers) -> reached = reached & host[best].peers
-        :: else
-        fi;
         awaited = 0;
         EACH(i) {
                 find_witnesses();
                 if
-                :: partner != 0 &&
-                   (IN(i, survivors) || (!IN(i, no_peers) && (ME.peers & partner) == 0)) ->
+                :: partner != 0 && (IN(i, survivors) || (ME.peers & partner) == 0) ->
                         awaited = awaited | (members & BIT(i))
                 :: else
                 fi;
@@ -434,7 +462,7 @@ inline join() {
                 :: else
                 fi
         }
-        no_peers = no_peers & ~reached;
+        old_note = old_note & ~reached;
         if
         :: reached != 0 && SUBSET(awaited, reached) && COUNT(reached) + extra >= QUORUM ->
                 synced = reached;
@@ -577,7 +605,7 @@ inline write_locally() {
         host[who].writes = host[who].writes | NEWEST_WRITE;
         host[who].acked = NEWEST_WRITE;
         confirmed[who] = host[who].writes;
-        no_peers = no_peers | BIT(who);
+        old_note = old_note | BIT(who);
         local_writes = local_writes | NEWEST_WRITE
 }
 
@@ -586,14 +614,10 @@ inline force_quorum() {
         d_step {
                 was_forced = true;
                 expected_votes = (QUORATE -> expected_votes : COUNT(ring));
-                judge(AWAKE, false);
+                judge(AWAKE, false, 0);
                 forced = (lacks_votes -> forced | BIT(who) : forced);
                 forgiven = true;
-#ifdef ANY_OWN_QUORUM
                 ordered = true
-#else
-                ordered = !lacks_votes || SUBSET(AWAKE, forced) /* each daemon needs the command */
-#endif
         }
 }
 
@@ -624,24 +648,14 @@ inline begin_round() {
         synced = 0;
         again = false;
         members = AWAKE & ~expelled;
-        if
-        :: SLOW != 0 -> ask_if_needed(members & ~SLOW)
-        :: else
-        fi;
-        judge(members, forgiven);
+        judge(members, FORGIVEN, 0);
         notice_absence();
         if
         :: ready ->
                 choose();
                 printf("  hosts %d choose host %d for epoch %d, weak: %d\n", members, best, epoch,
                        weak);
-                check_tree();
-#ifdef NEED_AFTER_JOINING
-                if
-                :: (members & SLOW) != 0 -> ask_if_needed_after_joining()
-                :: else
-                fi
-#endif
+                check_tree()
         :: else -> printf("  hosts %d wait, lack votes: %d\n", members, lacks_votes)
         fi
 }
@@ -653,7 +667,8 @@ inline select_reached(candidates) {
         :: reached != 0 -> reached = (reached - 1) & candidates
         :: break
         od;
-        printf("  hosts %d join\n", reached)
+        printf("  hosts %d are ready to join\n", reached);
+        d_step { follow_best() }
 }
 
 inline expel() {
@@ -664,28 +679,39 @@ inline expel() {
 
 #define CAN_EXPEL ((members & SLOW) != 0 && members != SLOW)
 
+inline join_and_recount() {
+        join();
+        awaited = forced;
+        end_force_for(synced);
+        again = again || forced != awaited
+}
+
 inline finish_round() {
+        needed = true;
         if
         :: reached = members
-        :: CAN_EXPEL && !needed -> select_reached((members & ~SLOW)); expel()
+#if SLOW
+        :: CAN_EXPEL -> select_reached((members & ~SLOW)); d_step { ask_if_needed() }
+#endif
 #ifdef CUTS
         :: select_reached(members); cut = true
 #endif
         fi;
-        d_step {
-                join();
-#ifdef FORCE_UNTIL_SYNCED
-                awaited = forced;
-                end_force_for(synced);
-                again = again || forced != awaited
-#endif
-        }
+        d_step { join_and_recount() }
+        forgiven = false;
+#if SLOW
         if
-        :: CAN_EXPEL && synced == members && !expelled_by_primary -> /* it owes an ACK */
+        :: !needed -> expel()
+        :: needed && CAN_EXPEL && synced != 0 && !expelled_by_primary -> /* it owes an answer */
                 expelled_by_primary = true;
                 expel()
-        :: true
+        :: needed && !cut && reached != members ->
+                printf("  the slow host joins late\n");
+                reached = members;
+                d_step { join_and_recount() }
+        :: needed && (cut || reached == members)
         fi
+#endif
 }
 
 inline run_rounds() {
@@ -693,10 +719,10 @@ inline run_rounds() {
         :: again && !cut ->
                 d_step { begin_round() }
                 if
-                :: expelled != 0 && needed ->
+                :: expelled != 0 && WOULD_WAIT ->
                         printf("  the slow host is readmitted\n");
                         in_vain++;
-                        assert(in_vain <= IN_VAIN + expelled_by_primary);
+                        assert(in_vain <= expelled_by_primary); /* a primary expels in any case */
                         expelled = 0;
                         again = true
                 :: else ->
