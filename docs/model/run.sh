@@ -83,9 +83,7 @@ if [ "${FULL:-0}" = 1 ]; then # up to a minute each
     moves mixed-pair-cuts holds "$pair MOVES=5 FORCE LOCAL CUTS"
     moves mixed-three holds "HOSTS=3 MOVES=4 FORCE LOCAL CUTS"
     moves mixed-four holds "$four MOVES=4 WRITES=1 FORCE RELIST"
-    # A limit: if a member that was not alone writes in local mode, its side's earlier operations do
-    # not count, even if another member knows them to be acknowledged. A side with fewer then wins.
-    moves local-mode-forfeits fails "HOSTS=3 VOTERS=1 MOVES=5 WRITES=3 LOCAL FORCE"
+    mended confirmed-work "HOSTS=3 VOTERS=1 MOVES=5 WRITES=3 LOCAL FORCE" NO_CONFIRMED_WORK
     # A limit: a plain majority chooses by epoch and sequence. So a host that was forced and then
     # wrote in local mode can win over a cluster that has written meanwhile.
     moves forced-then-local fails "HOSTS=3 MOVES=5 LOCAL FORCE"

@@ -35,6 +35,7 @@
  * Each of these omits a part of a rule, to show that the promises depend on it:
  *
  *   NO_EARLIER_WORK   a side from local mode counts none of its operations before that
+ *   NO_CONFIRMED_WORK it counts them only if that member was alone
  *   NO_FORCED_COUNT   only survivors keep a quorum that they have by their own count
  *   NO_WAIT_FOR_SYNC  daemons that are not synced count for the quorum that ends a force
  *   NO_STATE_UPDATE   the need for a slow member is judged by the states that began the round
@@ -284,7 +285,8 @@ inline reduce_sides() {
 
 /* Weighs the side whose best state is i. Its changes from local mode, which are those of epochs
  * above the adopted one, never count. Unless that member was alone before, it may differ from the
- * cluster only by operations that were never acknowledged, so its earlier ones only break ties. */
+ * cluster only by operations that were never acknowledged, so its earlier ones only break ties,
+ * except as far as another member knows them to be acknowledged. */
 inline weigh_side() {
         local_member = NOBODY;
         EACH(j) {
@@ -304,7 +306,13 @@ inline weigh_side() {
 #ifdef NO_EARLIER_WORK
                 cluster_seq[i] = 0;
 #endif
-                own_work[i] = (WAS_ALONE(local_member) -> cluster_seq[i] : 0)
+                own_work[i] = (WAS_ALONE(local_member) -> cluster_seq[i] : 0);
+#ifndef NO_CONFIRMED_WORK
+                EACH(j) {
+                        own_work[i] = (IN(j, members & ~from_local & ~lacks[i])
+                                       -> MAX(own_work[i], SEQ(ACKED(j) & side)) : own_work[i])
+                }
+#endif
         fi
 }
 

@@ -149,6 +149,28 @@ START_TEST(operations_of_local_mode_do_not_add_to_that_work) {
 }
 END_TEST
 
+/* Node 1 is only behind node 0, and knows that their operations were acknowledged. */
+START_TEST(local_mode_does_not_cost_another_member_its_work) {
+        struct hcluster c;
+
+        hc_init(&c, 3);
+        c.votes = two_node;
+        for (size_t i = 0; i < 3; i++)
+                hc_boot(&c, i);
+        view(&c, HC_SET(0, 1, 2));
+        hc_work(&c, 0, 2, "shared");
+        work_alone(&c, 2, _i ? 9 : 1, "alone");
+        view(&c, BOTH);
+        hc_work(&c, 0, 5, "pair");
+        view(&c, HC_SET(1));
+        work_in_local_mode(&c, 0, 9, "local");
+        view(&c, HC_SET(0, 1, 2));
+        hc_alike(&c, HC_SET(0, 1, 2));
+        ck_assert(hc_has(&c, 1, _i ? "alone0" : "pair0"));
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_sides(void) {
         Suite *s = suite_create("sides");
         TCase *t = tcase_create("sides");
@@ -161,6 +183,7 @@ Suite *suite_sides(void) {
         tcase_add_test(t, what_the_cluster_has_written_stays_if_both_were_in_local_mode);
         tcase_add_test(t, local_mode_does_not_cost_a_side_its_earlier_work);
         tcase_add_test(t, operations_of_local_mode_do_not_add_to_that_work);
+        tcase_add_loop_test(t, local_mode_does_not_cost_another_member_its_work, 0, 2);
         suite_add_tcase(s, t);
         return s;
 }
