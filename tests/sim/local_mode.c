@@ -37,9 +37,8 @@ void local_mode_connect(struct node *x) {
         const struct repl_member member = self(x);
         struct pending_event *e = driver_event(REPL_QUORUM, sizeof(member.node));
 
-        memcpy(e->data, &member.node, sizeof(member.node));
         e->ev.quorum.ring = ring;
-        e->ev.quorum.nodes = (const uint32_t *)(const void *)e->data;
+        e->ev.quorum.nodes = memcpy(e->data, &member.node, sizeof(member.node));
         e->ev.quorum.n_nodes = 1;
         e->ev.quorum.quorate = true;
         e->ev.quorum.node_votes = e->ev.quorum.total_votes = e->ev.quorum.expected_votes = 1;

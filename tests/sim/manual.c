@@ -326,9 +326,10 @@ bool manual_is_settled(struct manual *m) {
         bool settled = true;
 
         for (unsigned i = 0; i < s->n; i++) {
-                if (s->nodes[i].powered && simnet_ring_nodes(s, i) == 0)
+                const uint32_t ring = simnet_ring_nodes(s, i);
+                if (s->nodes[i].powered && ring == 0)
                         settled = false;
-                else if (daemons_led_by(s, i) != 0 && !check_writable(m, simnet_ring_nodes(s, i)))
+                if (daemons_led_by(s, i) != 0 && !check_writable(m, ring))
                         settled = false;
         }
         for (unsigned i = 0; i < s->n && settled; i++)
