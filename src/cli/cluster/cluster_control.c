@@ -78,6 +78,10 @@ int cluster_force_quorum(struct cli *cli) {
         json_auto_t *forced = NULL;
         int exit = cli_ask_json(cli, 1, (const char *[]){"status"}, &before);
 
+        if (exit == 0 && if_quorate && !json_object_get(before, "force_quorum_helps")) /* 0.8.0 */
+                return cli_fail(cli, CTL_FAILED,
+                                "the running daemon is too old for --if-quorate; run `coterie "
+                                "restart` after an upgrade");
         if (!if_quorate &&
             json_is_false(json_object_get(json_object_get(before, "cluster"), "quorate")))
                 exit = ring_users_confirm(
