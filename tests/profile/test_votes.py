@@ -136,6 +136,7 @@ def a_host_that_boots_alone_does_not_wait_for_the_voter(t):
     eq(cluster.outcome(alder, READS), READS)
     waits(alder, 'waiting for node 2 (birch), which may have newer changes', [birch], True)
     is_silent_about(alder, 'remove /etc/pve')
+    says(alder, 'doctor', 'start the nodes that this one is waiting for')
     force(alder)
 
 

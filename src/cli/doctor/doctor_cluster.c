@@ -300,6 +300,8 @@ static const char *unsynced_remedy(const struct doctor *d) {
         for (size_t i = 0; (holder = json_array_get(json_object_get(d->status, "conflicts_elsewhere"), i)); i++)
                 if (cli_flag(holder, "save_failed"))
                         return "see the conflicts check below";
+        if (json_array_size(json_object_get(d->status, "waiting_for")) > 0)
+                return "start the nodes that this one is waiting for";
         return "wait; if this persists, check that node's log";
 }
 
