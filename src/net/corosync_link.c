@@ -195,6 +195,11 @@ static void tell_verdict(struct corosync_link *l) {
         l->handler->quorum(l->handler->ctx, &l->votes.verdict);
 }
 
+static void check_device_votes(struct corosync_link *l) {
+        for (size_t i = 0; i < l->nodelist.n; i++)
+                l->info_new |= votes_check_device(&l->votes, &l->nodelist.node[i]);
+}
+
 static void on_quorum(quorum_handle_t handle, uint32_t quorate, struct quorum_ring_id ring, uint32_t n_nodes, const uint32_t *nodes) {
         const void *context = NULL;
         struct corosync_link *l;
@@ -204,6 +209,7 @@ static void on_quorum(quorum_handle_t handle, uint32_t quorate, struct quorum_ri
         l = (struct corosync_link *)(uintptr_t)context;
         if (votes_notice(&l->votes, (struct net_ring){.node = ring.nodeid, .seq = ring.seq}, quorate != 0, nodes, n_nodes))
                 tell_verdict(l);
+        check_device_votes(l); /* a new node's daemon can be synced before the next recount */
 }
 
 errint_t link_recount(struct corosync_link *l) {
@@ -211,8 +217,8 @@ errint_t link_recount(struct corosync_link *l) {
 
         if (news > 0)
                 tell_verdict(l);
-        for (size_t i = 0; news >= 0 && i < l->nodelist.n; i++)
-                l->info_new |= votes_check_device(&l->votes, &l->nodelist.node[i]);
+        if (news >= 0)
+                check_device_votes(l);
         return MIN_OF(news, 0);
 }
 
