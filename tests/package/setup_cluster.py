@@ -168,7 +168,9 @@ def add_never_ends_the_quorum(one, two, three):
     one.inside('systemd-run', 'sh', '-c', WRITER.replace('%', '%%'))
     two.sh(BREAK_COROSYNC)
     refused(one, ['add', address('two')], 'systemctl restart corosync')
-    assert status(one)['writable'] and status(one)['offline'] == [{'node': 2, 'name': 'two'}]
+    assert status(one)['writable'] and status(one)['offline'] == [
+        {'node': 2, 'name': 'two', 'votes': 1, 'witness': 'none', 'vote_counts': False,
+         'has_directory': False}]
     two.sh(MEND_COROSYNC)
     two.sh('ip rule add ipproto udp blackhole')  # a firewall
     refused(one, ['add', address('two')], 'cannot reach the other nodes', 'UDP port 5405')

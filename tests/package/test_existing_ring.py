@@ -141,7 +141,8 @@ def a_script_is_warned_and_goes_on(one: Node, two: Node, _: Node) -> None:
     declines(one, 'force-quorum')
     assert not one.status()['cluster']['quorate']
     says(one, 'force-quorum', WARNING)
-    assert one.status()['offline'] == [{'node': 2, 'name': 'two'}]
+    assert one.status()['offline'] == [{'node': 2, 'name': 'two', 'votes': 1, 'witness': 'none',
+                                        'vote_counts': False, 'has_directory': False}]
 
 
 @test
