@@ -37,10 +37,8 @@ def apply_keeps_what_only_the_winner_changed(c):
     c.wait_primary([1, 2], 60, 1)
     run(c, 1, winner)
     run(c, 2, loser)
-    while c.status(1)['adopted'] <= c.status(2)['adopted']:
-        c.coterie(1, 'stop')
-        c.boot(1)
-        c.wait_primary([1], 60)
+    while c.status(1)['sequence'] <= c.status(2)['sequence']:  # more operations win
+        c.write(1, 'filler', str(c.status(1)['sequence']))
     c.script('heal')
     c.wait_primary([1, 2], 60, 2)
     c.coterie(2, 'conflicts', 'apply', '--all')
