@@ -169,7 +169,7 @@ def add_never_ends_the_quorum(one, two, three):
     two.sh(BREAK_COROSYNC)
     refused(one, ['add', address('two')], 'systemctl restart corosync')
     assert status(one)['writable'] and status(one)['offline'] == [
-        {'node': 2, 'name': 'two', 'votes': 1, 'witness': 'none', 'vote_counts': False,
+        {'node': 2, 'name': 'two', 'votes': 0, 'witness': 'none', 'vote_counts': False,
          'has_directory': False}]
     two.sh(MEND_COROSYNC)
     two.sh('ip rule add ipproto udp blackhole')  # a firewall
