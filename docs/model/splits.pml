@@ -286,7 +286,8 @@ inline reduce_sides() {
 /* Weighs the side whose best state is i. Its changes from local mode, which are those of epochs
  * above the adopted one, never count. Unless that member was alone before, it may differ from the
  * cluster only by operations that were never acknowledged, so its earlier ones only break ties,
- * except as far as another member knows them to be acknowledged. */
+ * except as far as another member knows them to be acknowledged. Unlike the code, the model counts
+ * a lone member's earlier changes even if the other side has them. */
 inline weigh_side() {
         local_member = NOBODY;
         EACH(j) {

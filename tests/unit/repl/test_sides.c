@@ -171,6 +171,31 @@ START_TEST(local_mode_does_not_cost_another_member_its_work) {
 }
 END_TEST
 
+/* Node 1, which could confirm node 0's work, is absent. */
+START_TEST(being_alone_without_a_change_is_no_work) {
+        struct hcluster c;
+
+        hc_init(&c, 3);
+        c.votes = two_node;
+        for (size_t i = 0; i < 3; i++)
+                hc_boot(&c, i);
+        view(&c, HC_SET(0, 1, 2));
+        hc_work(&c, 0, 2, "shared");
+        view(&c, HC_SET(2));
+        view(&c, BOTH);
+        hc_work(&c, 0, 5, "pair");
+        view(&c, HC_SET(1));
+        work_in_local_mode(&c, 0, 1, "repair");
+        work_in_local_mode(&c, 2, 9, "local");
+        view(&c, HC_SET(0, 2));
+        hc_step(&c, 0, &(struct repl_event){.kind = REPL_FORGIVE});
+        hc_settle(&c);
+        hc_alike(&c, HC_SET(0, 2));
+        ck_assert(hc_has(&c, 2, "pair0"));
+        hc_done(&c);
+}
+END_TEST
+
 Suite *suite_sides(void) {
         Suite *s = suite_create("sides");
         TCase *t = tcase_create("sides");
@@ -184,6 +209,7 @@ Suite *suite_sides(void) {
         tcase_add_test(t, local_mode_does_not_cost_a_side_its_earlier_work);
         tcase_add_test(t, operations_of_local_mode_do_not_add_to_that_work);
         tcase_add_loop_test(t, local_mode_does_not_cost_another_member_its_work, 0, 2);
+        tcase_add_test(t, being_alone_without_a_change_is_no_work);
         suite_add_tcase(s, t);
         return s;
 }
