@@ -1,5 +1,4 @@
-/* absent.c: the nodes that this one is waiting for, and `coterie cluster force-quorum`, which goes
- * on without them. */
+/* absent.c: `coterie cluster force-quorum`, which goes on without the absent nodes. */
 #include "admin/cluster.h"
 
 #include <glib.h>
@@ -19,8 +18,9 @@ static void append_node(const struct cluster *cluster, uint32_t node, GString *l
                                cluster_label(cluster, node, label));
 }
 
-void absent_nodes(const struct cluster *cluster, const struct repl_status *s, char *buf,
-                  size_t size) {
+/* Lists the nodes that a forced quorum goes on without, such as "node 1 (one), node 3 (three)". */
+static void absent_nodes(const struct cluster *cluster, const struct repl_status *s, char *buf,
+                         size_t size) {
         cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
         g_autoptr(GString) list = g_string_new("");
 

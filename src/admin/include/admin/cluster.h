@@ -35,6 +35,3 @@ void upgrade_command(const struct cluster *cluster, struct ctl_call *c);
 /* Takes the next step towards a writable node and answers at once; the client repeats the call.
  * With `if_quorate`, it fails unless corosync has a quorum, and never changes corosync's votes. */
 void absent_force_command(const struct cluster *cluster, struct ctl_call *c, bool if_quorate);
-/* Lists the nodes that this one is waiting for, such as "node 1 (one), node 3 (three)". */
-void absent_nodes(const struct cluster *cluster, const struct repl_status *s, char *buf,
-                  size_t size);
