@@ -106,14 +106,37 @@ errint_t compress_zstd(const void *p, size_t n, uint8_t **ret, size_t *ret_len) 
         return compress(&x, p, n, ret, ret_len);
 }
 
+/* With a context of its own, since parameters would stay in a lent one. */
+errint_t compress_zstd_after(struct zstd_prefix prefix, const void *p, size_t n, void *out, size_t room, size_t *ret_len) {
+        ZSTD_CCtx *c = ZSTD_createCCtx();
+        if (!c)
+                return -ENOMEM;
+        size_t len = ZSTD_CCtx_setParameter(c, ZSTD_c_checksumFlag, 1);
+        if (!ZSTD_isError(len))
+                len = ZSTD_CCtx_refPrefix(c, prefix.p, prefix.n);
+        if (!ZSTD_isError(len))
+                len = ZSTD_compress2(c, out, room, p, n);
+        (void)ZSTD_freeCCtx(c); /* cannot fail */
+        if (ZSTD_isError(len))
+                return from_zstd(len, -EIO);
+        *ret_len = len;
+        return 0;
+}
+
 errint_t decompress_zstd(const void *p, size_t n, void *out, size_t raw_len) {
+        return decompress_zstd_after((struct zstd_prefix){0}, p, n, out, raw_len);
+}
+
+errint_t decompress_zstd_after(struct zstd_prefix prefix, const void *p, size_t n, void *out, size_t raw_len) {
         /* Exactly one frame that states this very length: no skippable frames, none behind it, nothing to grow. */
         if (raw_len == 0 || n == 0 || ZSTD_getFrameContentSize(p, n) != raw_len || ZSTD_findFrameCompressedSize(p, n) != n)
                 return -EBADMSG;
         CLEANUP(contexts_give) struct contexts x = contexts_take();
         if (!x.d && !(x.d = ZSTD_createDCtx()))
                 return -ENOMEM;
-        size_t len = ZSTD_decompressDCtx(x.d, out, raw_len, p, n);
+        size_t len = prefix.n > 0 ? ZSTD_DCtx_refPrefix(x.d, prefix.p, prefix.n) : 0; /* for one frame only */
+        if (!ZSTD_isError(len))
+                len = ZSTD_decompressDCtx(x.d, out, raw_len, p, n);
         if (ZSTD_isError(len))
                 return from_zstd(len, -EBADMSG);
         return len == raw_len ? 0 : -EBADMSG;

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/usdt.h"
+#include "store/whole.h"
 #include <malloc.h>
 
 static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
@@ -119,9 +120,62 @@ void checkpoints_start(struct engine *e, enum store_checkpoint_kind kind) {
                 engine_job_start(e, job);
 }
 
+static void ignore_result(void *ctx, errint_t error) {
+        (void)ctx, (void)error; /* the store has logged it */
+}
+
+/* The checkpoint begins with the next checkpoints_settle, also if no operation came since the last
+ * one. */
+static void refresh_failed(struct engine *e) {
+        if (e->checkpoints.refresh_running != REFRESH_IN_ANY_CASE)
+                return;
+        struct waiter *w = waiter_new(ignore_result, NULL);
+        e->checkpoints.seq = UINT64_MAX;
+        w->next = e->checkpoints.waiters;
+        e->checkpoints.waiters = w;
+}
+
+static errint_t refresh_job_run(struct engine *e, struct store_job *job) {
+        errint_t error = whole_run_refresh(e->config.store);
+
+        (void)job;
+        (void)malloc_trim(0); /* as after a checkpoint */
+        return error;
+}
+
+static void refresh_job_done(struct engine *e, struct store_job *job, errint_t error) {
+        free(job);
+        if (error < 0)
+                refresh_failed(e);
+        engine_settle(e);
+}
+
+static void start_refresh(struct engine *e) {
+        struct store *store = e->config.store;
+
+        e->checkpoints.refresh_running = e->checkpoints.refresh_wanted;
+        e->checkpoints.refresh_wanted = REFRESH_NONE;
+        if (whole_maintain(store) == 0) /* a checkpoint came first */
+                return;
+        const bool prepared = whole_prepare_refresh(store, shared_state_read(e->config.state));
+        shared_state_done_read(e->config.state);
+        if (!prepared) {
+                refresh_failed(e);
+                return;
+        }
+        struct store_job *job = NEW(struct store_job);
+        *job = (struct store_job){.run = refresh_job_run,
+                                  .done = refresh_job_done,
+                                  .place = JOB_BESIDE_FLUSHES,
+                                  .is_database_work = true};
+        engine_job_start(e, job);
+}
+
 void checkpoints_settle(struct engine *e) {
         struct store *store = e->config.store;
 
+        if (e->checkpoints.refresh_wanted != REFRESH_NONE && engine_may_checkpoint(e))
+                start_refresh(e);
         if (!engine_may_checkpoint(e))
                 return;
         /* Once per position: what a checkpoint could not make better it does not better by being
@@ -165,15 +219,16 @@ void engine_checkpoint_up_to(struct engine *e, uint64_t seq,
         engine_post_queued_call(e, checkpoint_call, w);
 }
 
-static void ignore_result(void *ctx, errint_t error) {
-        (void)ctx, (void)error; /* the store has logged it */
+static void refresh_call(struct engine *e, void *ctx) {
+        cleanup_free enum refresh_wish *wish = ctx;
+
+        e->checkpoints.refresh_wanted = MAX_OF(e->checkpoints.refresh_wanted, *wish);
+        engine_settle(e);
 }
 
-static void forced_checkpoint_call(struct engine *e, void *ctx) {
-        e->checkpoints.seq = UINT64_MAX;
-        checkpoint_call(e, ctx);
-}
+void engine_refresh_database(struct engine *e, enum refresh_wish wish) {
+        enum refresh_wish *copy = NEW(enum refresh_wish);
 
-void engine_force_checkpoint(struct engine *e) {
-        engine_post_queued_call(e, forced_checkpoint_call, waiter_new(ignore_result, NULL));
+        *copy = wish;
+        engine_post_queued_call(e, refresh_call, copy);
 }

@@ -5,6 +5,8 @@
  * flushes, epochs and catching up need only the log, and go on meanwhile. A rescue (trouble.h) runs
  * while nothing is stepped.
  *
+ * A refresh (store/whole.h) takes its turn with the checkpoints, and may become one.
+ *
  * The runner alone calls these functions. Other threads use engine_checkpoint. */
 #pragma once
 
@@ -16,11 +18,12 @@ struct waiter;
 struct checkpoints {
         uint64_t seq;           /* what the database has; UINT64_MAX: not known */
         struct waiter *waiters; /* for a checkpoint that has not begun */
+        enum refresh_wish refresh_wanted, refresh_running;
 };
 
 /* Only if engine_may_checkpoint. The rescue of a damaged store becomes a repair. */
 void checkpoints_start(struct engine *e, enum store_checkpoint_kind kind);
-/* Begins a checkpoint if one is due, and otherwise a step of maintenance if one is wanted. */
+/* Begins a checkpoint if one is due, and otherwise a refresh or a step of maintenance. */
 void checkpoints_settle(struct engine *e);
 /* The database has everything up to seq. */
 void engine_checkpointed(struct engine *e, uint64_t seq);

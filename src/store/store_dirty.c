@@ -60,7 +60,8 @@ struct dirty_inode *dirty_mark(struct dirty *d, uint64_t ino, unsigned flags) {
         struct dirty_inode *in = inode_slot(d, ino);
         d->n_inodes += in->ino == 0;
         in->ino = ino;
-        in->flags |= flags & 0xffu;
+        in->flags |= flags & 0xfu;
+        in->recent |= flags & 0xfu;
         return in;
 }
 
@@ -73,15 +74,15 @@ static void entry_place(const struct dirty *d, struct entry_key *key) {
         d->entries[i] = key;
 }
 
-static bool entry_there(const struct dirty *d, uint32_t hash, uint64_t parent, const char *name, size_t len) {
+static struct entry_key *entry_find(const struct dirty *d, uint32_t hash, uint64_t parent, const char *name, size_t len) {
         if (d->n_entries == 0)
-                return false;
+                return NULL;
         for (size_t i = home_of(hash, d->entry_slots); d->entries[i]; i = i + 1 == d->entry_slots ? 0 : i + 1) {
-                const struct entry_key *k = d->entries[i];
+                struct entry_key *k = d->entries[i];
                 if (k->hash == hash && k->parent == parent && k->len == len && memcmp(k->name, name, len) == 0)
-                        return true;
+                        return k;
         }
-        return false;
+        return NULL;
 }
 
 void dirty_entry(struct dirty *d, uint64_t parent, const char *name, size_t len) {
@@ -89,8 +90,11 @@ void dirty_entry(struct dirty *d, uint64_t parent, const char *name, size_t len)
         if (d->seed == 0)
                 d->seed = store_random() | 1; /* names that collide cannot be chosen */
         uint32_t hash = (uint32_t)hash128_chain((struct hash128){parent, d->seed}, name, len).lo;
-        if (entry_there(d, hash, parent, name, len))
+        struct entry_key *key = entry_find(d, hash, parent, name, len);
+        if (key) {
+                key->recent = true;
                 return;
+        }
         if (must_grow(d->n_entries, d->entry_slots)) {
                 struct dirty old = *d;
                 d->entry_slots = more_slots(old.entry_slots);
@@ -100,16 +104,25 @@ void dirty_entry(struct dirty *d, uint64_t parent, const char *name, size_t len)
                                 entry_place(d, old.entries[i]);
                 (void)pages_resize(old.entries, old.entry_slots * sizeof(struct entry_key *), 0);
         }
-        struct entry_key *key = pool_take(&d->names, sizeof(*key) + len);
+        key = pool_take(&d->names, sizeof(*key) + len);
         key->parent = parent;
         key->hash = hash;
         key->len = (uint8_t)len;
+        key->recent = true;
         memcpy(key->name, name, len);
         entry_place(d, key);
         d->n_entries++;
 }
 
 /* --- all of it --- */
+
+void dirty_clear_recent(struct dirty *d) {
+        for (size_t i = 0; i < d->inode_slots; i++)
+                d->inodes[i].recent = 0;
+        for (size_t i = 0; i < d->entry_slots; i++)
+                if (d->entries[i])
+                        d->entries[i]->recent = false;
+}
 
 static void merge_inode(struct dirty *into, const struct dirty_inode *from) {
         struct dirty_inode *in = dirty_mark(into, from->ino, from->flags & ~(unsigned)DIRTY_CONTENT);

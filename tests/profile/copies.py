@@ -50,9 +50,18 @@ def serves(host, wanted, placed=True):
     host.stop()
 
 
-def checkpoints(host):
+def counter(host, name):
     lines = host.coterie('metrics').stdout.splitlines()
-    return next(int(line.split()[-1]) for line in lines if line.startswith('coterie_checkpoints'))
+    return next(int(line.split()[-1]) for line in lines if line.startswith(f'coterie_{name}_total'))
+
+
+def checkpoints(host):
+    return counter(host, 'checkpoints')
+
+
+def refreshes(host):
+    """Of either kind."""
+    return counter(host, 'refreshes') + checkpoints(host)
 
 
 def stopped_host(t):

@@ -12,8 +12,8 @@ import time
 
 import daemon
 import releases
-from copies import (PLACED, STATE, checkpoints, copy, files, fill, put, serves, start_with,
-                    stopped_host, text)
+from copies import (PLACED, STATE, checkpoints, copy, files, fill, put, refreshes, serves,
+                    start_with, stopped_host, text)
 from harness import at_least, eq, fails, test
 from hosts import DATA, DATABASE, PATIENCE, Host, Network, wait_until
 from machine import need_program
@@ -94,11 +94,11 @@ def lazy_paths_and_lock_directories_start_no_refresh(t):
     host = Host(t.dir)
     lock = host.tree / 'priv/lock/file-jobs_cfg'
 
-    def refreshes(change):
-        before = checkpoints(host)
+    def refreshes_by(change):
+        before = refreshes(host)
         change()
         time.sleep(0.35)  # three turns of the timer
-        return checkpoints(host) - before
+        return refreshes(host) - before
 
     def idle():
         lock.mkdir()
@@ -113,11 +113,11 @@ def lazy_paths_and_lock_directories_start_no_refresh(t):
         start_with(host, 'profile.hurry=EIO@1+')
         for directory in 'ha', 'priv/lock':
             (host.tree / directory).mkdir(parents=True, exist_ok=True)
-        wait_until(lambda: refreshes(idle) == 0, PATIENCE, 'the refreshes end')
+        wait_until(lambda: refreshes_by(idle) == 0, PATIENCE, 'the refreshes end')
         for change in (host.tree / 'plain').mkdir, lock.touch, (host.tree / 'plain').rmdir:
-            before = checkpoints(host)
+            before = refreshes(host)
             change()
-            wait_until(lambda: checkpoints(host) > before, PATIENCE, 'the refresh')
+            wait_until(lambda: refreshes(host) > before, PATIENCE, 'the refresh')
         lock.unlink()
         host.stop()
 

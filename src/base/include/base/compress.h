@@ -12,3 +12,13 @@ errint_t compress_zstd(const void *p, size_t n, uint8_t **ret, size_t *ret_len);
 /* Fills exactly raw_len bytes of out. -EBADMSG: not such a frame, or another length; an n or raw_len of 0 is that, too. -ENOMEM.
  * Never reads or writes out of bounds. */
 errint_t decompress_zstd(const void *p, size_t n, void *out, size_t raw_len);
+
+/* Bytes that both sides know. What repeats them costs almost nothing. */
+struct zstd_prefix {
+        const void *p;
+        size_t n;
+};
+/* Compresses into `out`, with a checksum of the raw bytes. -ENODATA: the result would exceed `room`. -ENOMEM. */
+errint_t compress_zstd_after(struct zstd_prefix prefix, const void *p, size_t n, void *out, size_t room, size_t *ret_len);
+/* As decompress_zstd. Another prefix gives -EBADMSG, if it would change the result. */
+errint_t decompress_zstd_after(struct zstd_prefix prefix, const void *p, size_t n, void *out, size_t raw_len);

@@ -44,6 +44,7 @@
         X(HOME_FLUSHES, "home_flushes", "flushes by SQLite")                                                                               \
         X(BARRIERS, "barriers", "barriers completed")                                                                                           \
         X(CHECKPOINTS, "checkpoints", "checkpoints completed")                                                                                  \
+        X(REFRESHES, "refreshes", "refreshes of the pmxcfs profile's config.db without a checkpoint")                                      \
         X(STORE_ERRORS, "store_errors", "failed I/O calls on the database files")                                                                 \
         X(HISTORY_PRUNED_BY_SIZE, "history_pruned_by_size", "versions pruned early for history_bytes_max or a full disk")                  \
         X(HISTORY_PRUNED_BY_COUNT, "history_pruned_by_count", "versions pruned early for history_versions_max")                            \

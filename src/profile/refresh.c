@@ -1,0 +1,71 @@
+/* refresh.c: see refresh.h. */
+#include "refresh.h"
+
+#include "base/failpoint.h"
+#include "base/waker.h"
+#include "store/whole.h"
+
+#define PERIOD_MS 50000u /* leaves a checkpoint ten seconds */
+#define PAUSE_MS  200u
+
+struct refresh {
+        const struct extension_host *host;
+        uint64_t timer_at_ms;
+        uint64_t look_at_ms;    /* whether the changes have paused; 0: never */
+        uint64_t last_change;   /* as whole_maintain returned it at the last look */
+        _Atomic bool listening; /* the next change sets `changed` */
+        _Atomic bool changed;
+};
+
+struct refresh *refresh_new(const struct extension_host *host) {
+        struct refresh *r = NEW(struct refresh);
+
+        r->host = host;
+        return r;
+}
+
+void refresh_free(struct refresh *r) {
+        free(r);
+}
+
+void refresh_tree_changed(struct refresh *r) {
+        if (!atomic_load(&r->listening) || !atomic_exchange(&r->listening, false))
+                return;
+        atomic_store(&r->changed, true);
+        waker_wake(r->host->wake);
+}
+
+static void look_for_pause(struct refresh *r, uint64_t change, uint64_t now_ms) {
+        r->look_at_ms = 0;
+        if (change == 0) /* only heartbeats and locks */
+                atomic_store(&r->listening, true);
+        else if (change != r->last_change)
+                r->look_at_ms = now_ms + PAUSE_MS;
+        else
+                engine_refresh_database(r->host->cluster->engine, REFRESH_IF_CHEAP);
+        r->last_change = change;
+}
+
+static void begin_period(struct refresh *r, uint64_t change, uint64_t now_ms) {
+        r->timer_at_ms = now_ms + (failpoint("profile.hurry") < 0 ? 100 : PERIOD_MS);
+        r->look_at_ms = 0;
+        atomic_store(&r->listening, true);
+        if (change != 0)
+                engine_refresh_database(r->host->cluster->engine, REFRESH_IN_ANY_CASE);
+}
+
+int refresh_tick(struct refresh *r) {
+        const uint64_t now_ms = env_now_ms();
+        /* At each tick, because healing brings a new store. */
+        const uint64_t change = whole_maintain(engine_store(r->host->cluster->engine));
+
+        if (atomic_exchange(&r->changed, false))
+                r->look_at_ms = now_ms + PAUSE_MS;
+        if (now_ms >= r->timer_at_ms)
+                begin_period(r, change, now_ms);
+        if (r->look_at_ms != 0 && now_ms >= r->look_at_ms)
+                look_for_pause(r, change, now_ms);
+        if (r->look_at_ms != 0 && r->look_at_ms < r->timer_at_ms)
+                return (int)(r->look_at_ms - now_ms);
+        return (int)(r->timer_at_ms - now_ms);
+}
