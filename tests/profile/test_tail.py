@@ -1,0 +1,212 @@
+"""Between checkpoints, changes are appended to the tail of config.db."""
+import lzma
+import random
+import signal
+import subprocess
+
+import daemon
+import releases
+from copies import (PLACED, STATE, checkpoints, copy, counter, files, fill, put, serves, start_with,
+                    text)
+from harness import eq, test
+from hosts import DATA, DATABASE, PATIENCE, Host, Network, wait_until
+from registry import test_release
+
+HURRY = 'profile.hurry=EIO@1+'
+
+
+def appends(host):
+    return counter(host, 'refreshes')
+
+
+def settle(host):
+    """Afterwards, the tail is empty and takes appends."""
+    wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+    host.coterie('sync', '--checkpoint')
+
+
+def is_fresh(host):
+    host.path('/run/probe.db').write_bytes(copy(host))
+    checked = host.coterie('check', '/run/probe.db', '--json', check=False).stdout
+    return host.status()['digest'] in checked
+
+
+def edit(host, path, content, copied=None):
+    """Waits until the change is in the tail."""
+    copied = copied or host
+    before = checkpoints(copied)
+    host.write(path, content)
+    wait_until(lambda: is_fresh(copied), PATIENCE, 'the refresh')
+    eq(checkpoints(copied), before, 'checkpoints')
+
+
+def host_with_tail(t, failpoints=HURRY):
+    host = Host(t.dir)
+    start_with(host, failpoints)
+    checkpointed = fill(host)
+    settle(host)
+    edit(host, 'storage.cfg', 'dir: local\n')
+    (host.tree / 'priv/9000').unlink()
+    edit(host, 'nodes/alder/qemu-server/100.conf', text(1, 6000))
+    return host, checkpointed, files(host)
+
+
+@test(tier='standard')
+def an_edit_is_appended_without_waiting_for_the_timer(t):
+    host = Host(t.dir)
+    host.start()
+    host.stop()
+    host.start()
+    settle(host)
+    before = checkpoints(host), counter(host, 'home_flushes')
+    written = counter(host, 'home_bytes')
+    host.write('storage.cfg', text(0, 500))
+    wait_until(lambda: appends(host) == 1, 40, 'the append, well before the timer')
+    eq((checkpoints(host), counter(host, 'home_flushes')), before)
+    eq(counter(host, 'home_bytes') - written in (4096, 8192), True)
+    wanted, saved = files(host), copy(host)
+    host.stop()
+    put(host, saved, wipe=True)
+    serves(host, wanted)
+
+
+@test
+def the_golden_tail_restores(t):
+    host = Host(t.dir)
+    put(host, lzma.decompress((DATA / 'tail-1.db.xz').read_bytes()))
+    host.start()
+    eq({path: content for path, (content, _, _) in files(host).items()},
+       {'kept': b'in the tables', 'renamed': text(0, 5000).encode(),
+        'priv/new': b'in the last frame', 'emptied': b''})
+    host.stop()
+
+
+@test(programs=('sqlite3', 'tar'))
+def each_kind_of_copy_has_the_tail(t):
+    host, _, wanted = host_with_tail(t)
+    host.run('sh', '-ec', f'''cd /run; cp {DATABASE} by-cp
+        tar -cf - -C {STATE} config.db | tar -xOf - >by-tar
+        sqlite3 {DATABASE} '.backup by-backup'
+        sqlite3 {DATABASE} .dump | sqlite3 by-dump
+        sqlite3 by-cp 'VACUUM INTO "by-vacuum"' ''')
+    host.stop()
+    for name in 'cp', 'tar', 'backup', 'dump', 'vacuum':
+        host.coterie('check', '/run/by-' + name)
+        put(host, host.path('/run/by-' + name).read_bytes(), wipe=name != 'cp')
+        serves(host, wanted)
+
+
+@test(programs=('sqlite3',))
+def a_reader_holds_up_no_append(t):
+    host, _, _ = host_with_tail(t)
+    with subprocess.Popen([*host.prefix, 'sqlite3', DATABASE, '.dump'],
+                          stdout=subprocess.PIPE) as stuck:
+        stuck.stdout.read(10000)
+        edit(host, 'user.cfg', 'beside a reader')
+        host.coterie('scrub')
+        wanted, saved = files(host), copy(host)
+        host.stop(signal.SIGKILL)
+        serves(host, wanted, placed=False)
+    eq([word for word in ('repair', 'damage') if word in host.log()], [], host.log())
+    put(host, saved)
+    serves(host, wanted)
+
+
+@test
+def a_forgotten_secret_leaves_the_tail(t):
+    host = Host(t.dir)
+    secret = random.Random(1).randbytes(300)
+    start_with(host, HURRY)
+    settle(host)
+    (host.tree / 'secret').write_bytes(secret)
+    wait_until(lambda: secret[100:130] in copy(host), PATIENCE, 'the append')
+    (host.tree / 'secret').unlink()
+    host.coterie('history', 'forget', '/etc/pve/secret')
+    eq(secret[100:130] in copy(host), False)
+    host.stop()
+
+
+@test
+def a_kill_before_the_erasure_leaves_a_good_copy(t):
+    host, _, wanted = host_with_tail(t)
+    host.stop(signal.SIGKILL)
+    start_with(host, 'tail.erase=EIO@1', check=False)
+    wait_until(lambda: daemon.process_state(host.pid()) is None, PATIENCE, 'the kill')
+    saved = copy(host)
+    serves(host, wanted, placed=False)
+    put(host, saved, wipe=True)
+    serves(host, wanted)
+
+
+@test
+def a_repaired_database_gets_a_tail(t):
+    host, _, _ = host_with_tail(t)
+    host.path(DATABASE).unlink()
+    host.write('user.cfg', 'after the removal')
+    wait_until(lambda: host.path(DATABASE).exists() and is_fresh(host), PATIENCE, 'the repair')
+    host.write('user.cfg', 'after the repair')
+    settle(host)
+    edit(host, 'user.cfg', 'appended again')
+    host.stop()
+
+
+def a_release_goes_on_after_a_kill(t, version):
+    old = releases.programs(daemon.BIN.parent, version)
+    host, _, wanted = host_with_tail(t)
+    host.stop(signal.SIGKILL)
+    host.run(old / 'coterie', 'check', DATABASE)
+    eq(PLACED in host.run(old / 'coteried-pmxcfs').stderr, False)
+    eq(files(host) == wanted, True)
+    host.write('storage.cfg', 'by the release')
+    (host.tree / 'nodes/alder/qemu-server/100.conf').unlink()
+    host.run(old / 'coterie', 'sync', '--checkpoint')
+    wanted, saved = files(host), copy(host)
+    host.stop(signal.SIGKILL)
+    serves(host, wanted, placed=False)
+    put(host, saved, wipe=True)  # it still has the frames
+    serves(host, wanted)
+
+
+def a_release_restores_a_cold_copy_whole(t, version):
+    old = releases.programs(daemon.BIN.parent, version)
+    host, checkpointed, wanted = host_with_tail(t)
+    live = copy(host)
+    host.stop()
+    for data, expected in (copy(host), wanted), (live, checkpointed):
+        put(host, data, wipe=True)
+        eq(PLACED in host.run(old / 'coteried-pmxcfs').stderr, True)
+        eq(files(host) == expected, True)
+        host.stop()
+
+
+for release in releases.since('0.7.0'):
+    for function in a_release_goes_on_after_a_kill, a_release_restores_a_cold_copy_whole:
+        test_release(__name__, release, function, timeout=900)
+
+
+@test(timeout=600)
+def the_member_with_the_longest_tail_wins(t):
+    network = Network(t.dir)
+    hosts = alder, birch, cedar = network.start_from_sample()
+    for host in hosts:
+        host.stop()
+        host.run('env', 'COTERIE_FAILPOINTS=' + HURRY, daemon.BIN / 'coteried-pmxcfs')
+        network.wait_complete()
+    for host in hosts:
+        settle(host)
+    copies = {}
+    for host in alder, cedar, birch:
+        edit(alder, 'user.cfg', 'before the copy of ' + host.name, copied=host)
+        copies[host] = copy(host)
+    wanted = files(alder)
+    alder.write('user.cfg', 'too late')
+    for host in hosts:
+        host.stop()
+    for host in hosts:
+        put(host, copies[host])
+        eq(PLACED in host.start().stderr, True)
+    network.wait_complete()
+    eq([files(host) == wanted for host in hosts], [True] * 3)
+    eq([counter(host, 'conflicts') for host in hosts], [0] * 3)
+    for host in hosts:
+        host.stop()
