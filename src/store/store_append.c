@@ -66,7 +66,8 @@ static enum placement place_payload(struct sqlite_store *s, const struct store_r
         if (r->changes->n == 0 || (r->op->kind == OP_WRITE && !size_after(r->changes, r->op->write.ino, &size)))
                 return PLACE_INLINE;
         (void)pthread_mutex_lock(&s->lock);
-        bool bulk = !r->lazy && s->level != LEVEL_FILE && burst_is_on(&s->burst, s->record_max, r->now_ms); /* level file would flush twice */
+        bool bulk = burst_is_on(&s->burst, s->record_max, r->now_ms) || (s->whole.wanted && p->len > PLACE_WHOLE_LOGGED_MAX);
+        bulk = bulk && !r->lazy && s->level != LEVEL_FILE; /* level file would flush twice */
         (void)pthread_mutex_unlock(&s->lock);
         return placement_on_append(size, p->raw_len, p->len, bulk);
 }

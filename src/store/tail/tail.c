@@ -10,7 +10,7 @@
 #include "tail_rows.h"
 
 /* A frame is written once and erased once. Beyond this size, a checkpoint costs less. */
-#define BODY_MAX (34 * KIB)
+#define BODY_MAX (68 * KIB)
 
 void tail_done(struct tail *t) {
         enc_done(&t->prefix);

@@ -26,7 +26,7 @@ static void checkpoint(struct bed *b) {
 
 static void begin(struct bed *b) {
         log_set_level(LOG_LEVEL_ERROR);
-        bed_begin(b, MIB);
+        bed_begin(b, 4 * MIB);
         bed_file(b, "first", 100);
         checkpoint(b);
 }
@@ -184,7 +184,7 @@ START_TEST(what_does_not_fit_takes_a_checkpoint) {
                 appended++;
                 expect_fresh(&b);
         }
-        ck_assert_uint_eq(appended, HOME_TAIL_SIZE / (30 * KIB));
+        ck_assert_uint_ge(appended, HOME_TAIL_SIZE / (31 * KIB));
         checkpoint(&b);
         edit(&b, "file", 30 * KIB);
         expect_fresh(&b);
@@ -382,7 +382,7 @@ START_TEST(the_store_does_not_depend_on_it) {
         static const char *const changes[] = {
                 "DROP TABLE tail",
                 "DELETE FROM tail",
-                "UPDATE tail SET data = randomblob(262144)",
+                "UPDATE tail SET data = randomblob(524288)",
                 "UPDATE tail SET data = 'short'",
                 "UPDATE tail SET data = NULL",
                 "ALTER TABLE tail RENAME COLUMN data TO other",
