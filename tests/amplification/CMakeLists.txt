@@ -4,6 +4,10 @@ set(amplify ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/amplify.py --bin $
 add_test(NAME amplification.bounds COMMAND ${amplify} --short --out ${CMAKE_BINARY_DIR}/amplification/short)
 set_tests_properties(amplification.bounds PROPERTIES LABELS standard SKIP_RETURN_CODE 77 TIMEOUT 1800)
 
+add_test(NAME amplification.profile
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/profile_sizes.py --bin ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+set_tests_properties(amplification.profile PROPERTIES LABELS standard SKIP_RETURN_CODE 77 TIMEOUT 900)
+
 # amplification.named has every cell of the matrix that has a bound. Of the others, two sizes run at night: one that stays in the
 # log, and one that goes to the content file.
 set(matrix ${amplify} --quick)

@@ -4,7 +4,7 @@
   tests/amplification/amplify.py                    the matrix: all sizes, patterns, random and text, one and many files, synced or not
   tests/amplification/amplify.py --short            the named measurements that CI runs: replace, touch, mv, edits, creation, isolated updates, ...
   tests/amplification/amplify.py --named            more of them, and longer (20 minutes, of which most is waiting)
-  tests/amplification/amplify.py --real             real text, certificates and random bytes at many sizes; draws bytes-by-size.svg
+  tests/amplification/amplify.py --real             real text, certificates and random bytes at many sizes
 
 Exit status 1 if a bound is exceeded. Writes amplification.json, .csv, .svg and .png to --out. Root, loop devices and FUSE; everything lives in namespaces of its own.
 """
@@ -70,7 +70,6 @@ def cases(options):
 
 def run(options, directory):
     import bounds
-    import plot
     import report
     print(report.LEGEND)
     print(writeback.statement())
@@ -88,7 +87,7 @@ def run(options, directory):
         outcome = matrix(options, directory, told)
     results = [r for _, r, _ in outcome if r]
     report.write_files(options.out, results, options.fs, options.level)
-    picture = (plot.draw if options.real else report.plot)(options.out, results)
+    picture = report.plot(options.out, results)
     print('written: %s/amplification.json, .csv%s' % (options.out, ' and ' + picture if picture else ''))
     bad = sum(1 for _, _, faults in outcome if faults)
     print('%d passed, %d failed, 0 skipped' % (len(outcome) - bad, bad))

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import subprocess
+import sys
 from pathlib import Path
 
 import writeback
@@ -9,6 +10,7 @@ from daemon import wait_until
 from machine import Image
 from measure import MIB, Result
 
+PATIENCE = 100 * float(os.environ.get('COTERIE_TIMEOUT_FACTOR', '1'))
 START = """
 mount --bind "$1" /var/lib
 for directory in /run /dev/shm; do mount -t tmpfs tmpfs $directory; done
@@ -24,11 +26,26 @@ exec "$0" -f -l
 class Pmxcfs:
     """Keeps its database in `directory`. `fd` is the root of its mount."""
 
-    def __init__(self, program, directory):
-        self.process = subprocess.Popen(['unshare', '-mnu', 'sh', '-ec', START, program, directory])
-        self.mount = Path(f'/proc/{self.process.pid}/root/etc/pve')
-        wait_until((self.mount / '.version').exists, 100, 'the mount of pmxcfs')
+    def __init__(self, program, directory, env=None):
+        while not self.start(program, directory, env):
+            assert Path(program).name == 'pmxcfs', f'{program} hangs at its start'
+            print('pmxcfs hangs at its start; starting it again', file=sys.stderr)
         self.fd = os.open(self.mount, os.O_RDONLY)
+
+    def start(self, program, directory, env):
+        """On a busy machine, pmxcfs sometimes mounts and then answers no request."""
+        self.process = subprocess.Popen(['unshare', '-mnu', 'sh', '-ec', START, program, directory],
+                                        env=env)
+        self.mount = Path(f'/proc/{self.process.pid}/root/etc/pve')
+        probe = ['test', '-e', self.mount / '.version']
+        try:
+            wait_until(lambda: subprocess.run(probe, timeout=PATIENCE / 4).returncode == 0,
+                       PATIENCE, 'the mount of pmxcfs')
+        except subprocess.TimeoutExpired:
+            self.process.kill()
+            self.process.wait()
+            return False
+        return True
 
     def close(self):
         os.close(self.fd)

@@ -68,6 +68,9 @@ class Pattern:
         text = ''.join(f'option{number}: {token(12)}\n' for number in range(20))
         replace(tree / f'nodes/{node}/qemu-server/{100 + guest}.conf', text.encode())
 
+    def has_edit(self, second: int) -> bool:
+        return self.edits and second % EDIT_SECONDS == EDIT_SECONDS // 2
+
     def update(self, tree: Path, second: int) -> None:
         if self.ha:
             self.manage(tree, second)
@@ -77,7 +80,7 @@ class Pattern:
             for name in SCHEDULER_LOCKS * len(self.nodes):
                 (tree / 'priv/lock' / name).mkdir()
                 (tree / 'priv/lock' / name).rmdir()
-        if self.edits and second % EDIT_SECONDS == EDIT_SECONDS // 2:
+        if self.has_edit(second):
             self.edit(tree, random.randrange(GUESTS))
 
     def manage(self, tree: Path, second: int) -> None:

@@ -13,9 +13,11 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from machine import Image
+
 DEFAULT_CENTISECS = 3000
 PERIOD = 35
-SYNC_FILE_RANGE_WRITE = 2
+START, WAIT = 2, 7  # flags of sync_file_range(2): SYNC_FILE_RANGE_WRITE, and with both waits
 
 libc = ctypes.CDLL(None, use_errno=True)
 libc.sync_file_range.argtypes = (ctypes.c_int, ctypes.c_int64, ctypes.c_int64, ctypes.c_uint)
@@ -44,29 +46,43 @@ def opened(path: Path) -> Iterator[int]:
         os.close(fd)
 
 
-def start_writing(path: Path) -> None:
+def write_pages(path: Path, flags: int) -> None:
     """As the kernel does it: without a flush, and without a commit of the journal."""
     with opened(path) as fd:
-        if libc.sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE) != 0:
+        if libc.sync_file_range(fd, 0, 0, flags) != 0:
             raise OSError(ctypes.get_errno(), f'sync_file_range {path}')
 
 
-def write_files(directory: Path) -> None:
+def write_files(directory: Path, flags: int) -> None:
     with opened(directory) as fd, os.scandir(fd) as entries:
         for entry in entries:
             with contextlib.suppress(FileNotFoundError):  # removed meanwhile
                 if entry.is_dir(follow_symlinks=False):
-                    write_files(directory / entry.name)
+                    write_files(directory / entry.name, flags)
                 elif entry.is_file(follow_symlinks=False):
-                    start_writing(directory / entry.name)
+                    write_pages(directory / entry.name, flags)
 
 
-def write_back(mountpoint: Path) -> None:
-    write_files(mountpoint)
+def write_back(mountpoint: Path, flags: int = START) -> None:
+    write_files(mountpoint, flags)
     device = mountpoint.stat().st_dev
     in_sysfs = Path(f'/sys/dev/block/{os.major(device)}:{os.minor(device)}')
     if in_sysfs.exists():  # btrfs has no single device, and keeps its metadata elsewhere
-        start_writing(Path('/dev') / in_sysfs.resolve().name)
+        write_pages(Path('/dev') / in_sysfs.resolve().name, flags)
+
+
+def run_timers(image: Image) -> None:
+    """Does at once what the kernel does to an ext4 in the minutes after a change.
+
+    It commits the journal, and later writes the dirty pages. That can allocate blocks, which takes
+    another commit. Unlike syncfs(2), this adds no flush of its own."""
+    while True:
+        before = image.counters()
+        with opened(Path(image.directory)) as fd:
+            os.fsync(fd)  # of a directory: commits the running transaction, if there is one
+        write_back(Path(image.directory), WAIT)
+        if (image.counters() - before).writes == 0:
+            return
 
 
 @contextlib.contextmanager

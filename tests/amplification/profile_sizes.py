@@ -1,0 +1,239 @@
+#!/usr/bin/env python3
+"""What replacing a file costs the disk with the pmxcfs profile, by size: in isolated edits and in
+bursts. Prints bytes and flushes at the block device of an ext4, and exits with 1 if a bound is
+exceeded. bench/README.md has the method. Needs root, loop devices and FUSE."""
+import argparse
+import contextlib
+import itertools
+import math
+import random
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+HERE = Path(__file__).resolve().parent
+sys.dont_write_bytecode = True
+sys.path[:0] = [str(HERE), str(HERE.parent / 'lib')]
+
+import daemon  # noqa: E402
+import harness  # noqa: E402
+import machine  # noqa: E402
+import plot  # noqa: E402
+import writeback  # noqa: E402
+from measure import KIB, MIB, text  # noqa: E402
+from proxmox_host import Host  # noqa: E402
+from proxmox_idle import Pattern, replace  # noqa: E402
+from report import size_name  # noqa: E402
+
+ISOLATED, BURST = 'isolated', 'burst'
+KINDS, PMXCFS = ('random', 'text'), 'pmxcfs'
+TEXT_BYTES = 8 * MIB + 999
+SIDE_BY_SIDE = 12  # isolated edits mostly wait for the daemon's timer
+FEWEST_EDITS = 24
+WARM_UP = 400  # replaces that fill pmxcfs's write-ahead log, which is dearer while it grows
+PAUSE_SECONDS = 110  # for a refresh of config.db, and then two rounds of the kernel's write-back
+
+# KiB per replace: the bounds for random bytes and for text, and what pmxcfs 9.1.6 writes.
+BOUNDS = {
+    ISOLATED: {128: (28, 28, 56), KIB: (30, 29, 70), 4 * KIB: (47, 33, 88), 8 * KIB: (67, 36, 103),
+               16 * KIB: (108, 49, 131), 32 * KIB: (163, 70, 189), 64 * KIB: (305, 116, 315),
+               128 * KIB: (460, 176, 612), 256 * KIB: (760, 345, 1623),
+               512 * KIB: (1330, 500, 4803), MIB: (2450, 810, 15944)},
+    BURST: {128: (1.6, 1.5, 30), KIB: (4.6, 2.7, 39), 4 * KIB: (10.6, 4.9, 62),
+            8 * KIB: (19.5, 6.9, 79), 16 * KIB: (37, 12, 112), 32 * KIB: (73, 22, 170),
+            64 * KIB: (145, 42, 312), 128 * KIB: (290, 82, 565), 256 * KIB: (575, 168, 1632),
+            512 * KIB: (1150, 325, 4666), MIB: (2280, 630, 15852)},
+}
+assert all(max(ours) < theirs for rows in BOUNDS.values() for *ours, theirs in rows.values())
+# Of an isolated edit up to 1 KiB: one for the log, two for ext4's commit, and those of checkpoints.
+SMALL_FLUSHES = 3.2
+
+
+class Cell(NamedTuple):
+    pattern: str
+    size: int
+    column: str
+    program: Path
+    kind: str  # of the content
+
+
+class Cost(NamedTuple):
+    """Per replace."""
+    kib: float
+    flushes: float
+
+
+def contents(kind: str, size: int) -> Iterator[bytes]:
+    if kind == 'random':
+        generator = random.Random(size)
+        return (generator.randbytes(size) for _ in itertools.count())
+    starts = (start % (TEXT_BYTES - size) for start in itertools.count(0, size))
+    return (text(1, TEXT_BYTES)[start:start + size] for start in starts)
+
+
+class Trial:
+    """One cell, on a filesystem of its own. Unless it runs by the clock, the timers of ext4 and of
+    the daemon's flushes are off, and their work is done at once."""
+
+    def __init__(self, cell: Cell, by_the_clock: bool, stack: contextlib.ExitStack) -> None:
+        self.cell, self.by_the_clock = cell, by_the_clock
+        place = stack.enter_context(tempfile.TemporaryDirectory(dir=harness.WORK))
+        self.disk = stack.enter_context(
+            machine.Image(place, 512 * MIB, mount_options='' if by_the_clock else 'commit=3600'))
+        self.host = Host(cell.program, place, hurry=cell.pattern == ISOLATED and not by_the_clock)
+        stack.callback(self.host.close)
+        if by_the_clock:
+            stack.enter_context(writeback.as_by_default([Path(place)]))
+        else:
+            self.host.coterie('set', 'commit_interval=1h')
+        files = 10 if cell.pattern == ISOLATED else max(16, min(500, 8 * MIB // cell.size))
+        self.names = [self.host.mount / f'nodes/node1/file{number}' for number in range(files)]
+        random.Random(files).shuffle(self.names)
+        self.updates = zip(itertools.cycle(self.names), contents(cell.kind, cell.size))
+
+    def replace_next(self) -> None:
+        replace(*next(self.updates))
+
+    def rest(self) -> None:
+        if self.by_the_clock:
+            time.sleep(PAUSE_SECONDS)
+        else:
+            writeback.run_timers(self.disk)
+
+    def prepare(self) -> None:
+        Pattern(ha=False, edits=False).prepare(self.host.mount)
+        for number in range(WARM_UP):
+            replace(self.host.mount / 'nodes/node1/lrm_status', b'%d' % number)
+        for _ in self.names:
+            self.replace_next()
+        self.host.checkpoint()
+        self.rest()
+
+    def burst(self) -> int:
+        for _ in self.names:
+            self.replace_next()
+        if self.by_the_clock:
+            self.rest()
+        return len(self.names)
+
+    def isolated(self, most: int) -> int:
+        """Stops after a checkpoint that the daemon makes by itself, so as to count whole cycles."""
+        for count in range(1, min(most, max(FEWEST_EDITS, 32 * MIB // self.cell.size)) + 1):
+            before = self.host.count('checkpoints')
+            if self.by_the_clock:
+                self.replace_next()
+            else:
+                self.host.edit(self.replace_next)
+            self.rest()
+            if count >= FEWEST_EDITS and self.host.count('checkpoints') > before:
+                break
+        return count
+
+
+def measure(cell: Cell, options: argparse.Namespace) -> Cost:
+    with contextlib.ExitStack() as stack:
+        trial = Trial(cell, options.by_the_clock, stack)
+        trial.prepare()
+        before = trial.disk.counters()
+        count = trial.isolated(options.edits) if cell.pattern == ISOLATED else trial.burst()
+        trial.host.checkpoint()
+        writeback.run_timers(trial.disk)
+        counted = trial.disk.counters() - before
+    return Cost(counted.written / KIB / count, counted.flushes / count)
+
+
+def faults(costs: dict[Cell, Cost]) -> Iterator[str]:
+    theirs = {cell[:2]: cost.kib for cell, cost in costs.items() if cell.column == PMXCFS}
+    for cell, cost in costs.items():
+        if cell.column not in KINDS:
+            continue
+        what = f'{cell.pattern}, {size_name(cell.size)}, {cell.kind}'
+        bound = theirs.get(cell[:2], math.inf)
+        if cell.size in BOUNDS[cell.pattern]:
+            bound = min(bound, BOUNDS[cell.pattern][cell.size][KINDS.index(cell.kind)])
+        if cost.kib > bound:
+            yield f'{what}: {cost.kib:.1f} KiB per replace, at most {bound:.1f} wanted'
+        if cell.pattern == ISOLATED and cell.size <= KIB and cost.flushes > SMALL_FLUSHES:
+            yield f'{what}: {cost.flushes:.1f} flushes per replace, at most {SMALL_FLUSHES} wanted'
+
+
+def print_table(pattern: str, costs: dict[Cell, Cost]) -> None:
+    columns = dict.fromkeys(cell.column for cell in costs)
+    print(f'\n| {pattern}: KiB / flushes |', ' | '.join(columns), '|')
+    print('|---:|' + '---:|' * len(columns))
+    for size in sorted({cell.size for cell in costs}):
+        row = (cost for cell, cost in costs.items() if cell[:2] == (pattern, size))
+        print(f'| {size_name(size)} |',
+              ' | '.join(f'{cost.kib:,.1f} / {cost.flushes:.2f}' for cost in row), '|')
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('--bin', type=Path, default=daemon.BIN, metavar='DIR')
+    parser.add_argument('--baseline', type=Path, metavar='DIR', help='another build of Coterie')
+    parser.add_argument('--pmxcfs', type=Path, metavar='PROGRAM')
+    parser.add_argument('--sizes', type=int, nargs='+', default=list(BOUNDS[BURST]),
+                        metavar='BYTES', help='others than these have only --pmxcfs as a bound')
+    parser.add_argument('--edits', type=int, default=200,
+                        help='the most isolated edits that share the last checkpoint; fewer than '
+                             'a whole cycle overstate its cost (default: %(default)s)')
+    parser.add_argument('--by-the-clock', action='store_true',
+                        help=f'leave all timers on, and pause for {PAUSE_SECONDS} s')
+    parser.add_argument('--chart', type=Path, metavar='FILE', help='draw an SVG; needs --pmxcfs')
+    parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.chart and not options.pmxcfs:
+        parser.error('--chart needs --pmxcfs')
+    return options
+
+
+def cells(options: argparse.Namespace, pattern: str) -> list[Cell]:
+    """pmxcfs does not compress, so random bytes stand for both kinds."""
+    columns = [(kind, options.bin / 'coteried-pmxcfs', kind) for kind in KINDS]
+    if options.baseline:
+        columns += [(f'baseline, {kind}', options.baseline / 'coteried-pmxcfs', kind)
+                    for kind in KINDS]
+    if options.pmxcfs:
+        columns.append((PMXCFS, options.pmxcfs, 'random'))
+    return [Cell(pattern, size, column, program.resolve(), kind)
+            for size in options.sizes for column, program, kind in columns]
+
+
+def run(options: argparse.Namespace) -> int:
+    text(1, TEXT_BYTES)  # once, before the threads need it
+    every = cells(options, ISOLATED) + cells(options, BURST)
+    with ThreadPoolExecutor(len(every) if options.by_the_clock else SIDE_BY_SIDE) as pool:
+        costs = dict(zip(every, pool.map(measure, every, itertools.repeat(options))))
+    for pattern in BOUNDS:
+        print_table(pattern, costs)
+    if options.chart:
+        plot.draw(options.chart, [(cell.pattern, cell.column, cell.size, cost.kib * KIB)
+                                  for cell, cost in costs.items()])
+    found = list(faults(costs))
+    for fault in found:
+        print('EXCEEDED ', fault)
+    return 1 if found else 0
+
+
+def main() -> int:
+    options = parse_arguments()
+    try:
+        machine.need_fuse()
+        machine.need_loop()
+        harness.enter_namespaces()
+    except machine.Skip as e:
+        print(f'skipped: {e}')
+        return 77
+    harness.make_work()
+    try:
+        return run(options)
+    finally:
+        harness.remove_work()
+
+
+if __name__ == '__main__':
+    sys.exit(main())
