@@ -2,11 +2,14 @@
 """Prints the KiB that a replace costs at the device of a ZFS pool. Run it through zfs.sh.
 
 Each contender has a pool of its own. ZFS commits every 5 s, so whoever is slower under emulation
-would pay for more commits. Heartbeats therefore run side by side by the clock. For the other rows,
-the timers of ZFS and Coterie are off, and all contenders get commits at the same points."""
+would pay for more commits. Heartbeats and the profile's edits therefore run side by side by the
+clock. For the other rows, the timers of ZFS and Coterie are off, and all contenders get commits at
+the same points."""
 import argparse
+import itertools
 import os
 import random
+import statistics
 import sys
 import tempfile
 import time
@@ -18,12 +21,14 @@ sys.dont_write_bytecode = True
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / d) for d in ('lib', 'amplification')]
 
 import daemon  # noqa: E402
-import peer  # noqa: E402
 from measure import KIB, MIB, replace, text  # noqa: E402
 from pool import Pool, commit_timer  # noqa: E402
+from proxmox_host import Host  # noqa: E402
+from proxmox_idle import Pattern  # noqa: E402
 
 LOG_HALF = 8 * MIB
 BEATS, BEAT_SECONDS = 64, 6  # two records of the log
+EDITS, EDIT_SECONDS = 8, 15.6  # each at another point between two commits
 
 
 class Contender:
@@ -75,27 +80,41 @@ class Coterie(Contender):
         self.daemon.stop()
 
 
-class Pmxcfs(Contender):
+class Proxmox(Contender):
+    """pmxcfs or the profile."""
+
     def __init__(self, pool: Pool, program: Path) -> None:
-        self.peer = peer.Pmxcfs(program, pool.directory)
-        super().__init__(pool, self.peer.mount)
+        self.host = Host(program, pool.directory, hurry=True)
+        super().__init__(pool, self.host.mount)
+
+    def flush(self) -> None:
+        self.host.flush()
+
+    def checkpoint(self) -> None:
+        self.host.checkpoint()
 
     def close(self) -> None:
         super().close()
-        self.peer.close()
+        self.host.close()
 
 
 @contextmanager
-def started(options: argparse.Namespace, timers: bool) -> Iterator[list[Contender]]:
+def started(options: argparse.Namespace, timers: bool,
+            profile: bool = False) -> Iterator[list[Contender]]:
     """All contenders on all record sizes. Prints the head of their table."""
+    def ours(pool: Pool, binaries: Path) -> Contender:
+        if profile:
+            return Proxmox(pool, binaries / 'coteried-pmxcfs')
+        return Coterie(pool, binaries, timers)
+
     with commit_timer(timers), ExitStack() as pools, ExitStack() as programs:
         work = Path(pools.enter_context(tempfile.TemporaryDirectory()))
-        makers = {'Coterie': lambda pool: Coterie(pool, options.bin, timers)}
+        makers = {'the profile' if profile else 'Coterie': lambda pool: ours(pool, options.bin)}
         if options.baseline:
-            makers['baseline'] = lambda pool: Coterie(pool, options.baseline, timers)
+            makers['baseline'] = lambda pool: ours(pool, options.baseline)
         if options.pmxcfs:
-            makers['pmxcfs'] = lambda pool: Pmxcfs(pool, options.pmxcfs)
-        if timers:
+            makers['pmxcfs'] = lambda pool: Proxmox(pool, options.pmxcfs)
+        if timers and not profile:
             makers['plain file'] = lambda pool: Floor(pool, pool.directory)
         contenders = {}
         for size in options.recordsize:
@@ -177,6 +196,44 @@ def sizes(contenders: Sequence[Contender], size: int) -> None:
         write([text(size + i, size) for i in range(count)])
 
 
+def checkpoint_share(contender: Proxmox, size: int, edits: int) -> float:
+    """The bytes that the last `edits` edits will cost in the next checkpoint. Further edits bring
+    that about, without pauses."""
+    if edits == 0 or not contender.host.is_profile:
+        return 0
+    checkpoints, cycle = contender.host.count('checkpoints'), edits
+    totals = [contender.written()]
+    while contender.host.count('checkpoints') == checkpoints:
+        contender.host.edit(lambda: contender.update('edited', random.randbytes(size)))
+        totals.append(contender.written())
+        cycle += 1
+    *plain, last = (after - before for before, after in itertools.pairwise(totals))
+    return (last - statistics.median(plain or [0])) * edits / cycle
+
+
+def isolated_edits(contenders: Sequence[Proxmox], size: int) -> None:
+    for contender in contenders:
+        contender.host.edit(lambda: contender.update('edited', random.randbytes(size)))
+        contender.checkpoint()
+    before = {c: c.written() for c in contenders}
+    since_checkpoint = dict.fromkeys(contenders, 0)
+    began = time.monotonic()
+    for edit in range(EDITS):
+        checkpoints = {c: c.host.count('checkpoints') for c in contenders}
+        for contender in contenders:  # in turn, for the single processor
+            contender.update('edited', random.randbytes(size))
+            time.sleep(1)
+        time.sleep(max(0, began + (edit + 1) * EDIT_SECONDS - time.monotonic()))
+        for c in contenders:
+            since_checkpoint[c] += 1
+            if c.host.count('checkpoints') > checkpoints[c]:
+                since_checkpoint[c] = 0
+    costs = {c: c.written() - before[c] for c in contenders}
+    cells = [(costs[c] + checkpoint_share(c, size, since_checkpoint[c])) / EDITS / KIB
+             for c in contenders]
+    print(f'| {size // KIB} KiB, isolated |', ' | '.join(f'{kib:,.1f}' for kib in cells), '|')
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('--bin', type=Path, required=True, metavar='DIR')
@@ -184,17 +241,23 @@ def main() -> None:
     parser.add_argument('--pmxcfs', type=Path, metavar='PROGRAM')
     parser.add_argument('--recordsize', nargs='+', default=['128K', '16K'])
     parser.add_argument('--kib', type=int, nargs='+', default=[1, 4, 16, 128, 1024])
-    parser.add_argument('--only', choices=['heartbeats', 'sizes'])
+    parser.add_argument('--only', choices=['heartbeats', 'sizes', 'profile'])
     options = parser.parse_args()
     random.seed(1)
-    if options.only != 'heartbeats':
+    if options.only in (None, 'sizes'):
         with started(options, timers=False) as contenders:
             rare_commits(contenders)
             for kib in options.kib:
                 sizes(contenders, kib * KIB)
-    if options.only != 'sizes':
+    if options.only in (None, 'heartbeats'):
         with started(options, timers=True) as contenders:
             heartbeats(contenders)
+    if options.only in (None, 'profile'):
+        with started(options, timers=True, profile=True) as contenders:
+            for contender in contenders:
+                Pattern(ha=False, edits=False).prepare(contender.host.mount)
+            for kib in options.kib:
+                isolated_edits(contenders, kib * KIB)
 
 
 if __name__ == '__main__':
