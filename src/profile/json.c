@@ -4,6 +4,8 @@
 #include <glib.h>
 #include <stdio.h>
 
+#define ESCAPE_LEN ((size_t)6)
+
 static void put_escape(struct enc *e, uint16_t unit) {
         char text[8];
 
@@ -67,13 +69,44 @@ static void put_log_character(struct enc *e, gunichar c) {
         }
 }
 
+/* The UTF-16 code unit of the escape \uXXXX that `text` begins with, or 0. */
+static unsigned escaped_unit(const char *text) {
+        unsigned unit = 0;
+
+        if (text[0] != '\\' || text[1] != 'u')
+                return 0;
+        for (size_t i = 2; i < ESCAPE_LEN; i++) {
+                if (!g_ascii_isxdigit(text[i]))
+                        return 0;
+                unit = unit << 4 | (unsigned)g_ascii_xdigit_value(text[i]);
+        }
+        return unit;
+}
+
+/* Of the escaped character that `text` begins with, or 0. Parsers refuse half a surrogate pair. */
+static size_t escape_length(const char *text) {
+        const unsigned unit = escaped_unit(text);
+
+        if (unit == 0 || (unit & 0xfc00) == 0xdc00)
+                return 0;
+        if ((unit & 0xfc00) != 0xd800)
+                return ESCAPE_LEN;
+        return (escaped_unit(text + ESCAPE_LEN) & 0xfc00) == 0xdc00 ? 2 * ESCAPE_LEN : 0;
+}
+
 void json_log_text(struct enc *e, const char *text) {
         const char *end = text + strlen(text);
 
         enc_u8(e, '"');
         while (text < end) {
+                size_t len = escape_length(text);
+                if (len > 0) {
+                        enc_raw(e, text, len);
+                        text += len;
+                        continue;
+                }
                 gunichar c;
-                size_t len = decode(text, (size_t)(end - text), &c);
+                len = decode(text, (size_t)(end - text), &c);
                 put_log_character(e, len > 0 ? c : '?');
                 text += MAX_OF(len, 1);
         }

@@ -15,5 +15,6 @@ static inline void json_number(struct enc *e, const char *prefix, uint64_t n) {
 void json_bytes(struct enc *e, const char *p, size_t n);
 void json_text(struct enc *e, const char *text);
 /* In quotes and in ASCII, as the cluster log shows text: a control character becomes #NNN, and a
- * byte that is not part of valid UTF-8 a question mark. */
+ * byte that is not part of valid UTF-8 a question mark. Proxmox VE sends other characters as
+ * \uXXXX, and such an escape is passed on if it is valid in JSON. */
 void json_log_text(struct enc *e, const char *text);

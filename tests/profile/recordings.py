@@ -1,4 +1,5 @@
 """Replays exchanges that were recorded with pmxcfs 9.1.6 on the sample database."""
+import errno
 import gzip
 import json
 
@@ -56,7 +57,8 @@ def expected(exchange):
 def replay(hosts, mode):
     """Returns the number of exchanges."""
     by_name, clients = {host.name: host for host in hosts}, {}
-    exchanges = load(mode)
+    # Unknown requests come last, because the profile adds them to the cluster log.
+    exchanges = sorted(load(mode), key=lambda exchange: exchange['error'] == -errno.ECHRNG)
     for exchange in exchanges:
         who = exchange['node'], exchange['uid'], exchange['gid']
         if who not in clients:

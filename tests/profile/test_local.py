@@ -2,6 +2,7 @@
 import errno
 import json
 import os
+import re
 import random
 import signal
 import socket
@@ -192,6 +193,59 @@ def odd_bytes_give_valid_json(t):
         c.ask(client.LOG, client.log_body(6, 'u', 't', b'x' * 5000))
     entries = c.log(1000)
     eq((len(entries), entries[0]['uid'], 4000 < len(entries[0]['msg']) < 4096), (32, 42, True))
+    host.stop()
+
+
+@test
+def the_log_passes_on_the_escapes_that_perl_sends(t):
+    host = started(t)
+    c = host.client()
+    for sent, shown in ((r'sch\u00f6n \u20AC', 'schön €'), (r'\ud83d\ude00', '\U0001f600'),
+                        (r'C:\\u00f6', r'C:\ö'), (r'\u0022\u005c', '"\\'),
+                        *((text, text) for text in (r'\u00f', r'\u00fg', r'\ud83d x', r'\ude00',
+                                                    r'\ud83d\ud83d', r'\u0000', r'\n', '\\u'))):
+        c.ask(client.LOG, client.log_body(6, 'u', 't', sent.encode()))
+        eq(c.log(1)[0]['msg'], shown)
+        eq(json.loads((host.tree / '.clusterlog').read_text())['data'][0]['msg'], shown)
+    c.ask(client.LOG, client.log_body(6, r'j\u00f6rg@pve', 't', br'\u00f6' * 1000))  # it is cut
+    eq((c.log(1)[0]['user'], c.log(1)[0]['msg'][:600]), ('jörg@pve', 'ö' * 600))
+    host.stop()
+
+
+@test
+def an_unknown_request_is_logged_once(t):
+    host = started(t)
+    for c in host.client(), host.client(WWW_DATA, WWW_DATA):
+        for number in 14, 14, 15, 1000, 1001, -1:
+            eq(c.call(number), (-errno.ECHRNG, b''))
+        eq(c.call(client.GET_FILE)[0], -errno.EINVAL)
+    entries = [entry for entry in reversed(c.log()) if entry['tag'] == 'coterie']
+    eq({entry['pri'] for entry in entries}, {4})
+    for text in '\n'.join(entry['msg'] for entry in entries), host.log():
+        eq(re.findall(r'unknown request (\S+); .* upgrade Coterie', text), ['14', '15', '1000'])
+    host.stop()
+
+
+@test(programs=('dpkg-query',))
+def doctor_advises_when_proxmox_is_newer(t):
+    def doctor(version, state='installed'):
+        host.path('/var/lib/dpkg/status').write_text(
+            f'Package: pve-cluster\nStatus: install ok {state}\nVersion: {version}\n'
+            'Architecture: all\nMaintainer: test\nDescription: test\n' if version else '')
+        done = host.coterie('doctor', '--json', check=False)
+        return done.returncode, [(finding['level'], finding['finding'].split()[1])
+                                 for finding in json.loads(done.stdout)
+                                 if finding['check'] == 'proxmox']
+
+    host = started(t)
+    host.path('/var/lib/dpkg').mkdir()
+    status, findings = doctor(None)
+    eq(findings, [])
+    for version in '9.1.6', '9.1.99', '9.0.7', '8.4.1', '9':
+        eq(doctor(version), (status, []), version)
+    eq(doctor('9.2.0', 'config-files'), (status, []))
+    for version, shown in ('9.2.0', '9.2'), ('9.10.1', '9.10'), ('10.0~1', '10.0'), ('1:9.3', '9.3'):
+        eq(doctor(version), (status, [('advice', shown)]), version)
     host.stop()
 
 

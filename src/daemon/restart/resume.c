@@ -193,13 +193,14 @@ static errint_t prepare(struct daemon *d, struct resume *r, struct fault *f) {
         placeholder_expect(r->call.link.peer);
         d->crash.recovered =
                 dec_u8(&r->state.sections[SECTION_CRASH]) != 0; /* 0 if it is missing */
-        error = daemon_make_parts(d, continuation(d, r), f);
+        const struct repl_continuation c = continuation(d, r);
+        error = daemon_make_parts(d, c, f);
         if (error == 0)
                 error = load_mount(d, r, f);
         if (error == 0)
                 error = load_clients(d, r, f);
         if (error == 0)
-                error = extension_load(&d->extension, &r->state, f);
+                error = extension_load(&d->extension, &r->state, c.in_place && r->process.writable, f);
         if (error == 0)
                 error = daemon_start_herald(d, f);
         return error < 0 ? error : fail_for_tests(r, f);
@@ -207,7 +208,8 @@ static errint_t prepare(struct daemon *d, struct resume *r, struct fault *f) {
 
 /* --- after it */
 
-/* Before its first view the machine refuses writes, and does not know the node's id. */
+/* Before its first view the machine refuses writes, and does not know the node's id. Nothing else
+ * may use the engine until then: any step would make the machine report that it is read-only. */
 static void await_view(struct daemon *d) {
         struct timespec until = env_until((env_now_ms() + CONNECT_MS) * 1000000u);
 
@@ -222,8 +224,6 @@ static errint_t serve(struct daemon *d, struct resume *r) {
         struct herald *herald = atomic_load(&d->herald);
         struct dec *pending = &r->state.sections[SECTION_HERALD];
 
-        if (r->process.connected)
-                await_view(d);
         fs_resume(d->fs);
         errint_t error = fuse_edge_serve(edge);
         if (r->changed)
@@ -261,6 +261,8 @@ errint_t daemon_resume(struct daemon *d, struct fault *f) {
         /* Waiting lock requests must be in place before an operation can grant them. */
         intake_set(d->intake, INTAKE_WAIT);
         errint_t error = daemon_start_engine(d, f);
+        if (error == 0 && r->process.connected)
+                await_view(d);
         if (error == 0)
                 error = extension_start(&d->extension, f);
         if (error == 0 && (error = serve(d, r)) < 0)

@@ -5,6 +5,7 @@
 #include "json.h"
 
 #include <glib.h>
+#include <unistd.h>
 
 #define DEFAULT_COUNT  50u
 #define ENTRY_OVERHEAD 48u
@@ -96,6 +97,15 @@ void logbook_write(struct logbook *l, const struct log_entry *x) {
         HOLD(&l->lock);
         own.uid = ++l->uid;
         insert(l, &own, true);
+}
+
+void logbook_write_own(struct logbook *l, uint8_t priority, const char *tag, const char *text) {
+        logbook_write(l, &(struct log_entry){.time = (uint32_t)time(NULL),
+                                             .pid = (uint32_t)getpid(),
+                                             .priority = priority,
+                                             .user = "root",
+                                             .tag = tag,
+                                             .text = text});
 }
 
 void logbook_merge(struct logbook *l, const struct log_entry *x) {

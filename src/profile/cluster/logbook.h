@@ -14,6 +14,8 @@ void logbook_free(struct logbook *l);
 
 /* An entry of this node. Its uid and node are filled in, and a long text is cut. */
 void logbook_write(struct logbook *l, const struct log_entry *x);
+/* The same for an entry that the daemon itself makes now. */
+void logbook_write_own(struct logbook *l, uint8_t priority, const char *tag, const char *text);
 /* An entry from a bulletin. One that is already there is ignored. */
 void logbook_merge(struct logbook *l, const struct log_entry *x);
 /* The newest entries first. Count 0 means 50; user "" means all. */

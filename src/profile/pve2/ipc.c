@@ -9,6 +9,7 @@
 #include <poll.h>
 #include <qb/qbipcs.h>
 #include <qb/qbloop.h>
+#include <stdio.h>
 #include <unistd.h>
 
 static struct {
@@ -18,6 +19,7 @@ static struct {
         qb_ipcs_connection_t *admitted; /* libqb is about to watch its socket */
         struct thread_loop thread;
         struct enc request, reply; /* the thread's; they keep their memory */
+        uint64_t reported;         /* the thread's; a bit for each unknown request */
 } ipc = {.thread.wake = -1};
 
 /* The context of root's connections; that of the others is NULL. */
@@ -32,6 +34,23 @@ static int32_t on_accept(qb_ipcs_connection_t *c, uid_t uid, gid_t gid) {
                 return -EMFILE;
         ipc.admitted = c;
         return 0;
+}
+
+/* Proxmox VE counts its requests from 1. Ids far beyond those share a bit, so that no client can
+ * flood the logs. */
+static void report_unknown(int32_t id) {
+        const uint64_t bit = UINT64_C(1) << MIN_OF((uint32_t)id, 63u);
+        char text[200];
+
+        if (ipc.reported & bit)
+                return;
+        ipc.reported |= bit;
+        (void)snprintf(text, sizeof(text),
+                       "the pmxcfs profile has refused the unknown request %d; Proxmox VE may be "
+                       "newer than Coterie %s, so upgrade Coterie",
+                       id, COTERIE_VERSION);
+        log_warning("%s", text);
+        service_warn(ipc.service, text);
 }
 
 static errint_t answer(qb_ipcs_connection_t *c, int32_t id, const uint8_t *message, size_t size) {
@@ -52,6 +71,8 @@ static errint_t answer(qb_ipcs_connection_t *c, int32_t id, const uint8_t *messa
         errint_t r = service_answer(ipc.service, client, id,
                                     ipc.request.len ? ipc.request.data : message, ipc.request.len,
                                     &ipc.reply);
+        if (r == -ECHRNG)
+                report_unknown(id);
         /* A reply that cannot be sent would leave the client waiting for ever. */
         return r == 0 && sizeof(struct qb_ipc_response_header) + ipc.reply.len > room ? -ENOBUFS
                                                                                       : r;

@@ -106,6 +106,11 @@ static void write_log(struct service *s, uint32_t pid, const struct pve_request 
         peers_flush(s->peers);
 }
 
+void service_warn(struct service *s, const char *text) {
+        logbook_write_own(s->logbook, LOG_WARNING, "coterie", text);
+        peers_flush(s->peers);
+}
+
 static errint_t dispatch(struct service *s, struct service_client client,
                          const struct pve_request *q, struct enc *out) {
         switch (q->id) {

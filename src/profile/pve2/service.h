@@ -30,6 +30,9 @@ struct service_client {
 errint_t service_answer(struct service *s, struct service_client client, int32_t id,
                         const void *body, size_t len, struct enc *out);
 
+/* Writes a warning to Proxmox VE's cluster log, on all nodes. */
+void service_warn(struct service *s, const char *text);
+
 /* These two, like every request about the tree, fail with -EIO while the node has none. */
 errint_t service_versions(struct service *s, struct enc *out);
 errint_t service_guests(struct service *s, struct enc *out);

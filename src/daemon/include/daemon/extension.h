@@ -26,9 +26,11 @@ struct extension {
 
         /* The tree is loaded, and the engine does not run yet. */
         void *(*create)(const struct extension_host *host);
-        /* Only after `coterie restart`: takes what save has written. Reports errors in d. */
-        void (*load)(void *self, struct dec *d);
-        /* The engine runs, and no request has been served yet. An error ends the daemon. */
+        /* Only after `coterie restart`: takes what save has written. Reports errors in d.
+         * `continues`: the node was writable, and nobody can have written without it since. */
+        void (*load)(void *self, struct dec *d, bool continues);
+        /* The engine runs, and no request has been served yet. After a restart, the node is
+         * connected to the cluster again if it was before. An error ends the daemon. */
         errint_t (*start)(void *self, char reason[EXTENSION_REASON]);
         /* Returns the milliseconds until the next call is due, or -1 for never. Only this and start
          * may submit operations: a restart waits for those that are under way. */
