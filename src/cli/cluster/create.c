@@ -6,6 +6,7 @@
 #include "common/profile_host.h"
 #include "common/progress.h"
 #include "conf_apply.h"
+#include "conf_keys.h"
 #include "host.h"
 #include "ring_users.h"
 #include "running_conf.h"
@@ -98,6 +99,21 @@ static int check_running_port(const struct host *h, const char *cluster) {
                         cluster, wanted_port(h));
 }
 
+/* corosync opens its port only for a second node, and would then find it taken. */
+static int check_port_is_free(const struct host *h, const char *text) {
+        cleanup_free struct conf *conf = NEW(struct conf);
+        char reason[256];
+
+        if (wanted_port(h) == 0 ||
+            conf_parse(text, strlen(text), conf, reason, sizeof(reason)) < 0 ||
+            !conf_keys_use_port(conf, wanted_port(h)))
+                return 0;
+        return cli_fail(h->cli, CTL_USAGE,
+                        "--direct-port %u is corosync's own port; choose a free one, such as %u; "
+                        "nothing was changed",
+                        wanted_port(h), conf_keys_use_port(conf, 5415) ? 5425u : 5415u);
+}
+
 static void describe_port(const struct host *h) {
         if (wanted_port(h) != 0 && !h->cli->json)
                 (void)printf("would set direct_port = %u in %s\n", wanted_port(h),
@@ -172,8 +188,11 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
                                  .key = key,
                                  .role = HOST_FOUNDS,
                                  .direct_port = wanted_port(h)};
-        g_autofree char *problem = host_check(h, &plan);
+        int exit = check_port_is_free(h, conf);
 
+        if (exit != 0)
+                return exit;
+        g_autofree char *problem = host_check(h, &plan);
         if (problem)
                 return cli_fail(h->cli, CTL_FAILED, "%s; nothing was changed", problem);
         if (disk_journals_times(h->options.db.text))
@@ -184,7 +203,7 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
                 return 0;
         }
         progress_step(h->cli, "starting corosync and coteried", 0, PROGRESS_SHARE);
-        int exit = start(h, &plan, cluster);
+        exit = start(h, &plan, cluster);
         if (exit == 0 && h->tree.conf_version > 0)
                 exit = replace_tree_copy(h, conf);
         if (exit != 0)
@@ -276,6 +295,9 @@ int cluster_create_on_ring(struct cli *cli) {
                                ?: cli_done(cli,
                                            "the cluster %s already has a tree; nothing was changed",
                                            cluster);
+        int exit = check_port_is_free(&h, h.corosync->text);
+        if (exit != 0)
+                return exit;
         if (h.tree.conf_version > h.corosync->conf.version)
                 (void)cli_fail(
                         cli, 0,
@@ -290,7 +312,7 @@ int cluster_create_on_ring(struct cli *cli) {
                                        .keeps_corosync = true,
                                        .foreign_ring = true,
                                        .direct_port = wanted_port(&h)};
-        const int exit = start(&h, &plan, cluster);
+        exit = start(&h, &plan, cluster);
         if (exit != 0)
                 return exit;
         return cli_done(cli,

@@ -51,6 +51,8 @@ void check_exclusions(struct doctor *d);
 void check_wear(struct doctor *d);
 /* doctor_etckeeper.c */
 void check_etckeeper(struct doctor *d);
+/* doctor_proxmox.c */
+void check_proxmox(struct doctor *d);
 /* doctor_hidden.c */
 void check_hidden(struct doctor *d);
 /* doctor_disk.c */
