@@ -26,6 +26,8 @@ static errint_t find(const char *file, int (*matches)(struct libmnt_fs *fs, void
                 return -ENOENT;
 
         ret->device = mnt_fs_get_devno(fs);
+        copy_text(ret->target, sizeof(ret->target), mnt_fs_get_target(fs));
+        copy_text(ret->root, sizeof(ret->root), mnt_fs_get_root(fs));
         copy_text(ret->type, sizeof(ret->type), mnt_fs_get_fstype(fs));
         copy_text(ret->source, sizeof(ret->source), mnt_fs_get_source(fs));
         copy_text(ret->options, sizeof(ret->options), mnt_fs_get_vfs_options(fs));

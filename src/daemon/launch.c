@@ -208,6 +208,8 @@ static void announce_parent(void *ctx, int exit, const char *text) {
         struct background *b = ctx;
         int null;
 
+        /* Not earlier: until our parent has exited, autofs lets only the automounter's process group reach the mount point. */
+        (void)setsid();
         (void)dprintf(b->fd, "%c%s", (char)exit, text); /* a parent that was killed does not listen */
         null = open("/dev/null", O_RDWR | O_CLOEXEC);
         if (null >= 0) {
@@ -256,7 +258,6 @@ static int run_in_background(const struct launch *l) {
         }
         struct background b = {.fd = fds[1]};
         close_inherited_but(b.fd);
-        (void)setsid();
         if (chdir("/") < 0)
                 return 1;
         return run_daemon(l, announce_parent, &b);

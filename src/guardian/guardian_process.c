@@ -137,6 +137,8 @@ static void keep_mount(struct guard *g) {
 static void take_file(struct guard *g, int abort_fd) {
         g->mounted = true;
         (void)place_of(g->config.mountpoint, &g->place); /* else it is nobody's, and left alone */
+        /* From here on it must outlive the daemon's process group. Outside that group, autofs would have kept it from the mount point. */
+        (void)setsid();
         g->abort_fd = abort_fd;
 }
 
@@ -292,7 +294,6 @@ static void become(struct guard *g) {
         char title[512];
         sigset_t all;
 
-        (void)setsid(); /* a terminal's signals go to the daemon's group */
         (void)sigfillset(&all);
         (void)pthread_sigmask(SIG_SETMASK, &all, NULL);
         (void)signal(SIGCHLD, SIG_IGN); /* nobody waits for its children */

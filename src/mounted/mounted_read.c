@@ -3,6 +3,7 @@
 
 #include "base/compare.h"
 #include "base/io.h"
+#include "mounted/binds.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -29,7 +30,15 @@ int path_compare(const void *a, const void *b, void *unused) {
 static int open_name(int parent, const char *name, int flags) {
         struct open_how how = {.flags = (uint64_t)(flags | O_NOFOLLOW | O_CLOEXEC),
                                .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
+        const int fd = (int)syscall(SYS_openat2, parent, name, &how, sizeof(how));
 
+        if (fd >= 0 || errno != EXDEV)
+                return fd;
+        if (!binds_is_in_place(parent, name)) {
+                errno = EXDEV;
+                return -1;
+        }
+        how.resolve &= ~(uint64_t)RESOLVE_NO_XDEV;
         return (int)syscall(SYS_openat2, parent, name, &how, sizeof(how));
 }
 

@@ -34,6 +34,9 @@ foreach(series 6.1 6.12)
   set_tests_properties(kernel.${series}_soak PROPERTIES LABELS "soak;guest" ENVIRONMENT COTERIE_KILLS=200 SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
 endforeach()
 set_tests_properties(kernel.6.1_permissions PROPERTIES LABELS "nightly;release;guest")
+add_test(NAME kernel.automount COMMAND ${CMAKE_SOURCE_DIR}/tests/kernels/boot.sh 6.1 ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
+  ${CMAKE_SOURCE_DIR}/tests/kernels/automount.sh)
+set_tests_properties(kernel.automount PROPERTIES LABELS "nightly;guest" SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)
 add_test(NAME kernel.zfs COMMAND ${CMAKE_SOURCE_DIR}/tests/kernels/boot.sh --zfs 6.1 ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
   ${CMAKE_SOURCE_DIR}/tests/kernels/zfs.sh test)
 set_tests_properties(kernel.zfs PROPERTIES LABELS "nightly;guest" SKIP_RETURN_CODE 77 TIMEOUT 7200 RUN_SERIAL ON)

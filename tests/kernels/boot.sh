@@ -59,7 +59,7 @@ cp "$(find "$kernel" -type f -path '*/bin/busybox')" "$work/initrd/"
 {
         echo '#!/busybox sh'
         modprobe -d "$kernel" -S "$version" -a --show-depends virtio_pci 9pnet_virtio 9p overlay \
-                fuse loop crc32c_generic ext4 veth bridge |
+                fuse loop crc32c_generic ext4 veth bridge autofs4 |
                 awk '$1 == "insmod" && !seen[$2]++ { print $2 }' |
                 while read -r module; do
                         xz -dcf "$module" >"$work/initrd/$(basename "$module" .xz)"

@@ -15,7 +15,7 @@ mount -t cgroup2 cgroup2 "$root/sys/fs/cgroup"
 mount -t tmpfs -o mode=755 tmpfs "$root/run"
 mount -t tmpfs -o mode=1777 tmpfs "$root/tmp"
 mount -t tmpfs -o mode=755,nosuid tmpfs "$root/dev"
-for node in null zero full random urandom tty fuse cpu_dma_latency; do
+for node in null zero full random urandom tty fuse autofs cpu_dma_latency; do
         [ -c "/dev/$node" ] || continue
         touch "$root/dev/$node"
         mount --bind "/dev/$node" "$root/dev/$node"

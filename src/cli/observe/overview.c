@@ -5,6 +5,7 @@
 #include "common/command_line.h"
 #include "common/nodes.h"
 #include "common/profile_host.h"
+#include "mounted/binds.h"
 
 #include <glib.h>
 #include <inttypes.h>
@@ -406,6 +407,9 @@ void overview_print(const struct cli *cli, const json_t *status) {
         advise_on_refused(&advice, json_object_get(status, "fenced_processes"), "fenced process");
         advise_on_refused(&advice, json_object_get(status, "incomplete_files"), "incomplete file");
         advise_on_tree(&advice, status);
+        if (binds_hide_tree(cli_text(status, "mountpoint")))
+                add(&advice, HIDDEN_MOUNT_FINDING "; " HIDDEN_MOUNT_REMEDY,
+                    cli_text(status, "mountpoint"));
         if (advice.n == 0)
                 add(&(struct rows){.cli = cli, .table = t, .label = advice.label}, "nothing to do");
         table_print_wrapped(t);

@@ -1,6 +1,6 @@
 /* overview.h: the first lines of `coterie status`: whether this node can write, which nodes are
- * missing, and what to do. They are derived from the daemon's status report alone; `coterie doctor`
- * has the checks that ask corosync, the disk and the other nodes. */
+ * missing, and what to do. They are derived from the daemon's status report and the table of mounts;
+ * `coterie doctor` has the checks that ask corosync, the disk and the other nodes. */
 #pragma once
 
 #include "cli.h"
@@ -10,6 +10,10 @@ void overview_print(const struct cli *cli, const json_t *status);
 const char *overview_member_state(const json_t *member, bool quorate);
 /* If so, what the report says about the members may be out of date. */
 bool overview_disk_hangs(const json_t *status);
+
+#define HIDDEN_MOUNT_FINDING "the daemon runs, but its mount at %s is not visible to this process"
+#define HIDDEN_MOUNT_REMEDY                                                                        \
+        "unmount what covers it, or run the daemon and this command in the same mount namespace; options such as PrivateTmp= and ProtectSystem= give a unit its own"
 
 #define LOCAL_MODE_FINDING "local mode: what is written here may become conflict records"
 #define LOCAL_MODE_REMEDY                                                                          \

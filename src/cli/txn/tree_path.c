@@ -3,6 +3,7 @@
 
 #include "base/resolve.h"
 #include "config/options.h"
+#include "mounted/binds.h"
 #include "mounted/mounted.h"
 #include "submit.h"
 
@@ -85,16 +86,44 @@ static char *read_plainly(const char *mountpoint, const char *argument) {
         return g_strdup(resolve_below(mountpoint, whole));
 }
 
-/* The same, but symlinks outside the tree are followed too. */
+/* The tree's path of a resolved one, which may lie in a bind mount; NULL if it has none. */
+static char *read_resolved(const char *mountpoint, const char *resolved) {
+        g_autofree char *translated = binds_translate(mountpoint, resolved);
+
+        return g_strdup(resolve_below(mountpoint, translated));
+}
+
+/* If the letters of an argument lead into a bind mount outside the mount point, the path that they
+ * have below the mount point; else a copy of the argument. Only the bind mount is resolved. */
+static char *leave_bind(const char *mountpoint, const char *argument) {
+        char here[PATH_MAX];
+        g_autofree char *whole = tidy(argument, getcwd(here, sizeof(here)) ?: "/");
+
+        for (const char *end = whole; *end;) {
+                end += 1 + strcspn(end + 1, "/");
+                g_autofree char *above = g_strndup(whole, (size_t)(end - whole));
+                if (resolve_below(mountpoint, above))
+                        break;
+                g_autofree char *translated = binds_translate(mountpoint, above);
+                if (strcmp(translated, above) != 0)
+                        return g_strconcat(translated, end, NULL);
+        }
+        return g_strdup(argument);
+}
+
+/* As read_plainly, but symlinks outside the tree and bind mounts are followed too. */
 static char *read_mounted(const char *mountpoint, const char *argument) {
         const struct resolve_options options = {.past = true, .literal = mountpoint};
         char *plain = read_plainly(mountpoint, argument);
         cleanup_free char *whole = NULL;
         char why[RESOLVE_WHY];
 
-        if (plain || resolve_path(argument, options, &whole, why) < 0)
+        if (plain)
                 return plain;
-        return g_strdup(resolve_below(mountpoint, whole));
+        g_autofree char *unbound = leave_bind(mountpoint, argument);
+        if (resolve_path(unbound, options, &whole, why) < 0)
+                return NULL;
+        return read_resolved(mountpoint, whole);
 }
 
 /* "/a" of "/a/b". */
@@ -163,9 +192,10 @@ struct opening {
 
 static void note_link(void *opening, const char *link, const char *rest) {
         const struct opening *o = opening;
-        g_autofree char *whole = g_strconcat(link, rest, NULL);
+        g_autofree char *translated = binds_translate(o->mountpoint, link);
+        g_autofree char *whole = g_strconcat(translated, rest, NULL);
         g_autofree char *path = read_plainly(o->mountpoint, whole);
-        const char *own = resolve_below(o->mountpoint, link);
+        const char *own = resolve_below(o->mountpoint, translated);
 
         if (!o->options.links || !own)
                 return;
@@ -233,8 +263,9 @@ struct cli_problem tree_path_try(const struct cli *cli, const char *argument,
                                              .ctx = &o};
         const char *given = argument ?: mountpoint;
         g_autofree char *mounted = g_strconcat(is_rooted(&o, given) ? mountpoint : "", given, NULL);
-        errint_t r = resolve_path(mounted, walk, &whole, why);
-        const char *path = r == 0 ? resolve_below(mountpoint, whole) : NULL;
+        g_autofree char *unbound = options.literal ? leave_bind(mountpoint, mounted) : NULL;
+        errint_t r = resolve_path(unbound ?: mounted, walk, &whole, why);
+        g_autofree char *path = r == 0 ? read_resolved(mountpoint, whole) : NULL;
         if (!path)
                 return refuse_outside(&o, mounted, whole, why);
         r = txn_path_check(path);

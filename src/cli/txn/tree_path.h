@@ -2,9 +2,9 @@
  * and settings ask here.
  *
  * An argument has two readings. The *mounted* one is the shell's: /etc/cluster.d/app/conf, a path
- * relative to the working directory, or one through a symlink into the tree. The *rooted* one
- * begins at the root of the tree: /app/conf. Each function says which it takes if both are
- * possible.
+ * relative to the working directory, or one through a symlink or a bind mount into the tree. The
+ * *rooted* one begins at the root of the tree: /app/conf. Each function says which it takes if both
+ * are possible.
  *
  * Functions that return int return an exit status, after printing one line if it is not 0.
  * Main thread. */

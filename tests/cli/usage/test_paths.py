@@ -40,10 +40,12 @@ def all_commands_take_all_forms(t):
     (top / 'f').write_text('old')
     (t.dir / 'alias').symlink_to(top)
     (t.dir / 'source').mkdir()
+    (t.dir / 'bound').mkdir()
+    subprocess.run(['mount', '--bind', top, t.dir / 'bound'], check=True)
     at = now(d)
     r.backup()
     save(d, item(f'/{TOP}/f', b'discarded'))
-    for i, form in enumerate((str(top), f'/{TOP}', str(t.dir / 'alias'), '.')):
+    for i, form in enumerate((str(top), f'/{TOP}', str(t.dir / 'alias'), '.', str(t.dir / 'bound'))):
         def run(*words, text=''):
             return coterie(d, *words, cwd=top, text=text).stdout
         path, since = f'{form}/f', now(d)
@@ -67,6 +69,7 @@ def all_commands_take_all_forms(t):
             eq(run('rule', 'list'), f'r  plain /{TOP}/*.key\n')
             run('set', f'history_exclude=*.lock,{form}/*.key')
             eq(excluded(d), f'*.lock,/{TOP}/*.key')
+    subprocess.run(['umount', t.dir / 'bound'], check=True)
     d.stop()
     eq(coterie(d, 'repo', 'cat', r.path, 'latest', f'/etc/cluster.d/{TOP}/f').stdout, 'old')
 

@@ -7,9 +7,13 @@
 
 #include "base/base.h"
 
+#include <limits.h>
+
 /* Strings that do not fit are truncated. */
 struct mount_entry {
         dev_t device;
+        char target[PATH_MAX];
+        char root[PATH_MAX]; /* the path within the filesystem that is mounted at the target */
         char type[64];
         char source[256];
         char source_escaped[256]; /* for display: whitespace and backslashes in octal */

@@ -1,7 +1,8 @@
 /* mounted.h: reads and replaces the states of paths in the mounted tree.
  *
  * `root` is a descriptor of the mount and paths are "/a/b", of any depth. No function follows a
- * symlink or leaves the mount. Main thread only. */
+ * symlink or enters another mount, unless that binds a path of the tree to itself.
+ * Main thread only. */
 #pragma once
 
 #include "core/txn.h"
