@@ -26,7 +26,7 @@ def the_tree_is_mounted_on_demand(host):
     with host.booted(PATIENCE) as m:
         assert m.sh(f'findmnt -no FSTYPE --mountpoint {TREE}') == 'autofs\n'
         m.sh(f'echo first >{TREE}/file')
-        assert m.sh(f'cd {TREE}; coterie restart >&2; coterie show file') == 'first\n'
+        assert m.sh(f'cd {TREE}; coterie restart >&2; cat file') == 'first\n'
         wait_for_the_end()
         assert m.sh(f'cat {TREE}/file') == 'first\n'
         m.systemctl('stop', UNIT)
