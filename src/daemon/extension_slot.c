@@ -15,7 +15,8 @@ struct fs_root_files extension_files(const struct extension_slot *x) {
         return (struct fs_root_files){.list = x->ops->files, .n = x->ops->n_files, .ctx = x->self};
 }
 
-errint_t extension_load(const struct extension_slot *x, struct handover *state, bool continues, struct fault *f) {
+errint_t extension_load(const struct extension_slot *x, struct handover *state, bool continues,
+                        struct fault *f) {
         if (!x->self || !handover_has(state, SECTION_EXTENSION))
                 return 0;
         x->ops->load(x->self, &state->sections[SECTION_EXTENSION], continues);

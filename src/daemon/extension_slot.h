@@ -14,7 +14,8 @@ struct extension_slot {
 
 void extension_create(struct extension_slot *x, const struct extension_host *host);
 struct fs_root_files extension_files(const struct extension_slot *x);
-errint_t extension_load(const struct extension_slot *x, struct handover *state, bool continues, struct fault *f);
+errint_t extension_load(const struct extension_slot *x, struct handover *state, bool continues,
+                        struct fault *f);
 errint_t extension_start(const struct extension_slot *x, struct fault *f);
 int extension_tick(const struct extension_slot *x);
 void extension_alarm(void *slot, const char *text); /* fits struct conflict_listener */

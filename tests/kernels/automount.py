@@ -21,8 +21,8 @@ def the_tree_is_mounted_on_demand(host):
 
     host.systemctl('disable', 'coterie')
     host.write('etc/fstab', f'/var/lib/coterie/tree.db {TREE} coterie '
-                            'standalone,log_size=1M,x-systemd.automount,x-systemd.mount-timeout=5min,'
-                            'x-systemd.idle-timeout=20s 0 0\n')
+                            'standalone,log_size=1M,x-systemd.automount,'
+                            'x-systemd.mount-timeout=5min,x-systemd.idle-timeout=20s 0 0\n')
     with host.booted(PATIENCE) as m:
         assert m.sh(f'findmnt -no FSTYPE --mountpoint {TREE}') == 'autofs\n'
         m.sh(f'echo first >{TREE}/file')

@@ -244,7 +244,8 @@ def doctor_advises_when_proxmox_is_newer(t):
     for version in '9.1.6', '9.1.99', '9.0.7', '8.4.1', '9':
         eq(doctor(version), (status, []), version)
     eq(doctor('9.2.0', 'config-files'), (status, []))
-    for version, shown in ('9.2.0', '9.2'), ('9.10.1', '9.10'), ('10.0~1', '10.0'), ('1:9.3', '9.3'):
+    newer = {'9.2.0': '9.2', '9.10.1': '9.10', '10.0~1': '10.0', '1:9.3': '9.3'}
+    for version, shown in newer.items():
         eq(doctor(version), (status, [('advice', shown)]), version)
     host.stop()
 

@@ -1,6 +1,6 @@
 /* overview.h: the first lines of `coterie status`: whether this node can write, which nodes are
- * missing, and what to do. They are derived from the daemon's status report and the table of mounts;
- * `coterie doctor` has the checks that ask corosync, the disk and the other nodes. */
+ * missing, and what to do. They are derived from the daemon's status report and the table of
+ * mounts; `coterie doctor` has the checks that ask corosync, the disk and the other nodes. */
 #pragma once
 
 #include "cli.h"

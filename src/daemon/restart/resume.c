@@ -200,7 +200,8 @@ static errint_t prepare(struct daemon *d, struct resume *r, struct fault *f) {
         if (error == 0)
                 error = load_clients(d, r, f);
         if (error == 0)
-                error = extension_load(&d->extension, &r->state, c.in_place && r->process.writable, f);
+                error = extension_load(&d->extension, &r->state, c.in_place && r->process.writable,
+                                       f);
         if (error == 0)
                 error = daemon_start_herald(d, f);
         return error < 0 ? error : fail_for_tests(r, f);

@@ -45,7 +45,8 @@ def all_commands_take_all_forms(t):
     at = now(d)
     r.backup()
     save(d, item(f'/{TOP}/f', b'discarded'))
-    for i, form in enumerate((str(top), f'/{TOP}', str(t.dir / 'alias'), '.', str(t.dir / 'bound'))):
+    forms = str(top), f'/{TOP}', str(t.dir / 'alias'), '.', str(t.dir / 'bound')
+    for i, form in enumerate(forms):
         def run(*words, text=''):
             return coterie(d, *words, cwd=top, text=text).stdout
         path, since = f'{form}/f', now(d)

@@ -102,7 +102,8 @@ def a_single_file_that_is_bound(t):
     (d.mnt / 'app/f').write_text('old')
     at = now(d)
     (d.mnt / 'app/f').write_text('new')
-    assert '+new' in within(d, 'mount --bind $T/app/f $T/app/f', 'diff', d.mnt / 'app', '--from', at)
+    mounts = 'mount --bind $T/app/f $T/app/f'
+    assert '+new' in within(d, mounts, 'diff', d.mnt / 'app', '--from', at)
 
 
 @test
