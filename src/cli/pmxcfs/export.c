@@ -3,6 +3,7 @@
 #include "commands.h"
 #include "common/output.h"
 #include "common/progress.h"
+#include "export_source.h"
 #include "pmxcfs_rules.h"
 #include "rows.h"
 #include "summary.h"
@@ -228,8 +229,10 @@ static int cli_export(struct cli *cli) {
         struct state state;
 
         int exit = check_absent(cli, file);
-        if (exit == 0)
-                exit = image_get_state(cli, from, &state);
+        if (exit == 0 && from)
+                exit = export_source_load(cli, from, &state);
+        else if (exit == 0)
+                exit = image_fetch_state(cli, false, &state);
         progress_end();
         if (exit != 0)
                 return exit;
@@ -243,12 +246,14 @@ const struct cli_command command_export = COMMAND(
         "export", NULL, NULL, "write the tree as a pmxcfs database",
         .help = "FILE becomes a config.db with mode 0600, and must not exist. If the tree has "
                 "anything that pmxcfs cannot hold, the paths are listed and nothing is "
-                "written.",
+                "written. With --from, no daemon is needed. SOURCE is a stopped daemon's "
+                "database, a copy of the pmxcfs profile's config.db, a dump of it "
+                "(config-TIME.sql.gz), or a file made by coterie backup. It is never changed.",
         .examples = "coterie export pmxcfs exported.db", .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(COMMAND(
                 "pmxcfs", "FILE", cli_export, "write FILE",
                 .options = OPTIONS(
-                        OPTION("--from BACKUP",
-                               "export a file made by coterie backup instead of the running daemon's tree"),
+                        OPTION("--from SOURCE",
+                               "export a database, dump or backup instead of the running daemon's tree"),
                         OPTION("--reset-modes",
                                "accept that pmxcfs shows its own owners and modes, and drops ACLs")))));

@@ -3,6 +3,7 @@
 
 #include "archive/image.h"
 #include "commands.h"
+#include "common/command_line.h"
 #include "ctl/import_status.h"
 #include "source.h"
 #include "summary.h"
@@ -31,6 +32,16 @@ static int failure_status(errint_t cause) {
         return CTL_FAILED;
 }
 
+static int refer_to_export(const struct cli *cli, const char *file) {
+        g_autofree char *command =
+                cli_command_line(cli, "export", "pmxcfs", "exported.db", "--from", file, NULL);
+
+        return cli_fail(cli, CTL_FAILED,
+                        "%s: " ROWS_FAULT_COTERIE "; nothing was imported; to convert it for "
+                        "pmxcfs, run: %s",
+                        file, command);
+}
+
 static int cli_import(struct cli *cli) {
         const char *file = cli->args.words[0], *db = arg_text(&cli->args, "--db");
         struct problems problems = {.out = stderr};
@@ -43,6 +54,8 @@ static int cli_import(struct cli *cli) {
                 return CTL_FAILED;
         g_autofree char *scratch_dir = g_path_get_dirname(db);
         errint_t cause = import_read(cli, file, scratch_dir, &problems, &rows, fault);
+        if (cause < 0 && strcmp(fault, ROWS_FAULT_COTERIE) == 0)
+                return refer_to_export(cli, file);
         if (cause < 0)
                 return cli_fail(cli, failure_status(cause), "%s: %s; nothing was imported", file,
                                 fault);

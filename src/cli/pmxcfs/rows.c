@@ -112,16 +112,15 @@ static errint_t read_table(sqlite3 *db, struct problems *problems, GPtrArray *ro
         int r = 0;
 
         (void)sqlite3_exec(db, "PRAGMA trusted_schema = OFF", NULL, NULL, NULL);
-        g_autofree char *check = query_text(db, "PRAGMA quick_check(1)");
-        if (g_strcmp0(check, "ok") != 0)
-                return fail("the database is damaged or truncated: ",
-                            check ? check : sqlite3_errmsg(db), fault);
         /* pmxcfs adds its table to any database that it is started on. */
         g_autofree char *ours = query_text(db, "SELECT count(*) FROM sqlite_master WHERE type = "
                                                "'table' AND name IN ('meta', 'inodes', 'entries')");
         if (g_strcmp0(ours, "3") == 0)
-                return fail("not a pmxcfs database: it is Coterie's, and needs no import", NULL,
-                            fault);
+                return fail(ROWS_FAULT_COTERIE, NULL, fault);
+        g_autofree char *check = query_text(db, "PRAGMA quick_check(1)");
+        if (g_strcmp0(check, "ok") != 0)
+                return fail("the database is damaged or truncated: ",
+                            check ? check : sqlite3_errmsg(db), fault);
         g_autofree char *table = query_text(db, "SELECT name FROM sqlite_master WHERE type = "
                                                 "'table' AND name = 'tree' AND rootpage > 0");
         if (!table)

@@ -17,6 +17,8 @@
 
 #include <glib.h>
 
+#define ROWS_FAULT_COTERIE "not a pmxcfs database: it is Coterie's, and needs no import"
+
 enum { ROW_DIRECTORY = 4, ROW_FILE = 8 };
 
 struct row {

@@ -11,6 +11,7 @@
 
 struct load {
         bool committed, rolled_back, denied;
+        bool of_coterie; /* it has created the table `inodes` */
         bool running; /* the statement has been accepted; further ones are SQLite's own */
 };
 
@@ -45,6 +46,10 @@ static int authorize(void *ctx, int action, const char *first, const char *secon
                 return SQLITE_IGNORE;
         if (action == SQLITE_SELECT && l->running)
                 return SQLITE_IGNORE; /* ANALYZE loads statistics, which nobody needs here */
+        if (action == SQLITE_CREATE_TABLE && strcmp(first, "inodes") == 0)
+                l->of_coterie = true;
+        if (action == SQLITE_CREATE_VIEW && l->of_coterie && strcmp(first, "tree") == 0)
+                return SQLITE_IGNORE; /* it only keeps pmxcfs out */
         if (action == SQLITE_TRANSACTION) {
                 l->committed = strcmp(first, "COMMIT") == 0;
                 l->rolled_back |= strcmp(first, "ROLLBACK") == 0;

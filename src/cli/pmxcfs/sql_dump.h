@@ -2,7 +2,7 @@
  *
  * The text is untrusted. SQLite runs it under an authorizer that allows only what a dump needs:
  * creating tables and indexes and inserting constants. It cannot attach, open or write a file,
- * load an extension, run a query or install a trigger, and its memory is limited. */
+ * load an extension, run a query or install a trigger or a view, and its memory is limited. */
 #pragma once
 
 #include "base/base.h"

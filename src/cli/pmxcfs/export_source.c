@@ -1,0 +1,151 @@
+/* export_source.c: see export_source.h. */
+#include "export_source.h"
+
+#include "archive/image.h"
+#include "base/io.h"
+#include "base/resolve.h"
+#include "common/progress.h"
+#include "source.h"
+#include "store/whole.h"
+
+#include <glib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+enum kind { KIND_BACKUP, KIND_DATABASE, KIND_DUMP, KIND_UNKNOWN };
+
+static const struct {
+        const char *start;
+        enum kind kind;
+} kinds[] = {
+        {"CoterieK", KIND_BACKUP}, {"SQLite format 3", KIND_DATABASE},
+        {"\x1f\x8b", KIND_DUMP}, /* gzip */
+        {"PRAGMA ", KIND_DUMP},    {"BEGIN ", KIND_DUMP},
+        {"/*", KIND_DUMP},
+};
+
+/* A pipe or a tape can be read only once, so it must be a backup. That reader also explains why a
+ * file cannot be opened. */
+static enum kind kind_of(const char *path) {
+        cleanup_fd int fd = -1;
+        char start[16] = "";
+
+        if (!g_file_test(path, G_FILE_TEST_IS_REGULAR) ||
+            resolve_open(path, O_RDONLY, 0, &fd, (char[RESOLVE_WHY]){0}) < 0 ||
+            pread(fd, start, sizeof(start) - 1, 0) < 0)
+                return KIND_BACKUP;
+        for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+                if (g_str_has_prefix(start, kinds[i].start))
+                        return kinds[i].kind;
+        return KIND_UNKNOWN;
+}
+
+static int refuse(const struct cli *cli, const char *path, const char *why) {
+        return cli_fail(cli, CTL_FAILED, "%s: %s; nothing was exported", path, why);
+}
+
+/* The package's prerm looks for "needs no export". */
+static int load_alone(const struct cli *cli, const char *path, int fd, struct state *state) {
+        struct store_loaded loaded = {0};
+        errint_t r = whole_load(fd, state, &loaded);
+
+        if (r == -ENOMSG)
+                return refuse(cli, path,
+                              "it does not have Coterie's tables; a database of pmxcfs needs no "
+                              "export, and sqlite3 can load a dump of one");
+        if (r < 0)
+                return refuse(cli, path, loaded.reason[0] ? loaded.reason : strerror(-r));
+        return 0;
+}
+
+static int load_with_log(const struct cli *cli, const char *path, struct state *state) {
+        g_autofree char *lazy = g_build_filename(cli->run_dir, STORE_LAZY_NAME, NULL);
+        struct store_loaded loaded = {0};
+        /* After a crash, the last changes to lazy paths are there. Those of another database are
+         * ignored, and another user's must not make this fail. */
+        const char *run_dir = access(lazy, R_OK) == 0 ? cli->run_dir : NULL;
+        errint_t r = whole_load_with_log(path, run_dir, state, &loaded);
+
+        if (r == -EBUSY)
+                return cli_fail(cli, CTL_FAILED,
+                                "%s is in use by a running daemon; leave out --from, or stop the "
+                                "daemon first",
+                                path);
+        if (r < 0)
+                return cli_fail(cli, CTL_FAILED, "%s; nothing was exported", loaded.reason);
+        return 0;
+}
+
+static int load_database(const struct cli *cli, const char *path, struct state *state) {
+        cleanup_free char *real = NULL; /* the log is beside the file, not beside a link */
+        char why[RESOLVE_WHY];
+
+        if (resolve_path(path, (struct resolve_options){0}, &real, why) < 0)
+                return refuse(cli, path, why);
+        cleanup_fd int copy = whole_open_copy(real);
+        if (copy >= 0)
+                return load_alone(cli, path, copy, state);
+        return load_with_log(cli, real, state);
+}
+
+static errint_t write_database(sqlite3 *db, int fd) {
+        sqlite3_int64 size = 0;
+        uint8_t *bytes = sqlite3_serialize(db, "main", &size, 0);
+        errint_t r = bytes ? io_write_all(fd, bytes, (size_t)size) : -ENOMEM;
+
+        sqlite3_free(bytes);
+        return r;
+}
+
+/* The database stays in memory: it holds secrets, and the disk may be full. */
+static int load_dump(const struct cli *cli, const char *path, struct state *state) {
+        CLEANUP(sql_closep) sqlite3 *db = NULL;
+        const char *wal_damage = NULL;
+        char fault[SQL_FAULT_MAX];
+
+        if (source_open(path, g_get_tmp_dir(), &db, &wal_damage, fault) < 0)
+                return refuse(cli, path, fault);
+        cleanup_fd int fd = memfd_create("dump", MFD_CLOEXEC);
+        errint_t r = fd < 0 ? -errno : write_database(db, fd);
+        if (r < 0)
+                return refuse(cli, path, strerror(-r));
+        (void)sqlite3_close(steal_pointer(&db)); /* frees its memory before the tree needs some */
+        return load_alone(cli, path, fd, state);
+}
+
+static void keep_first(void *ctx, const char *line) {
+        char **first = ctx;
+
+        if (!*first)
+                *first = g_strconcat("it is damaged: ", line, NULL);
+}
+
+static int check_tree(const struct cli *cli, const char *path, const struct state *state) {
+        g_autofree char *fault = NULL;
+
+        store_check_state(state, keep_first, &fault, &(struct store_check_result){0});
+        return fault ? refuse(cli, path, fault) : 0;
+}
+
+int export_source_load(const struct cli *cli, const char *path, struct state *ret) {
+        const enum kind kind = kind_of(path);
+        struct state state;
+
+        if (kind == KIND_BACKUP)
+                return image_get_state(cli, path, ret);
+        if (kind == KIND_UNKNOWN)
+                return refuse(cli, path,
+                              "not a Coterie backup, database or dump, or its header is damaged");
+        progress_step(cli, "reading the database", 0, PROGRESS_SHARE);
+        state_init(&state);
+        int exit = kind == KIND_DUMP ? load_dump(cli, path, &state)
+                                     : load_database(cli, path, &state);
+        if (exit == 0)
+                exit = check_tree(cli, path, &state);
+        if (exit == 0)
+                *ret = state;
+        else
+                state_done(&state);
+        return exit;
+}
