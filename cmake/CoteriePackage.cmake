@@ -44,7 +44,8 @@ set(CPACK_DEBIAN_PMXCFS_PACKAGE_RECOMMENDS "corosync (>= 3), rrdcached")
 set(CPACK_DEBIAN_PMXCFS_PACKAGE_SUGGESTS coterie-doc)
 set(CPACK_DEBIAN_PMXCFS_DESCRIPTION "${common}This is the daemon with the interface of pmxcfs, for Proxmox VE's clients.")
 set(CPACK_DEBIAN_PMXCFS_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/postinst
-  ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/prerm ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/postrm)
+  ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/prerm ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/postrm
+  ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/conffiles)
 install(PROGRAMS ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/choose-pmxcfs DESTINATION lib/coterie-pmxcfs COMPONENT pmxcfs)
 install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/coterie-pmxcfs/lintian-overrides DESTINATION share/lintian/overrides
   RENAME coterie-pmxcfs COMPONENT pmxcfs)
@@ -57,6 +58,17 @@ set(CPACK_DEBIAN_DOC_DESCRIPTION "${common}These are its documents.")
 foreach(script postinst prerm postrm conffiles)
   list(APPEND CPACK_DEBIAN_DAEMON_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/cmake/package/${script})
 endforeach()
+
+# needrestart finds a hook by the name of its unit.
+set(needrestart ${CMAKE_INSTALL_FULL_SYSCONFDIR}/needrestart)
+foreach(pair daemon=coterie daemon=coterie@ pmxcfs=coterie-pmxcfs pmxcfs=pve-cluster)
+  string(REGEX MATCH "^[^=]*" component ${pair})
+  string(REGEX MATCH "[^=]*$" unit ${pair})
+  install(PROGRAMS ${CMAKE_SOURCE_DIR}/cmake/package/needrestart/restart
+    DESTINATION ${needrestart}/restart.d RENAME ${unit}.service COMPONENT ${component})
+endforeach()
+install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/needrestart/coterie.conf
+  DESTINATION ${needrestart}/conf.d COMPONENT daemon)
 
 # What Debian wants in /usr/share/doc/PACKAGE.
 string(TIMESTAMP package_date "%a, %d %b %Y %H:%M:%S +0000" UTC)
