@@ -8,6 +8,7 @@ import roots
 from hosts import SOURCE, run_tests
 from pmxcfs import ALIAS, STAND_IN
 from roots import test
+from units import wait
 
 main = run_tests
 
@@ -140,6 +141,20 @@ def a_failed_export_does_not_fail_the_removal(host):
         assert not m.sh(f'find {STATE} -name "*export*"; rm {STATE}/filler')
         follow_steps(m, said)
         assert key_in(m, DATABASE) == 'secret'
+
+
+@test(programs=('sqlite3',))
+def the_guide_leads_back_without_a_daemon(host):
+    guide = (SOURCE / 'docs/guide/pmxcfs.md').read_text().split('## Go back')[1].split('\n## ')[0]
+    option, = re.findall('add `(--from .*?)`', guide)
+    steps = ''.join(re.findall(r'```sh\n(.*?) *```', guide, re.S))
+    with prepare(host) as m:
+        switch(m)
+        m.sh('echo no_such_option = 1 >>/etc/coterie/pmxcfs.conf')
+        assert m.systemctl('restart', ALIAS, check=False).returncode != 0
+        wait(lambda: m.show(ALIAS, 'ActiveState') == 'failed', 60, 'systemd gives up')
+        m.sh(re.sub('coterie export .*', r'\g<0> ' + option, steps))
+        assert m.show(ALIAS, 'Id') == ALIAS and key_in(m, DATABASE) == 'secret'
 
 
 @test(programs=('sqlite3',))

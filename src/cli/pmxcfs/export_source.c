@@ -139,8 +139,8 @@ int export_source_load(const struct cli *cli, const char *path, struct state *re
                               "not a Coterie backup, database or dump, or its header is damaged");
         progress_step(cli, "reading the database", 0, PROGRESS_SHARE);
         state_init(&state);
-        int exit = kind == KIND_DUMP ? load_dump(cli, path, &state)
-                                     : load_database(cli, path, &state);
+        int exit =
+                kind == KIND_DUMP ? load_dump(cli, path, &state) : load_database(cli, path, &state);
         if (exit == 0)
                 exit = check_tree(cli, path, &state);
         if (exit == 0)

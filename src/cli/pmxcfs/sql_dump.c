@@ -12,7 +12,7 @@
 struct load {
         bool committed, rolled_back, denied;
         bool of_coterie; /* it has created the table `inodes` */
-        bool running; /* the statement has been accepted; further ones are SQLite's own */
+        bool running;    /* the statement has been accepted; further ones are SQLite's own */
 };
 
 static bool is_allowed(int action, const char *first, const char *second) {
