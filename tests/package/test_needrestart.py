@@ -10,7 +10,7 @@ from pathlib import Path
 
 import roots
 import servers
-from hosts import SOURCE, STANDALONE, TREE, UNITS, run_tests
+from hosts import SOURCE, STANDALONE, TREE, UNITS, run_tests, wait_writable
 from roots import test
 from units import wait
 
@@ -85,6 +85,21 @@ def the_daemon_and_its_instances_keep_their_mounts(host):
         restarts_in_place(m, trees)
         for herald in 'coterie-herald', 'coterie-herald@one':
             m.wait_active(herald)
+
+
+@test(programs=('corosync',))
+def a_member_with_a_runner_keeps_its_mount(host):
+    install(host)
+    host.found_cluster()
+    host.write('etc/coterie/services.d/app.conf', f'path = {TREE}/app\nreload = true\n')
+    host.systemctl('enable', 'coterie-service')
+    with host.booted() as m:
+        wait_writable(m)
+        m.wait_active('coterie-service')
+        runner = m.show('coterie-service', 'MainPID')
+        restarts_in_place(m, {'coterie.service': TREE})
+        assert m.show('coterie-service', 'MainPID') not in ('0', runner)
+        assert m.show('coterie-service', 'NRestarts') == '0'
 
 
 @test

@@ -8,7 +8,7 @@ import sqlite3
 import daemon
 from copies import STATE, checkpoints, copy, files, fill, put, start_with, stopped_host
 from harness import eq, test
-from hosts import DATABASE, PATIENCE, WWW_DATA, Host, wait_until
+from hosts import DATABASE, PATIENCE, WWW_DATA, Host, corosync_conf, wait_until
 
 COPY = '/run/copies/saved'
 OUT = '/run/exported.db'
@@ -154,6 +154,16 @@ def damaged_and_foreign_sources_are_refused(t):
     content = host.path(DATABASE + '-content')
     content.write_bytes(content.read_bytes()[:4096])
     refuses(host, DATABASE, 'damaged')
+
+
+@test
+def a_node_that_never_got_the_tree_exports_no_empty_one(t):
+    host = Host(t.dir)
+    host.path('/etc/corosync/corosync.conf').write_text(corosync_conf(1))
+    host.start()
+    eq('no tree yet' in host.coterie('export', 'pmxcfs', OUT, check=False).stderr, True)
+    host.stop()
+    refuses(host, DATABASE, 'no tree yet')
 
 
 @test(programs=('sqlite3',))

@@ -123,9 +123,15 @@ static void keep_first(void *ctx, const char *line) {
 
 static int check_tree(const struct cli *cli, const char *path, const struct state *state) {
         g_autofree char *fault = NULL;
+        struct store_check_result found = {0};
 
-        store_check_state(state, keep_first, &fault, &(struct store_check_result){0});
-        return fault ? refuse(cli, path, fault) : 0;
+        store_check_state(state, keep_first, &fault, &found);
+        if (fault)
+                return refuse(cli, path, fault);
+        /* Of a node that has never reached its cluster. Its running daemon refuses too. */
+        if (found.pos.seq == 0 && found.entries == 0)
+                return refuse(cli, path, "it has no tree yet; use another node's database");
+        return 0;
 }
 
 int export_source_load(const struct cli *cli, const char *path, struct state *ret) {
