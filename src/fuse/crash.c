@@ -93,8 +93,8 @@ bool fuse_crash_is_mounted(const struct crash_view *v, const char *mountpoint) {
         struct crash_item m;
 
         return find_mount_record(v, &m) &&
-               edge_is_mounted(mountpoint,
-                               (struct mount_id){(unsigned)m.words[0], (unsigned)m.words[1]});
+               edge_leads_to_mount(mountpoint,
+                                   (struct mount_id){(unsigned)m.words[0], (unsigned)m.words[1]});
 }
 
 void fuse_crash_save(const struct crash_view *v, const struct crash_view *queue, struct enc *out) {

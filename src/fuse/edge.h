@@ -171,7 +171,9 @@ errint_t edge_mount(const struct fuse_edge_config *config, const char *path, int
 /* Writes back mapped pages and unmounts, lazily when busy: false then, for somebody goes on using it. Does nothing when another mount is
  * there by now. */
 bool edge_unmount(const char *path, struct mount_id id);
-bool edge_is_mounted(const char *mountpoint, struct mount_id id); /* and is the topmost there; asks no filesystem */
+/* And is the topmost at this resolved path. It does not look the path up, which would make an automounter start the next daemon. */
+bool edge_is_mounted(const char *path, struct mount_id id);
+bool edge_leads_to_mount(const char *mountpoint, struct mount_id id); /* the same for any path; asks no filesystem */
 /* A file is read in as few requests as it is written in. After INIT. */
 void edge_readahead(struct mount_id id);
 /* Ends the connection, whoever uses it: their calls fail with ENOTCONN from now on. */

@@ -262,13 +262,15 @@ errint_t edge_mount(const struct fuse_edge_config *config, const char *path, int
         return 0;
 }
 
-bool edge_is_mounted(const char *mountpoint, struct mount_id id) {
-        cleanup_free char *path = NULL;
-        bool is_dir;
-        if (resolve(mountpoint, &path, &is_dir) < 0)
-                return false;
+bool edge_is_mounted(const char *path, struct mount_id id) {
         struct found_mount m = find_mount(path);
         return m.found && m.id.dev_major == id.dev_major && m.id.dev_minor == id.dev_minor;
+}
+
+bool edge_leads_to_mount(const char *mountpoint, struct mount_id id) {
+        cleanup_free char *path = NULL;
+        bool is_dir;
+        return resolve(mountpoint, &path, &is_dir) == 0 && edge_is_mounted(path, id);
 }
 
 bool edge_unmount(const char *path, struct mount_id id) {
