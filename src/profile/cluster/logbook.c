@@ -13,6 +13,7 @@
 struct item {
         struct log_entry entry; /* points into texts */
         size_t size;
+        struct enc json; /* of the entry, once a reply has had it */
         bool unsent;
         char texts[];
 };
@@ -26,6 +27,11 @@ struct logbook {
         uint32_t uid;
 };
 
+static void item_free(void *item) {
+        enc_done(&((struct item *)item)->json);
+        free(item);
+}
+
 struct logbook *logbook_new(const char *self) {
         struct logbook *l = NEW(struct logbook);
 
@@ -35,7 +41,7 @@ struct logbook *logbook_new(const char *self) {
 }
 
 void logbook_free(struct logbook *l) {
-        g_queue_clear_full(&l->items, free);
+        g_queue_clear_full(&l->items, item_free);
         (void)pthread_mutex_destroy(&l->lock);
         free(l);
 }
@@ -56,6 +62,7 @@ static struct item *item_new(const struct log_entry *x) {
         char *at = item->texts;
 
         item->size = fixed + text;
+        enc_init(&item->json, LOGBOOK_BYTES);
         item->entry = *x;
         item->entry.node = keep(&at, x->node, node);
         item->entry.user = keep(&at, x->user, user);
@@ -84,9 +91,10 @@ static void insert(struct logbook *l, const struct log_entry *x, bool unsent) {
         l->bytes += item->size;
         l->n_unsent += unsent;
         while (l->bytes > LOGBOOK_BYTES) {
-                cleanup_free struct item *oldest = g_queue_pop_head(&l->items);
+                struct item *oldest = g_queue_pop_head(&l->items);
                 l->bytes -= oldest->size;
                 l->n_unsent -= oldest->unsent;
+                item_free(oldest);
         }
 }
 
@@ -131,6 +139,15 @@ static void entry_json(const struct log_entry *x, struct enc *out) {
         json_raw(out, "}");
 }
 
+static void item_json(struct item *item, struct enc *out) {
+        if (item->json.len == 0)
+                entry_json(&item->entry, &item->json);
+        if (item->json.err == 0)
+                enc_raw(out, item->json.data, item->json.len);
+        else
+                entry_json(&item->entry, out);
+}
+
 void logbook_json(struct logbook *l, uint32_t count, const char *user, struct enc *out) {
         uint32_t limit = count > 0 ? count : DEFAULT_COUNT, n = 0;
 
@@ -141,7 +158,7 @@ void logbook_json(struct logbook *l, uint32_t count, const char *user, struct en
                         continue;
                 if (n++ > 0)
                         json_raw(out, ",\n");
-                entry_json(entry_at(i), out);
+                item_json(i->data, out);
         }
         (void)pthread_mutex_unlock(&l->lock);
         json_raw(out, n > 0 ? "\n]\n}\n" : "]\n}\n");

@@ -30,6 +30,8 @@ struct status {
         GHashTable *unsent;  /* a set of keys */
         uint64_t bytes;
         bool metrics_changed;
+        GBytes *metrics_text;     /* the last reply, or NULL */
+        int64_t metrics_first_ms; /* when the oldest metric was set, at that time */
 };
 
 static void value_free(void *p) {
@@ -62,6 +64,7 @@ void status_free(struct status *s) {
         g_hash_table_destroy(s->nodes);
         g_hash_table_destroy(s->metrics);
         g_hash_table_destroy(s->unsent);
+        g_bytes_unref(s->metrics_text);
         (void)pthread_mutex_destroy(&s->lock);
         free(s);
 }
@@ -221,15 +224,17 @@ void status_versions_json(struct status *s, struct enc *out) {
         json_raw(out, "}");
 }
 
-bool status_metrics(struct status *s, struct enc *out) {
+static void list_metrics(struct status *s, struct enc *out) {
+        const size_t start = out->len;
         GHashTableIter it;
         void *key, *p;
 
-        HOLD(&s->lock);
         prune(s, s->metrics);
+        s->metrics_first_ms = now_ms(s);
         g_hash_table_iter_init(&it, s->metrics);
         while (g_hash_table_iter_next(&it, &key, &p)) {
                 const struct value *x = p;
+                s->metrics_first_ms = MIN_OF(s->metrics_first_ms, x->set_ms);
                 if (x->len == 0)
                         continue;
                 json_raw(out, (const char *)key + strlen(METRIC_PREFIX));
@@ -237,6 +242,19 @@ bool status_metrics(struct status *s, struct enc *out) {
                 enc_raw(out, x->data, x->len);
                 enc_u8(out, '\n');
         }
+        g_clear_pointer(&s->metrics_text, g_bytes_unref);
+        if (out->err == 0 && out->len > start)
+                s->metrics_text = g_bytes_new(out->data + start, out->len - start);
+}
+
+bool status_metrics(struct status *s, struct enc *out) {
+        HOLD(&s->lock);
+        if (s->metrics_text && !s->metrics_changed &&
+            now_ms(s) < s->metrics_first_ms + METRIC_LIFE_MS)
+                enc_raw(out, g_bytes_get_data(s->metrics_text, NULL),
+                        g_bytes_get_size(s->metrics_text));
+        else
+                list_metrics(s, out);
         bool changed = s->metrics_changed;
         s->metrics_changed = false;
         return changed;

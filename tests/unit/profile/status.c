@@ -33,6 +33,41 @@ START_TEST(the_latest_metric_counts_for_five_minutes) {
 }
 END_TEST
 
+START_TEST(a_repeated_reply_misses_no_change_and_no_expiry) {
+        CLEANUP(profile_rig_done) struct profile_rig rig;
+
+        profile_rig_init(&rig, "", 0);
+        ck_assert_int_eq(set(&rig, "birch", "rrd/vm/1", "a:1", 1000), 0);
+        expect_metrics(&rig, "vm/1:a:1\n");
+        expect_metrics(&rig, "vm/1:a:1\n");
+        ck_assert_int_eq(set(&rig, "birch", "rrd/vm/1", "b:1", 1000), 0);
+        expect_metrics(&rig, "vm/1:b:1\n");
+        rig.now_ms = 5000;
+        ck_assert_int_eq(set(&rig, "birch", "rrd/vm/1", "b:1", 0), 0);
+        rig.now_ms = 304999;
+        expect_metrics(&rig, "vm/1:b:1\n");
+        rig.now_ms = 305000;
+        expect_metrics(&rig, "");
+        ck_assert_int_eq(set(&rig, "birch", "rrd/vm/2", "c:1", 0), 0);
+        expect_metrics(&rig, "vm/2:c:1\n");
+        ck_assert_int_eq(set(&rig, "birch", "rrd/vm/2", "", 0), 0);
+        expect_metrics(&rig, "");
+}
+END_TEST
+
+START_TEST(a_reply_that_did_not_fit_is_not_repeated) {
+        CLEANUP(profile_rig_done) struct profile_rig rig;
+        CLEANUP(enc_done) struct enc small;
+
+        profile_rig_init(&rig, "", 0);
+        enc_init(&small, 6);
+        ck_assert_int_eq(set(&rig, "birch", "rrd/vm/1", "a:1", 0), 0);
+        ck_assert(status_metrics(rig.service.status, &small));
+        ck_assert_int_eq(small.err, -EMSGSIZE);
+        expect_metrics(&rig, "vm/1:a:1\n");
+}
+END_TEST
+
 START_TEST(a_version_does_not_come_again_after_a_deletion) {
         CLEANUP(profile_rig_done) struct profile_rig rig;
         CLEANUP(enc_done) struct enc e;
@@ -167,6 +202,8 @@ END_TEST
 
 static Suite *suite_status(void) {
         const TTest *const tests[] = {the_latest_metric_counts_for_five_minutes,
+                                      a_repeated_reply_misses_no_change_and_no_expiry,
+                                      a_reply_that_did_not_fit_is_not_repeated,
                                       a_version_does_not_come_again_after_a_deletion,
                                       keys_are_limited_and_deleted_ones_make_room,
                                       random_changes_arrive_even_if_bulletins_are_lost,
