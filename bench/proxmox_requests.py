@@ -31,6 +31,7 @@ from hosts import NAMES, PATIENCE, Network, corosync_conf, wait_until  # noqa: E
 PAGE = ROOT / 'docs/reference/performance.md'
 BATCH_S = 0.2
 PAUSE_S, PAUSES = 0.15, 7
+LOG_ENTRIES = 50
 PMXCFS, DIRECT, RING = 'pmxcfs', 'profile', 'profile without the port'
 PORTS = {DIRECT: 5415, RING: 0}
 QUERIES = {
@@ -38,6 +39,7 @@ QUERIES = {
     'three properties of all guests': (client.PROPERTIES, bytes(4) + b'\3name\0tags\0lock\0'),
     'one property of one guest': (client.PROPERTY, struct.pack('<I', 100) + b'name\0'),
     'metrics of all guests': (client.METRICS, b''),
+    'cluster log': (client.GET_LOG, struct.pack('<I12x', LOG_ENTRIES) + b'\0'),
 }
 Medians = dict[str, float]  # in microseconds, by request
 
@@ -54,14 +56,19 @@ def guest_config(n: int) -> str:
     return '\n'.join(lines + snapshot) + '\n'
 
 
-def replace_under_lock() -> None:
-    lock, path = '/etc/pve/priv/lock/file-storage_cfg', '/etc/pve/storage.cfg'
+def replace() -> None:
+    path = '/etc/pve/storage.cfg'
     temporary = f'{path}.tmp.{os.getpid()}'
-    os.mkdir(lock)
     fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o644)
     os.write(fd, os.urandom(512).hex().encode())
     os.close(fd)
     os.rename(temporary, path)
+
+
+def replace_under_lock() -> None:
+    lock = '/etc/pve/priv/lock/file-storage_cfg'
+    os.mkdir(lock)
+    replace()
     os.rmdir(lock)
 
 
@@ -95,7 +102,8 @@ def measure() -> Medians:
     connection = client.Client()
     medians = {name: in_a_row(partial(connection.ask, *query)) for name, query in QUERIES.items()}
     connection.close()
-    writes = {'lock, replace, unlock': replace_under_lock, 'renew a lock': renew_lock}
+    writes = {'replace': replace, 'lock, replace, unlock': replace_under_lock,
+              'renew a lock': renew_lock}
     for name, write in writes.items():
         medians[name] = in_a_row(write)
         medians[f'{name}, after a pause'] = after_pauses(write)
@@ -153,12 +161,22 @@ def publish_metrics(host: Any, ids: range) -> None:
     connection.close()
 
 
+def fill_log(host: Any) -> None:
+    connection = host.client()
+    for n in range(LOG_ENTRIES):
+        text = f'starting task UPID:{NAMES[0]}:{n:08X}:0001E240:65000000:qmstart:{n}:root@pam:'
+        connection.ask(client.LOG, client.log_body(6, 'root@pam', 'pvedaemon', text.encode()))
+    connection.close()
+
+
 def answers(host: Any) -> list[Any]:
     connection = host.client()
-    guests, *properties = [connection.json(*query) for query in list(QUERIES.values())[:-1]]
+    guests, *properties = [connection.json(*query) for query in list(QUERIES.values())[:3]]
     metrics = sorted(connection.metrics())
+    log = [entry['msg'] for entry in connection.log(LOG_ENTRIES)]
     connection.close()
-    return [{i: (g['node'], g['type']) for i, g in guests['ids'].items()}, *properties, metrics]
+    owners = {i: (g['node'], g['type']) for i, g in guests['ids'].items()}
+    return [owners, *properties, metrics, log]
 
 
 def lines(guests: int, rounds: dict[str, list[Medians]]) -> list[dict[str, str]]:
@@ -180,6 +198,7 @@ def compare(firsts: dict[str, Any], ids: range, count: int) -> dict[str, list[Me
     rounds: dict[str, list[Medians]] = {name: [] for name in firsts}
     for host in firsts.values():
         publish_metrics(host, ids)
+        fill_log(host)
     expected = answers(firsts[DIRECT])
     wait_until(lambda: all(answers(host) == expected for host in firsts.values()), PATIENCE,
                'the answers are equal')
