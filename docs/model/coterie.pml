@@ -10,6 +10,10 @@
  * With DIRECT, each ACK is also a datagram. It has no place in the order: any member of the view may use it at any later time, or never. That
  * includes those sent while a tail is delivered, and those whose sender has crashed or moved on. DIRECT_NODIGEST must fail.
  *
+ * With ECHO, one node asks all other members of its view for a datagram, at any time. They answer while they are primary in that view.
+ * Checked: once it has what they have answered, it has every operation that was acknowledged anywhere before it asked. ECHO_OLD, which
+ * counts answers from before the question, must fail.
+ *
  * Begins with all three in the synced set of epoch 1; with COLD: with nobody there yet.
  * Bounds: VIEWS views, OPS operations, CUTS nodes cut off, CRASHES crashes. Checked: an epoch is adopted only with a state that holds, at the same place,
  * every operation acknowledged in an earlier epoch.
@@ -65,6 +69,14 @@ view_t view[VIEWS + 1]; /* view 0: none */
 byte views = 0, ops = 0, crashes = 0, cuts = 0;
 byte acked_at[OPS + 1];    /* place in the history, from 1; 0: not acknowledged */
 byte acked_epoch[OPS + 1];
+
+#ifdef ECHO
+byte echo_node = N, echo_view;
+byte echo_due;      /* bit per operation that was acknowledged before the question */
+byte echo_missing;  /* members that have not answered */
+byte echo_log[N], echo_length[N]; /* what each has answered */
+#define ECHO_HAS(j) (PREFIX(ME.log, echo_length[j]) == echo_log[j])
+#endif
 
 #define ME node[i]
 #define CLEAN i = 0; k = 0; x = 0; best = 0; set = 0; slack = 0; group = 0; cut = 0; v = 0; end = 0
@@ -354,6 +366,35 @@ inline new_view(members_, slack_) {
         od
 }
 
+#ifdef ECHO
+inline ask() {
+        echo_node = i;
+        echo_view = ME.view;
+#ifndef ECHO_OLD
+        echo_missing = V.members & ~BIT(i);
+#endif
+        x = 1;
+        do
+        :: x <= ops -> echo_due = echo_due | (acked_at[x] > 0 -> BIT(x) : 0); x++
+        :: else -> break
+        od
+}
+
+inline answer() {
+        echo_missing = echo_missing & ~BIT(i);
+        echo_log[i] = ME.log;
+        echo_length[i] = ME.length
+}
+
+inline admit() {
+        x = 1;
+        do
+        :: x <= ops -> assert(!(echo_due & BIT(x)) || AT(ME.log, acked_at[x] - 1) == x); x++
+        :: else -> break
+        od
+}
+#endif
+
 init {
         byte i, k, x, best, set, slack, group, cut, v, end;
         byte hole = NONE; /* while a tail is delivered: the place of the first message that was missed */
@@ -409,6 +450,12 @@ init {
                 :: ME.view > 0 && !ME.holds -> d_step { join(); CLEAN }
                 :: ME.running && (ME.s & BIT(i)) && ops < OPS -> d_step { ops++; ME.pending = ME.pending | BIT(ops); post(OP, ops); i = 0 }
                 :: ME.running && (ME.s & BIT(i)) && ME.pending -> d_step { settle(); CLEAN }
+#ifdef ECHO
+                :: ME.running && (ME.s & BIT(i)) && echo_node == N -> d_step { ask(); CLEAN }
+                :: ME.running && (ME.s & BIT(i)) && ME.view == echo_view && (echo_missing & BIT(i)) -> d_step { answer(); CLEAN }
+                :: ME.running && echo_node == i && ME.view == echo_view && echo_missing == 0 && ECHO_HAS(0) && ECHO_HAS(1) && ECHO_HAS(2) ->
+                        d_step { admit(); CLEAN }
+#endif
                 :: ME.view > 0 && cuts < CUTS ->
                         if
                         :: slack = 0

@@ -98,6 +98,9 @@ check no-promise fails -DVIEWS=4 -DOPS=2 -DCUTS=0 -DONLY=3 -DTHEN=6 -DLAST=3 -DN
 check direct holds -DDIRECT -DVIEWS=2 -DOPS=2 -DCRASHES=1
 check direct-four-views holds -DDIRECT -DVIEWS=4 -DOPS=2 -DCUTS=0 -DONLY=3 -DTHEN=6 -DLAST=3
 check direct-no-digest fails -DDIRECT -DVIEWS=2 -DOPS=2 -DDIRECT_NODIGEST
+check echo holds -DDIRECT -DECHO -DVIEWS=2 -DOPS=1 -DCRASHES=1
+check echo-two-operations holds -DDIRECT -DECHO -DVIEWS=2 -DOPS=2 -DCUTS=0 -DONLY=6
+check echo-old-answers fails -DDIRECT -DECHO -DVIEWS=2 -DOPS=1 -DECHO_OLD
 if [ "${FULL:-0}" = 1 ]; then # up to an hour and 12 GB each
     check rules-three-operations holds -DVIEWS=2 -DOPS=3 -DONLY=6
     check rules-cold holds -DVIEWS=2 -DOPS=2 -DCOLD

@@ -452,6 +452,7 @@ void request_answer(struct repl *r); /* those that are stable, or early and ackn
 void request_complete(struct repl *r, struct request *q); /* answers it with its result, and frees it */
 void request_moved(struct repl *r, enum phase to); /* decides whether requests wait in that phase */
 void request_reply(struct repl *r, uint64_t token, int error);
+void request_reply_echo(struct repl *r, uint64_t token, bool by_datagrams); /* with success */
 void request_free_all(struct repl *r);
 uint64_t request_lowest(const struct repl *r);
 bool request_waits(const struct repl *r, const struct op_origin *o); /* it is ours, and is sent again if it is lost */

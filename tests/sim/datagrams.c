@@ -23,7 +23,7 @@ static void ask_echoes(struct sim *s, void *object, uint64_t life) {
                 return;
         driver_backend(x, &backend);
         if (x->up && x->primary && !x->paused)
-                backend.echo(x, true, 0, echoed, NULL);
+                backend.echo(x, x->sim->config.local, SUBMIT_BY_DATAGRAMS, echoed, NULL);
         sim_after(s, sim_between(s, 1, 100 * SIM_MS), ask_echoes, x, life);
 }
 
@@ -33,7 +33,7 @@ void datagrams_configure(struct node *x, struct repl_config *config) {
 
         if (run->direct && !config->plain_acks && (run->seed % 4 != 0 || x->i != 1))
                 config->direct_port = (uint16_t)(FIRST_PORT + x->i);
-        if (run->direct && run->local)
+        if (run->direct)
                 sim_after(x->sim, SIM_MS, ask_echoes, x, x->life);
 }
 

@@ -306,6 +306,11 @@ void history_reply(struct node *x, const struct request *q, const struct repl_ef
                 sim_violation(s, VERDICT_SAFETY, "patient", "node %u refuses a write that had to wait for the quorum", x->i + 1);
         if (q->kind == REQUEST_ECHO && q->is_member && error == 0)
                 (void)early_barrier_covers(x, q); /* for its check */
+        if (q->kind == REQUEST_ECHO && !q->is_member && error == 0 && f->reply.result.ino == ECHO_ENDED_BY_DATAGRAMS &&
+            f->reply.pos.seq < q->frontier)
+                sim_violation(s, VERDICT_SAFETY, "real-time",
+                              "datagrams admit a call on node %u at %" G_GUINT64_FORMAT ", but %" G_GUINT64_FORMAT " had been acknowledged before it began",
+                              x->i + 1, f->reply.pos.seq, q->frontier);
         if (q->kind == REQUEST_ECHO)
                 return;
         if (q->kind == REQUEST_BARRIER) {

@@ -13,6 +13,9 @@
 #define RESTART_MS  10000u /* how long a restart is remembered */
 #define ANSWER_MS   400u   /* a later answer may have waited for this node to run again */
 #define FOUND_SLOTS 64u
+/* As many calls as a replace makes. Further ones before any operation are better off with a window.
+ */
+#define DATAGRAM_CALLS 2u
 
 /* The last restart of a thread. Those outside the daemon's PID namespace share one. */
 struct restart {
@@ -27,8 +30,10 @@ struct admission {
         uint64_t epoch, began_ms; /* in which this node was last primary, and since when */
         uint64_t first_ms;        /* when it first was */
         uint64_t window_end_ms;
-        uint64_t current_ms; /* no change before this can have been missed */
-        uint64_t absence;    /* counts the epochs before which changes were missed */
+        uint64_t waited_ms;    /* when a call last came outside the window */
+        unsigned waited_calls; /* how many have, without a pause or a window in between */
+        uint64_t current_ms;   /* no change before this can have been missed */
+        uint64_t absence;      /* counts the epochs before which changes were missed */
         GHashTable *restarts;
         uint64_t pruned_ms;
 };
@@ -41,6 +46,7 @@ struct attempt {
         uint64_t walked_ms; /* its path was resolved after this */
         uint64_t absence;   /* and after the changes of this one */
         bool may_race;      /* with a change that was answered early */
+        bool by_datagrams;  /* it may be admitted; after its echo: it was */
         bool may_be_second; /* try of its call, which ESTALE would fail */
         bool is_open;       /* it belongs to an open file, and only waits for the quorum */
 };
@@ -92,6 +98,7 @@ void admission_answered(struct fs *fs, uint64_t epoch, uint64_t sent_ms) {
         if (epoch != a->epoch)
                 return;
         a->current_ms = MAX_OF(a->current_ms, sent_ms);
+        a->waited_calls = 0;
         a->window_end_ms = MAX_OF(a->window_end_ms, answered_ms + ADMIT_WINDOW_MS);
 }
 
@@ -215,6 +222,24 @@ static bool has_descriptor(struct fs *fs, const struct fs_call *call) {
                 !b->holder_has_closed(b->ctx, call->caller.pid, call->ino, true));
 }
 
+/* Shells ignore errors of close(2), so an open must learn first that its writes can be sent. A new
+ * file is an operation, or has a temporary name, whose rename is one. Truncations and the calls on
+ * an open file may join its gathered writes. */
+static bool reports_own_result(struct fs *fs, const struct fs_call *call) {
+        if (call->kind == CALL_OPEN || call->kind == CALL_TMPFILE)
+                return false;
+        return !edits_inode(call) ||
+               (!(call->set.set & FS_SET_SIZE) && !may_use_descriptor(fs, call));
+}
+
+/* The lock is held. */
+static unsigned count_waiting_call(struct admission *a, uint64_t now_ms) {
+        if (now_ms >= a->waited_ms + ADMIT_WINDOW_MS)
+                a->waited_calls = 0;
+        a->waited_ms = now_ms;
+        return ++a->waited_calls;
+}
+
 static void examine(struct attempt *t) {
         struct admission *a = t->fs->admission;
         const struct fs_call *call = &t->call;
@@ -223,8 +248,11 @@ static void examine(struct attempt *t) {
         t->may_race = now.early & EARLY_ELSEWHERE &&
                       (call->kind == CALL_OPEN || (edits_inode(call) && !has_opened(t->fs, call)));
         t->walked_ms = t->arrived_ms - MIN_OF(t->arrived_ms, (uint64_t)WALK_MS);
+        const bool reports = reports_own_result(t->fs, call);
         HOLD(&a->lock);
         t->call.caller.in_window = now.epoch == a->epoch && t->arrived_ms < a->window_end_ms;
+        if (!t->call.caller.in_window && reports)
+                t->by_datagrams = count_waiting_call(a, t->arrived_ms) <= DATAGRAM_CALLS;
         prune(a, t->arrived_ms);
         struct restart *x = restart_of(a, call->caller.pid);
         /* The restarts by the previous daemon are not known. */
@@ -289,7 +317,7 @@ static void finish_waiting(struct gate *g, errint_t error) {
         struct attempt *t = &w->attempt;
         struct fs_reply *r = gate_take_reply(g); /* NULL: its caller was interrupted */
 
-        if (error == 0 && !t->call.caller.in_window && !t->is_open)
+        if (error == 0 && !t->call.caller.in_window && !t->is_open && !t->by_datagrams)
                 admission_answered(t->fs, fs_standing(t->fs).epoch, t->arrived_ms);
         else
                 admission_primary(t->fs);
@@ -305,6 +333,9 @@ static void finish_waiting(struct gate *g, errint_t error) {
 }
 
 static void echoed(void *gate, const struct op_result *result) {
+        struct waiter *w = ((struct gate *)gate)->ctx;
+
+        w->attempt.by_datagrams = result->ino == ECHO_ENDED_BY_DATAGRAMS;
         gate_fail(gate, result->error);
         gate_pass(gate);
 }
@@ -319,6 +350,8 @@ static void await_echo(const struct attempt *t, unsigned flags, struct fs_reply 
         call->name = w->copies[0] = g_strdup(call->name);
         call->target = w->copies[1] = g_strdup(call->target);
         call->value = w->copies[2] = g_memdup2(call->value, call->len);
+        if (t->by_datagrams)
+                flags |= SUBMIT_BY_DATAGRAMS;
         b->echo(b->ctx, t->call.caller.in_window, flags, echoed, g);
 }
 

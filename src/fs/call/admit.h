@@ -7,6 +7,9 @@
  * change of attributes waits within the window too, because it names an inode that they may have
  * replaced already.
  *
+ * If the call reports the result of its own operation, the members' datagrams may end the echo
+ * (docs/internals/decisions/0041-direct-port.md). That opens no window.
+ *
  * The kernel may have resolved the path before this node learned of a change that was answered
  * without it (recent.h). Such a call gets ESTALE, and the kernel *restarts* it from its path. It
  * does that once, and never for a call on a descriptor, which is therefore left to permit.h.

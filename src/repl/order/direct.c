@@ -208,6 +208,28 @@ uint64_t direct_ask_all(struct repl *r) {
         return trusted ? stamp : 0;
 }
 
+static bool has_answered_all(const struct repl *r, size_t i) {
+        const struct peer *p = &r->direct->peers[i];
+
+        return direct_path(r, i) == PATH_DIRECT && p->unanswered == 0 &&
+               !(p->newest.flags & DATAGRAM_LOSSY) && r->now >= p->lossy_until_ms;
+}
+
+uint64_t direct_ask_all_after_pause(struct repl *r) {
+        const uint64_t stamp = r->direct->stamp + 1;
+        bool alone = true;
+
+        for (size_t i = 0; i < r->n_members; i++) {
+                if (is_other(r, i) && !has_answered_all(r, i))
+                        return 0;
+                alone = alone && !is_other(r, i);
+        }
+        for (size_t i = 0; i < r->n_members; i++)
+                if (is_other(r, i))
+                        send_datagram(r, i, true);
+        return alone ? 0 : stamp;
+}
+
 static uint64_t probe_due_ms(const struct peer *p) {
         const bool in_doubt = p->unanswered > 0 && p->unanswered <= BLOCKED_ASKS;
 
@@ -279,6 +301,8 @@ bool direct_all_answered(const struct repl *r, uint64_t stamp) {
         for (size_t i = 0; i < r->n_members; i++) {
                 const struct peer *p = &r->direct->peers[i];
                 const bool hasty = repl_variant(VARIANT_DIRECT_HASTY_ECHO);
+                if (repl_variant(VARIANT_DIRECT_OLD_ANSWERS) && p->counted_receipt > 0)
+                        continue;
                 if (is_other(r, i) && (hasty ? p->newest.heard : p->counted_receipt) < stamp)
                         return false;
         }

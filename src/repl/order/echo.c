@@ -12,7 +12,8 @@ struct echo {
         bool sent;      /* the message under way was sent after the request */
         uint64_t seq;   /* where the last one came back */
         unsigned flags;
-        uint64_t stamp; /* of the datagrams whose answers replace the trip; 0: none */
+        uint64_t stamp; /* of the datagrams whose answers replace the trips; 0: none */
+        bool by_datagrams;
 };
 
 struct echoes {
@@ -30,6 +31,15 @@ void echoes_free(struct echoes *t) {
         free(t);
 }
 
+/* With acknowledge = local, the call's result would not show that the ring is whole either. */
+static uint64_t ask_members(struct repl *r, const struct repl_event *ev) {
+        if (ev->request.is_member)
+                return direct_ask_all(r);
+        if (ev->request.flags & SUBMIT_BY_DATAGRAMS && !r->config.acknowledge_local)
+                return direct_ask_all_after_pause(r);
+        return 0;
+}
+
 void echo_request(struct repl *r, const struct repl_event *ev) {
         struct echoes *t = r->echoes;
 
@@ -38,7 +48,7 @@ void echo_request(struct repl *r, const struct repl_event *ev) {
                                            .since_ms = r->now,
                                            .trips = ev->request.is_member ? 1 : TRIPS,
                                            .flags = ev->request.flags,
-                                           .stamp = ev->request.is_member ? direct_ask_all(r) : 0};
+                                           .stamp = ask_members(r, ev)};
 }
 
 static void count_trip(struct repl *r) {
@@ -52,6 +62,7 @@ static void count_trip(struct repl *r) {
                 struct echo *x = &t->waiting[i];
                 if (!active) {
                         x->trips = TRIPS;
+                        x->by_datagrams = false;
                 } else if (x->sent) {
                         x->trips--;
                         x->seq = r->state->pos.seq;
@@ -69,6 +80,7 @@ static void count_datagrams(const struct repl *r, struct echo *x) {
 
         if (active && direct_all_answered(r, x->stamp)) {
                 x->trips = 0;
+                x->by_datagrams = true;
                 x->seq = r->state->pos.seq;
         }
         if (!active || x->trips == 0 || r->now >= datagrams_end_ms(r, x))
@@ -96,7 +108,7 @@ void echoes_pump(struct repl *r) {
                 if (x->trips > 0 && may_send && x->stamp == 0)
                         due = x->sent = true;
                 if (x->flags & SUBMIT_BRIEF ? joins : x->trips == 0 && x->seq <= r->invalidated)
-                        request_reply(r, x->token, 0);
+                        request_reply_echo(r, x->token, x->by_datagrams);
                 else
                         t->waiting[kept++] = *x;
         }

@@ -4,8 +4,9 @@
  * The node sends an empty TRAFFIC, which takes no position and reaches no disk. When that comes
  * back, the node has all that its ring had delivered anywhere before. A corosync that was paused
  * may still have the token of a ring that the others have left, and delivers its own message with
- * it. It gets no further token, so a second trip shows that the ring is whole. Where one trip
- * is enough, a datagram from every member can replace it (direct.h).
+ * it. It gets no further token, so a second trip shows that the ring is whole. A datagram from
+ * every other member (direct.h) replaces the trips if one of them is enough, or if the request has
+ * SUBMIT_BY_DATAGRAMS.
  *
  * The machine owns the struct. */
 #pragma once

@@ -20,6 +20,11 @@ void request_reply(struct repl *r, uint64_t token, int error) {
         reply(r, token, &result, r->state->pos);
 }
 
+void request_reply_echo(struct repl *r, uint64_t token, bool by_datagrams) {
+        struct op_result result = {.ino = by_datagrams ? ECHO_ENDED_BY_DATAGRAMS : 0};
+        reply(r, token, &result, r->state->pos);
+}
+
 static void request_remove(struct repl *r, struct request *q) {
         *(q->prev ? &q->prev->next : &r->first) = q->next;
         *(q->next ? &q->next->prev : &r->last) = q->prev;

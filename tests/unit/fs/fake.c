@@ -255,8 +255,10 @@ static void b_echo(void *ctx, bool is_member, unsigned flags, void (*done)(void 
         struct fake *k = ctx;
         struct fake_item *i = NEW(struct fake_item);
         *i = (struct fake_item){.echo = true, .done = done, .ctx = done_ctx};
-        (void)flags;
-        k->echo_trips += is_member ? 1 : 2;
+        if (k->has_datagrams && flags & SUBMIT_BY_DATAGRAMS)
+                i->result.ino = ECHO_ENDED_BY_DATAGRAMS;
+        else
+                k->echo_trips += is_member ? 1 : 2;
         hand_over(k, i);
 }
 static void b_keep_lost(void *ctx, const struct op *op) {

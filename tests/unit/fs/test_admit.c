@@ -88,6 +88,80 @@ START_TEST(only_the_first_call_of_a_burst_waits) {
 }
 END_TEST
 
+START_TEST(datagrams_admit_only_calls_that_report_their_operation) {
+        static const struct {
+                struct fs_call call;
+                bool is_open;
+                unsigned trips;
+        } cases[] = {
+                {{.kind = CALL_MKDIR, .name = "d", .mode = 0755}, false, 0},
+                {{.kind = CALL_UNLINK, .name = "l"}, false, 0},
+                {{.kind = CALL_RENAME, .name = "l", .other = INO_ROOT, .target = "m"}, false, 0},
+                {{.kind = CALL_SETATTR, .set = {.set = FS_SET_MODE, .mode = 0666}}, false, 0},
+                {{.kind = CALL_SETATTR, .set = {.set = FS_SET_MODE, .mode = 0666}}, true, 2},
+                {{.kind = CALL_SETATTR, .set = {.set = FS_SET_SIZE, .size = 5}}, false, 2},
+                {{.kind = CALL_OPEN, .flags = O_WRONLY}, false, 2},
+        };
+
+        for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+                struct scene s = scene_new(false, 0);
+                struct fs_call x = cases[i].call;
+                struct answer a;
+                s.k->has_datagrams = true;
+                if (cases[i].is_open)
+                        (void)do_open(s.k, s.ino, O_RDONLY);
+                x.caller = root_caller;
+                x.ino = x.name ? INO_ROOT : s.ino;
+                answer_init(s.k, &a);
+                fs_call(s.k->fs, &x, &a.reply);
+                ck_assert_int_eq(outcome(&s, &a), 0);
+                ck_assert_uint_eq(s.k->echo_trips, cases[i].trips);
+                fake_free(s.k);
+        }
+}
+END_TEST
+
+/* It is admitted, and then refused without an operation. */
+static void mkdir_too_long(const struct scene *s) {
+        g_autofree char *name = g_strnfill(300, 'n');
+        const struct fs_call x = {
+                .kind = CALL_MKDIR, .caller = root_caller, .ino = INO_ROOT, .name = name};
+        struct answer a;
+
+        answer_init(s->k, &a);
+        fs_call(s->k->fs, &x, &a.reply);
+        ck_assert_int_eq(outcome(s, &a), -ENAMETOOLONG);
+}
+
+START_TEST(only_the_ring_opens_the_window) {
+        for (unsigned has_datagrams = 0; has_datagrams < 2; has_datagrams++) {
+                struct scene s = scene_new(false, 0);
+                struct answer a;
+                s.k->has_datagrams = has_datagrams;
+                mkdir_too_long(&s);
+                ck_assert_uint_eq(s.k->echo_trips, has_datagrams ? 0 : 2);
+                ck_assert_int_eq(call(&s, CALL_OPEN, &a), 0);
+                ck_assert_uint_eq(s.k->echo_trips, 2);
+                fake_free(s.k);
+        }
+}
+END_TEST
+
+START_TEST(many_calls_without_an_operation_get_a_window) {
+        struct scene s = scene_new(false, 0);
+
+        s.k->has_datagrams = true;
+        for (int i = 0; i < 10; i++) {
+                mkdir_too_long(&s);
+                ck_assert_uint_eq(s.k->echo_trips, i < 2 ? 0 : 2);
+        }
+        fake_advance(s.k, 100);
+        mkdir_too_long(&s);
+        ck_assert_uint_eq(s.k->echo_trips, 2);
+        fake_free(s.k);
+}
+END_TEST
+
 START_TEST(an_open_fails_if_the_echo_does) {
         struct scene s = scene_new(false, 0);
         struct answer a;
@@ -248,6 +322,9 @@ END_TEST
 
 static Suite *suite_admit(void) {
         const TTest *const tests[] = {only_the_first_call_of_a_burst_waits,
+                                      datagrams_admit_only_calls_that_report_their_operation,
+                                      only_the_ring_opens_the_window,
+                                      many_calls_without_an_operation_get_a_window,
                                       an_open_fails_if_the_echo_does,
                                       an_interrupted_call_never_happens,
                                       a_call_is_restarted_once_if_its_path_may_have_changed,

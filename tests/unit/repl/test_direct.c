@@ -84,13 +84,31 @@ static void apply_on(size_t i) {
                 hc_events(&c, i);
 }
 
-static uint64_t echo(bool is_member) {
+static uint64_t echo_with(bool is_member, unsigned flags) {
         hc_step(&c, 0,
                 &(struct repl_event){.kind = REPL_REQUEST,
                                      .request = {.kind = REQUEST_ECHO,
                                                  .token = c.next_token,
+                                                 .flags = flags,
                                                  .is_member = is_member}});
         return c.next_token++;
+}
+
+static uint64_t echo(bool is_member) {
+        return echo_with(is_member, 0);
+}
+
+/* Of a call that datagrams may admit. Returns the messages on the ring. */
+static size_t cost_of_admission(uint64_t ms) {
+        const size_t before = ring_messages();
+        const uint64_t token = echo_with(false, SUBMIT_BY_DATAGRAMS);
+
+        run(ms);
+        hc_ok(&c, 0, token);
+        const size_t messages = ring_messages() - before;
+        ck_assert_uint_eq(hc_reply(&c, 0, token)->result.ino,
+                          messages == 0 ? ECHO_ENDED_BY_DATAGRAMS : 0);
+        return messages;
 }
 
 START_TEST(a_write_is_one_message_and_the_ring_follows) {
@@ -247,6 +265,55 @@ START_TEST(an_echo_takes_the_ring_after_a_pause_or_a_loss) {
 }
 END_TEST
 
+START_TEST(datagrams_admit_a_call_after_a_pause) {
+        begin(3, 0);
+        run(2000);
+        ck_assert_uint_eq(cost_of_admission(0), 0);
+        ck_assert_uint_eq(cost_of_admission(0), 0);
+}
+END_TEST
+
+START_TEST(only_the_first_call_waits_for_a_silent_member) {
+        begin(3, 0);
+        run(2000);
+        muted = 1u << 2;
+        ck_assert_uint_eq(cost_of_admission(20), 2);
+        ck_assert_uint_eq(cost_of_admission(0), 2);
+}
+END_TEST
+
+START_TEST(the_ring_admits_a_call_where_datagrams_cannot) {
+        enum { ALONE, WITHOUT_PORT, ANSWERS_EARLY };
+
+        begin(_i == WITHOUT_PORT ? 2 : 3, 0);
+        if (_i == ALONE) {
+                hc_done(&c);
+                hc_init(&c, 1);
+                hc_boot(&c, 0);
+                c.nodes[0].r->config.direct_port = PORT;
+                hc_view(&c, HC_SET(0));
+        }
+        c.nodes[0].r->config.acknowledge_local = _i == ANSWERS_EARLY;
+        run(2000);
+        ck_assert_uint_eq(cost_of_admission(0), 2);
+}
+END_TEST
+
+START_TEST(members_that_have_gone_on_admit_nothing) {
+        begin(3, 0);
+        run(2000);
+        hc_view(&c, HC_SET(1, 2)); /* node 0 is not told */
+        const uint64_t written = hc_mkdir(&c, 1, "a");
+        run(20);
+        hc_ok(&c, 1, written);
+        const size_t before = n_sent;
+        const uint64_t token = echo_with(false, SUBMIT_BY_DATAGRAMS);
+        carry();
+        ck_assert_uint_eq(n_sent - before, 2);
+        ck_assert_ptr_null(hc_reply(&c, 0, token));
+}
+END_TEST
+
 START_TEST(random_bodies_survive_the_codec_and_change_nothing) {
         g_autoptr(GRand) rand = g_rand_new_with_seed(1);
         begin(3, 0);
@@ -297,6 +364,10 @@ Suite *suite_direct(void) {
         tcase_add_test(t, an_answered_write_outlasts_those_who_knew_that_it_was_stable);
         tcase_add_test(t, an_echo_waits_for_what_the_others_have);
         tcase_add_loop_test(t, an_echo_takes_the_ring_after_a_pause_or_a_loss, 0, 2);
+        tcase_add_test(t, datagrams_admit_a_call_after_a_pause);
+        tcase_add_test(t, only_the_first_call_waits_for_a_silent_member);
+        tcase_add_loop_test(t, the_ring_admits_a_call_where_datagrams_cannot, 0, 3);
+        tcase_add_test(t, members_that_have_gone_on_admit_nothing);
         tcase_add_test(t, random_bodies_survive_the_codec_and_change_nothing);
         suite_add_tcase(s, t);
         return s;

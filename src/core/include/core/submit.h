@@ -19,7 +19,11 @@ enum submit_flag {
         SUBMIT_PATIENT = 1 << 6, /* outlasts a short loss of quorum: repl/order/quorum_wait.h */
         SUBMIT_BRIEF = 1 << 7,   /* an echo that ends with a quorum, before this node catches up */
         SUBMIT_NO_KERNEL = 1 << 8, /* the daemon's own, so this node's kernel must be told too */
+        /* An echo that the members' datagrams may end. It then shows that this node is up to date,
+         * but not that it can send. */
+        SUBMIT_BY_DATAGRAMS = 1 << 9,
 };
+#define ECHO_ENDED_BY_DATAGRAMS 1u /* as the `ino` of its result */
 
 /* The members that run with `acknowledge = local`. */
 enum early_answers { EARLY_HERE = 1 << 0, EARLY_ELSEWHERE = 1 << 1 };
