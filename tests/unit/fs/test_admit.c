@@ -4,6 +4,8 @@
 #include "fs/call.h"
 #include "unit.h"
 
+#include <glib.h>
+
 #define USER 1234u
 
 static const struct fs_caller user = {.uid = USER, .gid = USER, .pid = 77};
