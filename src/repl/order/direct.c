@@ -215,10 +215,24 @@ static bool has_answered_all(const struct repl *r, size_t i) {
                !(p->newest.flags & DATAGRAM_LOSSY) && r->now >= p->lossy_until_ms;
 }
 
+static bool any_member(const struct member *m) {
+        (void)m;
+        return true;
+}
+
+/* A quorum device or a witness may have gone over to other nodes, and no member would know. */
+static bool needs_other_votes(const struct repl *r) {
+        const struct choice *c = &r->choice;
+
+        return choice_votes(c, r->members, r->n_members, any_member) - c->extra < c->needed;
+}
+
 uint64_t direct_ask_all_after_pause(struct repl *r) {
         const uint64_t stamp = r->direct->stamp + 1;
         bool alone = true;
 
+        if (needs_other_votes(r))
+                return 0;
         for (size_t i = 0; i < r->n_members; i++) {
                 if (is_other(r, i) && !has_answered_all(r, i))
                         return 0;

@@ -47,8 +47,8 @@ void direct_settle(struct repl *r); /* counts the acknowledgements that can be c
 /* Asks all members for their acknowledgement. Returns a stamp if they can be expected to answer,
  * and 0 otherwise. */
 uint64_t direct_ask_all(struct repl *r);
-/* The same when the last receipts are old. Any member that has left a request unanswered, or the
- * lack of other members, gives 0. */
+/* The same when the last receipts are old. It gives 0 if a member has left a request unanswered, if
+ * there is no other member, or if the members' own votes are no quorum. */
 uint64_t direct_ask_all_after_pause(struct repl *r);
 /* Whether this node has applied all that they had acknowledged when they answered. */
 bool direct_all_answered(const struct repl *r, uint64_t stamp);

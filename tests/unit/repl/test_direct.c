@@ -299,6 +299,27 @@ START_TEST(the_ring_admits_a_call_where_datagrams_cannot) {
 }
 END_TEST
 
+static void four_nodes_and_a_device(size_t i, struct repl_event *notice) {
+        (void)i;
+        notice->quorum.expected_votes = 5;
+        notice->quorum.quorum_votes = 3;
+        notice->quorum.device_votes = 1;
+        notice->quorum.total_votes++;
+        notice->quorum.quorate = true;
+}
+
+START_TEST(the_ring_admits_a_call_if_the_quorum_needs_a_device) {
+        begin(3, 0);
+        c.votes = four_nodes_and_a_device;
+        hc_view(&c, ALL3);
+        run(2000);
+        ck_assert_uint_eq(cost_of_admission(0), 0);
+        hc_view(&c, HC_SET(0, 1));
+        run(2000);
+        ck_assert_uint_eq(cost_of_admission(0), 2);
+}
+END_TEST
+
 START_TEST(members_that_have_gone_on_admit_nothing) {
         begin(3, 0);
         run(2000);
@@ -367,6 +388,7 @@ Suite *suite_direct(void) {
         tcase_add_test(t, datagrams_admit_a_call_after_a_pause);
         tcase_add_test(t, only_the_first_call_waits_for_a_silent_member);
         tcase_add_loop_test(t, the_ring_admits_a_call_where_datagrams_cannot, 0, 3);
+        tcase_add_test(t, the_ring_admits_a_call_if_the_quorum_needs_a_device);
         tcase_add_test(t, members_that_have_gone_on_admit_nothing);
         tcase_add_test(t, random_bodies_survive_the_codec_and_change_nothing);
         suite_add_tcase(s, t);
