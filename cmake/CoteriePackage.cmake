@@ -81,9 +81,14 @@ foreach(pair daemon=coteried cli=coterie pmxcfs=coterie-pmxcfs doc=coterie-doc)
   install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/copyright DESTINATION share/doc/${package} COMPONENT ${component})
 endforeach()
 file(GLOB documents ${CMAKE_SOURCE_DIR}/docs/*.md)
-# The package has the contents of docs beside these two, so their links lose that directory.
+# The package has the contents of docs beside these two, so their links lose that directory, and
+# the list of pages needs another name.
+list(REMOVE_ITEM documents ${CMAKE_SOURCE_DIR}/docs/README.md)
+install(FILES ${CMAKE_SOURCE_DIR}/docs/README.md DESTINATION share/doc/coterie-doc
+  RENAME CONTENTS.md COMPONENT doc)
 foreach(name README.md NEWS.md)
   install(CODE "file(READ [[${CMAKE_SOURCE_DIR}/${name}]] text)
+    string(REPLACE \"](docs/README.md\" \"](CONTENTS.md\" text \"\${text}\")
     string(REPLACE \"](docs/\" \"](\" text \"\${text}\")
     file(WRITE [[${CMAKE_BINARY_DIR}/package/${name}]] \"\${text}\")" COMPONENT doc)
   list(APPEND documents ${CMAKE_BINARY_DIR}/package/${name})

@@ -441,6 +441,6 @@ def every_documented_message_exists(t):
 
 @test
 def the_manual_stays_short(t):
-    pages = [ROOT / 'README.md', ROOT / 'NEWS.md', *ROOT.glob('docs/guide/*.md'), *ROOT.glob('docs/reference/*.md')]
+    pages = [ROOT / 'README.md', ROOT / 'NEWS.md', ROOT / 'docs/README.md', *ROOT.glob('docs/guide/*.md'), *ROOT.glob('docs/reference/*.md')]
     words = sum(len(page.read_text().split()) for page in pages)
     assert words <= 58000, f'the manual has {words} words'

@@ -1,4 +1,5 @@
-"""Runs every command of docs/guide/services.md and direct.md, under a real systemd."""
+"""Runs every command of docs/guide/services.md and direct.md, and the first recipe, under a real
+systemd."""
 import re
 import time
 
@@ -18,8 +19,11 @@ class Guide:
     def __init__(self):
         sections = [section for page in ('services.md', 'direct.md') for section in
                     (SOURCE / 'docs/guide' / page).read_text().split('\n## ')[1:]]
+        recipes = (SOURCE / 'docs/guide/recipes.md').read_text()
+        certificates = recipes.split('\n## Certificates\n')[1].split('\n## ')[0]
         self.left = {text.partition('\n')[0]: re.findall(r'```sh\n(.*?)```', text, re.S)
                      for text in sections}
+        self.left['Certificates'] = re.findall(r'```sh\n(.*?)```', certificates, re.S)
 
     def follow(self, m, heading, blocks=None):
         chosen = self.left[heading][:blocks]

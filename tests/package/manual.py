@@ -3,8 +3,8 @@ import re
 from pathlib import Path
 
 GUIDE = Path(__file__).resolve().parents[2] / 'docs/guide'
-PAGES = ('install.md', 'cluster.md', 'upgrade.md', 'settings.md', 'recover.md', 'restore.md',
-         'conflicts.md')
+PAGES = ('install.md', 'cluster.md', 'upgrade.md', 'settings.md', 'recover.md', 'conflicts.md')
+RESTORING = '## Restore a database\n'  # of backup.md; cli.documents runs what comes before it
 BLOCK = re.compile(r'^ *```(\w*)\n(.*?)^ *```$', re.M | re.S)
 NOT_COMMANDS = {'text', 'ini', 'console'}  # cli.guides.tutorial runs the last
 DEVICE = {'Add a quorum device': 2, 'Remove the quorum device': 1}  # package.device runs them
@@ -49,7 +49,8 @@ def fill(command, values):
 
 
 def read():
-    return '\n'.join((GUIDE / page).read_text() for page in PAGES)
+    restoring = RESTORING + (GUIDE / 'backup.md').read_text().split(RESTORING)[1]
+    return '\n'.join([*((GUIDE / page).read_text() for page in PAGES), restoring])
 
 
 def sections(text=None):

@@ -50,7 +50,7 @@ class Page:
         self.blocks = {(section.partition('\n')[0], number): block
                        for section in text.split('\n## ') for number, block in
                        enumerate(re.findall(r'```sh\n(.*?)```', section, re.S), 1)}
-        self.left = set(self.blocks)
+        self.left = set(self.blocks) - {('Certificates', 1)}  # package.guide runs that
 
     def block(self, heading, number):
         self.left.discard((heading, number))
