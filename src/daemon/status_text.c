@@ -66,7 +66,7 @@ void status_text_update(struct status_text *text, const struct cluster *cluster,
         cluster_reason(cluster, &s, reason, sizeof(reason));
         fs_restriction(fs, restriction, sizeof(restriction));
         g_autoptr(GString) line = g_string_new("writable");
-        if (!s.repl.primary || restriction[0])
+        if (!s.repl.primary || restriction[0] || store_is_full(engine_store(cluster->engine)))
                 g_string_printf(line, "read-only%s%s", reason[0] ? ": " : "", reason);
         if (restriction[0])
                 g_string_append_printf(line, "%s%s", reason[0] ? "; " : ": ", restriction);

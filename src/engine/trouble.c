@@ -60,8 +60,9 @@ void engine_disk_full(struct engine *e) {
         if (store->ops->reserve(store, 0, true) == -ENOSPC) {
                 /* It was a rescue: the store has found out by itself that it is in trouble. */
                 atomic_store(&e->troubled, true);
-                engine_update_stall(e);
         }
+        e->trouble.log_full = store->ops->must_wait(store); /* not for this checkpoint any more */
+        engine_update_stall(e);
         if (!e->trouble.no_room_told)
                 log_error("store: no disk space for a checkpoint; free some, and writes resume "
                           "automatically");

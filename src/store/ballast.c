@@ -20,9 +20,7 @@ struct ballast {
         pthread_mutex_t lock; /* serializes changes of the file, and guards what follows */
         _Atomic bool held;    /* may be read without the lock */
         uint64_t retry_ns;    /* end of the pause; 0 unless the last attempt failed */
-        uint64_t free_at_failure;
-        uint64_t credit;
-        bool reduced; /* by the credit */
+        _Atomic uint64_t free_at_failure; /* may be read without the lock */
 };
 
 struct ballast *ballast_new(struct disk *disk, const char *database_path, uint64_t size) {
@@ -46,11 +44,6 @@ void ballast_free(struct ballast *b) {
 
 bool ballast_is_held(const struct ballast *b) {
         return atomic_load(&b->held);
-}
-
-bool ballast_is_whole(struct ballast *b) {
-        HOLD(&b->lock);
-        return ballast_is_held(b) && !b->reduced;
 }
 
 static uint64_t free_bytes(const struct ballast *b) {
@@ -91,60 +84,43 @@ static errint_t occupy(const struct ballast *b, uint64_t size) {
         return free_bytes(b) < size - allocated ? -ENOSPC : fill(f, size);
 }
 
+bool ballast_may_fit(const struct ballast *b, uint64_t fs_free) {
+        return fs_free >= MAX_OF(b->size, b->free_at_failure + 1);
+}
+
 /* Free space alone cannot end the pause, because a quota may be the limit. */
 static bool pauses(const struct ballast *b) {
-        return env_monotonic_ns(env_system()) < b->retry_ns &&
-               free_bytes(b) < MAX_OF(b->size - b->credit, b->free_at_failure + 1);
+        return env_monotonic_ns(env_system()) < b->retry_ns && !ballast_may_fit(b, free_bytes(b));
 }
 
 static void note_failure(struct ballast *b) {
         (void)b->disk->ops->unlink(b->disk, b->path); /* it may not have been created */
         if (b->retry_ns == 0)
                 log_warning(
-                        "store: the disk under %s has no space for the reserve (ballast) file (%llu MiB): only operations that free "
-                        "space are accepted, others fail with ENOSPC; free some space",
+                        "store: the disk under %s has no space for the reserve (ballast) file (%llu MiB): writes may fail "
+                        "with ENOSPC; free some space",
                         b->database_path, (unsigned long long)(b->size / MIB));
         b->retry_ns = env_monotonic_ns(env_system()) + PAUSE_NS;
         b->free_at_failure = free_bytes(b);
 }
 
-static bool make(struct ballast *b, bool may_pause) {
+bool ballast_make(struct ballast *b) {
         if (ballast_is_held(b))
                 return true;
         HOLD(&b->lock);
-        if (ballast_is_held(b) || (may_pause && pauses(b)))
+        if (ballast_is_held(b) || pauses(b))
                 return ballast_is_held(b);
         /* Other errors do not stop writes: at worst, a checkpoint has to wait for space. */
         errint_t r = occupy(b, b->size);
-        b->reduced = disk_is_full(r) && b->credit > 0;
-        if (b->reduced) {
-                (void)b->disk->ops->unlink(b->disk, b->path); /* it may have taken all there is */
-                r = occupy(b, b->size - b->credit);
-        }
         if (disk_is_full(r)) {
                 note_failure(b);
                 return false;
         }
         if (b->retry_ns != 0)
                 log_notice("store: disk space is available again under %s", b->database_path);
-        b->retry_ns = 0;
+        b->retry_ns = b->free_at_failure = 0;
         atomic_store(&b->held, true);
         return true;
-}
-
-bool ballast_make(struct ballast *b) {
-        return make(b, true);
-}
-
-bool ballast_make_now(struct ballast *b) {
-        return make(b, false);
-}
-
-void ballast_set_credit(struct ballast *b, uint64_t bytes) {
-        HOLD(&b->lock);
-        b->credit = MIN_OF(bytes, b->size - (b->size / 8));
-        if (b->reduced)
-                atomic_store(&b->held, false);
 }
 
 bool ballast_give_up(struct ballast *b) {

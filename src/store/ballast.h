@@ -10,18 +10,12 @@ struct ballast;
 struct ballast *ballast_new(struct disk *disk, const char *database_path, uint64_t size);
 void ballast_free(struct ballast *b); /* the file stays; NULL is fine */
 
-bool ballast_is_held(const struct ballast *b); /* never blocks */
-bool ballast_is_whole(struct ballast *b);      /* held, and not reduced by a credit */
+bool ballast_is_held(const struct ballast *b);                   /* never blocks */
+bool ballast_may_fit(const struct ballast *b, uint64_t fs_free); /* better than at its last try */
 
 /* Creates or completes the file. False: the disk is full, and no part of the file is left.
  * After a failure, it is tried again only when free space has grown or after a short pause. */
 bool ballast_make(struct ballast *b);
-/* The same without the pause, for a caller that has freed space: btrfs reports that late. */
-bool ballast_make_now(struct ballast *b);
-
-/* So many bytes are available to a checkpoint elsewhere. If the whole ballast does not fit, it may
- * be smaller by that, down to an eighth. Call ballast_make_now next. */
-void ballast_set_credit(struct ballast *b, uint64_t bytes);
 
 /* Deletes the file, even one that an earlier process left. True: there was one. */
 bool ballast_give_up(struct ballast *b);

@@ -41,18 +41,32 @@ static errint_t write_optional(struct sqlite_store *s, const struct content_requ
         return disk_is_full(r) ? 0 : r;
 }
 
+/* With enough free units, it is the filesystem that lacks room. */
+static bool prune_for_units(struct sqlite_store *s, const struct content_request *q,
+                            struct history_need *need) {
+        if (content_free_bytes(s->content, true) >= q->len)
+                return false;
+        need->missing = q->len - MIN_OF(q->len, content_room_bytes(s->content));
+        if (q->stream == CONTENT_STREAM_CHECKPOINT)
+                return store_shed_history(s, need);
+        HOLD(&s->home_lock);
+        return store_shed_history(s, need);
+}
+
 errint_t store_write_content(struct sqlite_store *s, const struct content_request *q,
                              struct oplog_extent **ret_extents, size_t *ret_n) {
         const struct method m = choose(s, q);
-        struct history_need need = {.bytes = q->len, .room = q->len, .outside_database = true};
+        struct history_need need = {.bytes = q->len};
         *ret_n = 0;
         errint_t r = q->optional ? write_optional(s, q, m, ret_extents, ret_n)
                                  : write_once(s, q, m, ret_extents, ret_n);
-        while (disk_is_full(r) &&
-               (q->stream == CONTENT_STREAM_LOG ? store_shed_history(s, &need)
-                                                : store_shed_history_locked(s, &need)))
+        while (disk_is_full(r) && prune_for_units(s, q, &need))
                 r = write_once(s, q, m, ret_extents, ret_n);
+        if (r < 0 && q->stream == CONTENT_STREAM_LOG)
+                return r; /* the rescue that follows is a checkpoint */
         if (disk_is_full(r) && store_make_room(s))
+                r = write_once(s, q, m, ret_extents, ret_n);
+        while (disk_is_full(r) && store_prune_for_checkpoint(s, &need, q->len))
                 r = write_once(s, q, m, ret_extents, ret_n);
         if (r < 0 || *ret_n == 0)
                 return r;

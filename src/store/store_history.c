@@ -3,15 +3,13 @@
 #include "base/log.h"
 #include "store_private.h"
 
-#define SHED_MIN (64 * KIB) /* less is not worth a transaction */
+#define SHED_MIN (16 * KIB) /* less is not worth a transaction */
 
-/* An old version takes no units that are reserved for others, and none of the ballast's room: on a
- * filesystem that copies on write, deletions and pruning need that room themselves. */
 static errint_t write_version(void *ctx, const void *p, size_t n, struct oplog_extent **ret_extents,
                               size_t *ret_n) {
         struct sqlite_store *s = ctx;
         const struct content_request q = {CONTENT_STREAM_CHECKPOINT, p, n, false};
-        errint_t r = ballast_is_held(s->ballast) ? content_reserve(s->content, n) : -ENOSPC;
+        errint_t r = store_reserve_for_version(s, n);
 
         if (r < 0)
                 return r;
@@ -178,52 +176,21 @@ static errint_t shed(struct sqlite_store *s, const struct history_need *need) {
         return finish(s, r);
 }
 
-/* Which pages are the history's is not known, so all of the database counts as room. */
-static bool may_fit_without_history(struct sqlite_store *s, uint64_t bytes) {
-        if (store_fresh_home(s) < 0)
-                return true;
-        bytes -= MIN_OF(bytes, content_room_bytes(s->content));
-        bytes -= MIN_OF(bytes, home_disk_bytes(s->home));
-        return bytes == 0 || history_may_occupy(s->history, bytes);
-}
+/* How much pruning frees on the disk is not known, so the caller tries again after each step. */
+bool store_shed_history(struct sqlite_store *s, struct history_need *need) {
+        errint_t r = s->history ? store_fresh_home(s) : -ENODATA;
 
-/* How much pruning frees on the disk is not known, so the caller tries again after each call. The
- * journal needs room too, except for dropping everything. */
-static bool shed_some(struct sqlite_store *s, struct history_need *need) {
-        if (!history_has_stored(s->history))
-                return false;
-        if (need->room > 0 && !may_fit_without_history(s, need->room))
-                return false;
-        need->room = 0; /* pruning does not change that answer */
+        need->bytes = MAX_OF(need->bytes + (need->bytes / 8), need->missing / 4);
         need->bytes = CLAMP(need->bytes, SHED_MIN, LIMIT_FILE_SIZE_MAX);
-        errint_t r = shed(s, need);
+        need->in_vain =
+                r == 0 && !(history_has_stored(s->history) && history_may_cover(s->history, need));
+        if (r == 0)
+                r = need->in_vain ? -ENODATA : shed(s, need);
         if (disk_is_full(r) && !need->short_step) {
                 need->short_step = true;
                 r = shed(s, need);
         }
-        if (disk_is_full(r) && store_make_room(s)) {
-                need->short_step = false;
-                r = shed(s, need);
-        }
-        if (r < 0)
-                r = transact(s, history_shed_all);
-        if (r == 0 && need->outside_database && !s->home_doubtful)
-                home_release_unused(s->home);
-        need->bytes += need->bytes / 8;
-        return r == 0;
-}
-
-bool store_shed_history_locked(struct sqlite_store *s, struct history_need *need) {
-        if (shed_some(s, need))
-                return true;
-        if (s->history) /* the write fails, and somebody will read the log */
+        if (r < 0 && s->history) /* the write may fail, and somebody will read the log */
                 history_log_pruned(s->history);
-        return false;
-}
-
-bool store_shed_history(struct sqlite_store *s, struct history_need *need) {
-        if (!history_has_stored(s->history))
-                return false;
-        HOLD(&s->home_lock);
-        return store_shed_history_locked(s, need);
+        return r == 0;
 }

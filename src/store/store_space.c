@@ -1,67 +1,274 @@
-/* store_space.c: room on the disk. The log has its place from the start; contents reserve theirs; what the home needs for one checkpoint
- * is kept by a ballast file beside it, which is given up when a checkpoint (or a content that was promised room) finds the disk full,
- * and made again when space has returned. While it cannot be, only operations that free something are let in, and the
- * content file returns its free extents to the filesystem. */
+/* store_space.c: who gets room on a full disk. docs/internals/decisions/0044-full-disk.md has the
+ * reasons.
+ *
+ * - A small write needs only the log, which has its place from the start. It is refused when
+ *   checkpoints fail and the log is nearly used up, or when the database itself has taken half of
+ *   the ballast's room. The rest of both is for deletions.
+ * - A large write needs free units of the content file. Old versions go for those, and the units
+ *   stay in the file, where no other program can take them.
+ * - A checkpoint needs room for pages and for their journal. It gets the ballast, then the free
+ *   units, then old versions. Another program may take what the filesystem gets, so nothing more
+ *   is returned until the last of it has appeared.
+ *
+ * The ballast is made again when there is room for it. Nothing is pruned for that. */
 #include "base/hold.h"
+#include "home/home_move.h"
+#include "store/files.h"
 #include "store_private.h"
 
-static_assert(STORE_RESERVE_UNIT == CONTENT_UNIT, "reservations are counted in units of the content file");
+static_assert(STORE_RESERVE_UNIT == CONTENT_UNIT, "reservations count units of the content file");
 static_assert(STORE_RESERVE_UNIT == CONTENT_THRESHOLD, "smaller operations go to the log");
 
-bool store_hold_ballast(struct sqlite_store *s) {
-        return ballast_make(s->ballast) || (content_shrink(s->content) && ballast_make_now(s->ballast));
+#define HEADROOM (1 * MIB)
+
+static uint64_t excess(uint64_t bytes, uint64_t limit) {
+        return bytes - MIN_OF(bytes, limit);
 }
 
-void store_restore_ballast(struct sqlite_store *s) {
-        if (ballast_is_whole(s->ballast)) {
-                ballast_set_credit(s->ballast, 0);
-                return;
+static struct disk_info disk_of(const struct sqlite_store *s) {
+        struct disk_info info = {.fs_free = INT64_MAX}; /* unknown, as after a lost directory */
+
+        (void)s->disk->ops->info(s->disk, s->path, &info); /* then the next write tells */
+        return info;
+}
+
+/* Where the filesystem copies on write, even the log and pruning need free space. */
+static uint64_t headroom(struct disk_info info) {
+        return info.extent_max > 0 || strcmp(info.fs_type, "zfs") == 0 ? HEADROOM : 0;
+}
+
+/* Under lock. */
+static bool log_is_short(const struct sqlite_store *s) {
+        const uint64_t half = oplog_half_size(s->log);
+
+        return !s->other_free && oplog_used(s->log) + (2 * s->record_max) + (half / 8) > half;
+}
+
+/* Only while the ballast is missing. */
+static bool refuses(struct sqlite_store *s, struct disk_info info) {
+        HOLD(&s->lock);
+        return s->space.crowded || (s->no_space && log_is_short(s)) ||
+               info.fs_free < headroom(info) / 2;
+}
+
+bool store_is_full(struct store *store) {
+        struct sqlite_store *s = STORE_OF(store);
+
+        if (ballast_is_held(s->ballast))
+                return false;
+        const struct disk_info info = disk_of(s);
+        return refuses(s, info) && !ballast_may_fit(s->ballast, info.fs_free);
+}
+
+/* Pruning needs a journal, and so does a checkpoint whose ballast another program has taken. */
+static void extend_journal(const struct sqlite_store *s) {
+        cleanup_free char *path = home_path_with(s->path, JOURNAL_SUFFIX);
+        CLEANUP(disk_closep) struct disk_file *f = NULL;
+
+        if (disk_open(s->disk, path, 0, &f) == 0)
+                (void)f->ops->allocate(f, 0, s->log_size / 32); /* else it grows when it must */
+}
+
+bool store_hold_ballast(struct sqlite_store *s) {
+        if (ballast_is_held(s->ballast))
+                return true;
+        const struct disk_info info = disk_of(s);
+        const uint64_t needed = s->log_size + headroom(info);
+        if (info.fs_free < needed && info.fs_free + content_free_bytes(s->content, false) >= needed)
+                (void)content_shrink(s->content); /* the attempt tells whether that was enough */
+        else if (info.fs_free < needed && info.fs_free >= s->log_size)
+                return false;
+        if (!ballast_make(s->ballast))
+                return false;
+        if (headroom(info) == 0)
+                extend_journal(s);
+        HOLD(&s->lock);
+        s->no_space = false; /* a checkpoint may try again */
+        s->space = (struct space){0};
+        return true;
+}
+
+/* --- checkpoints */
+
+bool store_outgrows_room(const struct sqlite_store *s) {
+        return !ballast_is_held(s->ballast) && !s->no_space &&
+               s->dirty.n_entries > s->log_size / 16 / HOME_PAGE_SIZE;
+}
+
+/* Free, or in the files that grow and shrink. Moving room between those does not change it. */
+static uint64_t own_room(const struct sqlite_store *s) {
+        static const char *const suffixes[] = {"", JOURNAL_SUFFIX, CONTENT_SUFFIX, BALLAST_SUFFIX};
+        uint64_t sum = disk_of(s).fs_free;
+
+        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+                cleanup_free char *path = home_path_with(s->path, suffixes[i]);
+                CLEANUP(disk_closep) struct disk_file *f = NULL;
+                uint64_t bytes = 0;
+                if (disk_open(s->disk, path, DISK_READ_ONLY, &f) == 0 &&
+                    f->ops->allocated(f, &bytes) == 0)
+                        sum += bytes;
         }
-        (void)content_shrink(s->content); /* there may be nothing to return */
-        s->home_doubtful = home_shrink(s->home, s->log_size) < 0;
-        ballast_set_credit(s->ballast, s->home_doubtful ? 0 : home_unused_bytes(s->home));
-        (void)ballast_make_now(s->ballast); /* tried again with the next reservation */
+        return sum;
+}
+
+/* Whoever took the room may have stopped, so there is one more try when the log runs short. */
+static bool room_has_appeared(struct sqlite_store *s) {
+        const uint64_t room = own_room(s);
+
+        HOLD(&s->lock);
+        return room >= s->space.expected || (log_is_short(s) && !s->space.log_was_short);
+}
+
+/* The filesystem has got `bytes`, which were part of `room`. */
+static bool expect(struct sqlite_store *s, uint64_t room, uint64_t bytes) {
+        if (bytes == 0)
+                return false;
+        HOLD(&s->lock);
+        s->space.expected = excess(room, bytes / 2);
+        s->space.log_was_short = log_is_short(s);
+        return true;
+}
+
+static bool return_units(struct sqlite_store *s) {
+        const uint64_t room = own_room(s);
+
+        return room_has_appeared(s) && expect(s, room, content_shrink(s->content));
 }
 
 bool store_make_room(struct sqlite_store *s) {
-        return ballast_give_up(s->ballast) || content_shrink(s->content);
+        const uint64_t room = own_room(s);
+
+        if (!ballast_give_up(s->ballast))
+                return return_units(s);
+        /* With copy on write, the database's size does not tell how much it has taken. */
+        const uint64_t share = headroom(disk_of(s)) > 0 ? 0 : s->log_size / 2;
+        atomic_store(&s->space.database_max, home_known_size(s->home) + share);
+        return expect(s, room, s->log_size);
 }
 
-static bool full_before(struct sqlite_store *s) {
-        (void)pthread_mutex_lock(&s->lock);
-        bool full = s->no_space;
-        (void)pthread_mutex_unlock(&s->lock);
-        return full;
-}
-
-/* The last checkpoint found no room, even without the ballast: space has returned when a new ballast can be had. */
-static bool room_again(struct sqlite_store *s) {
-        if (!store_hold_ballast(s))
+bool store_prune_for_checkpoint(struct sqlite_store *s, struct history_need *need, uint64_t bytes) {
+        if (!room_has_appeared(s))
                 return false;
-        (void)pthread_mutex_lock(&s->lock);
-        s->no_space = false; /* a checkpoint may try again */
-        (void)pthread_mutex_unlock(&s->lock);
+        if (need->had_room) { /* else it may have come just after the last try */
+                need->missing = excess(bytes, content_room_bytes(s->content));
+                if (!store_shed_history(s, need))
+                        return false;
+                (void)return_units(s); /* tiny versions leave nothing to return */
+        }
+        need->had_room = room_has_appeared(s);
         return true;
 }
 
-static errint_t find_room(struct sqlite_store *s, uint64_t bytes, bool frees) {
-        if (!frees && !(full_before(s) ? room_again(s) : store_hold_ballast(s)))
+bool store_needs_checkpoint(struct sqlite_store *s, uint64_t cost) {
+        HOLD(&s->lock);
+        const uint64_t gain = content_dead_bytes(s->content) + history_backlog(s->history).kept;
+
+        return s->capture.kind == CHECKPOINT_RESCUE || log_is_short(s) ||
+               (s->want_dead_freed && gain > cost);
+}
+
+/* That a checkpoint could use. Under home_lock. */
+static uint64_t spare_room(struct sqlite_store *s) {
+        return disk_of(s).fs_free + content_free_bytes(s->content, false) +
+               home_unused_bytes(s->home);
+}
+
+/* What the database has taken of the room for deletions. Under home_lock. */
+static uint64_t overdraft(struct sqlite_store *s) {
+        const uint64_t spare = spare_room(s), size = home_known_size(s->home);
+        const uint64_t used = excess(size, home_unused_bytes(s->home));
+
+        if (s->space.database_max == 0) /* the ballast was missing at the start */
+                s->space.database_max = size + (CLAMP(spare, s->log_size / 8, s->log_size) / 2);
+        return MIN_OF(excess(used, s->space.database_max), excess(s->log_size / 2, spare));
+}
+
+/* An old version takes no units that are reserved for others, and none of the room for deletions.
+ */
+errint_t store_reserve_for_version(struct sqlite_store *s, uint64_t bytes) {
+        const uint64_t max = s->space.database_max;
+
+        if (ballast_is_held(s->ballast) || ballast_may_fit(s->ballast, disk_of(s).fs_free))
+                return content_reserve(s->content, bytes);
+        if (max > 0 && home_known_size(s->home) > max)
                 return -ENOSPC;
-        return bytes >= CONTENT_THRESHOLD ? content_reserve(s->content, bytes) : 0;
+        return content_try_reserve(s->content, bytes) ? 0 : -ENOSPC;
 }
 
-/* Old versions go before a write is refused, unless it would be refused without them too. */
-static bool prune_history(struct sqlite_store *s, struct history_need *need) {
-        if (!history_has_stored(s->history))
-                return false;
+void store_settle_space(struct sqlite_store *s) {
+        struct history_need need = {.pages = true};
+
+        if (!ballast_is_held(s->ballast) && store_fresh_home(s) == 0) {
+                const uint64_t wanted = excess(s->log_size, content_free_bytes(s->content, false));
+                s->home_doubtful = home_shrink(s->home, wanted) < 0;
+        }
+        while (!store_hold_ballast(s) && store_fresh_home(s) == 0) {
+                need.missing = overdraft(s);
+                if (need.missing == 0 || !store_shed_history(s, &need))
+                        break;
+        }
+        HOLD(&s->lock);
+        s->space.crowded = need.missing > 0 && !ballast_is_held(s->ballast);
+        s->space.expected = 0;
+}
+
+/* --- writes */
+
+/* Under home_lock. */
+static void keep_headroom(struct sqlite_store *s) {
+        const struct disk_info info = disk_of(s);
+        struct history_need need = {0};
+
+        if (info.fs_free >= headroom(info) || !room_has_appeared(s))
+                return;
+        do
+                need.missing =
+                        excess(HEADROOM - info.fs_free, content_free_bytes(s->content, false));
+        while (need.missing > 0 && store_shed_history(s, &need));
+        (void)return_units(s); /* there may be none */
+}
+
+/* By how much the content file may grow for a write. Without the ballast, it leaves most of that
+ * room to checkpoints. Under home_lock. */
+static uint64_t growth_max(struct sqlite_store *s, bool frees) {
+        const bool held = store_hold_ballast(s);
+        const struct disk_info info = disk_of(s);
+
+        if (frees || held)
+                return excess(info.fs_free, headroom(info));
+        const uint64_t spare = store_fresh_home(s) == 0 ? spare_room(s) : 0;
+        return MIN_OF(excess(spare, s->log_size / 4 * 3), excess(info.fs_free, s->log_size / 8));
+}
+
+static errint_t reserve_units(struct sqlite_store *s, uint64_t bytes, bool frees) {
+        struct history_need need = {.bytes = bytes};
+        errint_t r = 0;
+
+        if (content_try_reserve(s->content, bytes))
+                return 0;
+        const struct disk_info info = disk_of(s);
+        if (ballast_is_held(s->ballast) && info.fs_free >= bytes + headroom(info) &&
+            content_reserve(s->content, bytes) == 0)
+                return 0; /* without waiting for a checkpoint */
         HOLD(&s->home_lock);
-        if (!store_shed_history_locked(s, need))
-                return false;
-        if (home_shrink(s->home, UINT64_MAX) < 0) /* small versions were in its pages */
-                s->home_doubtful = true;
-        else
-                store_restore_ballast(s);
-        return true;
+        keep_headroom(s);
+        const uint64_t growth = growth_max(s, frees);
+        do {
+                need.missing = excess(excess(bytes, growth), content_free_bytes(s->content, false));
+                r = need.missing == 0 ? content_reserve(s->content, bytes) : -ENOSPC;
+        } while (disk_is_full(r) && store_shed_history(s, &need));
+        return r;
+}
+
+static bool admits_writes(struct sqlite_store *s) {
+        if (ballast_is_held(s->ballast))
+                return true;
+        const struct disk_info info = disk_of(s);
+        if (!refuses(s, info) && !ballast_may_fit(s->ballast, info.fs_free))
+                return true;
+        HOLD(&s->home_lock); /* a running checkpoint may need the ballast's room */
+        keep_headroom(s);
+        return store_hold_ballast(s) || !refuses(s, disk_of(s));
 }
 
 static errint_t begin_reserving(struct sqlite_store *s, bool frees) {
@@ -73,7 +280,7 @@ static errint_t begin_reserving(struct sqlite_store *s, bool frees) {
 
 bool store_try_reserve(struct store *base, uint64_t bytes, bool frees) {
         struct sqlite_store *s = STORE_OF(base);
-        return begin_reserving(s, frees) == 0 && (frees || (!full_before(s) && ballast_is_held(s->ballast))) &&
+        return begin_reserving(s, frees) == 0 && (frees || ballast_is_held(s->ballast)) &&
                (bytes < CONTENT_THRESHOLD || content_try_reserve(s->content, bytes));
 }
 
@@ -82,12 +289,10 @@ errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
         errint_t r = begin_reserving(s, frees);
         if (r < 0)
                 return r;
-        r = find_room(s, bytes, frees);
-        struct history_need need = {.bytes = bytes, .room = bytes, .outside_database = true};
-        if (!frees && !ballast_is_held(s->ballast))
-                need.room += s->log_size;
-        while (disk_is_full(r) && prune_history(s, &need))
-                r = find_room(s, bytes, frees);
+        if (!frees && !admits_writes(s))
+                r = -ENOSPC;
+        else if (bytes >= CONTENT_THRESHOLD)
+                r = reserve_units(s, bytes, frees);
         if (disk_is_full(r)) {
                 (void)pthread_mutex_lock(&s->lock);
                 s->want_dead_freed = true;

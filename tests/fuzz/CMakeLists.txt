@@ -55,7 +55,6 @@ coterie_fuzz(tail fuzz_tail.c store simdisk)
 private_headers(tail store)
 coterie_fuzz(edit fuzz_edit.c store)
 coterie_fuzz(history fuzz_history.c store)
-coterie_fuzz(free_pages fuzz_free_pages.c store simdisk)
 coterie_fuzz(pax "fuzz_pax.c;${CMAKE_SOURCE_DIR}/src/cli/archive/pax.c" base)
 private_headers(pax cli/archive)
 coterie_fuzz(answer "fuzz_answer.c;${CMAKE_SOURCE_DIR}/src/cli/history/undo/answer.c" base)
@@ -76,7 +75,7 @@ foreach(target replay_pmxcfs_dump fuzz_pmxcfs_dump replay_pmxcfs_wal fuzz_pmxcfs
 endforeach()
 coterie_fuzz(repo fuzz_repo.c repo)
 private_headers(repo repo)
-private_headers("oplog;free_pages;lazy_log;edit;history" store)
+private_headers("oplog;lazy_log;edit;history" store)
 private_headers("wire;repl;election_info" repl)
 
 # Replaying notices a crash and says where; and an empty corpus is no success.

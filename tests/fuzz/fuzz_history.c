@@ -106,7 +106,7 @@ static void check_usage(const uint8_t *data, size_t size) {
         sealed(&e, 0, data, size);
         if (history_usage_decode(e.data, e.len, &usage, &meta_crc) < 0)
                 return;
-        const struct history_queue *largest = history_usage_largest(&usage, false);
+        const struct history_queue *largest = history_usage_largest(&usage, USAGE_BY_LIMIT);
         POST(!largest || history_usage_find(&usage, largest->key) == largest);
         history_usage_note_busy(&usage, "/a", size);
         enc_reset(&e);

@@ -1,4 +1,5 @@
 """The database on OpenZFS: the kill and full-disk tests of tests/mount, power cuts, and bytes."""
+import contextlib
 import os
 from functools import partial
 
@@ -6,12 +7,13 @@ import test_crash
 import test_disk
 import test_full
 import zfs_bytes
-from daemon import BIN
+from daemon import BIN, wait_until
 from harness import Context, at_most, eq, test
 from pool import Pool, commit_timer
 from workload import difference, snapshot
 
 KIB, MIB = 1 << 10, 1 << 20
+PATIENCE = 100  # seconds; ZFS frees blocks only at a later commit
 
 
 def pool(t, name='pool', size=1 << 30, properties=(), **_):
@@ -42,17 +44,17 @@ def kill_at_any_moment_loses_nothing(t):
 
 @test
 def full_by_its_own_content(t):
-    test_disk.full_by_its_own_content(on_pools(t))
+    test_disk.full_by_its_own_content(on_pools(t), PATIENCE)
 
 
 @test
 def full_by_others(t):
-    test_disk.full_by_others(on_pools(t))
+    test_disk.full_by_others(on_pools(t), PATIENCE)
 
 
 @test
 def kill_on_a_full_disk(t):
-    test_disk.kill_on_a_full_disk(on_pools(t))
+    test_disk.kill_on_a_full_disk(on_pools(t), PATIENCE)
 
 
 @test
@@ -64,6 +66,28 @@ def filled_and_freed_by_others(t):
 @test
 def filled_and_emptied_by_the_database(t):
     test_full.btrfs_filled_by_the_database(on_pools(t))
+
+
+@test
+def a_pool_that_is_briefly_full_keeps_its_history(t):
+    disk = pool(t, size=64 * MIB)
+    d = t.daemon(db=disk.directory + '/tree.db', options=['--commit-interval', '100ms'])
+    for i in range(60):
+        (d.mnt / str(i % 12)).write_bytes(os.urandom((100, 3000, 100000)[i % 3]))
+    d.sync(checkpoint=True)
+    filler = test_disk.Filler(disk.directory + '/filler', 'buffered')
+    filler.start()
+    for i in range(10000):
+        with contextlib.suppress(OSError):
+            test_disk.write(d.mnt / f'status{i}', os.urandom(900))
+        d.coterie('sync', '--checkpoint', check=False)
+        if d.log.read_text().count('is full: releasing') >= 2:
+            break
+    filler.stop()
+    wait_until(lambda: test_disk.goes_on(d.mnt, 900), PATIENCE, 'room for a write')
+    d.sync(checkpoint=True)
+    eq('is full: releasing' in d.log.read_text(), True, 'the pool was full')
+    eq(d.counters()['history_pruned_by_size'], 0)
 
 
 @test

@@ -1,6 +1,9 @@
 """Fills a test's own filesystem to the last block."""
+import contextlib
 import errno
 import os
+import signal
+import time
 
 from machine import syncfs
 
@@ -25,3 +28,29 @@ def leave_free(directory, free=0):
 def release(path, size):
     os.truncate(path, os.stat(path).st_size - size)
     syncfs(os.path.dirname(path))
+
+
+@contextlib.contextmanager
+def runaway_writer(directory):
+    """A process takes every block that becomes free. Its file is removed at the end."""
+    path = leave_free(directory)
+    pid = os.fork()
+    if pid == 0:
+        try:
+            os.closerange(3, 1024)
+            fd = os.open(path, os.O_WRONLY)
+            while True:
+                for chunk in (1 << 20, 1 << 16, 4096):
+                    with contextlib.suppress(OSError):
+                        while True:
+                            os.posix_fallocate(fd, os.fstat(fd).st_size, chunk)
+                time.sleep(0.002)
+        finally:
+            os._exit(1)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGKILL)
+        os.waitpid(pid, 0)
+        os.unlink(path)
+        syncfs(str(directory))

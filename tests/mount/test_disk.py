@@ -46,9 +46,9 @@ def write(path, data):
     os.close(fd)
 
 
-def goes_on(mnt):
+def goes_on(mnt, size=100000):
     try:
-        write(mnt / 'goes on', os.urandom(100000))
+        write(mnt / 'goes on', os.urandom(size))
         return True
     except OSError as e:
         eq(e.errno, errno.ENOSPC)
@@ -95,7 +95,7 @@ class Filler(threading.Thread):
 
 
 @test(timeout=280)
-def full_by_its_own_content(t):
+def full_by_its_own_content(t, patience=0):
     t.on_coterie()
     image = t.image(size=96 << 20)
     d = t.daemon(db=image.directory + '/tree.db')
@@ -112,7 +112,7 @@ def full_by_its_own_content(t):
     for name in [n for n in held if held[n]['size'] == 1 << 20][: count // 2]:
         os.unlink(d.mnt / name)
     d.sync(checkpoint=True)
-    write(d.mnt / 'again', os.urandom(1 << 20))
+    wait_until(lambda: goes_on(d.mnt, 1 << 20), patience, 'room for a write')
     wanted = snapshot(d.mnt)
     d.stop()
     eq(d.check().returncode, 0)
@@ -121,7 +121,7 @@ def full_by_its_own_content(t):
 
 
 @test(timeout=280)
-def full_by_others(t):
+def full_by_others(t, patience=0):
     t.on_coterie()
     image = t.image(size=128 << 20)
     d = t.daemon(db=image.directory + '/tree.db')
@@ -146,7 +146,7 @@ def full_by_others(t):
         del wanted['f%d' % i]
     eq(difference(snapshot(d.mnt), wanted), '')
     os.unlink(image.directory + '/filler')
-    write(d.mnt / 'goes on', os.urandom(300000))
+    wait_until(lambda: goes_on(d.mnt, 300000), patience, 'room for a write')
     d.sync(checkpoint=True)
     eq((d.mnt / 'goes on').stat().st_size, 300000)
     t.note('%d accepted, %d refused while full' % (accepted, refused))
@@ -207,7 +207,7 @@ def filled_and_freed_by_others(t, cases=FILLINGS):
 
 
 @test
-def kill_on_a_full_disk(t):
+def kill_on_a_full_disk(t, patience=0):
     t.on_coterie()
     image = t.image(size=128 << 20)
     d = t.daemon(db=image.directory + '/tree.db')
@@ -221,7 +221,7 @@ def kill_on_a_full_disk(t):
     d.start()
     eq(difference(snapshot(d.mnt), wanted), '')
     os.unlink(image.directory + '/filler')
-    write(d.mnt / 'goes on', b'x' * 50000)
+    wait_until(lambda: goes_on(d.mnt, 50000), patience, 'room for a write')
 
 
 @test

@@ -115,11 +115,15 @@ def deleting_files_restores_the_ballast(t):
         d.db.with_name('tree.db-ballast').unlink(missing_ok=True)
         leave_free(image.directory, 2 * MIB)
         d.start()
-        eq(fits(d.mnt / 'new', b'x'), False, 'a write without a ballast')
+        eq(fits(d.mnt / 'new', b'x'), True, 'a small write without a ballast')
+        eq(fits(d.mnt / 'new', os.urandom(2 * MIB)), False, 'a large one')
         for i in range(0, count, 2):
             os.unlink(d.mnt / ('f%d' % i))
         wait_until(lambda: fits(d.mnt / 'new', os.urandom(2 * MIB)), 60, 'space on ' + fs)
-        wait_until(lambda: fits(d.mnt / 'small', b'x'), 60, 'more space on ' + fs)
+        d.coterie('set', 'history=off')  # nothing is pruned for the ballast
+        d.sync(checkpoint=True)
+        wait_until(lambda: fits(d.mnt / 'small', b'x') and os.path.exists(f'{d.db}-ballast'), 60,
+                   'more space on ' + fs)
         at_least(os.stat(str(d.db) + '-ballast').st_blocks * 512, 4 * MIB, 'bytes of ballast')
         survives_a_kill(d)
 

@@ -76,7 +76,9 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
         else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.weak && !info.quorate)) {
                 waiting_reason(cluster, &s->repl, &awaited, buf, size);
                 return false;
-        } else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
+        } else if (s->repl.primary && store_is_full(engine_store(cluster->engine)))
+                (void)snprintf(buf, size, "the disk that holds the database is full: free some space, or delete files in the tree");
+        else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
                 (void)snprintf(buf, size, "no quorum%s", waits);
         else
                 own = s->repl.reason;

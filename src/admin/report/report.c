@@ -254,7 +254,8 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
 }
 
 bool report_writable(const struct report_sources *src) {
-        return engine_can_write(src->cluster->engine) && fs_writable(src->fs) == 0; /* options and the profile may restrict the mount */
+        return engine_can_write(src->cluster->engine) && !store_is_full(engine_store(src->cluster->engine)) &&
+               fs_writable(src->fs) == 0; /* options and the profile may restrict the mount */
 }
 
 /* The cluster's reason, then the profile's. */

@@ -71,21 +71,19 @@ static uint64_t book(struct node *n, uint64_t got) {
         return surplus;
 }
 
-static uint64_t smallest_step(struct node *n, uint64_t bytes) {
-        (void)pthread_mutex_lock(&n->lock);
-        bool small = n->g.reserved + bytes < FS_RESERVE_UNIT;
-        (void)pthread_mutex_unlock(&n->lock);
-        return small ? bytes : (bytes + FS_RESERVE_UNIT - 1) / FS_RESERVE_UNIT * FS_RESERVE_UNIT;
-}
-
-/* In large steps, so that not every write asks; in small ones on a nearly full disk. */
+/* In large steps, so that not every write asks; in small ones on a nearly full disk. A small write asks for no unit of the content file,
+ * since that could cost old versions. */
 static errint_t reserve(struct node *n, uint64_t bytes) {
         static_assert(GATHER_RESERVE % FS_RESERVE_UNIT == 0, "a step is whole units");
         const struct fs_backend *b = backend_of(n->fs);
-        uint64_t got = (bytes + GATHER_RESERVE - 1) / GATHER_RESERVE * GATHER_RESERVE;
+        (void)pthread_mutex_lock(&n->lock);
+        const uint64_t had = n->g.reserved;
+        (void)pthread_mutex_unlock(&n->lock);
+        const bool small = had + bytes < FS_RESERVE_UNIT;
+        uint64_t got = small ? FS_RESERVE_UNIT - 1 - had : (bytes + GATHER_RESERVE - 1) / GATHER_RESERVE * GATHER_RESERVE;
         errint_t r = b->reserve(b->ctx, got, false);
-        if (r == -ENOSPC && got != bytes) {
-                got = smallest_step(n, bytes);
+        if (r == -ENOSPC && !small && got != bytes) {
+                got = (bytes + FS_RESERVE_UNIT - 1) / FS_RESERVE_UNIT * FS_RESERVE_UNIT;
                 r = b->reserve(b->ctx, got, false);
         }
         if (r < 0)

@@ -55,9 +55,10 @@ errint_t content_reserve(struct content *c, uint64_t bytes);
 bool content_try_reserve(struct content *c, uint64_t bytes); /* false: the file would have to grow */
 void content_release(struct content *c, uint64_t bytes);
 /* Returns the free units that no reservation needs to the filesystem; they are allocated again before they are used. Call it only when
- * all used extents are marked. True: some were returned. */
-bool content_shrink(struct content *c);
+ * all used extents are marked. Returns their bytes. */
+uint64_t content_shrink(struct content *c);
 bool content_is_sparse(const struct content *c); /* the file occupies less than its size */
+uint64_t content_free_bytes(struct content *c, bool with_reserved); /* in free units */
 uint64_t content_room_bytes(struct content *c); /* in free units and on the filesystem; UINT64_MAX if unknown */
 uint64_t content_spare_bytes(struct content *c); /* unreserved free units, and an eighth of the filesystem's free space */
 uint64_t content_room_seen(struct content *c); /* free units, and the filesystem's free space when the file last grew; no I/O */

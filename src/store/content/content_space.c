@@ -266,10 +266,10 @@ static struct run take_unreserved(struct content *c) {
         return run;
 }
 
-bool content_shrink(struct content *c) {
+uint64_t content_shrink(struct content *c) {
         HOLD_AS(growing, &c->growing);
-        bool any = false;
-        for (struct run run; (run = take_unreserved(c)).units > 0; any = true) {
+        uint64_t bytes = 0;
+        for (struct run run; (run = take_unreserved(c)).units > 0; bytes += run.units * CONTENT_UNIT) {
                 bool last = run.start + run.units == c->map.total;
                 errint_t r = last ? c->file->ops->truncate(c->file, run.start * CONTENT_UNIT)
                                   : c->file->ops->punch(c->file, run.start * CONTENT_UNIT, run.units * CONTENT_UNIT);
@@ -280,7 +280,7 @@ bool content_shrink(struct content *c) {
                 if (r < 0)
                         break;
         }
-        return any;
+        return bytes;
 }
 
 bool content_is_sparse(const struct content *c) {
@@ -292,15 +292,18 @@ uint64_t content_room_bytes(struct content *c) {
         struct disk_info info;
         if (c->disk->ops->info(c->disk, c->path, &info) < 0)
                 return UINT64_MAX;
+        return info.fs_free + content_free_bytes(c, true);
+}
+
+uint64_t content_free_bytes(struct content *c, bool with_reserved) {
         HOLD(&c->lock);
-        return info.fs_free + c->map.free * CONTENT_UNIT;
+        return (c->map.free - (with_reserved ? 0 : MIN_OF(c->map.free, c->reserved))) * CONTENT_UNIT;
 }
 
 uint64_t content_spare_bytes(struct content *c) {
         struct disk_info info;
         uint64_t outside = c->disk->ops->info(c->disk, c->path, &info) < 0 ? 0 : info.fs_free / 8;
-        HOLD(&c->lock);
-        return outside + (c->map.free - MIN_OF(c->map.free, c->reserved)) * CONTENT_UNIT;
+        return outside + content_free_bytes(c, false);
 }
 
 uint64_t content_room_seen(struct content *c) {

@@ -25,7 +25,7 @@
  *   they take of the log, as when large directories are renamed again and again.
  * - If a full disk prevents checkpoints, the history starts anew above MEMORY_FULL.
  * - On a full disk, a content that does not fit is left out. If the commit does not fit, stored
- *   versions are pruned until it does, and at last all versions are dropped.
+ *   versions are pruned while that helps (store_space.c).
  * - Tables that end at another position are dropped by the next checkpoint.
  * - Damaged tables are replaced by what repair/history_scan.c can save. A start, a checkpoint and
  *   a reader may each find the damage. If that fails, the next checkpoint drops the tables.
@@ -38,7 +38,7 @@
 #include "base/env.h"
 
 #define MEMORY_DUE  (2 * MIB)
-#define MEMORY_FULL (4 * MIB)
+#define MEMORY_FULL (64 * MIB) /* far more than ordinary writes make of a full log */
 
 /* What new versions may take before operations wait. A writer that outruns the checkpoints is
  * slowed down early. While other work delays them, it gets the larger allowance. */

@@ -23,7 +23,7 @@ struct pending_content {
         struct history_place place;
         uint8_t *data;           /* the stored form, while it is not in extents */
         struct blob *blob;       /* instead, until a checkpoint encodes it */
-        bool written;            /* `place` is final; kind 0: there was no room */
+        bool written;            /* `place` is final */
         bool finished;           /* its operation has chosen its form */
         struct pending *earlier; /* in its batch, with a content of the same inode */
 };

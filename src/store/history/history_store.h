@@ -56,8 +56,8 @@ errint_t history_write_contents(struct history *h); /* before the flushes and th
 bool history_has_large_move(const struct history *h);
 errint_t history_prepare(struct history *h); /* first in the transaction */
 errint_t history_put(struct history *h);     /* in the transaction; may be repeated */
-/* From now on `put` drops all versions. False: that would gain nothing. */
-bool history_drop_all(struct history *h);
+/* Whether `put` drops all versions. False: nothing has changed. */
+bool history_drop_all(struct history *h, bool drops);
 /* It has written `content`, which an operation has superseded meanwhile. Otherwise as
  * history_offer; no operation may be under way. */
 bool history_offer_late(struct history *h, uint64_t ino, const struct blob *content,
@@ -72,17 +72,17 @@ void history_suspend_maintenance(struct history *h); /* until the next commit */
 /* --- a full disk; under home_lock */
 bool history_has_stored(struct history *h); /* also without the lock */
 struct history_need {
-        uint64_t bytes;        /* to prune next */
-        uint64_t room;         /* on the disk, without which pruning is in vain; 0: unknown */
-        bool outside_database; /* so its free pages do not help */
-        bool short_step;       /* the journal has had no room for an ordinary one */
+        uint64_t bytes;   /* to prune next */
+        uint64_t missing; /* on the disk, as far as that is known */
+        bool pages;       /* free pages of the database help, not only units of the content file */
+        bool short_step;  /* the journal has had no room for an ordinary one */
+        bool had_room;    /* before the last try, all that the filesystem was given had appeared */
+        bool in_vain;     /* the whole history takes less than is missing */
 };
-/* Whether its contents may take so many bytes of the content file. True if that is unknown. */
-bool history_may_occupy(struct history *h, uint64_t bytes);
+bool history_may_cover(struct history *h, const struct history_need *need); /* true if unknown */
 void history_log_pruned(struct history *h); /* what the log has not counted yet */
-/* Each in a transaction of its own. The first is one step, so it may free less than is needed. */
+/* One step, in a transaction of its own, so it may free less than is needed. */
 errint_t history_shed(struct history *h, const struct history_need *need);
-errint_t history_shed_all(struct history *h);
 
 /* --- damage; under home_lock */
 /* Scans the tables, outside of a transaction. If they have faults or are `suspect`, logs it and

@@ -124,15 +124,15 @@ void history_usage_spare(struct history_usage *u, struct history_queue one) {
         history_usage_add(u, one);
 }
 
-static uint64_t size_of(const struct history_queue *q, bool on_disk) {
+static uint64_t size_of(const struct history_queue *q, enum usage_measure by) {
         const uint64_t in_blocks = q->bytes - MIN_OF(q->bytes, q->extent_bytes);
 
-        if (!on_disk)
+        if (by == USAGE_BY_LIMIT)
                 return q->bytes;
-        return q->extent_bytes + in_blocks / BLOCK_RATIO;
+        return q->extent_bytes + (by == USAGE_BY_DISK ? in_blocks / BLOCK_RATIO : 0);
 }
 
-struct history_queue *history_usage_largest(const struct history_usage *u, bool on_disk) {
+struct history_queue *history_usage_largest(const struct history_usage *u, enum usage_measure by) {
         struct history_queue *found = NULL;
         uint64_t most = 0;
 
@@ -140,8 +140,8 @@ struct history_queue *history_usage_largest(const struct history_usage *u, bool 
                 struct history_queue *largest = queue_at(u, i);
                 uint64_t total = 0;
                 for (; i < u->queues->len && queue_at(u, i)->key.uid == largest->key.uid; i++) {
-                        total += size_of(queue_at(u, i), on_disk);
-                        if (size_of(queue_at(u, i), on_disk) >= size_of(largest, on_disk))
+                        total += size_of(queue_at(u, i), by);
+                        if (size_of(queue_at(u, i), by) >= size_of(largest, by))
                                 largest = queue_at(u, i);
                 }
                 if (total > most) {

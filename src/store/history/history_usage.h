@@ -75,8 +75,9 @@ void history_usage_subtract(struct history_usage *u, struct history_queue one);
 void history_usage_spare(struct history_usage *u, struct history_queue one); /* the oldest small */
 /* NULL: it is empty. The results are valid until the next change. */
 struct history_queue *history_usage_find(const struct history_usage *u, struct queue_key key);
-/* The largest queue of the user who holds the most: as the limit counts, or of the disk. */
-struct history_queue *history_usage_largest(const struct history_usage *u, bool on_disk);
+/* The largest queue of the user who holds the most. */
+enum usage_measure { USAGE_BY_LIMIT, USAGE_BY_DISK, USAGE_BY_CONTENT_FILE };
+struct history_queue *history_usage_largest(const struct history_usage *u, enum usage_measure by);
 
 void history_usage_note_busy(struct history_usage *u, const char *path, uint64_t bytes);
 

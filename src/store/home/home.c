@@ -152,6 +152,7 @@ void home_allow_spill(struct home *h) {
 errint_t home_begin(struct home *h) {
         PRE(!h->in_transaction);
         (void)vfs_take_error(h->vfs); /* an older one is not this transaction's */
+        (void)vfs_take_growth(h->vfs);
         errint_t r = run_plain(h, ST_BEGIN);
         h->in_transaction = r == 0;
         return r;

@@ -110,12 +110,11 @@ void home_rollback(struct home *h);
 /* After a failed transaction: a new connection, which rolls back what the old one left. ret_meta: what the home says now. */
 errint_t home_reopen(struct home *h, struct home_meta *ret_meta);
 
-/* --- space; only after a transaction that succeeded */
-uint64_t home_disk_bytes(struct home *h);   /* at most, with the journal; UINT64_MAX if unknown */
-uint64_t home_unused_bytes(struct home *h); /* in free pages that take space; 0 if unknown */
-void home_release_unused(struct home *h);   /* returns those to the filesystem, as far as they fill its blocks */
-/* If the filesystem has less than `wanted_free` bytes: returns free pages to it, if there are many and there is room to do so, and the
- * journal's space. After an error, call home_reopen. */
+/* --- space */
+uint64_t home_take_growth(struct home *h);  /* by which a transaction that failed had to grow the file; 0: it did not get so far */
+uint64_t home_unused_bytes(struct home *h); /* in free pages; 0 if unknown. This and the next need a connection without a failure */
+/* Returns the journal's space to the filesystem, and free pages if there are many and there is room to do so. It does nothing unless that
+ * raises the free space to `wanted_free`. After an error, call home_reopen. */
 errint_t home_shrink(struct home *h, uint64_t wanted_free);
 errint_t home_vacuum(struct home *h); /* copies the tables to new pages, if the disk has room. After an error, call home_reopen */
 

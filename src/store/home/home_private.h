@@ -43,7 +43,6 @@ struct home {
         sqlite3_stmt *history[HOME_HISTORY_STATEMENTS]; /* prepared by history_db.c when it needs them */
         bool read_only, for_scrub; /* as in store_config */
         bool in_transaction;
-        uint64_t hole_bytes; /* about how much of the free pages home_release_unused has returned */
         char damage[256];
 };
 

@@ -1,7 +1,8 @@
 /* home_space.c: the disk space that the database and its journal occupy without using it. */
-#include "home_holes.h"
 #include "home_private.h"
 #include "store/files.h"
+
+#define JOURNAL_KEPT (64 * KIB) /* for a start, or a step of pruning */
 
 static uint64_t pragma_bytes(struct home *h, const char *sql) {
         sqlite3_stmt *st = NULL;
@@ -13,65 +14,49 @@ static uint64_t pragma_bytes(struct home *h, const char *sql) {
         return pages * HOME_PAGE_SIZE;
 }
 
-static errint_t open_journal(struct home *h, struct disk_file **ret) {
-        cleanup_free char *path = home_path_with(h->path, JOURNAL_SUFFIX);
-
-        return disk_open(h->disk, path, 0, ret);
-}
-
-uint64_t home_disk_bytes(struct home *h) {
-        CLEANUP(disk_closep) struct disk_file *journal = NULL;
-        const uint64_t pages = pragma_bytes(h, "PRAGMA page_count");
-        uint64_t journal_size = 0;
-        errint_t r = open_journal(h, &journal);
-
-        if (r == 0)
-                r = journal->ops->size(journal, &journal_size);
-        if (pages == 0 || (r < 0 && r != -ENOENT))
-                return UINT64_MAX;
-        return pages + journal_size;
-}
-
 uint64_t home_unused_bytes(struct home *h) {
-        const uint64_t unused = pragma_bytes(h, "PRAGMA freelist_count");
-
-        h->hole_bytes = MIN_OF(h->hole_bytes, unused);
-        return unused - h->hole_bytes;
+        return pragma_bytes(h, "PRAGMA freelist_count");
 }
 
-void home_release_unused(struct home *h) {
-        struct disk_file *f = vfs_database_file(h->db);
+uint64_t home_take_growth(struct home *h) {
+        return vfs_take_growth(h->vfs);
+}
 
-        PRE(!h->in_transaction);
-        if (f)
-                h->hole_bytes = home_punch_free_pages(f);
+/* Version 0.8.0 punched holes in place of free pages. A VACUUM that found no room for them could
+ * not be rolled back either. */
+static errint_t vacuum(struct home *h, uint64_t used) {
+        struct disk_file *f = vfs_database_file(h->db);
+        errint_t r = f ? f->ops->allocate(f, 0, used) : 0;
+
+        return disk_is_full(r) ? r : home_exec(h, "VACUUM");
 }
 
 errint_t home_shrink(struct home *h, uint64_t wanted_free) {
         PRE(!h->in_transaction);
+        cleanup_free char *path = home_path_with(h->path, JOURNAL_SUFFIX);
         CLEANUP(disk_closep) struct disk_file *journal = NULL;
         struct disk_info info = {0};
         uint64_t journal_size = 0;
 
-        errint_t r = open_journal(h, &journal);
+        errint_t r = disk_open(h->disk, path, 0, &journal);
         if (r == 0)
                 r = journal->ops->size(journal, &journal_size);
         if (r == 0)
                 r = h->disk->ops->info(h->disk, h->path, &info);
         if (r < 0 || info.fs_free >= wanted_free)
                 return r;
-        uint64_t room = info.fs_free + journal_size;
-        uint64_t unused = pragma_bytes(h, "PRAGMA freelist_count");
-        uint64_t total = pragma_bytes(h, "PRAGMA page_count");
+        const uint64_t kept = MIN_OF(journal_size, JOURNAL_KEPT);
+        const uint64_t room = info.fs_free + journal_size, unused = home_unused_bytes(h);
+        const uint64_t used = pragma_bytes(h, "PRAGMA page_count") - unused;
         /* VACUUM copies every used page to the journal. On btrfs, overwriting them takes as much
          * again, and so would a rollback: without room for that, the database could not be used. */
-        uint64_t copies = info.extent_max > 0 ? 3 : 1;
-        bool vacuum = unused > total / 4 && copies * (total - unused) < room;
-        if (vacuum)
-                r = home_exec(h, "VACUUM");
-        if (r == 0 && (vacuum || room >= wanted_free))
-                r = journal->ops->truncate(journal, 0);
-        return r;
+        const uint64_t copies = info.extent_max > 0 ? 3 : 1;
+        const uint64_t gain = unused > used / 3 && copies * used < room ? unused : 0;
+        if (room + gain < wanted_free + kept)
+                return 0;
+        if (gain > 0)
+                r = vacuum(h, used);
+        return r < 0 ? r : journal->ops->truncate(journal, kept);
 }
 
 errint_t home_vacuum(struct home *h) {

@@ -33,6 +33,7 @@ struct vfs {
         struct disk_file *kept;
         errint_t error;
         _Atomic uint64_t database_size;
+        uint64_t growth;
         uint8_t first_page[BLOCK];
         size_t first_page_len;
         bool recalls, overlooks_header;
@@ -320,9 +321,11 @@ static int file_reserved(sqlite3_file *base, int *ret) {
         return SQLITE_OK;
 }
 static int file_control(sqlite3_file *base, int op, void *arg) {
-        (void)base;
-        (void)op;
-        (void)arg;
+        struct vfs_file *f = file_of(base);
+        if (op == SQLITE_FCNTL_SIZE_HINT && f->database) {
+                const uint64_t size = (uint64_t)*(sqlite3_int64 *)arg;
+                f->vfs->growth = size - MIN_OF(size, f->vfs->database_size);
+        }
         return SQLITE_NOTFOUND;
 }
 static int file_sector(sqlite3_file *base) {
@@ -539,6 +542,12 @@ void vfs_recall_first_page(struct vfs *v, bool on) {
 
 uint64_t vfs_database_size(const struct vfs *v) {
         return v->database_size;
+}
+
+uint64_t vfs_take_growth(struct vfs *v) {
+        const uint64_t growth = v->growth;
+        v->growth = 0;
+        return growth;
 }
 
 errint_t vfs_take_error(struct vfs *v) {

@@ -33,6 +33,7 @@ bool vfs_mend_header(uint8_t *head);
 void vfs_overlook_header(struct vfs *v); /* for rescue: SQLite reads the corrected header */
 /* The size of the database file as SQLite has last seen or made it. Any thread. */
 uint64_t vfs_database_size(const struct vfs *v);
+uint64_t vfs_take_growth(struct vfs *v); /* of that file, as SQLite has last announced it since the last call */
 struct sqlite3;
 struct disk_file *vfs_database_file(struct sqlite3 *db); /* borrowed; NULL while it is frozen */
 /* The first error that the disk answered since the last call; 0 for none. SQLite's own codes say less. */

@@ -295,7 +295,7 @@ void store_check_ballast(struct sqlite_store *s) {
 
         if (r == 0)
                 r = f->ops->size(f, &size);
-        if (r == -ENOENT || (r == 0 && size < s->log_size && ballast_is_whole(s->ballast)))
+        if (r == -ENOENT || (r == 0 && size < s->log_size && ballast_is_held(s->ballast)))
                 ballast_lost(s->ballast);
 }
 

@@ -66,26 +66,6 @@ def commands_read_little_of_it(t):
     at_most(figure(d, 'status', 'VmHWM') - before, 8 * KIB, 'KiB of memory for scrub and forget')
 
 
-@test(timeout=280)
-def a_full_disk_takes_only_a_part_of_many_tiny_versions(t):
-    image = t.image(size=48 * MIB, mkfs_options=('-m', '0'))
-    d = t.daemon(db=image.directory + '/tree.db', options=['--log-size', '1M'])
-    age(t, d, 60)
-    leave_free(image.directory)
-    written = {}
-    while d.counters()['history_pruned_by_size'] == 0:
-        path = d.mnt / f'new{len(written)}'
-        written[path] = os.urandom(64 * KIB)
-        path.write_bytes(written[path])
-    t.note('pruned: %d' % d.counters()['history_pruned_by_size'])
-    at_most(d.counters()['history_pruned_by_size'], 24 * FILES, 'of 120,000 versions')
-    d.kill()
-    d.start()
-    eq({path: path.read_bytes() for path in written} == written, True)
-    d.stop()
-    eq(d.check().returncode, 0)
-
-
 def on_a_full_disk(t):
     """The history has 600 versions, with about 1 MiB of old contents."""
     image = t.image(size=64 * MIB, mkfs_options=('-m', '0'))
@@ -114,9 +94,8 @@ def a_reserve_that_cannot_be_regained_prunes_nothing(t):
     os.unlink(f'{d.db}-ballast')
     leave_free(d.db.parent, MIB)
     d.start()
-    with contextlib.suppress(OSError):
-        (d.mnt / 'new').write_bytes(os.urandom(8 * KIB))
-    eq((d.mnt / 'new').exists(), False)
+    (d.mnt / 'new').write_bytes(os.urandom(8 * KIB))
+    d.sync(checkpoint=True)
     eq(d.counters()['history_pruned_by_size'], 0)
 
 

@@ -253,7 +253,7 @@ def paths_that_are_too_long_make_a_revert_incomplete(t):
 
 @test(timeout=280)
 def a_full_disk_prunes_before_it_refuses(t):
-    for size, rounds in ((MIB, 12), (200, 1000)):
+    for size, rounds in ((MIB, 12), (900, 200)):
         image = t.image('disk%d' % size, size=48 * MIB, mkfs_options=('-m', '0'))
         d = t.daemon('d%d' % size, db=image.directory + '/tree.db', options=['--log-size', '1M'])
         d.coterie('set', 'history_versions_max=1024')
@@ -264,8 +264,7 @@ def a_full_disk_prunes_before_it_refuses(t):
         d.sync(checkpoint=True)
         at_least(count(d, files[0]), rounds, 'versions')
         leave_free(image.directory)
-        unused = os.stat(str(d.db) + '-content').st_size if size < MIB else 0  # at most
-        pieces = 40 if size == MIB else 4 + unused // (256 * KIB)
+        pieces = 40 if size == MIB else 12
         wanted = [os.urandom(256 * KIB) for _ in range(pieces)]
         for i, data in enumerate(wanted):
             (d.mnt / ('new%d' % i)).write_bytes(data)

@@ -193,6 +193,31 @@ def no_kind_of_health_check_pushes_out_an_edit(t):
 
 
 @test
+def a_spool_pushes_out_no_edit(t):
+    """Its files stay for minutes."""
+    for minutes in (2, 5, 50):
+        clocked = Clocked(t, f'd{minutes}')
+        d = clocked.d
+        clocked.start()
+        d.coterie('set', 'history_bytes_max=1M')
+        (d.mnt / 'scratch').mkdir()
+        old = {d.mnt / str(i): os.urandom(700) for i in range(30)}
+        for path, data in old.items():
+            path.write_bytes(data)
+        before = now(d)
+        for path in old:
+            path.write_text('edited')
+        for batch in range(1, 6):
+            scratch(d, 0, names_of(batch, 150), 3 * KIB, remove=False)
+            clocked.set(batch * minutes * 60)
+            for path in (d.mnt / 'scratch').iterdir():
+                path.unlink()
+        d.sync(checkpoint=True)
+        at_least(d.counters()['history_pruned_by_size'], 300, 'pruned versions')
+        eq({path: shown(d, path, before) for path in old} == old, True, minutes)
+
+
+@test
 def a_directory_that_is_renamed_back_and_forth_pushes_out_no_edit(t):
     """Not even one in that directory."""
     clocked = Clocked(t)

@@ -160,7 +160,6 @@ START_TEST(the_usage_follows_random_operations) {
                 for (unsigned round = 0; round < 40; round++) {
                         random_round(&r);
                         (void)maintain(r.store);
-                        home_release_unused(STORE_OF(r.store)->home); /* must harm nothing */
                         ck_assert_uint_le(assert_sound(&r), 64 * KIB);
                 }
                 ck_assert_uint_gt(metric_get(&r.metrics, METRIC_HISTORY_PRUNED_BY_SIZE), 0);

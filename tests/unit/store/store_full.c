@@ -29,8 +29,9 @@ static void leave_free(struct bed *b, uint64_t bytes) {
 }
 
 static void lose_all_spare_space(struct bed *b) {
-        while (store_make_room(inside(b->r.store)))
-                leave_free(b, 0);
+        ck_assert(ballast_give_up(inside(b->r.store)->ballast));
+        ck_assert_uint_gt(content_shrink(inside(b->r.store)->content), 0);
+        leave_free(b, 0);
 }
 
 static void survives_a_power_cut(struct bed *b) {
@@ -91,7 +92,8 @@ START_TEST(free_extents_are_returned) {
         OK(rig_checkpoint(&b.r, CHECKPOINT_NORMAL));
         lose_all_spare_space(&b);
         leave_free(&b, LOG_SIZE / 4);
-        ck_assert_int_eq(b.r.store->ops->reserve(b.r.store, 1, false), -ENOSPC);
+        ck_assert_int_eq(b.r.store->ops->reserve(b.r.store, CONTENT_UNIT, false), -ENOSPC);
+        OK(b.r.store->ops->reserve(b.r.store, 1, false));
         for (unsigned i = 0; i < FILES; i += 2)
                 OK(rig_unlink(&b.r, (char[]){(char)('a' + i), 0}));
         OK(rig_settle(&b.r));

@@ -117,7 +117,7 @@ START_TEST(a_save_in_the_log_keeps_its_room) {
         ck_assert(ops->wants_checkpoint(bed.r.store));
         simdisk_set_capacity(bed.disk, simdisk_used(bed.disk) + (128 * KIB)); /* for the rows */
         OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
-        ck_assert(ballast_is_whole(store()->ballast));
+        ck_assert(ballast_is_held(store()->ballast));
         ck_assert_uint_eq(content_file_size(store()->content), room);
         ck_assert_uint_eq(files_in_extents(), n + 1);
         bed_reopen(&bed);

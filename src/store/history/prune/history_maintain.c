@@ -12,6 +12,7 @@
 #include "base/failpoint.h"
 
 #define SHED_EFFORT_MIN (16 * EFFORT_REMOVAL)
+#define SHED_LIMIT_MIN  (256 * KIB)
 
 /* --- age */
 
@@ -69,7 +70,7 @@ static enum task next_task(struct pruning *p) {
                 return TASK_EXPIRE;
         if (p->limits.versions < p->meta.versions_max)
                 return TASK_SWEEP;
-        if (excess_bytes(p) > 0 && history_usage_largest(&p->usage, false))
+        if (excess_bytes(p) > 0 && history_usage_largest(&p->usage, USAGE_BY_LIMIT))
                 return TASK_SHRINK;
         return sweep_is_due(p) ? TASK_SWEEP : TASK_NONE;
 }
@@ -81,7 +82,8 @@ static errint_t work_on(struct history *h, struct pruning *p, enum task task) {
         case TASK_EXPIRE:
                 return evict_expired(p);
         case TASK_SHRINK:
-                return prune_queue(p, history_usage_largest(&p->usage, false), excess_bytes(p));
+                return prune_queue(p, history_usage_largest(&p->usage, USAGE_BY_LIMIT),
+                                   excess_bytes(p));
         case TASK_SWEEP:
                 return sweep_continue(p);
         case TASK_NONE:
@@ -154,7 +156,7 @@ errint_t history_maintain(struct history *h) {
 }
 
 /* The usage leaves out the rest of each unit, so only a "yes" can be taken from it. */
-bool history_may_occupy(struct history *h, uint64_t bytes) {
+bool history_may_cover(struct history *h, const struct history_need *need) {
         CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_FULL_DISK);
         g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         uint64_t stored = 0, occupied = 0;
@@ -163,14 +165,13 @@ bool history_may_occupy(struct history *h, uint64_t bytes) {
                 return true;
         for (guint i = 0; i < p->usage.queues->len; i++)
                 stored += g_array_index(p->usage.queues, struct history_queue, i).extent_bytes;
-        if (stored >= bytes || history_db_extents(p->home, extents) < 0)
+        if (need->pages)
+                occupied = p->meta.bytes - MIN_OF(p->meta.bytes, stored);
+        if (stored + occupied > need->missing || history_db_extents(p->home, extents) < 0)
                 return true;
-        for (guint i = 0; i < extents->len; i++) {
-                const struct oplog_extent *e = &g_array_index(extents, struct oplog_extent, i);
-                const uint64_t end = e->offset + e->length;
-                occupied += (e->offset % CONTENT_UNIT) + e->length + content_rest_of_unit(end);
-        }
-        return occupied >= bytes;
+        for (guint i = 0; i < extents->len; i++)
+                occupied += content_bytes_begun(&g_array_index(extents, struct oplog_extent, i));
+        return occupied > 0 && occupied >= need->missing;
 }
 
 errint_t history_shed(struct history *h, const struct history_need *need) {
@@ -178,15 +179,22 @@ errint_t history_shed(struct history *h, const struct history_need *need) {
         errint_t r = h->unowned ? -EBADMSG : pruning_begin(h, p);
         const uint64_t target = p->meta.bytes - MIN_OF(p->meta.bytes, need->bytes);
         const uint64_t effort = need->short_step ? SHED_EFFORT_MIN : EFFORT_STEP;
+        const enum usage_measure by = need->pages ? USAGE_BY_DISK : USAGE_BY_CONTENT_FILE;
         const uint64_t before = p->meta.bytes;
 
         p->effort_max = effort;
+        /* The disk is the limit now, which lowers the allowance of bare rows. */
+        p->limits.bytes = MIN_OF(p->limits.bytes, MAX_OF(before, SHED_LIMIT_MIN));
         while (r == 0 && p->meta.bytes > target && prune_may_go_on(p)) {
-                struct history_queue *q = history_usage_largest(&p->usage, true);
-                if (q)
+                struct history_queue *q = history_usage_largest(&p->usage, by);
+                if (need->pages && !need->short_step && sweep_is_due(p))
+                        r = sweep_continue(p);
+                else if (q)
                         r = prune_queue(p, q, p->meta.bytes - target);
                 else if (p->usage.counted_to != USAGE_ALL_COUNTED)
                         r = survey_continue(p, &h->survey);
+                else if (p->meta.bytes < before)
+                        break;
                 else
                         r = -ENODATA;
                 if (q && p->meta.bytes == before) /* sparing takes no room in the journal */

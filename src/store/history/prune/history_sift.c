@@ -5,7 +5,7 @@
 #include "history_contents.h"
 #include "history_gaps.h"
 
-#define TEMPORARY_NS INT64_C(60000000000)
+#define TEMPORARY_NS (3600 * INT64_C(1000000000))
 
 /* The oldest versions of a queue. */
 struct round {
@@ -69,13 +69,13 @@ static errint_t look_ahead(struct pruning *p, size_t i, size_t *ret) {
  *
  *   version   0        1        2        3        4        5        6        7
  *   it is a   create   delete   create   write    delete   create   delete   create
- *   time      9:00:00  9:30:00  9:40:00  9:40:05  9:40:10  9:50:00  9:50:20  9:55:00
+ *   time      7:00:00  9:30:00  9:40:00  9:40:05  9:40:10  9:50:00  9:50:20  9:55:00
  *   life      [--- long ----]   [------- short --------]   [--- short ---]   [-------
  *   round                                [----------------------]
  *   fate      kept     kept     gone     gone     gone     gone     kept     kept
  *
  * The walk begins at 6, as only that tells whether the life of 5 is short. A deletion sets `end`,
- * and a creation within a minute before it marks the life. So 2 goes although it is before the
+ * and a creation within an hour before it marks the life. So 2 goes although it is before the
  * round, but 6 is left to a later round. Version 0 is too early for the deletion at 1, and is
  * before the round, so the walk stops there. */
 static errint_t mark_short_lives(struct pruning *p, uint64_t first_id, size_t count,

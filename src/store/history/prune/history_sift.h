@@ -1,7 +1,7 @@
 /* history_sift.h (private to store): tells temporary names from all others among the oldest small
  * versions.
  *
- * A name is temporary if it ceased to exist within a minute of its creation, whatever happened in
+ * A name is temporary if it ceased to exist within an hour of its creation, whatever happened in
  * between. Its versions go, and all others are spared. This is decided as late as possible, when
  * the versions are about to be pruned, so it depends neither on checkpoints nor on their writer.
  *

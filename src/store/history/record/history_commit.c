@@ -117,9 +117,8 @@ static errint_t write_content(struct history *h, struct pending_content *c) {
         if (place->stored_len > INLINE_MAX) {
                 r = h->config.write(h->config.ctx, c->data, place->stored_len, &place->extents,
                                     &place->n_extents);
-                if (r < 0 && !disk_is_full(r))
-                        return r;
-                place->kind = r < 0 ? CONTENT_NONE : place->kind;
+                if (r < 0) /* without room it is left out, unless the checkpoint fails too */
+                        return disk_is_full(r) ? 0 : r;
                 large_buffer_free(steal_pointer(&c->data));
         }
         c->written = true;
@@ -172,7 +171,7 @@ static errint_t put_version(struct pruning *p, struct pending *v) {
         }
         if (v->fate == THIN_ENDS_GAP && !v->held) {
                 discard(p, v);
-        } else if (v->content && v->content->place.kind != CONTENT_NONE) {
+        } else if (v->content && v->content->written) {
                 row.place = v->content->place;
                 row.inlined = v->content->data;
         }
@@ -247,7 +246,7 @@ static errint_t clear(struct history *h, struct pruning *p, bool exists, bool cr
         if (r == 0 && exists)
                 r = history_drop_tables(h);
         p->meta.lost = (struct history_mark){0};
-        if (h->purpose == PURPOSE_FULL_DISK || h->drops_all)
+        if (h->drops_all)
                 p->early->by_size += p->meta.count;
         history_usage_reset(&p->usage, true);
         p->meta.count = p->meta.bytes = 0;
@@ -340,22 +339,11 @@ errint_t history_put(struct history *h) {
         return r;
 }
 
-bool history_drop_all(struct history *h) {
-        if (!h || h->drops_all || !versions_enabled(&h->captured_settings))
+bool history_drop_all(struct history *h, bool drops) {
+        if (!h || h->drops_all == drops || !versions_enabled(&h->captured_settings))
                 return false;
-        h->drops_all = true;
+        h->drops_all = drops;
         return true;
-}
-
-errint_t history_shed_all(struct history *h) {
-        CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_FULL_DISK);
-        errint_t r = h->unowned ? -EBADMSG : pruning_begin(h, p);
-
-        if (r == 0)
-                r = clear(h, p, true, true);
-        if (r == 0 && h->stored_timeline)
-                r = history_db_put_timeline(p->home, p->meta.span.end.pos, h->stored_timeline);
-        return r < 0 ? r : pruning_end(h, p);
 }
 
 void history_committed(struct history *h, uint64_t tick) {

@@ -115,7 +115,7 @@ struct store_ops {
         bool (*must_wait)(const struct store *s);                  /* both halves full: no append until a checkpoint is done (bounded) */
         errint_t (*checkpoint_prepare)(struct store *s, const struct state *state, enum store_checkpoint_kind kind); /* captures; quick; no I/O */
         /* The flushes and the SQLite transaction; without the state lock. -ENOSPC of a NORMAL one is no trouble: it was rolled back, the log
-         * goes on while it has room (must_wait), operations that only free something are let in (reserve), and wants_checkpoint says when
+         * goes on while it has room (must_wait), small operations are let in (reserve), and wants_checkpoint says when
          * trying again makes sense. After any other error: RESCUE. */
         errint_t (*checkpoint_run)(struct store *s);
         /* One bounded step of maintenance; not between the prepare and the end of a checkpoint. Like a NORMAL checkpoint, it may run beside
@@ -147,6 +147,9 @@ struct store {
  * ret->reason: -EBUSY (another daemon has it), -ENOTSUP (newer schema or log records: untouched), -EBADMSG (not ours, or log of another database),
  * -ENOSPC, -EACCES, -EROFS, -EIO. A damaged database is no error: it loads what it can, read_only is set. */
 errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret);
+
+/* Whether `reserve` refuses all operations but those that free something. Any thread; it asks the filesystem only if so. */
+bool store_is_full(struct store *store);
 
 /* What store_open_sqlite has logged about damage, each line as by enc_text; `err` is set if there was more. Valid until the store is closed. */
 #define STORE_FAULTS_BYTES (2 * MIB)
