@@ -135,6 +135,23 @@ static void hold_stale(struct repl *r) {
         request_refuse(r, REFUSE_IMPATIENT, r->reason);
 }
 
+static uint64_t votes_of_cluster(const struct repl *r, const uint8_t id[16]) {
+        uint64_t votes = 0;
+        for (size_t i = 0; i < r->n_members; i++)
+                if (r->members[i].in_round && memcmp(r->members[i].state.cluster_id, id, 16) == 0)
+                        votes += r->members[i].state.votes;
+        return votes;
+}
+
+/* Only a cluster that has a quorum, and more votes than ours, shows that this node is the one with the wrong database. */
+static const char *why_foreign(const struct repl *r, const struct choice *c) {
+        if (c->kind == CHOICE_MINORITY)
+                return "the online members belong to different clusters, and none of these has a quorum";
+        if (votes_of_cluster(r, c->cluster_id) == votes_of_cluster(r, r->members[r->self].state.cluster_id))
+                return "the online members belong to different clusters with equal votes, and the other one was chosen";
+        return "this node belongs to a different cluster than the other nodes";
+}
+
 void join_chosen(struct repl *r) {
         if (empty_cluster_yields(r) || healing_stands_back(r))
                 return;
@@ -146,7 +163,7 @@ void join_chosen(struct repl *r) {
         }
         const struct quorum_notice *q = view_notice(r);
         if (repl_me(r)->aside == ASIDE_FOREIGN)
-                repl_move(r, PHASE_MINORITY, "this node belongs to a different cluster than the other nodes");
+                repl_move(r, PHASE_MINORITY, why_foreign(r, c));
         else if (repl_me(r)->aside == ASIDE_VERSION)
                 repl_move_text(r, PHASE_MINORITY, "the cluster uses protocol version %u, but this node supports %u to %u", c->version,
                                repl_version_min(r), r->config.version_max);

@@ -125,6 +125,32 @@ START_TEST(foreign_cluster_is_set_aside) {
 }
 END_TEST
 
+static void either_has_a_quorum(size_t i, struct repl_event *notice) {
+        (void)i;
+        notice->quorum.quorate = notice->quorum.weak = true;
+        notice->quorum.quorum_votes = 1;
+}
+
+/* Bit 0 of _i: which cluster has the lower id. Bit 1: as with two_node. */
+START_TEST(one_against_one_blames_neither) {
+        struct hcluster c;
+        const size_t loser = _i & 1 ? 0 : 1;
+        hc_init(&c, _i & 2 ? 2 : 3);
+        c.votes = _i & 2 ? either_has_a_quorum : NULL;
+        memset(c.nodes[1].cluster_id, _i & 1 ? 0x01 : 0xff, 16);
+        for (size_t i = 0; i < 2; i++) {
+                c.nodes[i].promised = c.nodes[i].adopted = 5;
+                hc_boot(&c, i);
+        }
+        hc_view(&c, HC_SET(0, 1));
+        hc_settle(&c);
+        ck_assert(!c.nodes[loser].primary);
+        ck_assert_ptr_nonnull(strstr(c.nodes[loser].reason, _i & 2 ? "different clusters with equal votes" : "none of these has a quorum"));
+        ck_assert_ptr_null(strstr(c.nodes[1 - loser].reason, "this node belongs"));
+        hc_done(&c);
+}
+END_TEST
+
 START_TEST(empty_node_joins_and_takes_the_id) {
         struct hcluster c;
         hc_three(&c);
@@ -234,6 +260,7 @@ Suite *suite_founding(void) {
         tcase_add_test(t, founder_does_not_wait);
         tcase_add_test(t, founder_promises_first);
         tcase_add_test(t, foreign_cluster_is_set_aside);
+        tcase_add_loop_test(t, one_against_one_blames_neither, 0, 4);
         tcase_add_test(t, empty_node_joins_and_takes_the_id);
         suite_add_tcase(s, t);
         return s;
