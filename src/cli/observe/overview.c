@@ -2,6 +2,7 @@
 #include "overview.h"
 
 #include "absent_vote.h"
+#include "cluster/quorum.h"
 #include "common/command_line.h"
 #include "common/nodes.h"
 #include "common/profile_host.h"
@@ -132,23 +133,36 @@ char *overview_without_device(const json_t *status) {
         return g_string_free(list, list->len == 0);
 }
 
+/* Whether the quorum is weak only by a mode that decides ties, and all votes are here. The other
+ * modes lower the expected votes, so that they seem complete although nodes are missing. */
+static bool is_weak_but_whole(const json_t *s) {
+        const json_t *cluster = json_object_get(s, "cluster");
+        const char *weak = cli_text(cluster, "weak_quorum");
+
+        return (g_str_has_prefix(weak, "quorum device") || g_str_has_prefix(weak, "two_node") ||
+                g_str_has_prefix(weak, "auto_tie_breaker")) &&
+               cli_number(cluster, "votes") >= cli_number(cluster, "votes_expected") &&
+               !quorum_is_forced(s);
+}
+
 static void quorum_rows(const struct cli *cli, struct table *t, const json_t *s) {
         const json_t *cluster = json_object_get(s, "cluster");
         g_autofree char *without_device = overview_without_device(s);
         struct rows rows = {.cli = cli, .table = t, .label = "quorum"};
         const char *weak = cli_text(cluster, "weak_quorum");
+        const bool warns = weak[0] && !is_weak_but_whole(s);
 
-        rows.color = !cli_flag(cluster, "quorate") ? COLOR_RED
-                     : weak[0]                     ? COLOR_YELLOW
-                                                   : COLOR_NONE;
+        rows.color = !cli_flag(cluster, "quorate") ? COLOR_RED : warns ? COLOR_YELLOW : COLOR_NONE;
         add(&rows, "%s: %" PRIu64 " of %s, %" PRIu64 " needed",
             cli_flag(cluster, "quorate") ? "yes" : "no", cli_number(cluster, "votes"),
             counted(cli_number(cluster, "votes_expected"), "vote", "votes").text,
             cli_number(cluster, "votes_needed"));
         if (without_device)
                 add(&rows, DEVICE_FINDING, without_device);
-        if (weak[0])
+        if (warns)
                 add(&rows, "weak: %s; two partitions may both have been writable", weak);
+        else if (weak[0])
+                add(&rows, "weak: %s", weak);
 }
 
 /* The nodes without a daemon, except for those that need none. */

@@ -41,6 +41,9 @@ def expect(c, nodes, votes, expected, needed, weak=''):
                else f'{votes} of {expected} votes')
     findings = doctor(c, nodes[0])
     eq((summary in findings, f'in effect: {weak}' in findings), (True, bool(weak)), findings)
+    if weak in ('two_node', 'quorum device'):
+        said = ' '.join(c.coterie(nodes[0], 'status', check=False).stdout.split())
+        eq((f'weak: {weak}' in said, 'two partitions' in said), (True, votes < expected), said)
 
 
 def doctor(c, node):
