@@ -115,12 +115,24 @@ void help_print_command(const struct arguments *a) {
         print_examples(page.path[0], page.depth > 1 ? name : NULL);
 }
 
+/* Indented further than the list below, from which the manual page takes each command once. */
+static const char first_commands[] =
+        "To begin with:\n"
+        "    cluster create     make this machine the first node; cluster add HOST adds another\n"
+        "    status             show whether the tree is writable; doctor explains problems\n"
+        "    changes [PATH]     list what each command has changed, which is what undo takes back; "
+        "history lists single versions, without grouping them by command\n"
+        "    undo PATH          take back a change of a file or directory\n"
+        "    backup FILE        save the tree to one file\n"
+        "    help COMMAND       show a command's arguments and examples";
+
 void help_print_overview(FILE *f) {
         const struct arguments a = {
                 .path = {&command_coterie}, .depth = 1, .command = &command_coterie};
         g_autofree char *synopsis = command_synopsis(&command_coterie);
 
         print_wrapped(f, "usage: coterie ", synopsis);
+        print_text(f, first_commands);
         for (const struct command_group *g = command_groups; g->title; g++) {
                 (void)fprintf(f, "\n%s:\n", g->title);
                 for (const struct cli_command *const *c = g->commands; *c; c++) {

@@ -90,3 +90,12 @@ def manual_pages_fit_80_columns(t):
                               check=True, capture_output=True, text=True).stdout
         eq(len(widest(text)) <= 80, True, (source.name, widest(text)))
         eq(' to never' in text, False, source.name)
+
+
+@test(needs_fuse=False)
+def the_overview_begins_with_a_few_commands_that_exist(t):
+    first, rest = piped('--help').split('\n\n', 2)[1:]
+    names = re.findall(r'(?m)^    ([a-z]+) ', first)
+    eq(names, ['cluster', 'status', 'changes', 'undo', 'backup', 'help'])
+    eq(set(names) - set(re.findall(r'(?m)^  ([a-z]+) ', rest)), {'help'})
+    assert 'history lists single versions' in ' '.join(first.split()), first

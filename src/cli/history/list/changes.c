@@ -95,8 +95,8 @@ const struct cli_command command_changes = COMMAND(
         "changes", "[PATH]", cli_changes, "list what each command has changed, newest first",
         .help = "Lists the changes at or below PATH, or in the whole tree, each with its position, "
                 "time, author, last program and paths. A change is what one typed command has "
-                "done. To take one back, give the same PATH and its position to coterie undo "
-                "--change.",
+                "done, whereas coterie history lists single versions. To take one back, give the "
+                "same PATH and its position to coterie undo --change.",
         .examples = "coterie changes -n 10\n"
                     "coterie changes /etc/cluster.d/app -p --user root",
         .options = OPTIONS(
