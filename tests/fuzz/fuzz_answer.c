@@ -13,23 +13,21 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-        uint32_t numbers = UINT32_MAX, again = 0;
-
         if (size == 0)
                 return 0;
-        const unsigned count = data[0] % (ANSWER_NUMBER_MAX + 1);
+        const unsigned count = data[0];
+        bool chosen[UINT8_MAX + 1] = {0}, again[UINT8_MAX + 1] = {0};
         g_autofree char *text = g_strndup((const char *)data + 1, size - 1);
-        const enum answer answer = answer_parse(text, count, &numbers);
+        const enum answer answer = answer_parse(text, count, chosen);
         POST(answer != ANSWER_YES || !strpbrk(text, "0123456789"));
-        if (answer != ANSWER_NUMBERS) {
-                POST(numbers == UINT32_MAX);
+        POST(!chosen[0] && (memchr(chosen, true, count + 1) != NULL) == (answer == ANSWER_NUMBERS));
+        if (answer != ANSWER_NUMBERS)
                 return 0;
-        }
-        POST(numbers != 0 && numbers >> count == 0);
         g_autoptr(GString) plain = g_string_new(NULL);
         for (unsigned n = 1; n <= count; n++)
-                if (numbers & answer_bit(n))
+                if (chosen[n])
                         g_string_append_printf(plain, " %u", n);
-        POST(answer_parse(plain->str, count, &again) == ANSWER_NUMBERS && again == numbers);
+        POST(answer_parse(plain->str, count, again) == ANSWER_NUMBERS);
+        POST(memcmp(again, chosen, count + 1) == 0);
         return 0;
 }

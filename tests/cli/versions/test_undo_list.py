@@ -3,45 +3,15 @@ import os
 import random
 import re
 import signal
-import subprocess
 
-from daemon import BIN
 from harness import eq, group_options, test, volume
 from logins import LOGIN
-from terminals import Terminal
+from undo_dialog import files, jobs, undo
 from versions import state
 
 group_options(__name__, labels=['asan-nightly'], long=True)
 
-QUESTION = rb'\[y/N\] |, or n: '
 CTRL_C, CTRL_D = b'\x03', b'\x04'
-
-
-def jobs(top, *scripts):
-    """Each is a job of its own, like a command at a prompt."""
-    top.mkdir(exist_ok=True)
-    for script in scripts:
-        subprocess.run(['bash', '-ec', script], cwd=top, check=True, start_new_session=True,
-                       umask=0o022)
-
-
-def undo(d, top, *answers, options=(), columns=200):
-    """Expects one question per answer: a line, keys, or a function that returns one of those."""
-    left = list(answers)
-
-    def next_answer():
-        assert left, terminal.seen.decode()
-        answer = left.pop(0)
-        answer = answer() if callable(answer) else answer
-        return answer if isinstance(answer, bytes) else answer + '\n'
-
-    with Terminal(columns) as terminal:
-        process = terminal.start([BIN / 'coterie', '--run-dir', d.run_dir, 'undo', top, *options],
-                                 controlling=True, env=dict(os.environ, TERM='dumb'))
-        text = terminal.read_to_end(QUESTION, next_answer).replace('\r\n', '\n')
-        process.wait()
-    eq(left, [], text)
-    return process.returncode, text
 
 
 def listed(said):
@@ -49,10 +19,6 @@ def listed(said):
     rows = re.findall(r'(?m)^ +(\d+)  \d{4}-\d\d-\d\d \d\d:\d\d:\d\d  (.*?)  +(\S.*)',
                       said.split('\nRecent changes')[1].split(' numbers such as ')[0])
     return {int(number): (author, paths) for number, author, paths in rows}
-
-
-def files(top):
-    return {str(p.relative_to(top)): p.read_text().split() for p in top.rglob('*') if p.is_file()}
 
 
 @test
@@ -157,7 +123,9 @@ def only_a_yes_changes_anything(t):
     d = t.daemon()
     jobs(d.mnt, 'touch a', 'touch b', 'touch c')
     now = state(d.mnt)
-    for answers in (*([odd] for odd in ('', 'n', 'all', '0', '4', '23', '1-', 'y 2', CTRL_D)),
+    for answers in (*([odd] for odd in ('', 'n', 'all', '0', '4', '23', '1-', CTRL_D)),
+                    *([odd, 'n'] for odd in ('y 2', 'y two', 'yes all')),
+                    ['y two', CTRL_D], ['2', 'yes all', 'n'], ['2', 'y 3', ''],
                     *(['2', odd] for odd in ('', 'n', '2', CTRL_D)), ['2' + ' ' * 99 + 'y']):
         status, said = undo(d, d.mnt, *answers)
         eq((status, 'nothing was changed' in said, state(d.mnt)), (1, True, now), said)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from harness import eq, test
 from saving import save
+from terminals import run_on_terminal
 from versions import changes, listing, position, refused, state
 from workload import difference
 
@@ -128,6 +129,27 @@ def a_node_that_was_away_says_so(c):
     eq('left unchanged: /mnt/away/conf' in partial.stderr, True, partial.stderr)
     c.coterie(3, 'revert', '/mnt/away', '--to', before)
     eq(c.read(1, 'away/conf'), 'before')
+
+
+@test(timeout=240)
+def a_node_that_was_away_restores_into_a_directory_that_was_made_again(c):
+    def remake():
+        c.inside(2, 'setsid', '-w', 'sh', '-c', 'mkdir /mnt/remade; echo alive >/mnt/remade/status')
+
+    def undo(*answers):
+        left = list(answers)
+        argv = ['nsenter', '-t', str(c.init_pid(3)), '-m', '-n', '-u', '-p', '--',
+                c.bin / 'coterie', 'undo', '/mnt/remade']
+        return run_on_terminal(argv, 200,
+                               question=rb'\[y/N\] |, or n: ', answer=lambda: left.pop(0) + '\n')
+    c.inside(1, 'setsid', '-w', 'sh', '-c', 'mkdir /mnt/remade; echo good >/mnt/remade/conf')
+    c.inside(1, 'setsid', '-w', 'rm', '-r', '/mnt/remade')
+    while_3_is_away(c, remake)
+    status, said = undo()
+    eq((status, 'this node was offline' in said), (1, True), said)
+    c.inside(2, 'setsid', '-w', 'touch', '/mnt/remade/later')
+    status, said = undo('3', 'y')
+    eq((status, sorted(os.listdir(c.mnt(1) / 'remade'))), (0, ['conf', 'later', 'status']), said)
 
 
 @test(timeout=240)

@@ -197,11 +197,11 @@ class Login:
         """The numbers of this login's changes after `since`, except for those of `beside`."""
         if 'Recent changes' not in said or '\nTo undo change' in said:
             return 'y'
-        rows = re.findall(r'^ +(\d+)  \d{4}-\S+ \S+  (.*?)  +(/.*)', said, re.M)
+        rows = re.findall(r'^ +(\d+)(?:-(\d+))? +\d{4}-\S+ \S+  (.*?)  +(/.*)', said, re.M)
         new = listing(self.c.coterie(1, 'changes', self.top, '--json', '--since', self.since))
-        mine = [number for number, author, paths in rows
-                if int(number) <= len(new['changes']) and SHOWN in author
-                and '/beside' not in paths]
+        mine = [str(number) for first, last, author, paths in rows
+                for number in range(int(first), int(last or first) + 1)
+                if number <= len(new['changes']) and SHOWN in author and '/beside' not in paths]
         return 'y' if mine in ([], ['1']) else ','.join(mine)
 
     def read(self):

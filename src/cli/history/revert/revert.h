@@ -11,6 +11,7 @@ struct revert_request {
         bool dry_run, partial;
         bool confirmed; /* it asks nothing */
         bool listed;    /* a dry run has printed the paths and the notes */
+        bool remade;    /* it restores into a directory that was made again (remade.h) */
         /* For an undo. It leaves alone what that change does not concern, and fails if the rest has
          * changed since `seen`. */
         const struct user_change *only;

@@ -18,6 +18,10 @@ static char *undo_line(const struct revert *r, struct position from, struct posi
                 (void)cli_fail(r->cli, 0,
                                "the command that finishes this undo would also take back changes "
                                "between those that you chose; try it with --dry-run first");
+        if (r->request->remade && to.seq != 0)
+                (void)cli_fail(r->cli, 0,
+                               "the command that finishes this undo may refuse the directory that "
+                               "was made again; then choose the same change from the list again");
         return line;
 }
 

@@ -1,9 +1,15 @@
 /* confirm.c: see confirm.h. */
 #include "confirm.h"
+#include "answer.h"
 
 #include "txn/submit.h"
 
 #include <unistd.h>
+
+void confirm_print_heading(const struct cli *cli, const char *name) {
+        if (!cli->json && isatty(STDOUT_FILENO))
+                (void)printf("\nTo undo %s:\n", name);
+}
 
 bool confirm_list_paths(struct session *s, struct revert_request request, size_t *ret_count,
                         int *ret_exit) {
@@ -22,11 +28,25 @@ int confirm_revert_as_listed(struct session *s, struct revert_request request) {
         return revert_run(s, &request);
 }
 
-int confirm_and_revert(struct session *s, struct revert_request request, const char *question) {
+static bool is_confirmed(const struct cli *cli, const char *name) {
+        g_autofree char *prompt = g_strdup_printf("Undo %s? [y/N] ", name);
+
+        for (;;) {
+                g_autofree char *typed = cli_read_answer(prompt);
+                bool no_numbers[1];
+                const enum answer answer = answer_parse(typed, 0, no_numbers);
+                if (answer != ANSWER_UNCLEAR)
+                        return answer == ANSWER_YES;
+                (void)cli_fail(cli, 0, "the answer must be y or n");
+        }
+}
+
+int confirm_and_revert(struct session *s, struct revert_request request, const char *name) {
         const struct cli *cli = s->cli;
         size_t count = 0;
         int exit = 0;
 
+        confirm_print_heading(cli, name);
         if (request.dry_run || request.confirmed)
                 return revert_run(s, &request);
         if (!confirm_list_paths(s, request, &count, &exit))
@@ -38,7 +58,7 @@ int confirm_and_revert(struct session *s, struct revert_request request, const c
                 (void)cli_done(cli, "Nothing to undo."); /* returns 0 */
                 return exit;
         }
-        if (!cli_confirm(question, UNATTENDED_NO))
+        if (!is_confirmed(cli, name))
                 return cli_fail(cli, CTL_FAILED, "canceled; nothing was changed");
         return confirm_revert_as_listed(s, request);
 }

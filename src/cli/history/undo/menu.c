@@ -1,27 +1,32 @@
 /* menu.c: see menu.h. */
 #include "menu.h"
-#include "answer.h"
 #include "history/list/list.h"
+#include "repeats.h"
 
 #include <sys/stat.h>
 
+#define LINES_SHOWN 10u
 #define PATHS_SHOWN 4u /* of one change */
 
 struct menu {
         struct session session;
-        struct recent recent; /* its changes are in the order of their numbers */
+        struct recent recent;
+        GPtrArray *changes; /* the listed ones, in the order of their numbers */
+        GArray *lines;      /* for each of those, the index of its line */
 };
 
 void menu_free(struct menu *m) {
         if (!m)
                 return;
+        g_ptr_array_unref(m->changes);
+        g_array_unref(m->lines);
         recent_done(&m->recent);
         session_done(&m->session);
         free(m);
 }
 
 unsigned menu_count(const struct menu *m) {
-        return MIN_OF(m->recent.changes->len, ANSWER_NUMBER_MAX);
+        return m->changes->len;
 }
 
 struct recent *menu_recent(struct menu *m) {
@@ -30,45 +35,80 @@ struct recent *menu_recent(struct menu *m) {
 
 struct user_change *menu_change(const struct menu *m, unsigned number) {
         PRE(number >= 1 && number <= menu_count(m));
-        return m->recent.changes->pdata[number - 1];
+        return m->changes->pdata[number - 1];
 }
 
-unsigned menu_number_of(const struct menu *m, const struct row *row) {
-        const struct recent *r = &m->recent;
+bool menu_same_line(const struct menu *m, unsigned number, unsigned other) {
+        PRE(MIN_OF(number, other) >= 1 && MAX_OF(number, other) <= menu_count(m));
+        return g_array_index(m->lines, guint, number - 1) ==
+               g_array_index(m->lines, guint, other - 1);
+}
 
+/* The place in `changes` of the one that has made the row, counted from 1; else 0. */
+static unsigned find_change(const struct recent *r, GPtrArray *changes, const struct row *row) {
         for (guint i = r->rows->len; i-- > 0;) {
                 const struct row *own = r->rows->pdata[i];
                 guint index = 0;
                 if (position_cmp(own->version.at.pos, row->version.at.pos) != 0 ||
                     strcmp(own->path, row->path) != 0)
                         continue;
-                const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, own);
-                if (g_ptr_array_find(r->changes, owner, &index) && index < menu_count(m))
+                if (g_ptr_array_find(changes, g_hash_table_lookup(r->grouping.owners, own), &index))
                         return index + 1;
         }
         return 0;
+}
+
+unsigned menu_number_of(const struct menu *m, const struct row *row) {
+        return find_change(&m->recent, m->changes, row);
+}
+
+/* Numbers the changes that were read, as far as they fit. Returns the count of lines. */
+static unsigned number_changes(struct menu *m, const struct row *newest) {
+        GPtrArray *all = m->recent.changes;
+
+        /* With the further paths, a change that overlaps the last one may end after it. */
+        const unsigned place = find_change(&m->recent, all, newest);
+        if (place > 1)
+                g_ptr_array_insert(all, 0, g_ptr_array_steal_index(all, place - 1));
+        g_autoptr(GPtrArray) lines = repeats_fold(&m->recent, LINES_SHOWN);
+        g_ptr_array_set_size(m->changes, 0);
+        g_array_set_size(m->lines, 0);
+        for (guint i = 0; i < lines->len; i++) {
+                GPtrArray *line = lines->pdata[i];
+                g_ptr_array_extend(m->changes, line, NULL, NULL);
+                while (m->lines->len < m->changes->len)
+                        g_array_append_val(m->lines, i);
+        }
+        return lines->len;
 }
 
 int menu_read(const struct recent *last, struct position seen, struct menu **ret) {
         const struct cli *cli = last->listing.session->cli;
         const struct row *newest = ((const struct user_change *)last->changes->pdata[0])->last;
         CLEANUP(menu_freep) struct menu *m = NEW(struct menu);
+        unsigned wanted = LINES_SHOWN + 1; /* one more tells whether there are older ones */
 
         if (position_cmp(newest->version.at.pos, seen) > 0)
                 seen = newest->version.at.pos;
-        m->session = (struct session){.cli = cli, .root = -1, .socket = -1};
-        m->recent = (struct recent){
-                .listing = listing_of(&m->session), .user = last->user, .until = seen};
+        *m = (struct menu){.session = {.cli = cli, .root = -1, .socket = -1},
+                           .changes = g_ptr_array_new(),
+                           .lines = g_array_new(FALSE, FALSE, sizeof(guint))};
+        m->recent.listing = listing_of(&m->session);
         int exit = session_open(&m->session, cli->args.words[0]);
-        if (exit == 0) /* one more tells whether there are older ones */
-                exit = recent_read(&m->recent, ANSWER_NUMBER_MAX + 1);
         if (exit != 0)
                 return exit;
-        /* With the further paths, a change that overlaps the last one may end after it. */
-        const unsigned number = menu_number_of(m, newest);
-        if (number > 1)
-                g_ptr_array_insert(m->recent.changes, 0,
-                                   g_ptr_array_steal_index(m->recent.changes, number - 1));
+        for (;;) {
+                recent_done(&m->recent);
+                m->recent = (struct recent){
+                        .listing = listing_of(&m->session), .user = last->user, .until = seen};
+                exit = recent_read(&m->recent, wanted);
+                if (exit != 0)
+                        return exit;
+                const unsigned lines = number_changes(m, newest);
+                if (menu_count(m) < wanted) /* the list is full, or the history has no more */
+                        break;
+                wanted += wanted - lines; /* expect as many repetitions again */
+        }
         *ret = steal_pointer(&m);
         return 0;
 }
@@ -128,21 +168,30 @@ static char *paths_text(const struct session *s, const struct user_change *c) {
         return g_string_free(text, FALSE);
 }
 
-void menu_print_some(const struct menu *m, uint32_t numbers) {
+/* The time and the paths are those of the newest change. */
+static void add_line(struct table *t, const struct menu *m, unsigned first, unsigned last) {
+        const struct user_change *c = menu_change(m, first);
+        g_autofree char *author = recent_author_text(&m->recent, c->last);
+        g_autofree char *paths = paths_text(&m->session, c);
+        g_autoptr(GString) what = g_string_new(paths);
+        char key[32], time[TIME_TEXT];
+
+        (void)snprintf(key, sizeof(key), "%3u", first);
+        if (last > first) {
+                (void)snprintf(key, sizeof(key), "%3u-%u", first, last);
+                plain_time_text(menu_change(m, last)->last->version.at.time.sec, time);
+                g_string_append_printf(what, " (last of %u changes since %s)", last - first + 1,
+                                       time);
+        }
+        plain_time_text(c->last->version.at.time.sec, time);
+        table_row(t, (const char *const[]){key, time, author, what->str});
+        table_color(t, 0, COLOR_YELLOW);
+}
+
+void menu_print_range(const struct menu *m, unsigned first, unsigned last) {
         struct table *t = table_new(4);
 
-        for (unsigned number = menu_count(m); number >= 1; number--) {
-                if (!(numbers & answer_bit(number)))
-                        continue;
-                const struct user_change *c = menu_change(m, number);
-                g_autofree char *key = g_strdup_printf("%3u", number);
-                g_autofree char *author = recent_author_text(&m->recent, c->last);
-                g_autofree char *paths = paths_text(&m->session, c);
-                char time[TIME_TEXT];
-                plain_time_text(c->last->version.at.time.sec, time);
-                table_row(t, (const char *const[]){key, time, author, paths});
-                table_color(t, 0, COLOR_YELLOW);
-        }
+        add_line(t, m, first, last);
         table_print_wrapped(t);
         table_free(t);
 }
@@ -150,10 +199,18 @@ void menu_print_some(const struct menu *m, uint32_t numbers) {
 void menu_print(const struct menu *m) {
         const struct recent *r = &m->recent;
         cleanup_free char *user = cli_shown(r->user ?: "");
+        struct table *t = table_new(4);
 
         (void)printf("\nRecent changes%s%s", r->user ? " by " : "", user);
         if (r->changes->len > menu_count(m))
                 (void)fputs(" (coterie changes also lists older ones)", stdout);
         (void)puts(":");
-        menu_print_some(m, UINT32_MAX);
+        for (unsigned last = menu_count(m), first = last; first >= 1; first--) {
+                if (first > 1 && menu_same_line(m, first - 1, last))
+                        continue;
+                add_line(t, m, first, last);
+                last = first - 1;
+        }
+        table_print_wrapped(t);
+        table_free(t);
 }

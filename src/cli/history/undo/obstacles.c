@@ -1,5 +1,6 @@
 /* obstacles.c: see obstacles.h. */
 #include "obstacles.h"
+#include "caveats.h"
 #include "history/revert/parts.h"
 
 /* Whatever their inodes and times are. */
@@ -35,14 +36,14 @@ static bool is_part(const struct recent *r, const GPtrArray *parts, const struct
         const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
 
         for (guint i = 0; i < parts->len; i++)
-                if (parts->pdata[i] == owner)
+                if (change_stands_for(parts->pdata[i], owner))
                         return true;
         return false;
 }
 
 /* `rows`: those of one path that the undo takes back. Adds the ones that matter to `lost`. */
 static void find_lost(const struct recent *r, const GPtrArray *parts, const GPtrArray *rows,
-                      GHashTable *lost) {
+                      enum obstacle_rule rule, GHashTable *lost) {
         g_autoptr(GPtrArray) run = g_ptr_array_new();
 
         for (guint i = 0; i <= rows->len; i++) {
@@ -50,7 +51,7 @@ static void find_lost(const struct recent *r, const GPtrArray *parts, const GPtr
                         g_ptr_array_add(run, rows->pdata[i]);
                         continue;
                 }
-                if (run->len > 0 && loses_work(run, rows))
+                if (run->len > 0 && (rule == OBSTACLES_ANY_MEANWHILE || loses_work(run, rows)))
                         for (guint k = 0; k < run->len; k++)
                                 g_hash_table_add(lost, run->pdata[k]);
                 g_ptr_array_set_size(run, 0);
@@ -58,7 +59,8 @@ static void find_lost(const struct recent *r, const GPtrArray *parts, const GPtr
 }
 
 /* Path -> the rows after the state to which it would return, oldest first. */
-static GHashTable *rows_taken_back(const struct recent *r, const GPtrArray *parts) {
+static GHashTable *rows_taken_back(const struct recent *r, const GPtrArray *parts,
+                                   enum obstacle_rule rule) {
         GHashTable *paths = g_hash_table_new_full(g_str_hash, g_str_equal, NULL,
                                                   (GDestroyNotify)g_ptr_array_unref);
 
@@ -68,6 +70,8 @@ static GHashTable *rows_taken_back(const struct recent *r, const GPtrArray *part
                 if (!part || position_cmp(row->version.at.pos, part->before) <= 0 ||
                     !g_hash_table_contains(r->grouping.owners, row))
                         continue;
+                if (rule == OBSTACLES_ANY_MEANWHILE && caveats_is_afterwards(r, part, row))
+                        continue;
                 if (!g_hash_table_contains(paths, row->path))
                         g_hash_table_insert(paths, (char *)row->path, g_ptr_array_new());
                 g_ptr_array_add(g_hash_table_lookup(paths, row->path), row);
@@ -75,21 +79,17 @@ static GHashTable *rows_taken_back(const struct recent *r, const GPtrArray *part
         return paths;
 }
 
-GPtrArray *obstacles_find(const struct recent *r, const GPtrArray *parts) {
-        g_autoptr(GHashTable) paths = rows_taken_back(r, parts);
+GPtrArray *obstacles_find(const struct recent *r, const GPtrArray *parts, enum obstacle_rule rule) {
+        g_autoptr(GHashTable) paths = rows_taken_back(r, parts, rule);
         g_autoptr(GHashTable) lost = g_hash_table_new(NULL, NULL);
-        g_autoptr(GHashTable) owners = g_hash_table_new(NULL, NULL);
         GPtrArray *found = g_ptr_array_new();
         GHashTableIter all;
 
         g_hash_table_iter_init(&all, paths);
         for (void *rows; g_hash_table_iter_next(&all, NULL, &rows);)
-                find_lost(r, parts, rows, lost);
-        for (guint i = 0; i < r->rows->len; i++) {
-                struct row *row = r->rows->pdata[i];
-                if (g_hash_table_contains(lost, row) &&
-                    g_hash_table_add(owners, g_hash_table_lookup(r->grouping.owners, row)))
-                        g_ptr_array_add(found, row);
-        }
+                find_lost(r, parts, rows, rule, lost);
+        for (guint i = 0; i < r->rows->len; i++)
+                if (g_hash_table_contains(lost, r->rows->pdata[i]))
+                        g_ptr_array_add(found, r->rows->pdata[i]);
         return found;
 }

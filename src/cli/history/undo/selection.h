@@ -7,6 +7,11 @@
 #include "history/revert/revert.h"
 #include "menu.h"
 
-/* `numbers`: as answer_parse gives them. `options` has those of the command, and `seen`. Call it at
+/* Whether these parts (parts.h) can be undone, for `y` as for numbers. They are changes of `r`,
+ * which need not be the menu's own listing. Returns an exit status, after saying why if it is not
+ * 0. */
+int selection_judge(const struct menu *m, const struct recent *r, const GPtrArray *parts);
+
+/* `chosen`: as answer_parse gives it. `options` has those of the command, and `seen`. Call it at
  * most once for a menu. Prints the result, and returns the exit status. */
-int selection_undo(struct menu *m, uint32_t numbers, const struct revert_request *options);
+int selection_undo(struct menu *m, const bool *chosen, const struct revert_request *options);

@@ -10,6 +10,8 @@
 #include "history/revert/range.h"
 #include "history/revert/revert.h"
 #include "menu.h"
+#include "obstacles.h"
+#include "remade.h"
 #include "selection.h"
 
 #include "mounted/mounted.h"
@@ -19,7 +21,7 @@
 #include <unistd.h>
 
 #define ADJOINING_SHOWN 10u
-#define QUESTION        "Undo this change?"
+#define THIS_CHANGE     "this change"
 
 static int refuse_no_change(const struct recent *r, const char *choice) {
         const struct session *s = r->listing.session;
@@ -39,37 +41,31 @@ static int refuse_no_change(const struct recent *r, const char *choice) {
                         r->listing.pruned->len > 0 ? " that is not pruned or forgotten" : "");
 }
 
-/* One position for all paths would take back what somebody else did to one of them meanwhile. */
-static const struct row *find_entangled(const struct recent *r, const struct user_change *c) {
-        for (guint i = r->rows->len; i-- > 0;) {
-                const struct row *row = r->rows->pdata[i];
-                const struct user_change *owner = g_hash_table_lookup(r->grouping.owners, row);
-                if (position_cmp(row->version.at.pos, c->before) <= 0)
-                        break;
-                if (owner && !change_stands_for(c, owner) && !caveats_is_afterwards(r, c, row) &&
-                    change_concerns(c, row->path))
-                        return row;
-        }
-        return NULL;
+/* The change as the only part of an undo (parts.h). Unref the array. */
+static GPtrArray *only_part(struct user_change *c) {
+        GPtrArray *parts = g_ptr_array_new();
+
+        g_ptr_array_add(parts, c);
+        return parts;
 }
 
-/* `menu` may be NULL. */
-static int refuse_entangled(const struct recent *r, const struct user_change *c,
-                            const struct menu *menu) {
+/* The newest row that somebody else has made to a path of the change while it lasted, or NULL. */
+static const struct row *last_obstacle(const struct recent *r, struct user_change *c) {
+        g_autoptr(GPtrArray) parts = only_part(c);
+        g_autoptr(GPtrArray) rows = obstacles_find(r, parts, OBSTACLES_ANY_MEANWHILE);
+
+        return rows->len > 0 ? rows->pdata[rows->len - 1] : NULL;
+}
+
+static int refuse_entangled(const struct recent *r, struct user_change *c) {
         const struct session *s = r->listing.session;
-        const struct row *row = find_entangled(r, c);
+        const struct row *row = last_obstacle(r, c);
 
         if (!row)
                 return 0;
         cleanup_free char *shown = session_shown(s, row->path);
         g_autofree char *author = recent_author_text(r, row);
         g_autofree char *line = session_revert_line(s, c->before);
-        const unsigned number = menu ? menu_number_of(menu, row) : 0;
-        if (number != 0)
-                return cli_fail(s->cli, CTL_FAILED,
-                                "this change cannot be undone alone, because change %u is in the "
-                                "way: %s was also changed by %s",
-                                number, shown, author);
         return cli_fail(s->cli, CTL_FAILED,
                         "this change cannot be undone alone, because %s was also changed "
                         "by %s since it began; nothing was changed; to undo all that came "
@@ -99,7 +95,7 @@ static char *find_obstacle(const struct recent *r, const GPtrArray *adjoining) {
         const struct user_change *newest = adjoining->pdata[0];
         const char *above = NULL;
 
-        const struct row *row = find_entangled(r, &all);
+        const struct row *row = last_obstacle(r, &all);
         char *path = g_strdup(row ? row->path : caveats_find_beside(r, &all, &above));
         if (!path && caveats_is_chosen(r)) /* refuse_changed_since meets the same errors */
                 (void)range_changed_since(r->listing.session, &all, newest->before, &path);
@@ -224,39 +220,56 @@ static void show_content(struct session *s, const struct revert_request *request
                 (void)show_change(s, request->only, request->to, true); /* the revert fails too */
 }
 
-/* `refusal`: the exit status with which the last change was refused, or 0. Other changes, or the
- * last together with others, may still be possible then. */
-static int ask_with_menu(struct session *s, struct revert_request request, struct menu *menu,
-                         int refusal) {
-        const unsigned count = menu_count(menu);
+/* Asks again after an unclear yes, but not after a wrong number: whoever has typed ahead the `y`
+ * for the second question would then undo change 1. `offers_yes`: that can be undone alone. */
+static enum answer ask_for_numbers(const struct cli *cli, unsigned count, bool offers_yes,
+                                   bool *ret_chosen) {
         const char *examples = count > 2 ? "2, 1-3 or 1,3" : "2 or 1-2";
         g_autofree char *prompt = NULL;
-        uint32_t numbers = 0;
 
-        if (refusal == 0 && confirm_list_paths(s, request, NULL, &refusal))
-                refusal = 0; /* --partial accepts what is missing */
-        if (refusal != 0 && refusal != CTL_FAILED)
-                return refusal;
-        menu_print(menu);
-        if (refusal == 0)
+        if (offers_yes)
                 prompt = g_strdup_printf(
                         "Undo change 1? For others, type numbers such as %s. [y/N] ", examples);
         else
                 prompt = g_strdup_printf(
                         "Change 1 cannot be undone alone. Type numbers such as %s, or n: ",
                         examples);
-        g_autofree char *typed = cli_read_answer(prompt);
-        const enum answer answer = answer_parse(typed, count, &numbers);
+        for (;;) {
+                g_autofree char *typed = cli_read_answer(prompt);
+                const enum answer answer = answer_parse(typed, count, ret_chosen);
+                if (answer == ANSWER_UNCLEAR || answer == ANSWER_INVALID ||
+                    (answer == ANSWER_YES && !offers_yes))
+                        (void)cli_fail(cli, 0,
+                                       "%sthe answer must be %snumbers from 1 to %u, such as %s",
+                                       answer == ANSWER_UNCLEAR ? "" : "nothing was changed; ",
+                                       offers_yes ? "y, n, or " : "", count, examples);
+                if (answer != ANSWER_UNCLEAR)
+                        return answer;
+        }
+}
+
+/* `refusal`: the exit status with which the last change was refused, or 0. Other changes, or the
+ * last together with others, may still be possible then. */
+static int ask_with_menu(struct session *s, struct revert_request request, struct menu *menu,
+                         int refusal) {
+        cleanup_free bool *chosen = xcalloc(menu_count(menu) + 1, sizeof(*chosen));
+
+        if (refusal == 0) {
+                confirm_print_heading(s->cli, THIS_CHANGE);
+                if (confirm_list_paths(s, request, NULL, &refusal))
+                        refusal = 0; /* --partial accepts what is missing */
+        }
+        if (refusal != 0 && refusal != CTL_FAILED)
+                return refusal;
+        menu_print(menu);
+        const enum answer answer = ask_for_numbers(s->cli, menu_count(menu), refusal == 0, chosen);
         if (answer == ANSWER_NUMBERS)
-                return selection_undo(menu, numbers, &request);
-        if (answer == ANSWER_YES && refusal == 0)
-                return confirm_revert_as_listed(s, request);
+                return selection_undo(menu, chosen, &request);
         if (answer == ANSWER_NO)
                 return cli_fail(s->cli, CTL_FAILED, "canceled; nothing was changed");
-        return cli_fail(
-                s->cli, CTL_FAILED,
-                "nothing was changed; the answer must be %snumbers from 1 to %u, such as %s",
-                refusal == 0 ? "y, n, or " : "", count, examples);
+        if (answer == ANSWER_INVALID || refusal != 0)
+                return CTL_FAILED;
+        return confirm_revert_as_listed(s, request);
 }
 
 static int undo_range(struct session *s, struct revert_request request) {
@@ -281,7 +294,7 @@ static int undo_range(struct session *s, struct revert_request request) {
         request.only = &(struct user_change){.paths = paths, .before = request.from};
         request.seen = s->span.end.pos;
         show_content(s, &request);
-        return confirm_and_revert(s, request, QUESTION);
+        return confirm_and_revert(s, request, THIS_CHANGE);
 }
 
 /* POSITION, or FIRST..LAST. */
@@ -308,18 +321,34 @@ static bool absorb_back_to(GPtrArray *adjoining, struct position first) {
         return false;
 }
 
+static bool is_interactive(const struct cli *cli, const struct revert_request *request) {
+        return !request->confirmed && !cli->json && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+}
+
 /* Leaves *ret alone if nobody is asked, if --change has answered, or if the change is the only one.
  */
 static int open_menu(const struct recent *r, const struct revert_request *request,
                      struct menu **ret) {
         CLEANUP(menu_freep) struct menu *menu = NULL;
 
-        if (request->dry_run || request->confirmed || r->at || !isatty(STDIN_FILENO) ||
-            !isatty(STDOUT_FILENO))
+        if (request->dry_run || r->at || !is_interactive(r->listing.session->cli, request))
                 return 0;
         const int exit = menu_read(r, request->seen, &menu);
         if (exit == 0 && menu_count(menu) > 1)
                 *ret = steal_pointer(&menu);
+        return exit;
+}
+
+/* For a change that is not from the list. `undone`: as for range_changed_since. */
+static int judge_alone(const struct recent *r, struct user_change *c, struct position undone) {
+        int exit = caveats_is_chosen(r) ? refuse_changed_since(r->listing.session, c, undone) : 0;
+
+        if (exit == 0)
+                exit = refuse_foreign(r, c);
+        if (exit == 0)
+                exit = refuse_entangled(r, c);
+        if (exit == 0)
+                exit = caveats_refuse_wider(r, c);
         return exit;
 }
 
@@ -354,22 +383,24 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         (void)recent_widen(r, c); /* only the change's paths are reverted in any case */
         show_content(s, &request);
         describe(r, c, adjoining, menu != NULL);
-        (void)fflush(stdout); /* main checks the stream */
         request.from = recent_beginning(r, c);
-        caveats_add_missing(r, c);
-        if (caveats_is_chosen(r))
-                exit = refuse_changed_since(s, c, undone);
-        if (exit == 0)
-                exit = refuse_foreign(r, c);
-        if (exit == 0)
-                exit = refuse_entangled(r, c, menu);
-        if (exit == 0)
-                exit = caveats_refuse_wider(r, c);
-        if (menu)
+        g_autoptr(GPtrArray) parts = only_part(c);
+        if (is_interactive(s->cli, &request)) { /* for a script, the change stays refused */
+                g_autofree char *notes = remade_leave_out(r, parts);
+                (void)fputs(notes, stdout);
+                request.remade = notes[0] != '\0';
+        }
+        (void)fflush(stdout); /* main checks the stream */
+        if (menu) {
+                exit = refuse_foreign(r, c) ?: selection_judge(menu, r, parts);
+                caveats_add_missing(r, c);
                 return ask_with_menu(s, request, menu, exit);
+        }
+        caveats_add_missing(r, c);
+        exit = judge_alone(r, c, undone);
         if (exit != 0)
                 return exit;
-        return confirm_and_revert(s, request, QUESTION);
+        return confirm_and_revert(s, request, THIS_CHANGE);
 }
 
 /* `choice`: as --change takes it, or NULL for the last change. */
@@ -419,9 +450,10 @@ const struct cli_command command_undo = COMMAND(
         .help = "A change is what one typed command, such as a script or git pull, has done at or "
                 "below PATH until it paused. Within a script, and below feature level 4, it is "
                 "what one program has done. Shows the last change, whoever made it, and asks. On a "
-                "terminal it also numbers up to ten recent changes; answer 2, 1-3 or 1,3 to see "
-                "what undoing those would change, and then confirm. An undo is a change too, so a "
-                "second one takes it back; coterie changes lists earlier ones.",
+                "terminal it also numbers the recent changes, with one line for those that repeat; "
+                "answer 2, 1-3 or 1,3 to see what undoing those would change, and then confirm. An "
+                "undo is a change too, so a second one takes it back; coterie changes lists "
+                "earlier ones.",
         .examples = "coterie undo /etc/cluster.d/app/app.conf\n"
                     "coterie undo /etc/cluster.d/app --user alice",
         .options = OPTIONS(
