@@ -8,7 +8,7 @@ from pathlib import Path
 from daemon import wait_until
 from harness import eq, group_options, test
 from machine import need_loop, run
-from transcripts import ROOT, Page, comparable, pages_with_blocks
+from transcripts import ROOT, Page, comparable, pages_with_blocks, shows
 
 group_options(__name__, seconds=60)
 SCRIPT = ROOT / 'tools/tutorial.sh'
@@ -89,6 +89,13 @@ def masks_hide_only_what_varies(t):
         eq(comparable(text.replace(old, new)) == comparable(text), False, old)
     eq(comparable('advice  clock  wrong\n      remedy: set it\nok  daemon  pid 7\n'),
        comparable('ok clock right\nok daemon pid 1234\n'))
+
+
+@test(needs_fuse=False)
+def an_omission_hides_only_its_own_lines(t):
+    outputs = 'a\nb\nc\nd\n', 'a\nb\nc\n', 'b\nc\nd\n', 'a\nd\ne\n'
+    eq([shows('a\n[...]\nd\n', output) for output in outputs], [True, False, False, False])
+    eq([shows('a\nb\nc\n', output) for output in outputs], [False, True, False, False])
 
 
 def expect_failure(page, message):

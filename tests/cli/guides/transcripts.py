@@ -2,7 +2,8 @@
 
 `root@nodeN:~# COMMAND` runs on that node, and `$ sudo COMMAND` in the checkout. The lines up to the
 next prompt are what it prints on a terminal of 80 columns, and the answer to a question such as
-`[y/N] y` is typed there. With COTERIE_WRITE_GOLDEN=1, the pages get the output of this run instead.
+`[y/N] y` is typed there. A line `[...]` stands for output that is left out. With
+COTERIE_WRITE_GOLDEN=1, the pages get the output of this run instead.
 """
 import os
 import re
@@ -17,6 +18,7 @@ ROOT = Path(__file__).resolve().parents[3]
 BLOCK = re.compile(r'(?<=^```console\n).*?(?=^```$)', re.M | re.S)
 PROMPT = re.compile(r'^(root@node(\d):~# |\$ sudo )(.*)\n', re.M)
 QUESTION = r'\[\w+(?:/\w+)+\] '
+OMISSION = '[...]\n'
 POSITION = re.compile(r'^\d+\.\d+(?=  )', re.M)
 # These report a state that takes time to settle, so they are repeated until they match.
 REPORTS = re.compile(r'coterie (status|doctor|members|conflicts|service status)( \|.*)?$')
@@ -42,6 +44,11 @@ def comparable(output):
     for pattern in VARIABLE:
         text = pattern.sub('0', text)
     return text.split()
+
+
+def shows(shown, output):
+    parts = (re.escape(' '.join(comparable(part))) for part in shown.split(OMISSION))
+    return bool(re.fullmatch('.*'.join(parts), ' '.join(comparable(output))))
 
 
 def on_terminal(argv, answers=()):
@@ -88,11 +95,13 @@ class Page:
         assert argv[0] == 'tools/tutorial.sh', f'{self.path}: `{command}` would run on the host'
         deadline = time.monotonic() + (self.patience if REPORTS.match(command) else 0)
         answers = re.findall(QUESTION + r'(\w+)$', shown, re.M)
-        while comparable(output := on_terminal(argv, answers)) != comparable(shown):
+        while not shows(shown, output := on_terminal(argv, answers)):
             if time.monotonic() >= deadline:
                 assert self.write, (f'{self.path} is stale; COTERIE_WRITE_GOLDEN=1 rewrites it. '
                                     f'For `{command}` it shows\n{shown}instead of\n{output}')
                 break
             time.sleep(0.5)
         self.positions.update(zip(POSITION.findall(shown), POSITION.findall(output)))
+        if OMISSION in shown and shows(shown, output):
+            output = shown
         return f'{prompt}{command}\n{output}'
