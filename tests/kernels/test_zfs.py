@@ -8,6 +8,7 @@ import test_disk
 import test_full
 import zfs_bytes
 from daemon import BIN, wait_until
+from filler import checkpoint_within
 from harness import Context, at_most, eq, test
 from pool import Pool, commit_timer
 from workload import difference, snapshot
@@ -65,7 +66,7 @@ def filled_and_freed_by_others(t):
 
 @test
 def filled_and_emptied_by_the_database(t):
-    test_full.btrfs_filled_by_the_database(on_pools(t))
+    test_full.btrfs_filled_by_the_database(on_pools(t), PATIENCE)
 
 
 @test
@@ -85,7 +86,7 @@ def a_pool_that_is_briefly_full_keeps_its_history(t):
             break
     filler.stop()
     wait_until(lambda: test_disk.goes_on(d.mnt, 900), PATIENCE, 'room for a write')
-    d.sync(checkpoint=True)
+    checkpoint_within(d, PATIENCE)
     eq('is full: releasing' in d.log.read_text(), True, 'the pool was full')
     eq(d.counters()['history_pruned_by_size'], 0)
 

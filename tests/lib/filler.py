@@ -5,6 +5,7 @@ import os
 import signal
 import time
 
+from daemon import wait_until
 from machine import syncfs
 
 
@@ -28,6 +29,12 @@ def leave_free(directory, free=0):
 def release(path, size):
     os.truncate(path, os.stat(path).st_size - size)
     syncfs(os.path.dirname(path))
+
+
+def checkpoint_within(d, patience):
+    """With a patience of 0 seconds, the first try must succeed."""
+    wait_until(lambda: d.coterie('sync', '--checkpoint', check=False).returncode == 0, patience,
+               'room for a checkpoint')
 
 
 @contextlib.contextmanager

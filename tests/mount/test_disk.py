@@ -9,6 +9,7 @@ import threading
 import time
 
 from daemon import wait_until
+from filler import checkpoint_within
 from harness import at_least, at_most, eq, fails, test
 from machine import run, syncfs
 from workload import difference, snapshot
@@ -111,7 +112,7 @@ def full_by_its_own_content(t, patience=0):
     held = snapshot(d.mnt)
     for name in [n for n in held if held[n]['size'] == 1 << 20][: count // 2]:
         os.unlink(d.mnt / name)
-    d.sync(checkpoint=True)
+    checkpoint_within(d, patience)
     wait_until(lambda: goes_on(d.mnt, 1 << 20), patience, 'room for a write')
     wanted = snapshot(d.mnt)
     d.stop()
@@ -147,7 +148,7 @@ def full_by_others(t, patience=0):
     eq(difference(snapshot(d.mnt), wanted), '')
     os.unlink(image.directory + '/filler')
     wait_until(lambda: goes_on(d.mnt, 300000), patience, 'room for a write')
-    d.sync(checkpoint=True)
+    checkpoint_within(d, patience)
     eq((d.mnt / 'goes on').stat().st_size, 300000)
     t.note('%d accepted, %d refused while full' % (accepted, refused))
     wanted = snapshot(d.mnt)

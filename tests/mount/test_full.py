@@ -3,7 +3,7 @@ import errno
 import os
 
 from daemon import wait_until
-from filler import leave_free, release
+from filler import checkpoint_within, leave_free, release
 from harness import at_least, at_most, eq, fails, group_options, test, volume
 from machine import syncfs
 from workload import difference, snapshot
@@ -174,7 +174,7 @@ def deleting_packed_files_makes_room(t):
 
 
 @test(timeout=560)
-def btrfs_filled_by_the_database(t):
+def btrfs_filled_by_the_database(t, patience=0):
     """Filled and emptied repeatedly, with default settings, and killed while it is full."""
     t.on_coterie()
     image = t.image(size=128 * MIB, fs='btrfs')
@@ -191,7 +191,7 @@ def btrfs_filled_by_the_database(t):
         wait_until(lambda: d.status()['primary'], 60, 'a writable node')
         for name in os.listdir(d.mnt):
             os.unlink(d.mnt / name)
-        d.sync(checkpoint=True)
+        checkpoint_within(d, patience)
         wait_until(lambda: fits(d.mnt / 'new', os.urandom(2 * MIB)), 60, 'space for a write')
     survives_a_kill(d)
 
