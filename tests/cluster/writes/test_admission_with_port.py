@@ -2,15 +2,15 @@
 import os
 import time
 
-import test_admission
+import admission
 from direct_port import OPTION, blocked, wait_direct, wait_paths
 from harness import at_least, group_options, test
 from open_files import counter
 
-group_options(__name__, seconds=70, includes=[test_admission])
+group_options(__name__, seconds=70, includes=[admission])
 
 OPTIONS = [OPTION]
-TOKEN_MS = test_admission.TOKEN_MS
+TOKEN_MS = admission.TOKEN_MS
 TRIPS = 2
 PAUSE_S = 0.15  # longer than the admission window
 

@@ -1,12 +1,12 @@
 """The calls on a node that is behind, on a cluster whose datagrams may admit them."""
-import test_calls_when_behind
+import calls_when_behind
 from direct_port import OPTION, wait_direct
 from harness import group_options, test
 
-group_options(__name__, seconds=45, includes=[test_calls_when_behind])
+group_options(__name__, seconds=45, includes=[calls_when_behind])
 
-OPTIONS = [*test_calls_when_behind.OPTIONS, OPTION]
-TOKEN_MS = test_calls_when_behind.TOKEN_MS
+OPTIONS = [*calls_when_behind.OPTIONS, OPTION]
+TOKEN_MS = calls_when_behind.TOKEN_MS
 
 
 @test
