@@ -127,6 +127,8 @@ errint_t daemon_load_store(struct daemon *d, struct fault *f) {
                 reset_watermark(d, state->pos.seq);
         if (!d->feed_begun)
                 feed_begin(d->feed, state->pos);
+        else if (d->loaded.from_tail)
+                feed_replaced(d->feed, state->pos);
         shared_state_done_write(d->state);
         if (error == -EBUSY || d->loaded.read_only)
                 d->new_files = 0; /* another daemon's, which was quicker, or the healer's */
@@ -153,6 +155,8 @@ errint_t daemon_load_store(struct daemon *d, struct fault *f) {
                 log_notice(
                         "database was not closed properly; operations replayed from the log: %llu",
                         (unsigned long long)d->loaded.replayed);
+        if (d->loaded.from_tail)
+                log_notice("the log lacked changes that the database had; they were kept");
         return 0;
 }
 

@@ -139,6 +139,21 @@ def a_kill_before_the_erasure_leaves_a_good_copy(t):
 
 
 @test
+def a_damaged_log_costs_nothing_that_the_tail_has(t):
+    host, _, wanted = host_with_tail(t)
+    host.stop(signal.SIGKILL)
+    with open(host.path(DATABASE + '-oplog'), 'r+b') as log:
+        log.seek(log.read().rindex(b'100.conf'))
+        log.write(bytes(64 * 1024))
+    serves(host, wanted, placed=False)
+    host.coterie('check', DATABASE)
+    host.start('-l')
+    host.coterie('scrub')
+    host.write('storage.cfg', 'dir: other\n')
+    assert 'dir: local' in host.coterie('changes', '-p', '/etc/pve/storage.cfg').stdout
+
+
+@test
 def a_repaired_database_gets_a_tail(t):
     host, _, _ = host_with_tail(t)
     host.path(DATABASE).unlink()

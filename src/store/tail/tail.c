@@ -135,35 +135,51 @@ errint_t whole_run_refresh(struct store *store) {
         return 0;
 }
 
-/* --- loading a copy */
+/* --- reading */
 
 struct reader {
         struct home *home;
         struct home_meta *meta;
-        struct enc prefix;
+        struct enc prefix; /* after a frame: its rows */
 };
 
-static errint_t apply_frame(void *reader, const struct tail_frame *frame) {
+static errint_t unpack_frame(void *reader, const struct tail_frame *frame) {
         struct reader *x = reader;
         CLEANUP(enc_done) struct enc rows;
         errint_t r = 0;
 
         enc_init(&rows, TAIL_RAW_MAX);
-        if (frame->number == 1) /* the transaction is never committed */
-                r = home_read_tail_prefix(x->home, &x->prefix) ?: home_begin(x->home);
+        if (frame->number == 1)
+                r = home_read_tail_prefix(x->home, &x->prefix);
         uint8_t *raw = enc_space(&rows, frame->raw_len);
         const struct zstd_prefix prefix = {x->prefix.data, x->prefix.len};
         if (r == 0)
                 r = rows.err
                             ?: decompress_zstd_after(prefix, frame->body, frame->len, raw,
                                                      rows.len);
-        if (r == 0)
-                r = tail_rows_put(x->home, x->meta, raw, rows.len);
         SWAP(x->prefix, rows);
-        return r == -EMSGSIZE ? -EBADMSG : r;
+        return r;
 }
 
-errint_t tail_apply(struct home *h, struct home_meta *meta) {
+static errint_t apply_frame(void *reader, const struct tail_frame *frame) {
+        struct reader *x = reader;
+        errint_t r = unpack_frame(x, frame);
+
+        if (r == 0 && frame->number == 1) /* the transaction is never committed */
+                r = home_begin(x->home);
+        return r ?: tail_rows_put(x->home, x->meta, x->prefix.data, x->prefix.len);
+}
+
+static errint_t note_seq(void *reader, const struct tail_frame *frame) {
+        struct reader *x = reader;
+        errint_t r = unpack_frame(x, frame);
+
+        if (r == 0)
+                x->meta->pos.seq = tail_rows_seq(x->prefix.data, x->prefix.len);
+        return r;
+}
+
+static errint_t read_frames(struct home *h, struct home_meta *meta, tail_frame_fn fn) {
         const struct tail_base base = tail_base_of(meta);
         struct reader reader = {.home = h, .meta = meta};
         cleanup_free uint8_t *tail = NULL;
@@ -174,7 +190,18 @@ errint_t tail_apply(struct home *h, struct home_meta *meta) {
         if (r < 0)
                 return r == -ENOENT ? 0 : r;
         enc_init(&reader.prefix, TAIL_RAW_MAX);
-        r = tail_each_frame(tail, &base, apply_frame, &reader);
+        r = tail_each_frame(tail, &base, fn, &reader);
         enc_done(&reader.prefix);
-        return r;
+        return r == -EMSGSIZE ? -EBADMSG : r;
+}
+
+errint_t tail_apply(struct home *h, struct home_meta *meta) {
+        return read_frames(h, meta, apply_frame);
+}
+
+uint64_t tail_last_seq(struct home *h, const struct home_meta *meta) {
+        struct home_meta last = *meta;
+
+        last.pos.seq = 0;
+        return read_frames(h, &last, note_seq) == 0 ? last.pos.seq : 0;
 }

@@ -3,8 +3,8 @@
  *
  * A refresh appends one frame to a blob in the database, the tail. The frame has the rows that have
  * changed since the previous frame or checkpoint, and is compressed with what came before it as
- * the prefix. It needs neither journal nor flush, because only a lone copy of the file is loaded
- * with its tail. The daemon has its log.
+ * the prefix. It needs neither journal nor flush, because the daemon has its log. The tail is
+ * loaded only for a lone copy of the file, or if the log falls short of it (tail_ahead.h).
  *
  * Each checkpoint erases the tail after its commit, and opens it for appending if the file is whole
  * then. Whatever goes wrong leaves the tail closed, so that a refresh takes a checkpoint. */
@@ -33,3 +33,5 @@ void tail_renew(struct sqlite_store *s, bool whole);
 /* Adds the frames to a database that is open for reading, in memory, and moves `meta` on.
  * Errors are those of tail_each_frame and of the disk. */
 errint_t tail_apply(struct home *h, struct home_meta *meta);
+/* The sequence number that tail_apply would reach; 0 without frames, or if they cannot be read. */
+uint64_t tail_last_seq(struct home *h, const struct home_meta *meta);

@@ -206,6 +206,15 @@ static errint_t put_meta(struct home *h, struct dec *d, struct home_meta *meta) 
         return r ?: home_put_lineage(h, lineage, lineage_len);
 }
 
+uint64_t tail_rows_seq(const void *p, size_t n) {
+        struct dec d;
+
+        dec_init(&d, p, n);
+        (void)dec_varint(&d); /* the epoch */
+        const uint64_t seq = dec_varint(&d);
+        return d.err == 0 ? seq : 0;
+}
+
 errint_t tail_rows_put(struct home *h, struct home_meta *meta, const void *p, size_t n) {
         struct dec d;
 

@@ -15,6 +15,7 @@ struct tail_changes {
 
 /* No I/O. -EMSGSIZE: the rows exceed the limit of `e`. */
 errint_t tail_rows_encode(const struct tail_changes *changes, struct enc *e);
+uint64_t tail_rows_seq(const void *p, size_t n); /* of their position; 0: bad input */
 /* In a transaction. Stores the rows, and moves `meta` on to their position. Only loading the tree
  * tells whether they fit the others. -EBADMSG: bad input. */
 errint_t tail_rows_put(struct home *h, struct home_meta *meta, const void *p, size_t n);

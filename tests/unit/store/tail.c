@@ -403,6 +403,53 @@ START_TEST(the_store_does_not_depend_on_it) {
 }
 END_TEST
 
+enum log_harm { LOG_BAD_BYTE, LOG_ZEROED, LOG_NO_HEADER, LOG_HARMS };
+
+static void harm_log(struct bed *b, enum log_harm harm, const char *name) {
+        uint64_t size = 0;
+
+        OK(simdisk_file_size(b->disk, DB "-oplog", &size));
+        g_autoptr(GByteArray) log = g_byte_array_set_size(g_byte_array_new(), (guint)size);
+        OK(simdisk_peek(b->disk, DB "-oplog", 0, log->data, log->len));
+        const size_t at = offset_in(log, name, strlen(name));
+        ck_assert_uint_ne(at, SIZE_MAX);
+        memset(log->data, 0, log->len);
+        if (harm == LOG_BAD_BYTE)
+                OK(simdisk_poke(b->disk, DB "-oplog", at, "?", 1));
+        else if (harm == LOG_ZEROED)
+                OK(simdisk_poke(b->disk, DB "-oplog", OPLOG_PAGE, log->data, size - OPLOG_PAGE));
+        else
+                OK(simdisk_poke(b->disk, DB "-oplog", 0, log->data, OPLOG_PAGE));
+}
+
+START_TEST(a_damaged_log_costs_nothing_that_the_tail_has) {
+        struct bed b;
+
+        begin(&b);
+        edit(&b, "earlier", 30000);
+        edit(&b, "later", 100);
+        const struct hash128 wanted = state_digest(&b.r.state);
+        bed_kill(&b);
+        harm_log(&b, (enum log_harm)_i, "later");
+        OK(rig_open(&b.r));
+        ck_assert(b.r.loaded.from_tail);
+        ck_assert_int_eq(b.r.loaded.read_only, _i == LOG_NO_HEADER);
+        ck_assert(hash128_equal(state_digest(&b.r.state), wanted));
+        if (!b.r.loaded.read_only) {
+                bed_reopen(&b);
+                ck_assert(!b.r.loaded.from_tail);
+                bed_file(&b, "earlier", 50000);
+                bed_reopen(&b);
+                checkpoint(&b);
+                edit(&b, "file", 100);
+                expect_fresh(&b);
+                bed_kill(&b);
+                expect_sound(&b, b.disk, b.r.state.pos.seq);
+        }
+        bed_end(&b);
+}
+END_TEST
+
 static errint_t count_frame(void *n, const struct tail_frame *frame) {
         ck_assert_uint_eq(frame->number, ++*(unsigned *)n);
         return 0;
@@ -458,6 +505,7 @@ static Suite *suite(void) {
         tcase_add_loop_test(c, a_failing_call_harms_nothing, 0, 4);
         tcase_add_test(c, a_full_disk_gets_no_tail);
         tcase_add_loop_test(c, the_store_does_not_depend_on_it, 0, 6);
+        tcase_add_loop_test(c, a_damaged_log_costs_nothing_that_the_tail_has, 0, LOG_HARMS);
         tcase_add_test(c, only_frames_of_this_checkpoint_count);
         suite_add_tcase(s, c);
         return s;

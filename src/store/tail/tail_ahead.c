@@ -1,0 +1,43 @@
+/* tail_ahead.c: see tail_ahead.h. */
+#include "tail_ahead.h"
+
+#include "store_private.h"
+
+static void ignore_fault(void *ctx, const char *line) {
+        (void)ctx;
+        (void)line;
+}
+
+/* Leaves the database as it was. */
+static bool load_with_tail(struct home *h, struct home_meta *meta, uint64_t hash_seed,
+                           struct state *ret) {
+        const struct home_load_ops ops = {.fault = ignore_fault};
+        struct home_loaded loaded = {0};
+        errint_t r = tail_apply(h, meta);
+
+        if (r == 0)
+                r = home_load(h, meta, NULL, &ops, hash_seed, ret, &loaded);
+        home_rollback(h);
+        if (r < 0)
+                return false;
+        free(loaded.bad);
+        if (loaded.faults > 0)
+                state_done(ret);
+        return loaded.faults == 0;
+}
+
+bool tail_take_if_ahead(struct sqlite_store *s, struct state *state) {
+        struct home_meta meta = s->meta;
+        struct state later;
+
+        if (tail_last_seq(s->home, &meta) <= state->pos.seq ||
+            !load_with_tail(s->home, &meta, tree_hash_seed_of(state->tree), &later))
+                return false;
+        state_done(state);
+        *state = later;
+        s->pos = state->pos;
+        s->promised = MAX_OF(s->promised, meta.promised);
+        s->adopted = MAX_OF(s->adopted, meta.adopted);
+        s->replacing = true;
+        return true;
+}
