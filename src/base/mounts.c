@@ -37,6 +37,24 @@ static errint_t find(const char *file, int (*matches)(struct libmnt_fs *fs, void
         return 0;
 }
 
+struct typed_path {
+        const char *path, *type;
+};
+
+static int has_typed_path(struct libmnt_fs *fs, void *key) {
+        const struct typed_path *wanted = key;
+        const char *target = mnt_fs_get_target(fs), *type = mnt_fs_get_fstype(fs);
+
+        return target && type && strcmp(target, wanted->path) == 0 &&
+               strcmp(type, wanted->type) == 0;
+}
+
+bool mounts_has_type_at(const char *path, const char *type) {
+        struct mount_entry found;
+
+        return find(OWN_TABLE, has_typed_path, &(struct typed_path){path, type}, &found) == 0;
+}
+
 /* Compares strings only. mnt_table_find_target may canonicalize paths, which can block. */
 static int has_path(struct libmnt_fs *fs, void *key) {
         const char *target = mnt_fs_get_target(fs);

@@ -204,12 +204,23 @@ struct background {
         int fd;
 };
 
+/* A signal that our caller ignores can reach us through its process group, and stays pending because
+ * we block it. The caller would then report success for a daemon that stops at once. */
+static void discard_ignored(int number) {
+        struct sigaction action;
+
+        if (sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_IGN)
+                (void)sigaction(number, &action, NULL); /* setting it anew discards the signal */
+}
+
 static void announce_parent(void *ctx, int exit, const char *text) {
         struct background *b = ctx;
         int null;
 
         /* Not earlier: until our parent has exited, autofs lets only the automounter's process group reach the mount point. */
         (void)setsid();
+        discard_ignored(SIGINT);
+        discard_ignored(SIGTERM);
         (void)dprintf(b->fd, "%c%s", (char)exit, text); /* a parent that was killed does not listen */
         null = open("/dev/null", O_RDWR | O_CLOEXEC);
         if (null >= 0) {

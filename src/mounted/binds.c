@@ -88,3 +88,7 @@ bool binds_hide_tree(const char *mountpoint) {
         /* A subvolume or an overlay has a device that the table lacks, but a tree does not. */
         return mounts_find_path("/proc", &mount) == 0;
 }
+
+bool binds_have_tree(const char *mountpoint) {
+        return mounts_has_type_at(mountpoint, TREE_TYPE);
+}

@@ -123,7 +123,7 @@ void check_mount(struct doctor *d) {
                       "the mount point is unknown: no daemon answers, and %s does not set it", d->config);
                 return;
         }
-        if (d->status && binds_hide_tree(d->mountpoint))
+        if (d->status && binds_hide_tree(d->mountpoint) && !binds_have_tree(d->mountpoint))
                 found(d, LEVEL_FAULT, "mount", HIDDEN_MOUNT_REMEDY, HIDDEN_MOUNT_FINDING, d->mountpoint);
         else if (!d->daemon_hangs && statfs(d->mountpoint, &fs) < 0)
                 found(d, LEVEL_FAULT, "mount", errno == ENOENT ? "create it with mkdir -p" : restart, "%s is not responding: %s",

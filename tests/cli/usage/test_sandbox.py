@@ -130,5 +130,7 @@ def status_and_doctor_say_that_the_mount_is_hidden(t):
                 [(f['level'], HIDDEN in f['finding']) for f in found if f['check'] == 'mount'])
 
     eq(verdicts('true'), (False, [('ok', False)]))
-    for mounts in 'umount -l $T', 'mount -t tmpfs tmpfs $T':
-        eq(verdicts(mounts), (True, [('fault', True)]), mounts)
+    eq(verdicts('umount -l $T'), (True, [('fault', True)]))
+    covered = 'mount -t tmpfs tmpfs $T'
+    eq(verdicts(covered), (True, [('fault', False)]))
+    assert 'is covered by another filesystem' in within(d, covered, 'doctor', '--json', status=None)

@@ -27,6 +27,7 @@ bool mounts_has_option(const char *options, const char *name); /* in such a list
 
 /* The topmost mount at path, which must already be canonical. */
 errint_t mounts_find_path(const char *path, struct mount_entry *ret);
+bool mounts_has_type_at(const char *path, const char *type); /* also below a later mount */
 /* id is the STATX_MNT_ID of statx(2). */
 errint_t mounts_find_id(uint64_t id, struct mount_entry *ret);
 errint_t mounts_find_id_of(pid_t pid, uint64_t id, struct mount_entry *ret); /* in its table */

@@ -16,3 +16,5 @@ char *binds_translate(const char *mountpoint, const char *path);
 
 /* Whether it is certain that no tree is mounted at `mountpoint` for this process. */
 bool binds_hide_tree(const char *mountpoint);
+/* Whether this process's namespace has a tree at `mountpoint`, visible or not. */
+bool binds_have_tree(const char *mountpoint);
