@@ -236,13 +236,6 @@ def port_table(phase: Phase) -> str:
     return table(map(line, MAIN_ROWS))
 
 
-def main_rows(text: str) -> str:
-    """The part of a table that the manual shows; bench/README.md has all of it."""
-    lines = text.splitlines()
-    starts = tuple(f'| {row.name} |' for row in MAIN_ROWS)
-    return '\n'.join(lines[:2] + [line for line in lines if line.startswith(starts)])
-
-
 def sections(phases: Sequence[Phase], days: Days) -> dict[str, str]:
     """The tables by the names that mark their places in the documents."""
     tables = {'headline': headline_table(phases[-1], days), 'idle-day': idle_day_table(phases[-1])}
@@ -251,7 +244,6 @@ def sections(phases: Sequence[Phase], days: Days) -> dict[str, str]:
         tables[prefix] = speed_table(phase, COTERIE)
         tables[f'{prefix}-temp-names'] = speed_table(phase, TEMP)
     tables['local'] = local_table(phases[-1])
-    tables['local-main'] = main_rows(tables['local'])
     tables['three-nodes-direct'] = speed_table(phases[-1], DIRECT)
     tables['three-nodes-main'] = port_table(phases[-1])
     tables['corosync'] = corosync_table(phases[-1])
