@@ -38,12 +38,13 @@ WARM_UP = 400  # replaces that fill pmxcfs's write-ahead log, which is dearer wh
 PAUSE_SECONDS = 110  # for a refresh of config.db, and then two rounds of the kernel's write-back
 
 # KiB per replace: the bounds for random bytes and for text, and what pmxcfs 9.1.6 writes.
+# Those of bursts leave room for one refresh of config.db, whose timer keeps running.
 BOUNDS = {
     ISOLATED: {128: (28, 28, 56), KIB: (30, 29, 70), 4 * KIB: (47, 33, 88), 8 * KIB: (67, 36, 103),
                16 * KIB: (108, 49, 131), 32 * KIB: (163, 70, 189), 64 * KIB: (305, 116, 315),
                128 * KIB: (460, 176, 612), 256 * KIB: (760, 345, 1623),
                512 * KIB: (1330, 500, 4803), MIB: (2450, 810, 15944)},
-    BURST: {128: (1.6, 1.5, 30), KIB: (4.6, 2.7, 39), 4 * KIB: (10.6, 4.9, 62),
+    BURST: {128: (1.8, 1.7, 30), KIB: (4.6, 2.9, 39), 4 * KIB: (10.6, 5.0, 62),
             8 * KIB: (19.5, 6.9, 79), 16 * KIB: (37, 12, 112), 32 * KIB: (73, 22, 170),
             64 * KIB: (145, 42, 312), 128 * KIB: (290, 82, 565), 256 * KIB: (575, 168, 1632),
             512 * KIB: (1150, 325, 4666), MIB: (2280, 630, 15852)},
