@@ -57,10 +57,10 @@ class Run:
         self.second += 1
 
     def watch(self) -> None:
+        values = self.host.counters()
         for counter, (last, _) in self.changes.items():
-            value = self.host.count(counter)
-            if value != last:
-                self.changes[counter] = value, self.second
+            if values[counter] != last:
+                self.changes[counter] = values[counter], self.second
 
     def charged(self, accruals: Accruals) -> float:
         """The bytes that the device has got, and those that have accrued since."""

@@ -2,6 +2,7 @@
 import os
 import re
 import subprocess
+from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
@@ -29,13 +30,17 @@ class Host(Pmxcfs):
         return subprocess.check_output(
             ['nsenter', '-t', str(self.process.pid), '-m', self.command, *words], text=True)
 
-    def count(self, *names: str) -> int:
-        """The sum of these counters of the daemon."""
+    def counters(self) -> Counter[str]:
         if not self.is_profile:
-            return 0
+            return Counter()
         metrics = (self.mount / '.coterie/metrics').read_text()
-        return sum(map(int, re.findall(rf'^coterie_(?:{"|".join(names)})_total\S* (\d+)',
-                                       metrics, re.M)))
+        return Counter({name: int(value) for name, value
+                        in re.findall(r'^coterie_(\w+)_total (\d+)$', metrics, re.M)})
+
+    def count(self, *names: str) -> int:
+        """The sum of these counters."""
+        counters = self.counters()
+        return sum(counters[name] for name in names)
 
     def lazy_seconds(self) -> int:
         return int(self.coterie('get', 'lazy_interval').strip().removesuffix('s'))
