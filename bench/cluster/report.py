@@ -20,7 +20,7 @@ HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.ISOLATED, rows.FS
 HEADLINE_PEERS = {DIRECT: 'Coterie', COTERIE: 'without the port', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
 MAIN_ROWS = (rows.READ, rows.REPLACE, rows.REPLACE_LARGE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC)
 ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT}
-DAY_HEADLINE = 'three nodes with HA'  # a row of bench/proxmox_day.py
+DAY_HEADLINE = 'three nodes with HA, 300 edits'  # a row of bench/proxmox_day.py
 FEW_SAMPLES = 200
 Cells = dict[str, str]  # one line of a table, by column
 Days = dict[str, dict[str, float]]  # MiB per day, by filesystem and contender
@@ -199,7 +199,7 @@ def idle_day_table(phase: Phase) -> str:
 
 def proxmox_day(page: Path) -> Days:
     """bench/proxmox_day.py measures these, ZFS in a guest, so they come from the page."""
-    match = re.search(rf'^\| {DAY_HEADLINE} \|' + r' ([\d,]+) \|' * 4, page.read_text(), re.M)
+    match = re.search(rf'^\| {DAY_HEADLINE} \|' + r' ([\d,.]+) \|' * 4, page.read_text(), re.M)
     if not match:
         raise Failure(f'{page}: there is no row "{DAY_HEADLINE}" for the README')
     mib = [float(figure.replace(',', '')) for figure in match.groups()]
@@ -220,7 +220,7 @@ def headline_table(phase: Phase, days: Days) -> str:
         keys = [(ETCD_ROWS.get(row, row) if name == ETCD else row, name) for name in HEADLINE_PEERS]
         return [phase.results[key].rate if key in phase.results else None for key in keys]
 
-    idle = [line(f'idle Proxmox VE on {filesystem}: MiB to disk per node and day',
+    idle = [line(f'idle Proxmox VE, 300 edits, {filesystem}: MiB to disk per node and day',
                  [mib.get(name) for name in HEADLINE_PEERS], True)
             for filesystem, mib in days.items()]
     return table([*idle, *(line(f'{row.name}: per second', rates(row), False)
