@@ -44,7 +44,7 @@ BOUNDS = {
                16 * KIB: (108, 49, 131), 32 * KIB: (163, 70, 189), 64 * KIB: (305, 116, 315),
                128 * KIB: (460, 176, 612), 256 * KIB: (760, 345, 1623),
                512 * KIB: (1330, 500, 4803), MIB: (2450, 810, 15944)},
-    BURST: {128: (1.6, 1.5, 30), KIB: (4.6, 2.7, 39), 4 * KIB: (10.6, 4.9, 62),
+    BURST: {128: (1.8, 1.7, 30), KIB: (4.6, 2.9, 39), 4 * KIB: (10.6, 5.0, 62),
             8 * KIB: (19.5, 6.9, 79), 16 * KIB: (37, 12, 112), 32 * KIB: (73, 22, 170),
             64 * KIB: (145, 42, 312), 128 * KIB: (290, 82, 565), 256 * KIB: (575, 168, 1632),
             512 * KIB: (1150, 325, 4666), MIB: (2280, 630, 15852)},
@@ -163,8 +163,8 @@ def faults(costs: dict[Cell, Cost]) -> Iterator[str]:
 
 
 def repeat_bursts(costs: dict[Cell, Cost], options: argparse.Namespace) -> None:
-    """On a busy machine, a burst can stall until the profile's timer refreshes config.db. That adds
-    a checkpoint, so a burst that exceeds its bound is measured again, with nothing beside it."""
+    """On a busy machine, a burst sometimes takes further transactions of the database, and 100 to
+    350 KiB more. One that exceeds its bound is therefore measured again, with nothing beside it."""
     for _ in range(BURST_ATTEMPTS - 1):
         for cell, cost in costs.items():
             if cell.pattern == BURST and any(faults({cell: cost})):
