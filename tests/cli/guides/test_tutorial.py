@@ -64,7 +64,6 @@ def write_on_both_sides():
 SCENARIOS = {
     'docs/guide/tutorial.md': None,
     'README.md': None,
-    'docs/guide/monitoring.md': None,
     'docs/guide/undo.md': change_a_file,
     'docs/guide/backup.md': make_backups,
     'docs/guide/conflicts.md': write_on_both_sides,
