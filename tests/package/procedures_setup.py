@@ -13,6 +13,7 @@ DB = '/var/lib/coterie/tree.db'
 ELSEWHERE = {'As Debian packages': 1, 'From the build directory': 1} | DEVICE
 ELSEWHERE['If addresses have already changed'] = 1  # cluster.commands.new_addresses
 ELSEWHERE['Direct port'] = 1  # package.boots
+ELSEWHERE['The least wear'] = 1  # package.least_wear
 CLAIMS.update(ELSEWHERE)
 
 
