@@ -144,6 +144,25 @@ def three_hours_of_heartbeats(t):
         is_sound(d)
 
 
+@test(timeout=560)
+def heartbeats_go_on_after_a_reboot(t):
+    for fs, end in ('ext4', 'stop'), ('xfs', 'kill'):
+        d = on_disk(t, fs)
+        Pattern(ha=True, edits=True).prepare(d.mnt)
+        left = edit(d)
+        with runaway_writer(d.db.parent):
+            for hour in range(3):
+                heartbeats(d, range(hour * 3600, (hour + 1) * 3600))
+                wanted = snapshot(d.mnt)
+                getattr(d, end)()
+                d.start()
+                eq(difference(snapshot(d.mnt), wanted), '')
+            heartbeats(d, range(600))
+        d.sync(checkpoint=True)
+        at_least(left(), 100, 'of 108 versions on ' + fs)
+        is_sound(d)
+
+
 @test(timeout=280)
 def status_says_when_the_log_has_no_room(t):
     """Until then, writes go on, and their versions displace no others."""

@@ -37,4 +37,8 @@ def heartbeats_go_on(c):
             status = c.status(2)
             eq((status['writable'], status['adopted']), (True, epoch), status['reason'])
             at_most(status['counters']['history_pruned_by_size'], 6, 'of 54 old contents')
+            if hour == 1:
+                c.coterie(2, 'stop', check=False)
+                c.script('start', 2, 'daemon')
+                c.wait_primary(ALL, 60, synced=3)
     c.wait_equal()

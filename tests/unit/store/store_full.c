@@ -178,6 +178,31 @@ START_TEST(a_start_without_any_write) {
 }
 END_TEST
 
+/* A checkpoint has failed, so both halves have records. Each start leaves them as they are. */
+START_TEST(a_start_needs_no_checkpoint) {
+        struct bed b;
+        char name[16];
+        bed_begin(&b, LOG_SIZE);
+        make_files(&b);
+        lose_all_spare_space(&b);
+        for (unsigned i = 0; i < 40; i++) {
+                (void)g_snprintf(name, sizeof(name), "%u", i); /* fits */
+                OK(b.r.store->ops->reserve(b.r.store, 1000, false));
+                bed_file(&b, name, 1000);
+                if (i == 29)
+                        ck_assert_int_eq(rig_checkpoint(&b.r, CHECKPOINT_NORMAL), -ENOSPC);
+                if (i < 30)
+                        continue;
+                const uint64_t end = b.r.state.pos.seq;
+                bed_kill(&b);
+                OK(rig_open(&b.r));
+                OK(rig_verify(&b.r, end, end));
+        }
+        survives_a_power_cut(&b);
+        bed_end(&b);
+}
+END_TEST
+
 /* Changes files in the state only, as a transfer does. Their sizes stay the same. */
 static void receive_changes(struct bed *b, unsigned files) {
         struct store *store = steal_pointer(&b->r.store);
@@ -280,6 +305,7 @@ static Suite *suite_full(void) {
         tcase_add_loop_test(t, a_takeover_keeps_unchanged_contents, 0, 3);
         tcase_add_loop_test(t, a_start_without_any_write, 0, 2);
         tcase_add_loop_test(t, deleting_small_files_makes_room, 0, 2);
+        tcase_add_test(t, a_start_needs_no_checkpoint);
         tcase_add_test(t, a_received_tree_needs_space_once);
         tcase_add_loop_test(t, a_failed_truncation_is_no_damage, 0, 2);
         suite_add_tcase(s, t);
