@@ -183,6 +183,16 @@ static uint64_t overdraft(struct sqlite_store *s) {
         return MIN_OF(excess(used, s->space.database_max), excess(s->log_size / 2, spare));
 }
 
+bool store_commit_would_crowd(struct sqlite_store *s) {
+        const uint64_t max = s->space.database_max;
+
+        if (ballast_is_held(s->ballast) || max == 0)
+                return false;
+        const uint64_t used = home_used_bytes(s->home);
+        const uint64_t growth = excess(used, home_known_size(s->home));
+        return used > max && excess(spare_room(s), growth) < s->log_size / 2;
+}
+
 /* An old version takes no units that are reserved for others, and none of the room for deletions.
  */
 errint_t store_reserve_for_version(struct sqlite_store *s, uint64_t bytes) {

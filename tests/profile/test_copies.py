@@ -253,6 +253,21 @@ def a_disk_without_room_for_the_copies_still_takes_checkpoints(t):
 
 
 @test
+def the_copies_do_not_take_the_room_for_small_writes(t):
+    host = Host(t.dir)
+    host.run('mount', '-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', STATE)
+    host.start()
+    host.coterie('sync', '--checkpoint')
+    for n in range(13):
+        (host.tree / str(n)).write_bytes(random.Random(n).randbytes(1 << 20))
+    host.run('cp', '/dev/zero', STATE + '/filler', check=False)
+    for n in range(3):
+        host.coterie('sync', '--checkpoint')
+        host.write('storage.cfg', f'dir: local{n}\n')
+    eq(host.status()['writable'], True)
+
+
+@test
 def a_database_of_pmxcfs_is_converted_with_its_log(t):
     host, _, _ = stopped_host(t)
     source = t.dir / 'source.db'

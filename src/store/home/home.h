@@ -112,6 +112,7 @@ errint_t home_reopen(struct home *h, struct home_meta *ret_meta);
 
 /* --- space */
 uint64_t home_take_growth(struct home *h);  /* by which a transaction that failed had to grow the file; 0: it did not get so far */
+uint64_t home_used_bytes(struct home *h);   /* in pages that are in use, with those of an open transaction; 0 if unknown */
 uint64_t home_unused_bytes(struct home *h); /* in free pages; 0 if unknown. This and the next need a connection without a failure */
 /* Returns the journal's space to the filesystem, and free pages if there are many and there is room to do so. It does nothing unless that
  * raises the free space to `wanted_free`. After an error, call home_reopen. */

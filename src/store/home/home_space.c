@@ -18,6 +18,12 @@ uint64_t home_unused_bytes(struct home *h) {
         return pragma_bytes(h, "PRAGMA freelist_count");
 }
 
+uint64_t home_used_bytes(struct home *h) {
+        const uint64_t all = pragma_bytes(h, "PRAGMA page_count");
+
+        return all - MIN_OF(all, home_unused_bytes(h));
+}
+
 uint64_t home_take_growth(struct home *h) {
         return vfs_take_growth(h->vfs);
 }
