@@ -347,6 +347,23 @@ def tiny_versions_do_not_go_for_a_large_write(t):
     eq((pruned(d), has_holes(d)), (0, False))
 
 
+@test
+def small_versions_do_not_follow_the_last_large_one(t):
+    d = on_disk(t)
+    left = edit(d, (900,) * 8, 10)
+    for _ in range(2):
+        (d.mnt / 'large').write_bytes(os.urandom(100 * KIB))
+        d.sync(checkpoint=True)
+    with runaway_writer(d.db.parent):
+        for count in itertools.count():
+            with contextlib.suppress(OSError), open(d.mnt / f'new{count}', 'wb', buffering=0) as f:
+                f.write(os.urandom(96 * KIB))
+            if pruned(d) > 0 or count > 1000:
+                break
+    at_least(pruned(d), 1, 'pruned versions')
+    eq(left(), 72)
+
+
 @test(timeout=900)
 def a_database_with_the_holes_of_0_8_0(t):
     d = on_disk(t, options=SMALL_LOG, start=False)

@@ -181,12 +181,17 @@ errint_t history_shed(struct history *h, const struct history_need *need) {
         const uint64_t effort = need->short_step ? SHED_EFFORT_MIN : EFFORT_STEP;
         const enum usage_measure by = need->pages ? USAGE_BY_DISK : USAGE_BY_CONTENT_FILE;
         const uint64_t before = p->meta.bytes;
+        unsigned kind = QUEUE_NONE;
 
         p->effort_max = effort;
         /* The disk is the limit now, which lowers the allowance of bare rows. */
         p->limits.bytes = MIN_OF(p->limits.bytes, MAX_OF(before, SHED_LIMIT_MIN));
         while (r == 0 && p->meta.bytes > target && prune_may_go_on(p)) {
                 struct history_queue *q = history_usage_largest(&p->usage, by);
+                /* The last large versions may have been enough, or the small ones may not be. */
+                if (q && !need->pages && q->key.kind != kind && p->meta.bytes < before)
+                        break;
+                kind = q ? q->key.kind : kind;
                 if (need->pages && !need->short_step && sweep_is_due(p))
                         r = sweep_continue(p);
                 else if (q)
