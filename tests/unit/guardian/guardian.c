@@ -408,6 +408,8 @@ START_TEST(signals_of_others_do_not_touch_it) {
         if (!can_mount())
                 return;
         rig_start(&r, &(struct made){.guarded = true, .file = true});
+        for (unsigned ms = 0; ms < 10000 && getpgid(r.guardian) == getpgid(r.daemon); ms++) /* it leaves when it hears of the mount */
+                (void)usleep(1000);
         ck_assert_int_ne(getpgid(r.guardian), getpgid(r.daemon));
         for (int s = 1; s <= SIGRTMAX; s++)
                 if (s != SIGKILL && s != SIGSTOP && s != 32 && s != 33) /* two are the C library's, which blocks them for nobody */
