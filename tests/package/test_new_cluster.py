@@ -49,9 +49,11 @@ def create_sets_the_port(net: Network) -> None:
     one.run('systemctl enable --now coterie')
     for wrong in '0', '65536', 'x':
         assert '1 to 65535' in one.run(f'{CREATE} --direct-port {wrong}', 2)
-    two_links = f'--address {one.address} --address 127.0.0.1'
-    for taken in '--direct-port 5405', f'--direct-port 5406 {two_links}':
-        assert "is corosync's own port" in one.run(f'{CREATE} {taken}', 2)
+    assert "is corosync's own port" in one.run(CREATE + ' --direct-port 5405', 2)
+    one.run('ip address add 10.80.0.1/24 dev eth0')
+    two_links = f'--address {one.address} --address 10.80.0.1'
+    assert "is corosync's own port" in one.run(f'{CREATE} --direct-port 5406 {two_links}', 2)
+    one.run('ip address del 10.80.0.1/24 dev eth0')
     one.run(CREATE + ' --direct-port 5406 --dry-run')
     assert 'would set direct_port = 5415' in one.run(CREATE + ' --direct-port 5415 --dry-run')
     assert assignments(one) == ['direct_port = 0']
