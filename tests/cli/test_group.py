@@ -335,7 +335,7 @@ def reload_lets_others_in(t):
     eq(asked(d, 'status', who=member(more=(OTHER,))), 'ok')
     path.write_text('')
     d.signal(signal.SIGHUP)
-    wait_until(lambda: stat.S_IMODE(socket_of(d).st_mode) == 0o600, 100, 'closed again')
+    wait_until(lambda: stat.S_IMODE(socket_of(d).st_mode) == 0o600 and socket_of(d).st_gid != OTHER, 100, 'closed again')
     eq((socket_of(d).st_gid, asked(d, 'status', who=member(more=(OTHER,))).split(':')[0]), (0, 'PermissionError'))
     eq(d.coterie('set', 'control_group=0', check=False).returncode, 2)
 
