@@ -234,16 +234,21 @@ def a_kill_or_a_full_disk_only_delays_it(t):
     serves(host, wanted)
 
 
-@test
-def a_disk_without_room_for_the_copies_still_takes_checkpoints(t):
+def host_on_a_full_disk(t, large_files):
     host = Host(t.dir)
     host.run('mount', '-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', STATE)
     host.start()
     host.coterie('sync', '--checkpoint')
-    for n in range(22):
+    for n in range(large_files):
         (host.tree / str(n)).write_bytes(random.Random(n).randbytes(1 << 20))
-    wanted = files(host)
     host.run('cp', '/dev/zero', STATE + '/filler', check=False)
+    return host
+
+
+@test
+def a_disk_without_room_for_the_copies_still_takes_checkpoints(t):
+    host = host_on_a_full_disk(t, 22)
+    wanted = files(host)
     host.coterie('sync', '--checkpoint')
     eq('a copy of it alone is no backup' in host.log(), True, host.log())
     host.run('mount', '-o', 'remount,size=200m', STATE)
@@ -254,13 +259,7 @@ def a_disk_without_room_for_the_copies_still_takes_checkpoints(t):
 
 @test
 def the_copies_do_not_take_the_room_for_small_writes(t):
-    host = Host(t.dir)
-    host.run('mount', '-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', STATE)
-    host.start()
-    host.coterie('sync', '--checkpoint')
-    for n in range(13):
-        (host.tree / str(n)).write_bytes(random.Random(n).randbytes(1 << 20))
-    host.run('cp', '/dev/zero', STATE + '/filler', check=False)
+    host = host_on_a_full_disk(t, 13)
     for n in range(3):
         host.coterie('sync', '--checkpoint')
         host.write('storage.cfg', f'dir: local{n}\n')

@@ -64,7 +64,7 @@ struct content_sharing { /* may exchange a content that was read for an equal on
         void *ctx;
 };
 struct home_load_ops {
-        void (*fault)(void *ctx, const char *line);
+        void (*fault)(void *ctx, const char *line); /* may be NULL */
         void (*piece)(void *ctx, uint64_t ino, const struct piece *p); /* each one with extents, and each edit; may be NULL */
         void *ctx;
         const struct store_progress *progress; /* may be NULL */

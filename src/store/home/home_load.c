@@ -23,7 +23,8 @@ void loader_fault(struct home_loader *l, const char *fmt, ...) {
         (void)vsnprintf(line, sizeof(line), fmt, args); /* cut if need be */
         va_end(args);
         l->counts.faults++;
-        l->ops->fault(l->ops->ctx, line);
+        if (l->ops->fault)
+                l->ops->fault(l->ops->ctx, line);
 }
 
 errint_t loader_each(struct home_loader *l, const char *table, const char *sql, loader_row_fn fn, void *ctx) {

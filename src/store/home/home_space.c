@@ -53,7 +53,7 @@ errint_t home_shrink(struct home *h, uint64_t wanted_free) {
                 return r;
         const uint64_t kept = MIN_OF(journal_size, JOURNAL_KEPT);
         const uint64_t room = info.fs_free + journal_size, unused = home_unused_bytes(h);
-        const uint64_t used = pragma_bytes(h, "PRAGMA page_count") - unused;
+        const uint64_t used = home_used_bytes(h);
         /* VACUUM copies every used page to the journal. On btrfs, overwriting them takes as much
          * again, and so would a rollback: without room for that, the database could not be used. */
         const uint64_t copies = info.extent_max > 0 ? 3 : 1;

@@ -3,15 +3,10 @@
 
 #include "store_private.h"
 
-static void ignore_fault(void *ctx, const char *line) {
-        (void)ctx;
-        (void)line;
-}
-
 /* Leaves the database as it was. */
 static bool load_with_tail(struct home *h, struct home_meta *meta, uint64_t hash_seed,
                            struct state *ret) {
-        const struct home_load_ops ops = {.fault = ignore_fault};
+        const struct home_load_ops ops = {0}; /* the count of faults is enough */
         struct home_loaded loaded = {0};
         errint_t r = tail_apply(h, meta);
 

@@ -7,11 +7,6 @@ enum { HAS_XATTRS = 1, HAS_CONTENT = 2 };
 
 /* --- encoding */
 
-static void encode_time(struct enc *e, struct timestamp t) {
-        enc_svarint(e, t.sec);
-        enc_u32(e, t.nsec);
-}
-
 static void encode_attributes(struct enc *e, const struct tree_inode_state *in) {
         enc_varint(e, in->attr.uid);
         enc_varint(e, in->attr.gid);
@@ -21,9 +16,9 @@ static void encode_attributes(struct enc *e, const struct tree_inode_state *in) 
         enc_varint(e, in->parent);
         enc_varint(e, in->next_cookie);
         enc_u64(e, home_content_check(in->content));
-        encode_time(e, in->attr.atime);
-        encode_time(e, in->attr.mtime);
-        encode_time(e, in->attr.ctime);
+        enc_timestamp(e, in->attr.atime);
+        enc_timestamp(e, in->attr.mtime);
+        enc_timestamp(e, in->attr.ctime);
 }
 
 static errint_t encode_xattrs(struct enc *e, const struct tree *tree, uint64_t ino) {
@@ -116,12 +111,6 @@ errint_t tail_rows_encode(const struct tail_changes *changes, struct enc *e) {
 
 /* --- storing */
 
-static struct timestamp decode_time(struct dec *d) {
-        const int64_t sec = dec_svarint(d);
-
-        return (struct timestamp){sec, dec_u32(d)};
-}
-
 static errint_t put_attributes(struct home *h, struct dec *d, struct tree_inode_state *in) {
         in->attr.uid = dec_varint32(d);
         in->attr.gid = dec_varint32(d);
@@ -131,9 +120,9 @@ static errint_t put_attributes(struct home *h, struct dec *d, struct tree_inode_
         in->parent = dec_varint(d);
         in->next_cookie = dec_varint(d);
         const uint64_t content_check = dec_u64(d);
-        in->attr.atime = decode_time(d);
-        in->attr.mtime = decode_time(d);
-        in->attr.ctime = decode_time(d);
+        in->attr.atime = dec_timestamp(d);
+        in->attr.mtime = dec_timestamp(d);
+        in->attr.ctime = dec_timestamp(d);
         return d->err ?: home_put_inode(h, in, content_check);
 }
 
