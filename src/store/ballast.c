@@ -118,7 +118,8 @@ bool ballast_make(struct ballast *b) {
         }
         if (b->retry_ns != 0)
                 log_notice("store: disk space is available again under %s", b->database_path);
-        b->retry_ns = b->free_at_failure = 0;
+        b->retry_ns = 0;
+        b->free_at_failure = 0;
         atomic_store(&b->held, true);
         return true;
 }
