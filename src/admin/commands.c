@@ -38,7 +38,7 @@ static bool needs_tree(struct ctl_call *c) {
         if (engine_has_tree(cluster->engine))
                 return true;
         engine_status(cluster->engine, &s);
-        cluster_reason(cluster, &s, reason, sizeof(reason));
+        cluster_reason(cluster, &s, REASON_FULL, reason, sizeof(reason));
         if (s.store_damaged && !s.repl.damaged) /* it does not heal */
                 ctl_call_fail(c, CTL_FAILED, "nothing could be rescued from the database (%s); use another node, or restore a backup", reason);
         else

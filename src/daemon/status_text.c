@@ -63,7 +63,7 @@ void status_text_update(struct status_text *text, const struct cluster *cluster,
         log_wait(text, cluster, &s);
         if (service_manager() == 0)
                 return;
-        cluster_reason(cluster, &s, reason, sizeof(reason));
+        cluster_reason(cluster, &s, REASON_FULL, reason, sizeof(reason));
         fs_restriction(fs, restriction, sizeof(restriction));
         g_autoptr(GString) line = g_string_new("writable");
         if (!s.repl.primary || restriction[0] || store_is_full(engine_store(cluster->engine)))

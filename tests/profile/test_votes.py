@@ -74,7 +74,7 @@ def waits(host, reason, others, can_force):
     eq((status['waiting_for'], status['force_quorum_helps']),
        ([other.number for other in others], can_force), status['reason'])
     refused = host.coterie('log', '--append', 'text', check=False)
-    for text in status['reason'], printed(host, 'doctor'), refused.stderr:
+    for text in status['full_reason'], printed(host, 'doctor'), refused.stderr:
         eq((reason in text, names in text, FORCE in text), (True, True, can_force), text)
     if not reason.startswith('waiting for'):  # the log has that reason with numbers only
         wait_until(lambda: any('waiting for ' + names in line and (FORCE in line) == can_force

@@ -58,7 +58,7 @@ static void other_trees_reason(const struct cluster *cluster, const struct repl_
 }
 
 /* Without a connection the transport knows better than the machine why. */
-bool cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf, size_t size) {
+bool cluster_reason(const struct cluster *cluster, const struct engine_status *s, enum reason_form form, char *buf, size_t size) {
         struct net_cluster_info info = {0};
         bool empty = !s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0;
         const char *waits = s->repl.adopted > 0 ? "; this node waits for the cluster's tree" : "; this node is empty and waits for the cluster's tree";
@@ -89,7 +89,8 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
                                empty && !s->repl.any_founded ? "; to create a cluster, run `coterie cluster init` on one node" : "");
         if (own && s->repl.few_votes)
                 other_trees_reason(cluster, &s->repl, buf + strlen(buf), size - strlen(buf));
-        append_awaited(cluster, &s->repl, &awaited, buf, size);
+        if (form == REASON_FULL)
+                append_awaited(cluster, &s->repl, &awaited, buf, size);
         return own != NULL;
 }
 
@@ -103,7 +104,7 @@ void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint
         }
         if (error == -EROFS) {
                 char reason[512];
-                cluster_reason(cluster, &s, reason, sizeof(reason));
+                cluster_reason(cluster, &s, REASON_FULL, reason, sizeof(reason));
                 ctl_call_fail(c, s.store_failed ? CTL_FAILED : CTL_NO_QUORUM, "%s%sthe node is read-only: %s", what, what[0] ? ": " : "",
                               reason[0] ? reason : "no quorum");
                 return;

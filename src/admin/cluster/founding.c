@@ -22,7 +22,7 @@ static char *obstacle(const struct cluster *cluster, const struct engine_status 
         char text[512];
 
         if (s->store_failed || !cluster_info(cluster, &info) || !info.connected) {
-                (void)cluster_reason(cluster, s, text, sizeof(text));
+                (void)cluster_reason(cluster, s, REASON_FULL, text, sizeof(text));
                 return g_strdup(text);
         }
         if (nodes->n == 0)

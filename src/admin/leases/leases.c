@@ -81,7 +81,7 @@ static void reply_error(struct lease *l, errint_t error, enum ctl_status otherwi
                 return;
         }
         engine_status(l->server->cluster->engine, &s);
-        cluster_reason(l->server->cluster, &s, reason, sizeof(reason));
+        cluster_reason(l->server->cluster, &s, REASON_FULL, reason, sizeof(reason));
         reply(l, s.store_failed ? otherwise : CTL_NO_QUORUM, "the node is read-only: %s", reason[0] ? reason : "no quorum");
 }
 

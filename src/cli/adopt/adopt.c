@@ -101,7 +101,7 @@ static int begin(struct adoption *a) {
                 return exit;
         if (!cli_flag(status, "writable"))
                 return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
-                                cli_text(status, "reason"));
+                                cli_reason(status));
         if (!arg_given(args, "--dry-run") && (exit = submit_catch_up(a->cli)) != 0)
                 return exit;
         const json_t *cluster = json_object_get(status, "cluster");

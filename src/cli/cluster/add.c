@@ -71,7 +71,7 @@ static bool is_synced(const struct adding *a) {
 
 static int refuse_read_only(const struct adding *a) {
         return cli_fail(a->cli, CTL_NO_QUORUM, "this node is read-only: %s",
-                        cli_text(a->where.status, "reason"));
+                        cli_reason(a->where.status));
 }
 
 /* Whether the tree waits for nodes that are in the ring without a daemon. */
@@ -376,7 +376,7 @@ static int give_up(const struct adding *a, const json_t *status) {
                                 "between them, then run this again",
                                 a->name);
         cleanup_free char *reason =
-                cli_shown(status ? cli_text(status, "reason") : "coteried does not answer");
+                cli_shown(status ? cli_reason(status) : "coteried does not answer");
         return cli_fail(a->cli, CTL_FAILED,
                         "%s has not joined: %s; run `coterie doctor` there, then run this again",
                         a->name,

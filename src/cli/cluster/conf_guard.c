@@ -23,7 +23,7 @@ static int check_membership(const struct cli *cli, const struct where *w, const 
 
         if (!cli_flag(w->status, "writable"))
                 return cli_fail(cli, CTL_NO_QUORUM, "this node is read-only: %s",
-                                cli_text(w->status, "reason"));
+                                cli_reason(w->status));
         for (size_t i = 0; i < json_array_size(members); i++) {
                 const json_t *m = json_array_get(members, i);
                 g_autofree char *id = g_strdup_printf("%" PRIu64, cli_number(m, "node"));

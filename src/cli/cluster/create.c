@@ -133,7 +133,7 @@ static char *await_founded(const struct host *h, const char *cluster) {
                                 "coteried is still standalone; remove that option from its unit");
                 if (env_monotonic_ms(env_system()) - began_ms >= ring_wait_ms(status, WAIT_MS))
                         return g_strdup_printf("the tree is not writable: %s",
-                                               status ? cli_text(status, "reason")
+                                               status ? cli_reason(status)
                                                       : "coteried does not answer");
         }
 }

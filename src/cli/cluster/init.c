@@ -68,7 +68,7 @@ static bool attempt(struct patience *p, const char *token, bool *asked, bool *re
                         "give that name",
                         shown);
                 patience_note(p, connected ? CTL_FAILED : CTL_NO_QUORUM,
-                              connected ? text : cli_text(w.status, "reason"));
+                              connected ? text : cli_reason(w.status));
                 p->until_ms = connected ? 0 : p->until_ms;
                 return false;
         }
@@ -77,7 +77,7 @@ static bool attempt(struct patience *p, const char *token, bool *asked, bool *re
                 return true;
         const char *doubt = NULL;
         if (!member)
-                doubt = connected ? doubt_about_nodes(&w) : cli_text(w.status, "reason");
+                doubt = connected ? doubt_about_nodes(&w) : cli_reason(w.status);
         if (doubt) {
                 patience_note(p, CTL_NO_QUORUM, doubt);
                 return false;

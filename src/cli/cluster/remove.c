@@ -225,7 +225,7 @@ static int plan(struct removal *r) {
                 return exit;
         if (!cli_flag(r->where.status, "writable"))
                 return cli_fail(r->cli, CTL_NO_QUORUM, "this node is read-only: %s",
-                                cli_text(r->where.status, "reason"));
+                                cli_reason(r->where.status));
         if (r->keep_corosync && !can_spare_leavers(r))
                 return cli_fail(
                         r->cli, CTL_FAILED,

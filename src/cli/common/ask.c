@@ -189,6 +189,10 @@ bool cli_flag_or_text(const json_t *o, const char *key, const char *text_key, co
         return json_object_get(o, key) ? cli_flag(o, key) : g_pattern_match_simple(pattern, cli_text(o, text_key));
 }
 
+const char *cli_reason(const json_t *status) {
+        return cli_text(status, json_object_get(status, "full_reason") ? "full_reason" : "reason");
+}
+
 const json_t *cli_node(const json_t *list, uint64_t node) {
         for (size_t i = 0; i < json_array_size(list); i++)
                 if (cli_number(json_array_get(list, i), "node") == node)

@@ -78,14 +78,14 @@ static char *read_only_remedy(const struct doctor *d) {
                 return g_strdup("follow \"Switch\" in guide/pmxcfs.md on that node");
         if (c && !cli_flag(c, "quorate"))
                 return g_strdup("see the members and quorum checks below");
-        if (cli_text(d->status, "reason")[0])
+        if (cli_reason(d->status)[0])
                 return g_strdup("look up the reason in reference/messages.md");
         return g_strdup_printf("start %s without the option read_only", remedies_for(d->cli->run_dir)->daemon);
 }
 
 void check_writable(struct doctor *d) {
         const json_t *store = json_object_get(d->status, "store");
-        const char *reason = cli_text(d->status, "reason");
+        const char *reason = cli_reason(d->status);
         g_autofree char *restart = g_strdup_printf("free space or replace the disk, then restart %s", remedies_for(d->cli->run_dir)->daemon);
         g_autofree char *if_read_only = read_only_remedy(d);
 

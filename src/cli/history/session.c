@@ -158,7 +158,7 @@ char *session_read_only_reason(struct session *s) {
         json_auto_t *status = json_loadb((const char *)result.body, result.len, 0, NULL);
         if (json_is_false(json_object_get(status, "writable")) &&
             strcmp(cli_text(status, "mode"), "cluster") == 0)
-                reason = g_strdup(cli_text(status, "reason"));
+                reason = g_strdup(cli_reason(status));
         return reason;
 }
 

@@ -77,8 +77,8 @@ bool overview_is_writable(const json_t *status) {
 }
 
 const char *overview_obstacle(const json_t *status) {
-        if (cli_text(status, "reason")[0])
-                return cli_text(status, "reason");
+        if (cli_reason(status)[0])
+                return cli_reason(status);
         return overview_disk_hangs(status) ? "it is waiting for its disk"
                                            : "the tree is mounted read-only";
 }
@@ -101,7 +101,7 @@ char *overview_other_trees_remedy(const struct cli *cli, const json_t *status) {
 }
 
 static void state_row(const struct cli *cli, struct table *t, const json_t *s) {
-        const char *reason = cli_text(s, "reason");
+        const char *reason = cli_reason(s);
         const char *state = cli_flag(s, "primary") ? "writable" : "waiting";
         bool hangs = overview_disk_hangs(s);
 

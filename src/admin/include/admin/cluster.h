@@ -21,9 +21,13 @@ bool cluster_info(const struct cluster *cluster, struct net_cluster_info *ret);
 #define CLUSTER_LABEL_SIZE 280u
 const char *cluster_label(const struct cluster *cluster, uint32_t node,
                           char buf[CLUSTER_LABEL_SIZE]);
+enum reason_form {
+        REASON_SHORT, /* scripts compare it with a fixed text, such as "no quorum" */
+        REASON_FULL,  /* it goes on with the awaited nodes, and with force-quorum if that helps */
+};
 /* Why the node is not writable, or "". Returns whether that begins with s->repl.reason. */
-bool cluster_reason(const struct cluster *cluster, const struct engine_status *s, char *buf,
-                    size_t size);
+bool cluster_reason(const struct cluster *cluster, const struct engine_status *s,
+                    enum reason_form form, char *buf, size_t size);
 /* Fails the call, adding the reason to -EROFS. `what` prefixes the message unless it is "". */
 void cluster_fail_call(const struct cluster *cluster, struct ctl_call *c, errint_t error,
                        const char *what);

@@ -23,6 +23,7 @@ echo old | try put on alder coterie put "$TREE/f"
 unplug birch
 for host in alder birch; do await status_is $host '.cluster.votes == 1 and (.writable | not)'; done
 try 'status without a quorum' on birch coterie status
+on birch coterie status --json | jq .reason
 try 'lock without a quorum' on birch coterie lock a -- true
 echo refused | try 'put without a quorum' on birch coterie put "$TREE/f"
 try 'backup without a quorum' on birch coterie backup tree.backup
