@@ -186,8 +186,8 @@ bool store_shed_history(struct sqlite_store *s, struct history_need *need) {
                 r == 0 && !(history_has_stored(s->history) && history_may_cover(s->history, need));
         if (r == 0)
                 r = need->in_vain ? -ENODATA : shed(s, need);
-        if (disk_is_full(r) && !need->short_step) {
-                need->short_step = true;
+        while (disk_is_full(r) && need->step < SHED_SHORTEST) {
+                need->step++;
                 r = shed(s, need);
         }
         if (r < 0 && s->history) /* the write may fail, and somebody will read the log */

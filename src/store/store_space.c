@@ -2,8 +2,8 @@
  * reasons.
  *
  * - A small write needs only the log, which has its place from the start. It is refused when
- *   checkpoints fail and the log is nearly used up, or when the database itself has taken half of
- *   the ballast's room. The rest of both is for deletions.
+ *   checkpoints fail and the log is nearly used up, or when the database itself has taken its part
+ *   of the ballast's room. The rest of both is for deletions.
  * - A large write needs free units of the content file. Old versions go for those, and the units
  *   stay in the file, where no other program can take them.
  * - A checkpoint needs room for pages and for their journal. It gets the ballast, then the free
@@ -173,14 +173,23 @@ static uint64_t spare_room(struct sqlite_store *s) {
                home_unused_bytes(s->home);
 }
 
+/* The part of the ballast's room that the database leaves for a checkpoint of deletions. btrfs
+ * keeps an extent until all of it is overwritten, which can double what the database occupies. */
+static uint64_t room_for_deletions(const struct sqlite_store *s, uint64_t room) {
+        return disk_of(s).extent_max > 0 ? room / 4 * 3 : room / 2;
+}
+
 /* What the database has taken of the room for deletions. Under home_lock. */
 static uint64_t overdraft(struct sqlite_store *s) {
         const uint64_t spare = spare_room(s), size = home_known_size(s->home);
         const uint64_t used = excess(size, home_unused_bytes(s->home));
 
-        if (s->space.database_max == 0) /* the ballast was missing at the start */
-                s->space.database_max = size + (CLAMP(spare, s->log_size / 8, s->log_size) / 2);
-        return MIN_OF(excess(used, s->space.database_max), excess(s->log_size / 2, spare));
+        if (s->space.database_max == 0) { /* the ballast was missing at the start */
+                const uint64_t room = CLAMP(spare, s->log_size / 8, s->log_size);
+                s->space.database_max = size + room - room_for_deletions(s, room);
+        }
+        return MIN_OF(excess(used, s->space.database_max),
+                      excess(room_for_deletions(s, s->log_size), spare));
 }
 
 bool store_commit_would_crowd(struct sqlite_store *s) {
@@ -190,7 +199,7 @@ bool store_commit_would_crowd(struct sqlite_store *s) {
                 return false;
         const uint64_t used = home_used_bytes(s->home);
         const uint64_t growth = excess(used, home_known_size(s->home));
-        return used > max && excess(spare_room(s), growth) < s->log_size / 2;
+        return used > max && excess(spare_room(s), growth) < room_for_deletions(s, s->log_size);
 }
 
 /* An old version takes no units that are reserved for others, and none of the room for deletions.

@@ -71,13 +71,15 @@ void history_suspend_maintenance(struct history *h); /* until the next commit */
 
 /* --- a full disk; under home_lock */
 bool history_has_stored(struct history *h); /* also without the lock */
+/* The next one is taken when the journal has had no room for a step. */
+enum shed_step { SHED_ORDINARY, SHED_SHORT, SHED_SHORTEST };
 struct history_need {
         uint64_t bytes;   /* to prune next */
         uint64_t missing; /* on the disk, as far as that is known */
         bool pages;       /* free pages of the database help, not only units of the content file */
-        bool short_step;  /* the journal has had no room for an ordinary one */
         bool had_room;    /* before the last try, all that the filesystem was given had appeared */
         bool in_vain;     /* the whole history takes less than is missing */
+        enum shed_step step;
 };
 bool history_may_cover(struct history *h, const struct history_need *need); /* true if unknown */
 void history_log_pruned(struct history *h); /* what the log has not counted yet */

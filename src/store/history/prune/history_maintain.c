@@ -11,8 +11,13 @@
 
 #include "base/failpoint.h"
 
-#define SHED_EFFORT_MIN (16 * EFFORT_REMOVAL)
-#define SHED_LIMIT_MIN  (256 * KIB)
+#define SHED_LIMIT_MIN (256 * KIB)
+
+static const uint64_t shed_efforts[] = {
+        [SHED_ORDINARY] = EFFORT_STEP,
+        [SHED_SHORT] = 256 * EFFORT_REMOVAL,
+        [SHED_SHORTEST] = 16 * EFFORT_REMOVAL,
+};
 
 /* --- age */
 
@@ -85,7 +90,7 @@ static errint_t work_on(struct history *h, struct pruning *p, enum task task) {
                 return prune_queue(p, history_usage_largest(&p->usage, USAGE_BY_LIMIT),
                                    excess_bytes(p));
         case TASK_SWEEP:
-                return sweep_continue(p);
+                return sweep_continue(p, EFFORT_STEP);
         case TASK_NONE:
                 break;
         }
@@ -178,7 +183,7 @@ errint_t history_shed(struct history *h, const struct history_need *need) {
         CLEANUP(pruning_freep) struct pruning *p = pruning_new(h, PURPOSE_FULL_DISK);
         errint_t r = h->unowned ? -EBADMSG : pruning_begin(h, p);
         const uint64_t target = p->meta.bytes - MIN_OF(p->meta.bytes, need->bytes);
-        const uint64_t effort = need->short_step ? SHED_EFFORT_MIN : EFFORT_STEP;
+        const uint64_t effort = shed_efforts[need->step];
         const enum usage_measure by = need->pages ? USAGE_BY_DISK : USAGE_BY_CONTENT_FILE;
         const uint64_t before = p->meta.bytes;
         unsigned kind = QUEUE_NONE;
@@ -192,8 +197,8 @@ errint_t history_shed(struct history *h, const struct history_need *need) {
                 if (q && !need->pages && q->key.kind != kind && p->meta.bytes < before)
                         break;
                 kind = q ? q->key.kind : kind;
-                if (need->pages && !need->short_step && sweep_is_due(p))
-                        r = sweep_continue(p);
+                if (need->pages && sweep_is_due(p))
+                        r = sweep_continue(p, effort);
                 else if (q)
                         r = prune_queue(p, q, p->meta.bytes - target);
                 else if (p->usage.counted_to != USAGE_ALL_COUNTED)

@@ -77,7 +77,7 @@ errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess
 uint64_t sweep_bare_allowance(const struct pruning *p); /* in bytes */
 bool sweep_is_due(const struct pruning *p);
 void sweep_note_limit(struct pruning *p); /* in each transaction that may add versions */
-errint_t sweep_continue(struct pruning *p);
+errint_t sweep_continue(struct pruning *p, uint64_t step_effort);
 
 /* history_merge.c. Merges what that level can of these rows, which are in the order of paths. */
 struct bare_row {

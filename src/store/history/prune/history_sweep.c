@@ -8,8 +8,8 @@
  * Each call handles the next few rows, and history_usage.h stores the cursor. */
 #include "history_contents.h"
 
-#define BARE_PARTS   16u /* of the limit */
-#define CHUNK_EFFORT (EFFORT_STEP / 2)
+#define BARE_PARTS       16u                   /* of the limit */
+#define CHUNK_EFFORT_MIN (64 * EFFORT_REMOVAL) /* rows are merged only within a chunk */
 
 /* The rows that need work, in the order of their paths. */
 struct chunk {
@@ -17,7 +17,7 @@ struct chunk {
         GPtrArray *expired, *too_long; /* paths */
         GArray *bare;                  /* struct bare_row */
         GStringChunk *paths;
-        uint64_t effort;
+        uint64_t effort, effort_max;
 };
 
 uint64_t sweep_bare_allowance(const struct pruning *p) {
@@ -48,7 +48,7 @@ static bool see_entry(void *chunk, const char *path, const struct history_entry 
                 s->kept_bytes += history_entry_bytes(path);
                 c->effort += EFFORT_REMOVAL;
         }
-        return c->effort < CHUNK_EFFORT;
+        return c->effort < c->effort_max;
 }
 
 static errint_t work_on(struct pruning *p, const struct chunk *c) {
@@ -97,13 +97,14 @@ void sweep_note_limit(struct pruning *p) {
                 s->versions_max = MAX_OF(s->versions_max, p->limits.versions);
 }
 
-errint_t sweep_continue(struct pruning *p) {
+errint_t sweep_continue(struct pruning *p, uint64_t step_effort) {
         struct history_sweep *s = &p->usage.sweep;
         g_autoptr(GPtrArray) expired = g_ptr_array_new();
         g_autoptr(GPtrArray) too_long = g_ptr_array_new();
         g_autoptr(GArray) bare = g_array_new(FALSE, FALSE, sizeof(struct bare_row));
         g_autoptr(GStringChunk) paths = g_string_chunk_new(16 * KIB);
-        struct chunk c = {p, expired, too_long, bare, paths, 0};
+        const uint64_t effort_max = MAX_OF(step_effort / 2, CHUNK_EFFORT_MIN);
+        struct chunk c = {p, expired, too_long, bare, paths, 0, effort_max};
 
         if (!s->active && p->usage.bare_bytes > sweep_bare_allowance(p))
                 s->merge_level = 1;
