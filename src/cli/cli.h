@@ -73,7 +73,8 @@ const json_t *cli_node(const json_t *list, uint64_t node); /* the entry with tha
 int cli_check_pattern(const struct cli *cli, const char *text, enum pattern_syntax syntax);
 /* Daemons up to 0.3.0 lack some flags. Only then does this match a text against a shell pattern. */
 bool cli_flag_or_text(const json_t *o, const char *key, const char *text_key, const char *pattern);
-/* Why the node of this status report cannot write, for people. Daemons up to 0.8.0 give only the short form. */
+/* Why the node of this status report cannot write, for people. Daemons up to 0.8.0 give only the
+ * short form. */
 const char *cli_reason(const json_t *status);
 void cli_bytes(uint64_t v, char *buf, size_t size); /* "1.5 MiB" */
 

@@ -73,7 +73,8 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c, boo
         else if (waits)
                 engine_force(cluster->engine);
         absent_nodes(cluster, &s.repl, absent, sizeof(absent));
-        bool few_votes = cluster_reason(cluster, &s, REASON_FULL, reason, sizeof(reason)) && s.repl.few_votes;
+        bool few_votes = cluster_reason(cluster, &s, REASON_FULL, reason, sizeof(reason)) &&
+                         s.repl.few_votes;
         json_t *o = json_pack("{s:b, s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
                               inquorate || lacks_daemons || waits, "quorate",
                               info.connected && info.quorate, "few_votes", few_votes, "absent",

@@ -58,7 +58,8 @@ static void other_trees_reason(const struct cluster *cluster, const struct repl_
 }
 
 /* Without a connection the transport knows better than the machine why. */
-bool cluster_reason(const struct cluster *cluster, const struct engine_status *s, enum reason_form form, char *buf, size_t size) {
+bool cluster_reason(const struct cluster *cluster, const struct engine_status *s,
+                    enum reason_form form, char *buf, size_t size) {
         struct net_cluster_info info = {0};
         bool empty = !s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0;
         const char *waits = s->repl.adopted > 0 ? "; this node waits for the cluster's tree" : "; this node is empty and waits for the cluster's tree";

@@ -260,7 +260,8 @@ bool report_writable(const struct report_sources *src) {
 
 /* The cluster's reason, then the profile's. */
 static json_t *both_reasons(const char *cluster, const char *profile) {
-        g_autofree char *both = g_strconcat(cluster, cluster[0] && profile[0] ? "; " : "", profile, NULL);
+        g_autofree char *both =
+                g_strconcat(cluster, cluster[0] && profile[0] ? "; " : "", profile, NULL);
 
         return report_text(both);
 }
@@ -268,7 +269,9 @@ static json_t *both_reasons(const char *cluster, const char *profile) {
 static void add_reason(const struct report_sources *src, const struct engine_status *s, json_t *root) {
         char cluster[512], profile[512];
 
-        set(root, "reason_is_stall", json_boolean(cluster_reason(src->cluster, s, REASON_SHORT, cluster, sizeof(cluster)) && s->repl.stalled));
+        set(root, "reason_is_stall",
+            json_boolean(cluster_reason(src->cluster, s, REASON_SHORT, cluster, sizeof(cluster)) &&
+                         s->repl.stalled));
         set(root, "foreign_member", json_boolean(fs_restriction(src->fs, profile, sizeof(profile))));
         set(root, "reason", both_reasons(cluster, profile));
         (void)cluster_reason(src->cluster, s, REASON_FULL, cluster, sizeof(cluster));

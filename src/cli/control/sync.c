@@ -25,8 +25,7 @@ static void describe_sync(void *ctx, char buf[PROGRESS_TOLD]) {
         if (!status)
                 (void)snprintf(buf, PROGRESS_TOLD, "the daemon is not responding");
         else if (!cli_flag(status, "writable"))
-                (void)snprintf(buf, PROGRESS_TOLD, "%s",
-                               cli_reason(status)); /* cut if need be */
+                (void)snprintf(buf, PROGRESS_TOLD, "%s", cli_reason(status)); /* cut if need be */
         else if (flushed < appended)
                 (void)snprintf(buf, PROGRESS_TOLD, "%llu operation%s not on disk yet",
                                (unsigned long long)(appended - flushed),

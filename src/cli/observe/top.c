@@ -177,8 +177,9 @@ static void draw(const json_t *now, const json_t *before, double seconds) {
         cli_bytes(cli_number(usage, "bytes"), used, sizeof(used));
         cli_bytes(cli_number(usage, "bytes_max"), max, sizeof(max));
         (void)printf("\033[H");
-        line(&s, "%s: %s%s%s", cli_text(now, "mountpoint"), cli_flag(now, "writable") ? "writable" : "read-only",
-             cli_reason(now)[0] ? ": " : "", cli_reason(now));
+        line(&s, "%s: %s%s%s", cli_text(now, "mountpoint"),
+             cli_flag(now, "writable") ? "writable" : "read-only", cli_reason(now)[0] ? ": " : "",
+             cli_reason(now));
         line(&s, "position %" PRIu64 ".%" PRIu64 ", committed %" PRIu64 ", on disk %" PRIu64 ", pending %" PRIu64,
              cli_number(now, "epoch"), cli_number(now, "sequence"), cli_number(now, "stable_sequence"),
              cli_number(json_object_get(now, "store"), "flushed_sequence"), cli_number(now, "requests"));
