@@ -167,7 +167,8 @@ bool store_must_wait(const struct store *base) {
         (void)pthread_mutex_lock(&s->lock);
         bool wait = !s->read_only && !s->other_free && oplog_used(s->log) + 2 * s->record_max > oplog_half_size(s->log);
         const bool storing = s->capture.active && !s->capture.waits;
-        wait |= !s->no_space && history_outgrows_log(s->history, oplog_used(s->log), storing);
+        wait |= !s->no_space &&
+                history_outgrows_log(s->history, oplog_used(s->log), storing || s->space.settling);
         wait |= storing && store_outgrows_room(s);
         (void)pthread_mutex_unlock(&s->lock);
         return wait;

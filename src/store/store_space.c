@@ -214,9 +214,16 @@ errint_t store_reserve_for_version(struct sqlite_store *s, uint64_t bytes) {
         return content_try_reserve(s->content, bytes) ? 0 : -ENOSPC;
 }
 
+/* New versions must not pile up meanwhile, or the next checkpoint takes the room for deletions. */
+static void begin_settling(struct sqlite_store *s) {
+        HOLD(&s->lock);
+        s->space.settling = !ballast_is_held(s->ballast);
+}
+
 void store_settle_space(struct sqlite_store *s) {
         struct history_need need = {.pages = true};
 
+        begin_settling(s);
         if (!ballast_is_held(s->ballast) && store_fresh_home(s) == 0) {
                 const uint64_t wanted = excess(s->log_size, content_free_bytes(s->content, false));
                 s->home_doubtful = home_shrink(s->home, wanted) < 0;
@@ -229,6 +236,7 @@ void store_settle_space(struct sqlite_store *s) {
         HOLD(&s->lock);
         s->space.crowded = need.missing > 0 && !ballast_is_held(s->ballast);
         s->space.expected = 0;
+        s->space.settling = false;
 }
 
 /* --- writes */

@@ -3,8 +3,7 @@ from contextlib import contextmanager
 
 from daemon import wait_until
 
-NAMES = ('history.prune', 'history.forget', 'history.read', 'history.scrub', 'store.checkpoint',
-         'store.content.sync')
+NAMES = ('history.prune', 'history.forget', 'history.read', 'history.scrub', 'store.content.sync')
 
 
 def environment(directory):

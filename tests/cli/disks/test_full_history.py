@@ -81,15 +81,23 @@ def restart_without_room(d, free=0):
     return filler
 
 
-def tiny_versions(d, renames):
-    """Each rename makes 2,000 versions."""
+def directory_of(d, files):
     top = d.mnt / 'release'
     top.mkdir()
-    for i in range(1000):
+    for i in range(files):
         (top / str(i)).touch()
-    for i in range(renames):
-        top = top.rename(d.mnt / f'release{i}')
     return top
+
+
+def rename_often(top, times):
+    """Each rename makes two versions per file."""
+    for i in range(times):
+        top = top.rename(top.with_name(f'release{i}'))
+    return top
+
+
+def tiny_versions(d, renames):
+    return rename_often(directory_of(d, 1000), renames)
 
 
 def is_sound(d):
@@ -101,9 +109,20 @@ def is_sound(d):
     eq(d.check().returncode, 0)
 
 
+def hole_map(d):
+    """Whether each block of the database is a hole."""
+    with open(d.db, 'rb', buffering=0) as f:
+        size = os.fstat(f.fileno()).st_size
+        return [f.seek(at, os.SEEK_HOLE) == at for at in range(0, size, 4 * KIB)]
+
+
 def has_holes(d):
-    with open(d.db, 'rb') as f:
-        return f.seek(0, os.SEEK_HOLE) < os.fstat(f.fileno()).st_size
+    return any(hole_map(d))
+
+
+def count_punched(before, after):
+    """SQLite itself never writes a page that one transaction both adds and frees."""
+    return sum(is_hole and not was_hole for was_hole, is_hole in zip(before, after))
 
 
 @test(timeout=280)
@@ -306,10 +325,25 @@ def tiny_versions_that_fill_the_disk_refuse_no_small_write(t):
         leave_free(d.db.parent, 2 * MIB)
         top = tiny_versions(d, renames)
         at_least(pruned(d), 1, 'versions on ' + fs)
+        d.sync(checkpoint=True)
+        before = hole_map(d)
         for path in top.iterdir():
             path.unlink()
         d.sync(checkpoint=True)
-        eq(has_holes(d), False)
+        eq(count_punched(before, hole_map(d)), 0)
+        is_sound(d)
+
+
+@test(timeout=560)
+def tiny_versions_that_outrun_the_checkpoints_refuse_no_small_write(t):
+    for fs, log, renames in ('ext4', '4M', 40), ('xfs', '4M', 40), ('btrfs', '16M', 100):
+        d = on_disk(t, fs, ('--log-size', log))
+        top = directory_of(d, 4000)
+        d.sync(checkpoint=True)
+        leave_free(d.db.parent, 2 * MIB)
+        rename_often(top, renames)
+        d.sync(checkpoint=True)
+        at_least(pruned(d), 1, 'versions on ' + fs)
         is_sound(d)
 
 
