@@ -64,9 +64,13 @@ bool store_is_full(struct store *store) {
 static void extend_journal(const struct sqlite_store *s) {
         cleanup_free char *path = home_path_with(s->path, JOURNAL_SUFFIX);
         CLEANUP(disk_closep) struct disk_file *f = NULL;
+        const uint64_t wanted = s->log_size / 32;
+        uint64_t bytes = 0;
 
-        if (disk_open(s->disk, path, 0, &f) == 0)
-                (void)f->ops->allocate(f, 0, s->log_size / 32); /* else it grows when it must */
+        /* Allocating the same blocks again would cost a commit of the filesystem. */
+        if (disk_open(s->disk, path, 0, &f) == 0 && f->ops->allocated(f, &bytes) == 0 &&
+            bytes < wanted)
+                (void)f->ops->allocate(f, 0, wanted); /* else it grows when it must */
 }
 
 bool store_hold_ballast(struct sqlite_store *s) {
