@@ -73,11 +73,15 @@ static void extend_journal(const struct sqlite_store *s) {
                 (void)f->ops->allocate(f, 0, wanted); /* else it grows when it must */
 }
 
+uint64_t store_ballast_room(const struct sqlite_store *s) {
+        return s->log_size + headroom(disk_of(s));
+}
+
 bool store_hold_ballast(struct sqlite_store *s) {
         if (ballast_is_held(s->ballast))
                 return true;
         const struct disk_info info = disk_of(s);
-        const uint64_t needed = s->log_size + headroom(info);
+        const uint64_t needed = store_ballast_room(s);
         if (info.fs_free < needed && info.fs_free + content_free_bytes(s->content, false) >= needed)
                 (void)content_shrink(s->content); /* the attempt tells whether that was enough */
         else if (info.fs_free < needed && info.fs_free >= s->log_size)

@@ -54,6 +54,9 @@ bool content_unit_is_free(const struct content *c, uint64_t offset);
 errint_t content_reserve(struct content *c, uint64_t bytes);
 bool content_try_reserve(struct content *c, uint64_t bytes); /* false: the file would have to grow */
 void content_release(struct content *c, uint64_t bytes);
+/* While the filesystem has no more than `bytes` to spare, a content is split among the free units
+ * before the file grows. Call it before other threads write. */
+void content_keep_free(struct content *c, uint64_t bytes);
 /* Returns the free units that no reservation needs to the filesystem; they are allocated again before they are used. Call it only when
  * all used extents are marked. Returns their bytes. */
 uint64_t content_shrink(struct content *c);

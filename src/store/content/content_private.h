@@ -18,6 +18,7 @@ struct content {
         bool read_only;
         uint32_t sector;
         uint64_t extent_max; /* see disk_info */
+        uint64_t keep_free;  /* see content_keep_free */
         struct disk_file *file; /* page cache */
 
         /* Lock order: flushing, a stream's lock, growing, lock. No disk call is made under `lock`. */

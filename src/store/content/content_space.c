@@ -150,11 +150,24 @@ static bool try_place(struct content *c, uint64_t bytes, size_t max, struct oplo
         return true;
 }
 
+void content_keep_free(struct content *c, uint64_t bytes) {
+        c->keep_free = bytes;
+}
+
+static bool may_grow_freely(struct content *c, uint64_t bytes) {
+        struct disk_info info;
+
+        return c->disk->ops->info(c->disk, c->path, &info) < 0 ||
+               info.fs_free >= c->keep_free + bytes;
+}
+
 errint_t content_allocate(struct content *c, uint64_t bytes, struct oplog_extent **ret, size_t *ret_n) {
         struct oplog_extent e[OPLOG_EXTENTS_MAX];
         uint64_t units = content_units(bytes), tail;
         size_t n;
         bool ok = try_place(c, bytes, 0, e, &n, &tail);
+        if (!ok && !may_grow_freely(c, bytes))
+                ok = try_place(c, bytes, OPLOG_EXTENTS_MAX, e, &n, &tail);
         while (!ok) {
                 errint_t r = grow(c, units - MIN_OF(tail, units - 1));
                 ok = try_place(c, bytes, r < 0 ? OPLOG_EXTENTS_MAX : 1, e, &n, &tail);

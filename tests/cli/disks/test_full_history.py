@@ -3,6 +3,7 @@ import contextlib
 import errno
 import itertools
 import os
+import shutil
 import sys
 from pathlib import Path
 from subprocess import CalledProcessError
@@ -19,7 +20,7 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / 'amplification'))
 
 from proxmox_idle import Pattern  # noqa: E402
 
-group_options(__name__, seconds=90)
+group_options(__name__, seconds=130)
 
 KIB, MIB = 1 << 10, 1 << 20
 SMALL_LOG = ('--log-size', '1M')
@@ -234,6 +235,24 @@ def large_writes_and_pruning_leave_the_reserve(t):
     leave_free(d.db.parent)
     fails(errno.ENOSPC, (d.mnt / 'large').write_bytes, os.urandom(30 * MIB))
     eq((pruned(d), ballast(d).exists()), (0, True))
+
+
+@test
+def scattered_free_units_are_used_before_the_room_of_the_reserve(t):
+    """Otherwise each write would reserve the same free units, and then grow the file."""
+    d = on_disk(t)
+    d.coterie('set', 'history=off')
+    for i in range(300):
+        (d.mnt / str(i)).write_bytes(os.urandom(72 * KIB))
+    restart_without_room(d, 14 * MIB)
+    for i in range(0, 300, 20):
+        (d.mnt / str(i)).unlink()
+    d.sync(checkpoint=True)
+    for count in itertools.count():
+        if not fits(d.mnt / f'new{count}', os.urandom(300 * KIB)):
+            break
+    at_least(shutil.disk_usage(d.db.parent).free, 10 * MIB, 'free bytes')
+    is_sound(d)
 
 
 @test
