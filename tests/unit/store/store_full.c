@@ -84,6 +84,24 @@ START_TEST(the_ballast_is_not_written_needlessly) {
 }
 END_TEST
 
+/* Allocating the same blocks again would cost each start a commit of the filesystem. */
+START_TEST(the_journal_is_allocated_once) {
+        struct bed b;
+        uint64_t size = 0;
+
+        bed_begin(&b, 8 * MIB);
+        OK(simdisk_file_size(b.disk, DB "-journal", &size));
+        ck_assert_uint_ge(size, 256 * KIB);
+        simdisk_fail(b.disk, &(struct simdisk_fault){.kinds = SIMDISK_ALLOCATE,
+                                                     .path_part = "-journal",
+                                                     .nth = 1,
+                                                     .error = -ENOSPC});
+        bed_reopen(&b);
+        ck_assert_uint_eq(simdisk_fault_hits(b.disk), 0);
+        bed_end(&b);
+}
+END_TEST
+
 /* A reservation never counts on returned extents. 1: after a restart. */
 START_TEST(free_extents_are_returned) {
         struct bed b;
@@ -301,6 +319,7 @@ static Suite *suite_full(void) {
         tcase_set_timeout(t, 120);
         tcase_add_loop_test(t, the_ballast_holds_real_space, 0, 3);
         tcase_add_loop_test(t, the_ballast_is_not_written_needlessly, 0, 2);
+        tcase_add_test(t, the_journal_is_allocated_once);
         tcase_add_loop_test(t, free_extents_are_returned, 0, 2);
         tcase_add_loop_test(t, a_takeover_keeps_unchanged_contents, 0, 3);
         tcase_add_loop_test(t, a_start_without_any_write, 0, 2);
