@@ -62,7 +62,7 @@ coterie_unit(repl repl reftree)
 target_link_options(unit_repl PRIVATE -Wl,--wrap=tree_xattrs_encode,--wrap=enc_bytes,--wrap=sha256_add) # test_portions.c
 coterie_unit(repo repo)
 coterie_unit(store store)
-target_link_options(unit_store PRIVATE -Wl,--wrap=pwritev64) # disk.c
+target_link_options(unit_store PRIVATE -Wl,--wrap=pwritev64,--wrap=fallocate64) # disk.c
 coterie_unit(net net)
 target_link_options(unit_net PRIVATE -Wl,--wrap=votequorum_getinfo,--wrap=cpg_model_initialize) # corosync.c
 target_link_options(unit_net PRIVATE -Wl,--wrap=cmap_get_string,--wrap=cmap_get_uint32) # keys.c

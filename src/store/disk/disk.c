@@ -217,12 +217,21 @@ static errint_t system_sync(struct disk_file *f, enum sync_method method) {
 
 static errint_t system_allocate(struct disk_file *f, uint64_t offset, uint64_t n) {
         DISK_WAIT();
+        struct stat before;
         int r;
         if (n == 0)
                 return 0;
+        if (fstat(fd_of(f), &before) < 0)
+                return -errno;
         do
                 r = fallocate(fd_of(f), 0, (off_t)offset, (off_t)n);
         while (r < 0 && errno == EINTR);
+        /* If OpenZFS cannot lengthen the file, it returns the error as a positive number. The file
+         * shows the new size until its next write, so a second call would seem to succeed. */
+        if (r > 0) {
+                (void)!ftruncate(fd_of(f), before.st_size); /* takes effect even if it fails */
+                return -r;
+        }
         return r < 0 ? (errno == ENOSYS ? -EOPNOTSUPP : -errno) : 0;
 }
 

@@ -224,6 +224,34 @@ START_TEST(a_write_never_fails_with_eagain) {
 }
 END_TEST
 
+static bool like_full_zfs;
+int __real_fallocate64(int fd, int mode, off_t offset, off_t n);
+int __wrap_fallocate64(int fd, int mode, off_t offset, off_t n);
+int __wrap_fallocate64(int fd, int mode, off_t offset, off_t n) {
+        if (!like_full_zfs)
+                return __real_fallocate64(fd, mode, offset, n);
+        ck_assert_int_eq(ftruncate(fd, offset + n), 0);
+        return ENOSPC;
+}
+
+START_TEST(a_positive_result_of_fallocate_is_an_error) {
+        struct place p;
+        uint64_t size = 0;
+        place_open(&p, false);
+        struct disk_file *f = open_ok(&p, "f", DISK_CREATE);
+        ck_assert_int_eq(disk_pwrite(f, "abc", 3, 0), 0);
+        like_full_zfs = true;
+        const errint_t r = f->ops->allocate(f, 4096, 8192);
+        like_full_zfs = false;
+        ck_assert_int_eq(r, -ENOSPC);
+        ck_assert_int_eq(f->ops->size(f, &size), 0);
+        ck_assert_uint_eq(size, 3);
+        disk_close(f);
+        ck_assert_int_eq(unlink(in(&p, "f")), 0);
+        place_close(&p);
+}
+END_TEST
+
 static Suite *disk_suite(void) {
         Suite *s = suite_create("disk");
         TCase *t = tcase_create("disk");
@@ -235,6 +263,7 @@ static Suite *disk_suite(void) {
         tcase_add_test(t, a_fifo_does_not_hang);
         tcase_add_test(t, files_are_private);
         tcase_add_test(t, a_write_never_fails_with_eagain);
+        tcase_add_test(t, a_positive_result_of_fallocate_is_an_error);
         suite_add_tcase(s, t);
         return s;
 }
