@@ -327,6 +327,7 @@ void disk_job(struct node *x, const struct job *job) {
 }
 
 static void job_run(struct node *x, struct job *job) {
+        x->storing = job->replaced;
         switch (job->kind) {
         case JOB_WRITE_OUT:
                 write_out(x);
@@ -361,6 +362,7 @@ static void job_run(struct node *x, struct job *job) {
                 read_log(x, job);
                 break;
         }
+        x->storing = NULL;
 }
 
 static void job_done(struct sim *s, void *object, uint64_t value) {

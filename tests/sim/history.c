@@ -414,6 +414,9 @@ void history_replace(struct node *x) {
                               r->seq);
         check_level(x, state_feature_level(x->state));
         takeovers_check(x, x->record, r);
+        for (unsigned k = 0; k < x->n_jobs; k++)
+                if (!x->jobs[k]->replaced)
+                        x->jobs[k]->replaced = x->record;
         x->record = r;
 }
 
@@ -423,14 +426,18 @@ void history_taken_over(struct node *x) {
 
 /* --- restarts */
 
+static struct record *stored_record(const struct node *x, uint64_t seq) {
+        return history_ancestor(x->storing ? x->storing : x->record, seq);
+}
+
 void history_written(struct node *x, uint64_t seq) {
-        struct record *r = history_ancestor(x->record, seq);
+        struct record *r = stored_record(x, seq);
 
         if (r && (!x->kept_written || r->seq > x->kept_written->seq))
                 x->kept_written = r;
 }
 void history_flushed(struct node *x, uint64_t seq) {
-        struct record *r = history_ancestor(x->record, seq);
+        struct record *r = stored_record(x, seq);
 
         if (r && (!x->kept_flushed || r->seq > x->kept_flushed->seq))
                 x->kept_flushed = r;

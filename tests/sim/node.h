@@ -50,6 +50,7 @@ struct job {
         struct repl_log_read read;
         bool has_cluster_id;
         uint8_t cluster_id[16];
+        struct record *replaced; /* the state that it stores, if a takeover has overtaken the job */
 };
 
 #define SIM_RUN_DIR "/run" /* on the node's disk; a power cut empties it */
@@ -110,6 +111,7 @@ struct node {
 
         /* what a restart must find again */
         struct record *kept_written, *kept_flushed;
+        struct record *storing; /* `replaced` of the job that is running */
         struct record *lost_written, *lost_flushed; /* what its disk held before the last power cut took some of it */
 
         /* the kernel: what it may answer by itself */
