@@ -71,11 +71,22 @@ def export_in(m, said):
     return file
 
 
+def steps_in(said):
+    return re.search(r'To go back to pmxcfs, run:\n((?:  .*\n)+)', said.replace('\r', '')).group(1)
+
+
+def paste(m, said):
+    """As in a terminal, where a failed command does not end the rest."""
+    m.inside('bash', '-c', steps_in(said), check=False)
+
+
 def follow_steps(m, said):
-    steps = re.search(r'To go back to pmxcfs, run:\n((?:  .*\n)+)', said.replace('\r', ''))
-    m.sh(steps.group(1))
+    m.sh(steps_in(said))
     assert m.show(ALIAS, 'Id') == ALIAS and m.show(ALIAS, 'ActiveState') == 'active'
     m.sh(f'ls {STATE}/coterie-*/config.db-oplog')
+    before = m.sh(f'ls -iR {STATE}')
+    paste(m, said)
+    assert m.sh(f'ls -iR {STATE}') == before
 
 
 @test(programs=('apt-get', 'sqlite3'))
@@ -138,6 +149,8 @@ def a_failed_export_does_not_fail_the_removal(host):
         m.sh(f'cp /run/good.db {DATABASE}; cat /dev/zero >{STATE}/filler || true')
         said = remove(m)
         assert 'NOT exported' in said and 'No space left' in said, said
+        paste(m, said)
+        assert m.show(ALIAS, 'ActiveState') == 'inactive'
         assert not m.sh(f'find {STATE} -name "*export*"; rm {STATE}/filler')
         follow_steps(m, said)
         assert key_in(m, DATABASE) == 'secret'
