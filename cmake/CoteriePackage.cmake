@@ -67,7 +67,7 @@ foreach(pair daemon=coterie daemon=coterie@ pmxcfs=coterie-pmxcfs pmxcfs=pve-clu
   install(PROGRAMS ${CMAKE_SOURCE_DIR}/cmake/package/needrestart/restart
     DESTINATION ${needrestart}/restart.d RENAME ${unit}.service COMPONENT ${component})
 endforeach()
-install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/needrestart/coterie.conf
+install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/needrestart/coterie-instance-hook.conf
   DESTINATION ${needrestart}/conf.d COMPONENT daemon)
 
 # What Debian wants in /usr/share/doc/PACKAGE.

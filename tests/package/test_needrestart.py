@@ -71,6 +71,12 @@ def the_hooks_are_conffiles(host):
 
 
 @test
+def the_administrator_may_have_a_coterie_conf(host):
+    """That is the natural name for a file that keeps needrestart away from the daemons."""
+    assert not list(host.downloads.glob('**/etc/needrestart/conf.d/coterie.conf'))
+
+
+@test
 def the_daemon_and_its_instances_keep_their_mounts(host):
     install(host)
     trees = {'coterie.service': TREE}
