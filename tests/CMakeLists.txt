@@ -97,6 +97,7 @@ coterie_unit(service rollout)
 coterie_unit(arguments arguments_rig)
 coterie_unit(admin admin memstore)
 target_sources(unit_admin PRIVATE unit/engine/engine_rig.c)
+target_include_directories(unit_admin PRIVATE ${CMAKE_SOURCE_DIR}/src/engine) # modules.c
 coterie_unit(daemon daemon handover_rig)
 if(TARGET unit_daemon)
   target_link_options(unit_daemon PRIVATE -Wl,--wrap=mkdir) # rundir.c

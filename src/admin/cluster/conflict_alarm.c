@@ -277,8 +277,9 @@ int conflict_alarm_tick(struct conflict_alarm *a, const struct conflict_listener
         compare_with_log(a, &logged, &actual);
         struct conflict_holder own = holder_of(&actual, own_node(a));
         publish_unsaved(a, own);
-        if (primary)
-                raise_new(a, &logged, &actual, listener);
+        if (!primary) /* an entry from now would count as an alarm that was already raised */
+                return TICK_MS;
+        raise_new(a, &logged, &actual, listener);
         if (!idle || engine_writable(a->cluster->engine) < 0)
                 return TICK_MS;
         for (size_t i = 0; i < actual.n; i++)

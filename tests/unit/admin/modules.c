@@ -5,6 +5,7 @@
 
 #include "core/nodestatus.h"
 #include "engine/engine_rig.h"
+#include "engine_internal.h"
 #include "unit.h"
 #include "workdir.h"
 #include <string.h>
@@ -90,9 +91,44 @@ START_TEST(only_root_announces_conflict_records) {
 }
 END_TEST
 
+static void count_alarm(void *count, const char *text) {
+        (void)text;
+        ++*(unsigned *)count;
+}
+
+/* During a view change, a node takes requests although it is not primary yet. */
+START_TEST(an_alarm_from_a_view_change_is_raised) {
+        unsigned raised = 0;
+        const struct conflict_listener listener = {.raised = count_alarm, .ctx = &raised};
+
+        workdir_enter();
+        begin();
+        struct cluster cluster = {.engine = rig.engine, .net = rig.net};
+        struct nodekeys *keys = nodekeys_new(rig.engine, rig.net);
+        struct conflicts *records = conflicts_new("db");
+        struct conflict_alarm *alarm = conflict_alarm_new(&cluster, rig.state, records, keys);
+        conflict_alarm_set_unsaved(alarm, 2);
+
+        const uint64_t epoch = atomic_exchange(&rig.engine->primary_epoch, 0);
+        (void)conflict_alarm_tick(alarm, &listener);
+        ck_assert_int_eq(do_barrier(), 0);
+        atomic_store(&rig.engine->primary_epoch, epoch);
+        for (int i = 0; i < 2; i++) {
+                (void)conflict_alarm_tick(alarm, &listener);
+                ck_assert_int_eq(do_barrier(), 0);
+                ck_assert_uint_eq(raised, 1);
+        }
+        nodekeys_free(keys);
+        end();
+        conflict_alarm_free(alarm);
+        conflicts_free(records);
+}
+END_TEST
+
 static Suite *suite(void) {
         const TTest *const tests[] = {message_reaches_the_log, node_key_is_read_back,
-                                      only_root_announces_conflict_records};
+                                      only_root_announces_conflict_records,
+                                      an_alarm_from_a_view_change_is_raised};
         return suite_of("admin", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite)
