@@ -39,8 +39,9 @@ SITUATIONS = {
                       'state pid S', 'open', 'status 0', 'free'),
     'Ctrl-Z misses the job': ('$L timeout 1h ./job', CTRL_Z, 'status 148', 'renewed', 'held',
                               'state pid S', 'open', 'type fg', *ENDED),
-    'so does SIGSTOP': ('$L timeout 1h ./job &', 'type kill -STOP %1', 'status 0', 'renewed',
-                        'held', 'open', 'type fg', *ENDED),
+    # `fg` sends SIGCONT only to a job that the shell has seen stop.
+    'so does SIGSTOP': ('$L timeout 1h ./job &', 'type kill -STOP %1; wait %1', 'status 147',
+                        'renewed', 'held', 'open', 'type fg', *ENDED),
     'Ctrl-Z without a shell': ('exec $L ./ask', CTRL_Z, 'type word', 'log word', *ENDED),
     'a prompt in the background': ('$L ./ask </dev/null & wait %1', 'state pid T', 'type fg',
                                    'state pid S', 'type word', 'log word', *ENDED),
