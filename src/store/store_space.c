@@ -32,9 +32,13 @@ static struct disk_info disk_of(const struct sqlite_store *s) {
         return info;
 }
 
+static bool is_zfs(struct disk_info info) {
+        return strcmp(info.fs_type, "zfs") == 0;
+}
+
 /* Where the filesystem copies on write, even the log and pruning need free space. */
 static uint64_t headroom(struct disk_info info) {
-        return info.extent_max > 0 || strcmp(info.fs_type, "zfs") == 0 ? HEADROOM : 0;
+        return info.extent_max > 0 || is_zfs(info) ? HEADROOM : 0;
 }
 
 /* Under lock. */
@@ -105,7 +109,8 @@ bool store_outgrows_room(const struct sqlite_store *s) {
 
 /* Free, or in the files that grow and shrink. Moving room between those does not change it. */
 static uint64_t own_room(const struct sqlite_store *s) {
-        static const char *const suffixes[] = {"", JOURNAL_SUFFIX, CONTENT_SUFFIX, BALLAST_SUFFIX};
+        static const char *const suffixes[] = {"", JOURNAL_SUFFIX, CONTENT_SUFFIX, BALLAST_SUFFIX,
+                                               OPLOG_SUFFIX};
         uint64_t sum = disk_of(s).fs_free;
 
         for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
@@ -143,14 +148,31 @@ static bool return_units(struct sqlite_store *s) {
         return room_has_appeared(s) && expect(s, room, content_shrink(s->content));
 }
 
+/* What the database may take of the ballast's room. With copy on write, its size does not tell how
+ * much it has taken, least of all on btrfs. */
+static uint64_t database_share(const struct sqlite_store *s, struct disk_info info) {
+        if (info.extent_max > 0)
+                return 0;
+        return is_zfs(info) ? s->log_size / 8 : s->log_size / 2;
+}
+
+/* On ZFS, a checkpoint can succeed while another program has most of the ballast's room, and would
+ * get the next headroom too. On btrfs, own_room also falls by the store's own overwritten extents.
+ */
+static void expect_lastingly(struct sqlite_store *s, struct disk_info info, uint64_t room) {
+        HOLD(&s->lock);
+        s->space.expected_min =
+                is_zfs(info) ? excess(room, (s->log_size + HEADROOM) / 4 * 3) : 0;
+}
+
 bool store_make_room(struct sqlite_store *s) {
         const uint64_t room = own_room(s);
 
         if (!ballast_give_up(s->ballast))
                 return return_units(s);
-        /* With copy on write, the database's size does not tell how much it has taken. */
-        const uint64_t share = headroom(disk_of(s)) > 0 ? 0 : s->log_size / 2;
-        atomic_store(&s->space.database_max, home_known_size(s->home) + share);
+        const struct disk_info info = disk_of(s);
+        atomic_store(&s->space.database_max, home_known_size(s->home) + database_share(s, info));
+        expect_lastingly(s, info, room);
         return expect(s, room, s->log_size);
 }
 
@@ -243,7 +265,7 @@ void store_settle_space(struct sqlite_store *s) {
         }
         HOLD(&s->lock);
         s->space.crowded = need.missing > 0 && !ballast_is_held(s->ballast);
-        s->space.expected = 0;
+        s->space.expected = s->space.expected_min;
         s->space.settling = false;
 }
 

@@ -258,6 +258,8 @@ static errint_t sim_info(struct disk *disk, const char *path, struct disk_info *
                                   .physical_sector = 4096,
                                   .fs_type = "sim",
                                   .block_device_found = true};
+        if (d->config.zfs)
+                strcpy(ret->fs_type, "zfs");
         return 0;
 }
 

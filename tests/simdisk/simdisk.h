@@ -32,6 +32,7 @@ struct simdisk_config {
         bool refuse_direct; /* opening with DISK_DIRECT gives -EINVAL */
         bool syncfs_no_barrier; /* SYNCFS returns 0 and flushes nothing, as seen on XFS after an overwrite */
         bool sparse_allocate; /* allocate sets the size and takes no blocks, as on ZFS */
+        bool zfs;             /* info names that filesystem */
         bool history; /* keep the journal, so that a power cut can be placed anywhere in it; else at the end only */
 };
 struct simdisk *simdisk_new(const struct simdisk_config *config); /* NULL: all defaults */
