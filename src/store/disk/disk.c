@@ -215,21 +215,29 @@ static errint_t system_sync(struct disk_file *f, enum sync_method method) {
         return r < 0 ? -errno : 0; /* EINTR too: what was flushed by then is unknown */
 }
 
+static errint_t system_size(struct disk_file *f, uint64_t *ret) {
+        struct stat st;
+        if (fstat(fd_of(f), &st) < 0)
+                return -errno;
+        *ret = (uint64_t)st.st_size;
+        return 0;
+}
+
 static errint_t system_allocate(struct disk_file *f, uint64_t offset, uint64_t n) {
         DISK_WAIT();
-        struct stat before;
-        int r;
+        uint64_t before = 0;
         if (n == 0)
                 return 0;
-        if (fstat(fd_of(f), &before) < 0)
-                return -errno;
+        int r = system_size(f, &before);
+        if (r < 0)
+                return r;
         do
                 r = fallocate(fd_of(f), 0, (off_t)offset, (off_t)n);
         while (r < 0 && errno == EINTR);
         /* If OpenZFS cannot lengthen the file, it returns the error as a positive number. The file
          * shows the new size until its next write, so a second call would seem to succeed. */
         if (r > 0) {
-                (void)!ftruncate(fd_of(f), before.st_size); /* takes effect even if it fails */
+                (void)!ftruncate(fd_of(f), (off_t)before); /* takes effect even if it fails */
                 return -r;
         }
         return r < 0 ? (errno == ENOSYS ? -EOPNOTSUPP : -errno) : 0;
@@ -249,14 +257,6 @@ static errint_t system_truncate(struct disk_file *f, uint64_t size) {
         if (size > INT64_MAX)
                 return -EFBIG;
         return ftruncate(fd_of(f), (off_t)size) < 0 ? -errno : 0;
-}
-
-static errint_t system_size(struct disk_file *f, uint64_t *ret) {
-        struct stat st;
-        if (fstat(fd_of(f), &st) < 0)
-                return -errno;
-        *ret = (uint64_t)st.st_size;
-        return 0;
 }
 
 static errint_t system_allocated(struct disk_file *f, uint64_t *ret) {
