@@ -161,8 +161,7 @@ static uint64_t database_share(const struct sqlite_store *s, struct disk_info in
  */
 static void expect_lastingly(struct sqlite_store *s, struct disk_info info, uint64_t room) {
         HOLD(&s->lock);
-        s->space.expected_min =
-                is_zfs(info) ? excess(room, (s->log_size + HEADROOM) / 4 * 3) : 0;
+        s->space.expected_min = is_zfs(info) ? excess(room, (s->log_size + HEADROOM) / 4 * 3) : 0;
 }
 
 bool store_make_room(struct sqlite_store *s) {
@@ -332,7 +331,9 @@ static errint_t begin_reserving(struct sqlite_store *s, bool frees) {
         HOLD(&s->lock);
         if (!frees && !s->want_dead_freed)
                 s->tight = false;
-        return s->failed[0] || s->read_only || s->stopped ? -EROFS : s->waits_for_room ? -ENOSPC : 0;
+        return s->failed[0] || s->read_only || s->stopped ? -EROFS
+               : s->waits_for_room                        ? -ENOSPC
+                                                          : 0;
 }
 
 bool store_try_reserve(struct store *base, uint64_t bytes, bool frees) {
