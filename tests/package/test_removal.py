@@ -168,6 +168,9 @@ def the_guide_leads_back_without_a_daemon(host):
         wait(lambda: m.show(ALIAS, 'ActiveState') == 'failed', 60, 'systemd gives up')
         m.sh(re.sub('coterie export .*', r'\g<0> ' + option, steps))
         assert m.show(ALIAS, 'Id') == ALIAS and key_in(m, DATABASE) == 'secret'
+        before = m.sh(f'ls -iR {STATE}')
+        m.inside('bash', '-c', steps, check=False)
+        assert m.show(ALIAS, 'Id') == ALIAS and m.sh(f'ls -iR {STATE}') == before
 
 
 @test(programs=('sqlite3',))
