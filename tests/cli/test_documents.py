@@ -227,7 +227,7 @@ OTHERS = (
     (r'cmake --install build$', 'cpack follows the same rules in package.build'),
     (r'systemctl (enable --now|reload) coterie$', 'package.units runs the units'),
     (r'systemctl (enable --now|edit) coterie-backup', 'package.units runs that unit'),
-    (r'systemctl \w+ --now (pve-cluster|coterie-pmxcfs)$|(mkdir|mv) /var/lib/pve-cluster/', 'package.pmxcfs runs it'),
+    (r'systemctl \w+ --now (pve-cluster|coterie-pmxcfs)$|(cd|mv) /var/lib/pve-cluster[ /]|mv (config|exported)\.db', 'package.pmxcfs runs it'),
     (r'systemctl (stop|start) pve-cluster$|cp .*/root/saved.db', 'package.refused_copy runs it'),
     (r'systemctl (st\w+|restart) (coterie|corosync)( |$)|systemctl daemon-reload$|(mkdir|mv) .*(/srv/coterie$|/old\.X)|sed -i .* /etc/coterie/',
      'package.operations runs it'),
