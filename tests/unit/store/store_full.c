@@ -24,10 +24,6 @@ static void make_files(struct bed *b) {
                 bed_file(b, (char[]){(char)('a' + i), 0}, FILE_SIZE);
 }
 
-static void leave_free(struct bed *b, uint64_t bytes) {
-        simdisk_set_capacity(b->disk, simdisk_used(b->disk) + bytes);
-}
-
 static void lose_all_spare_space(struct bed *b) {
         ck_assert(ballast_give_up(inside(b->r.store)->ballast));
         ck_assert_uint_gt(content_shrink(inside(b->r.store)->content), 0);

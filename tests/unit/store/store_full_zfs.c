@@ -5,10 +5,6 @@
 
 #define LOG_SIZE (16 * MIB)
 
-static void leave_free(struct bed *b, uint64_t bytes) {
-        simdisk_set_capacity(b->disk, simdisk_used(b->disk) + bytes);
-}
-
 static uint64_t pruned(struct bed *b) {
         return metric_get(&b->r.metrics, METRIC_HISTORY_PRUNED_BY_SIZE);
 }

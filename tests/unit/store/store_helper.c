@@ -21,6 +21,9 @@ void bed_kill(struct bed *b) {
         rig_close(&b->r);
         simdisk_kill(b->disk);
 }
+void leave_free(struct bed *b, uint64_t bytes) {
+        simdisk_set_capacity(b->disk, simdisk_used(b->disk) + bytes);
+}
 void bed_file(struct bed *b, const char *name, size_t size) {
         cleanup_free uint8_t *p = xmalloc(size);
         rig_bytes(&b->r, p, size);

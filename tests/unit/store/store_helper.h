@@ -16,4 +16,5 @@ void bed_end(struct bed *b);
 void bed_kill(struct bed *b);                     /* closed as a killed process leaves it */
 void bed_file(struct bed *b, const char *name, size_t size); /* made or replaced, with random bytes; written out */
 void bed_reopen(struct bed *b);                              /* killed, opened again, and nothing is missing */
+void leave_free(struct bed *b, uint64_t bytes); /* sets the capacity of the disk accordingly */
 #define OK(e) ck_assert_int_eq((e), 0)
