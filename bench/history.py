@@ -61,7 +61,7 @@ def node(programs: Path, setting: str) -> Iterator[Node]:
         subprocess.run([programs / 'coteried', '--standalone', '--db', n.work / 'tree.db',
                         '--run-dir', n.work / 'run', n.mnt], check=True)
         try:
-            n.coterie('set', 'history=' + setting)
+            n.coterie('set', 'history=' + setting, '--yes')
             yield n
         finally:
             n.coterie('stop')

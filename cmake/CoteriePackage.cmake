@@ -70,6 +70,17 @@ endforeach()
 install(FILES ${CMAKE_SOURCE_DIR}/cmake/package/needrestart/coterie-instance-hook.conf
   DESTINATION ${needrestart}/conf.d COMPONENT daemon)
 
+# etckeeper runs these whether it is installed before or after us. Either daemon may come alone.
+foreach(pair daemon=coteried pmxcfs=coterie-pmxcfs)
+  string(REGEX MATCH "^[^=]*" component ${pair})
+  string(REGEX MATCH "[^=]*$" package ${pair})
+  foreach(step update-ignore commit)
+    install(PROGRAMS ${CMAKE_SOURCE_DIR}/cmake/package/etckeeper/ignore-tree
+      DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/etckeeper/${step}.d RENAME 20${package}
+      COMPONENT ${component})
+  endforeach()
+endforeach()
+
 # What Debian wants in /usr/share/doc/PACKAGE.
 string(TIMESTAMP package_date "%a, %d %b %Y %H:%M:%S +0000" UTC)
 configure_file(${CMAKE_SOURCE_DIR}/cmake/package/changelog.in ${CMAKE_BINARY_DIR}/package/changelog @ONLY)

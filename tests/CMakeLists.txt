@@ -63,6 +63,7 @@ target_link_options(unit_repl PRIVATE -Wl,--wrap=tree_xattrs_encode,--wrap=enc_b
 coterie_unit(repo repo)
 coterie_unit(store store)
 target_link_options(unit_store PRIVATE -Wl,--wrap=pwritev64,--wrap=fallocate64) # disk.c
+target_link_options(unit_store PRIVATE -Wl,--wrap=oplog_set_stamp) # store_damage.c
 coterie_unit(net net)
 target_link_options(unit_net PRIVATE -Wl,--wrap=votequorum_getinfo,--wrap=cpg_model_initialize) # corosync.c
 target_link_options(unit_net PRIVATE -Wl,--wrap=cmap_get_string,--wrap=cmap_get_uint32) # keys.c
@@ -93,6 +94,9 @@ target_include_directories(unit_doctor PRIVATE ${CMAKE_SOURCE_DIR}/src/cli ${CMA
 coterie_unit(undo base) # likewise
 target_sources(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history/undo/answer.c)
 target_include_directories(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history/undo)
+coterie_unit(exposure base) # likewise
+target_sources(unit_exposure PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/exposure/gain.c)
+target_include_directories(unit_exposure PRIVATE ${CMAKE_SOURCE_DIR}/src/cli)
 coterie_unit(service rollout)
 coterie_unit(arguments arguments_rig)
 coterie_unit(admin admin memstore)
@@ -121,7 +125,7 @@ foreach(kind layers memstore simdisk contract sim fault fuzz model mount cli scr
   add_subdirectory(${kind})
 endforeach()
 
-# The groups that use earlier releases start after this (lib/registry.py).
+# The groups that use the last release start after this (lib/registry.py).
 add_test(NAME lib.releases COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/lib/releases.py ${CMAKE_BINARY_DIR})
 set_tests_properties(lib.releases PROPERTIES LABELS full SKIP_RETURN_CODE 77 TIMEOUT 1800)
 

@@ -84,7 +84,8 @@ write_corosync_conf() { # COUNT VOTES QUORUM-LINES
                         transport: knet
                         crypto_cipher: aes256
                         crypto_hash: sha256
-                        token: $token_ms
+                        token: $token_ms${COTERIE_IDLE_ROTATIONS:+
+                        seqno_unchanged_const: $COTERIE_IDLE_ROTATIONS}
                 }"
                 echo "quorum {
                         provider: corosync_votequorum$quorum

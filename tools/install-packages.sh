@@ -5,7 +5,7 @@
 # usage: tools/install-packages.sh [--tutorial | --tests [quick|standard|full|nightly]]
 set -euo pipefail
 
-build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev nettle-dev
+build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev libisal-dev nettle-dev
        libarchive-dev zlib1g-dev libjansson-dev libmount-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcfg-dev libcorosync-common-dev libqb-dev librrd-dev systemtap-sdt-dev check sqlite3 python3"
 quick="acl attr binutils ccache e2fsprogs fish iproute2 kmod procps rsync util-linux zsh zstd"
 standard="ca-certificates corosync curl nftables nginx strace systemd xfsprogs"

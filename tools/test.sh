@@ -7,7 +7,7 @@
 #        tools/test.sh [--strict] nightly --minutes N                 the nightly entries that passed longest ago
 #        tools/test.sh [--strict] soak [--minutes N]                  the long runs: the nightly scenarios at their largest volume
 #        tools/test.sh [--strict] release                             what a release needs besides the full tier; can be continued
-# Objects, old releases, lint results and the dates of passes are kept in COTERIE_CACHE, by default ~/.cache/coterie.
+# Objects, the last release, lint results and the dates of passes are kept in COTERIE_CACHE, by default ~/.cache/coterie.
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit 1
 
@@ -125,11 +125,14 @@ background() {
 }
 
 run_labels() {
+        local unchanged=''
+        [ "$tier" != full ] || unchanged=$(python3 -B tests/schedule/unchanged.py $results/inputs) || fail "cannot compare the inputs of the entries"
+        [ -z "$unchanged" ] || echo "not run, because they have passed on the same inputs (tests/schedule/inputs.toml): $unchanged" >$results/unchanged
         {
                 flock 4
                 (trap - INT; background) & # or it would ignore Ctrl-C
         } 4>$results/building
-        COTERIE_TIMEOUT_FACTOR=3 CK_TIMEOUT_MULTIPLIER=3 run release build -L "^($labels)$" -LE "^(background|$elsewhere)$"
+        COTERIE_TIMEOUT_FACTOR=3 CK_TIMEOUT_MULTIPLIER=3 run release build -L "^($labels)$" -LE "^(background|$elsewhere)$" -E "^(${unchanged// /|})$"
         flock $results/building true
         [ ! -e $results/test-asan.built ] || COTERIE_TIMEOUT_FACTOR=8 run asan build/test-asan -L '^asan$'
         # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.
@@ -165,6 +168,9 @@ run_rotation() {
 
 run_tier() {
         local unlabelled
+        if [ "$tier" = release ] && grep -Eqsv '^\s*(#|$)' tests/known-failures.toml; then
+                fail "tests/known-failures.toml must be empty for a release"
+        fi
         phase packages tools/install-packages.sh --tests "$packages" || fail "packages could not be installed; what needs them follows"
         if [ -x /usr/bin/python3 ]; then # for the reason given in build()
                 mkdir -p build/python && ln -sf /usr/bin/python3 build/python && PATH=$PWD/build/python:$PATH
@@ -194,20 +200,23 @@ left=$(remains)
 
 echo "  start    wall processor    idle  phase (in seconds)"
 cat $results/phases
-passed=0 failed=0 skipped=0
+passed=0 failed=0 skipped=0 known=0
 reports=("$results"/*.xml)
 if [ -e "${reports[0]}" ]; then
         tests/lib/count_junit.py --slowest "${reports[@]}"
         if counts=$(tests/lib/count_junit.py "${skips[@]}" "${reports[@]}"); then
                 read -r passed failed skipped <<<"$counts"
                 tail -n +2 <<<"$counts"
+                known=$(grep -c '^KNOWN' <<<"$counts")
                 grep '^FAILED' <<<"$counts" | cut -c-200 # once more, for a log of which only the end is kept
         else
                 fail "cannot count the results in $results"
         fi
 fi
+[ ! -e $results/unchanged ] || cat $results/unchanged
 cat $results/failures
 failed=$((failed + $(wc -l <$results/failures)))
+[ "$known" -eq 0 ] || echo "known failures: $known (tests/known-failures.toml)"
 echo "tier $tier took $SECONDS s; $skipped skipped"
 echo "$passed passed, $failed failed"
 [ $failed -eq 0 ] && [ "$passed" -gt 0 ]

@@ -120,7 +120,7 @@ def measure_commands(tree: Tree) -> Column:
 def age_with_limit(workload: Workload, limit: str, work: Path, library: Path) -> Column:
     """Goes on for DAYS_FULL days after the first pruning, however long that takes."""
     tree = Tree(work, library)
-    tree.coterie('set', f'history_bytes_max={limit}')
+    tree.coterie('set', f'history_bytes_max={limit}', '--yes')
     days.populate(tree)
     day = 0
     while tree.daemon.counters()['history_pruned_by_size'] == 0:

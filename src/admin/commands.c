@@ -408,7 +408,7 @@ static void run_rule(struct ctl_call *c) {
 }
 
 static void run_history(struct ctl_call *c) {
-        if (needs_tree(c))
+        if (!eraser_command(targets_of(c)->eraser, c) && needs_tree(c))
                 history_command(targets_of(c)->history, c);
 }
 

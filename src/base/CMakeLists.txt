@@ -1,5 +1,5 @@
 coterie_library(base LIBS PkgConfig::ZSTD PkgConfig::GLIB Threads::Threads)
-target_link_libraries(coterie_base PRIVATE PkgConfig::MOUNT PkgConfig::NETTLE)
+target_link_libraries(coterie_base PRIVATE PkgConfig::ISAL PkgConfig::MOUNT PkgConfig::NETTLE)
 # xxhash is used header-only: its include directory, not its library.
 target_include_directories(coterie_base SYSTEM PRIVATE ${XXHASH_INCLUDE_DIRS})
 # gcc -Og refuses the inlining that xxhash forces.

@@ -2,23 +2,20 @@
 #include "base/keyfile.h"
 
 #include "base/log.h"
+#include <glib.h>
 #include <string.h>
 #include <strings.h>
 
 /* --- characters */
 
-/* Bytes of the blank at p; 0: another character. Beyond ASCII: no-break and zero-width spaces, those of typesetters, the full-width one. */
+/* Bytes of the blank at p; 0: another character. Besides Unicode's spaces, these are the tabs, the
+ * form feed, the zero-width space and the byte order mark. */
 static size_t blank_at(const char *p) {
-        static const char *const wide[] = {"\xc2\xa0",     "\xe1\x9a\x80", "\xe2\x80\xaf",
-                                           "\xe2\x81\x9f", "\xe3\x80\x80", "\xef\xbb\xbf" /* as a byte order mark */};
+        const gunichar c = g_utf8_get_char_validated(p, -1);
 
-        if (strchr(" \t\v\f", *p))
-                return *p != '\0';
-        if (strncmp(p, "\xe2\x80", 2) == 0 && (unsigned char)p[2] >= 0x80 && (unsigned char)p[2] <= 0x8b) /* U+2000 to U+200B */
-                return 3;
-        for (size_t i = 0; i < ARRAY_LEN(wide); i++)
-                if (strncmp(p, wide[i], strlen(wide[i])) == 0)
-                        return strlen(wide[i]);
+        if (c == '\t' || c == '\v' || c == '\f' || c == 0x200b || c == 0xfeff ||
+            g_unichar_type(c) == G_UNICODE_SPACE_SEPARATOR)
+                return (size_t)(g_utf8_next_char(p) - p);
         return 0;
 }
 
@@ -84,8 +81,6 @@ static const char *next_line(struct keyfile *k) {
                 if (n + 1 == KEYFILE_LINE)
                         return "the line is too long";
                 k->text[n++] = (char)c;
-                if (k->line == 1 && n == 2 && (memcmp(k->text, "\xff\xfe", 2) == 0 || memcmp(k->text, "\xfe\xff", 2) == 0))
-                        return "the file is in UTF-16; save it as UTF-8";
         }
         k->text[n] = '\0';
         k->ended = c == EOF && n == 0;

@@ -1,6 +1,7 @@
 /* mounts.c: see base/mounts.h. */
 #include "base/mounts.h"
 
+#include <glib.h>
 #include <libmount.h>
 #include <stdio.h>
 #include <string.h>
@@ -90,9 +91,8 @@ errint_t mounts_find_device(dev_t device, struct mount_entry *ret) {
 }
 
 bool mounts_has_option(const char *options, const char *name) {
-        size_t n = strlen(name);
-        for (const char *p = options; (p = strstr(p, name)); p += n)
-                if ((p == options || p[-1] == ',') && (p[n] == '\0' || p[n] == ','))
-                        return true;
-        return false;
+        /* Without the plus sign, "nobarrier" would ask for the absence of "barrier". */
+        g_autofree char *pattern = g_strconcat("+", name, NULL);
+
+        return mnt_match_options(options, pattern) == 1;
 }

@@ -3,30 +3,11 @@
 
 #include "base/log.h"
 
+#include <glib.h>
 #include <inttypes.h>
 #include <stdio.h>
 
 #include <string.h>
-
-/* The sequence of more than one byte at p (no overlong forms, surrogates or values above 10FFFF), and its code point; 0 if there is none.
- */
-static size_t utf8_sequence(const uint8_t *p, size_t left, uint32_t *ret) {
-        static const uint32_t least[5] = {0, 0, 0x80, 0x800, 0x10000};
-        size_t n = (p[0] & 0xe0) == 0xc0 ? 2 : (p[0] & 0xf0) == 0xe0 ? 3 : (p[0] & 0xf8) == 0xf0 ? 4 : 0;
-
-        if (n == 0 || n > left)
-                return 0;
-        uint32_t v = p[0] & (0x7fu >> n);
-        for (size_t i = 1; i < n; i++) {
-                if ((p[i] & 0xc0) != 0x80)
-                        return 0;
-                v = v << 6 | (p[i] & 0x3fu);
-        }
-        if (v < least[n] || v > 0x10ffff || (v >= 0xd800 && v <= 0xdfff))
-                return 0;
-        *ret = v;
-        return n;
-}
 
 /* What would act on a terminal instead of showing. */
 static bool is_unprintable(uint32_t v) {
@@ -34,12 +15,10 @@ static bool is_unprintable(uint32_t v) {
 }
 
 size_t text_unit(const uint8_t *p, size_t left) {
-        uint32_t v;
-
         if (*p < 0x80)
                 return *p >= 0x20 && *p < 0x7f ? 1 : 0;
-        size_t n = utf8_sequence(p, left, &v);
-        return n > 0 && !is_unprintable(v) ? n : 0;
+        const gunichar c = g_utf8_get_char_validated((const char *)p, (gssize)left);
+        return g_unichar_validate(c) && !is_unprintable(c) ? (size_t)g_utf8_skip[*p] : 0;
 }
 
 bool text_is_printable(const void *p, size_t n) {

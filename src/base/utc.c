@@ -28,3 +28,14 @@ const char *utc_text_ms(int64_t sec, uint32_t nsec, char buf[UTC_TEXT]) {
                 (void)strcpy(buf, "?");
         return buf;
 }
+
+const char *utc_text_ns(int64_t sec, uint32_t nsec, char buf[UTC_TEXT]) {
+        const time_t t = (time_t)sec;
+        struct tm tm;
+
+        if (!gmtime_r(&t, &tm) ||
+            snprintf(buf, UTC_TEXT, "%04lld-%02d-%02dT%02d:%02d:%02d.%09uZ", tm.tm_year + 1900LL,
+                     tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec, nsec) >= UTC_TEXT)
+                (void)strcpy(buf, "?");
+        return buf;
+}

@@ -96,7 +96,7 @@ static int run(struct cli *cli, struct arguments *global, char **argv) {
 
 int main(int argc, char **argv) {
         CLEANUP(arguments_done) struct arguments a = {0};
-        struct cli cli = {0};
+        struct cli cli = {.typed_words = argv + (argc > 0)};
         char help_option[] = "--help";
 
         child_init();

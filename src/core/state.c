@@ -3,7 +3,6 @@
 
 #include "base/codec.h"
 
-#include <stdio.h>
 #include <string.h>
 
 void state_init(struct state *s) {
@@ -13,14 +12,12 @@ void state_init(struct state *s) {
 void state_init_at_level(struct state *s, unsigned level) {
         CLEANUP(change_set_done) struct change_set changes;
         struct op_result result;
-        char text[16];
+        char text[FEATURE_LEVEL_TEXT];
         change_set_init(&changes);
         state_init(s);
         if (level <= FEATURE_LEVEL_FIRST)
                 return;
-        size_t len = (size_t)snprintf(text, sizeof(text), "%u", level);
-        struct op op = {.kind = OP_SETTING,
-                        .setting = {.name = {FEATURE_LEVEL_NAME, strlen(FEATURE_LEVEL_NAME)}, .text = text, .len = len}};
+        struct op op = feature_level_operation(level, text);
         errint_t r = tree_apply(s->tree, &op, 0, &changes, &result); /* at sequence 0: nobody set it */
         POST(r == 0 && result.error == 0);
         s->history = tree_digest(s->tree);

@@ -85,6 +85,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                 config.note_db = o->db.text;
                 note_read(config.note_db, config.repl.note);
         }
+        daemon_note_restore(d, &config.repl);
         d->engine = engine_new(&config);
         const char *mistake = pattern_mistake(o->lazy_paths.text, PATTERN_LIST);
         if (mistake)
@@ -341,6 +342,12 @@ static void make_admin(struct daemon *d) {
                                            .read_only = d->loaded.read_only,
                                            .heals = daemon_heals(d)};
         struct nodekeys *nodekeys = nodekeys_new(d->engine, d->net);
+        const struct eraser_config eraser = {.cluster = &d->cluster,
+                                             .state = d->state,
+                                             .nodekeys = nodekeys,
+                                             .run_dir = rundir_path(d->rundir),
+                                             .old_copies = d->extension.ops ? d->extension.ops->old_copies : NULL,
+                                             .wake = d->wake};
 
         if (!d->options->standalone.number)
                 nodekeys_recall(nodekeys, d->options->db.text, d->options->corosync_conf.text);
@@ -355,6 +362,7 @@ static void make_admin(struct daemon *d) {
                                             .installer = conf_installer_new(d->state, nodekeys, d->options->corosync_conf.text),
                                             .nodekeys = nodekeys,
                                             .history = history_server_new(&d->cluster, d->state, store_history(d->store)),
+                                            .eraser = eraser_new(&eraser),
                                             .images = images_new(&images),
                                             .scrubber = scrubber_new(&scrubber),
                                             .stop = stop_asked,
@@ -430,8 +438,8 @@ static errint_t open_rundir(struct daemon *d, struct fault *f) {
                 bool dying = rundir_holder_is_dying(path), gone = dying || rundir_holder_is_gone(path);
                 if (tries >= DYING_TRIES && !(gone && keeper_is_listening(path)))
                         break;
-                if (dying && tries >= DYING_TRIES / 5 && !keeper_is_listening(path) && !rundir_has_standby(path))
-                        fuse_mount_cut(d->options->mountpoint); /* not at once: a standby of version 0.3.0 leaves no mark */
+                if (dying && !keeper_is_listening(path) && !rundir_has_standby(path))
+                        fuse_mount_cut(d->options->mountpoint);
                 else if (!gone && access(control, F_OK) == 0) /* without one it is stopping, or starting */
                         break;
                 (void)usleep(tries < DYING_TRIES ? DYING_WAIT_US : DYING_SLOW_US);

@@ -27,7 +27,7 @@ static void hook_barrier_placed(void *ctx, void *done_ctx, struct position pos) 
 static void hook_operation(void *ctx, const struct engine_operation *o) {
         struct daemon *d = ctx;
 
-        fuse_edge_expect(atomic_load(&d->edge), o->changes, o->op->kind != OP_TXN);
+        fuse_edge_expect(atomic_load(&d->edge), o->changes, o->pos.seq, o->op->kind != OP_TXN);
         feed_applied(d->feed, o->pos, o->op, o->result, o->changes, o->tree);
         images_applied(d->admin.images, o->tree, o->changes);
         extension_applied(&d->extension, o);
@@ -90,6 +90,7 @@ static void hook_changed(void *ctx, const struct change_set *changes, uint64_t s
                 lease_server_moved(d->admin.leases);
         if (!kernel_has(d, changes, local))
                 herald_changed(atomic_load(&d->herald), changes, seq, engine_primary_epoch(d->engine) == 0);
+        fuse_edge_changed(atomic_load(&d->edge), changes, seq);
 }
 static void invalidated(void *ctx, uint64_t seq) {
         struct daemon *d = ctx;

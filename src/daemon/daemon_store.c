@@ -4,11 +4,13 @@
 #include "base/env.h"
 #include "base/io.h"
 #include "base/log.h"
+#include "core/origin.h"
 #include "engine/note.h"
 #include "rundir.h"
 #include "store/exchange.h"
 #include "store/set_aside.h"
 
+#include <glib.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -160,6 +162,54 @@ errint_t daemon_load_store(struct daemon *d, struct fault *f) {
         return 0;
 }
 
+static bool was_served(struct daemon *d) {
+        const bool served = origin_was_served(shared_state_read(d->state), d->loaded.adopted);
+
+        shared_state_done_read(d->state);
+        return served;
+}
+
+/* The profile leaves an empty note beside a copy that was put in place. A tree that has been
+ * standalone until now has no note at all. */
+static bool is_copy_of_member(const struct daemon *d, const uint8_t note[REPL_NOTE_SIZE]) {
+        static const uint8_t empty[REPL_NOTE_SIZE];
+        const char *db = d->options->db.text;
+        g_autofree char *path = g_strconcat(db, NOTE_SUFFIX, NULL);
+
+        if (!d->loaded.forgetful || !g_file_test(path, G_FILE_TEST_EXISTS))
+                return false;
+        return memcmp(note, empty, sizeof(empty)) == 0 || note_was_copied(db);
+}
+
+/* A standalone daemon gives a restored database an id that ends with a digest of its state. That
+ * marks it as restored until its first change, however often it is started before. */
+static void mark_as_restored(struct daemon *d, uint8_t id[CLUSTER_ID_SIZE]) {
+        const struct hash128 digest = state_digest(shared_state_read(d->state));
+
+        shared_state_done_read(d->state);
+        le_put(id + CLUSTER_ID_SIZE - sizeof(digest.lo), digest.lo, sizeof(digest.lo));
+}
+
+static bool is_restored(struct daemon *d) {
+        uint8_t marked[CLUSTER_ID_SIZE];
+
+        if (cluster_id_is_none(d->loaded.cluster_id))
+                return was_served(d);
+        memcpy(marked, d->loaded.cluster_id, sizeof(marked));
+        mark_as_restored(d, marked);
+        return memcmp(marked, d->loaded.cluster_id, sizeof(marked)) == 0;
+}
+
+void daemon_note_restore(struct daemon *d, struct repl_config *config) {
+        const bool standalone = d->options->standalone.number;
+
+        config->restored_copy = !standalone && !cluster_id_is_none(d->loaded.cluster_id) &&
+                                is_copy_of_member(d, config->note) && was_served(d);
+        config->overtakes_late = standalone;
+        if (config->restored_copy || is_restored(d))
+                config->restored_floor = origin_floor(g_get_real_time());
+}
+
 /* Where two clusters have equal votes, the lower id is the cluster (repl/member/choose.c): so the
  * one that a database leaves goes before its new one, and who stayed in it is not set aside by one
  * who did not. Each start counts the first half up by one. */
@@ -190,6 +240,8 @@ errint_t daemon_found_cluster(struct daemon *d, struct fault *f) {
                 next_cluster_id(id, d->loaded.cluster_id);
         else
                 env_random_bytes(id, CLUSTER_ID_SIZE);
+        if (is_restored(d))
+                mark_as_restored(d, id);
         errint_t error = d->store->ops->set_cluster_id(d->store, id);
         if (error == 0) {
                 memcpy(d->loaded.cluster_id, id, sizeof(id));

@@ -64,10 +64,12 @@ static void run(struct daemon *d, int signals) {
                         due_ms = sooner(due_ms, owner_names_tick(&lookup, d->admin.nodekeys));
                         mount_settings_follow_ring(d->admin.settings, &d->cluster);
                         pong_answer(d->admin.nodekeys);
+                        founding_announce_import(&d->cluster, d->state, d->admin.nodekeys);
                         if (nodekeys_follow_name(d->admin.nodekeys))
                                 fs_node_renamed(d->fs);
                 }
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
+                due_ms = sooner(due_ms, eraser_tick(d->admin.eraser));
                 due_ms = sooner(due_ms, holders_tick(d->fs, &review_ms));
                 due_ms = sooner(due_ms, extension_tick(&d->extension));
                 status_text_update(&status, &d->cluster, d->fs);
@@ -131,6 +133,7 @@ static void done(struct daemon *d) {
         group_lookup_free(d->group);
         extension_free(&d->extension);
         scrubber_free(d->admin.scrubber);
+        eraser_free(d->admin.eraser);
         images_free(d->admin.images);
         feed_free(d->feed);
         free(d->report.slow);

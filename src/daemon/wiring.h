@@ -108,6 +108,8 @@ errint_t daemon_start_herald(struct daemon *d, struct fault *f);
 
 /* daemon_store.c */
 errint_t daemon_load_store(struct daemon *d, struct fault *f);
+/* Tells the state machine if the daemon starts from a backup or a copy. `config` has its note. */
+void daemon_note_restore(struct daemon *d, struct repl_config *config);
 errint_t daemon_found_cluster(struct daemon *d, struct fault *f); /* if it is standalone */
 bool daemon_heals(const struct daemon *d); /* its database is damaged, and peers may replace it */
 void daemon_make_healer(struct daemon *d);

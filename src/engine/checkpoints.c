@@ -176,7 +176,7 @@ void checkpoints_settle(struct engine *e) {
 
         if (e->checkpoints.refresh_wanted != REFRESH_NONE && engine_may_checkpoint(e))
                 start_refresh(e);
-        if (!engine_may_checkpoint(e))
+        if (!engine_may_checkpoint(e) || (!e->checkpoints.waiters && erase_continue(e)))
                 return;
         /* Once per position: what a checkpoint could not make better it does not better by being
          * repeated. */

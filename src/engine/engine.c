@@ -131,6 +131,8 @@ static void mark_applied(struct request *q, void *ctx) {
 static void applied(struct engine *e, const struct repl_effect *f) {
         if (f->commit.local)
                 (void)request_table_visit(e->requests, f->commit.token, mark_applied, &(struct application){&e->hooks, &f->commit.result});
+        if (f->commit.result.error == 0)
+                erase_applied(e, f->commit.op);
         if (e->hooks.operation)
                 e->hooks.operation(e->hooks.ctx, &(struct engine_operation){.pos = f->commit.pos,
                                                                             .op = f->commit.op,

@@ -9,6 +9,7 @@
  *   trouble.c         a store that fails or has no room
  *   engine_jobs.c     what the store does while nothing is stepped
  *   engine_repair.c   scrubs and repairs
+ *   erase.c           writing the files anew after `history forget`
  *   engine_timer.c    the engine's own thread
  *   engine_life.c     making, stopping, status
  *   engine_latency.c  where the time of an operation goes */
@@ -18,6 +19,7 @@
 #include "disk_watch.h"
 #include "engine/engine.h"
 #include "engine_store.h"
+#include "erase.h"
 #include "lazy_paths.h"
 #include "maintenance.h"
 #include "request_table.h"
@@ -136,6 +138,7 @@ struct engine {
         uint64_t all_serial, all_cleared;
         struct checkpoints checkpoints;
         struct maintenance maintenance;
+        struct erase erase;
         uint64_t asked_seq;        /* write-out asked of the store's thread */
         struct message *unsent, **unsent_tail;
         _Atomic size_t unsent_n; /* written by the runner, shown in status */

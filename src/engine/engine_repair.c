@@ -190,6 +190,7 @@ static void become_unrepaired(struct engine *e) {
         engine_refuse_waiting(e, -EROFS);
         waiters_done(steal_pointer(&e->checkpoints.waiters), -EROFS);
         maintenance_abandon(e);
+        erase_abandon(e, -EROFS);
         fail_begun_requests(e);
         if (e->hooks.role)
                 e->hooks.role(e->hooks.ctx, false, reason);

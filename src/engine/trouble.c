@@ -71,6 +71,7 @@ void engine_disk_full(struct engine *e) {
         if (e->trouble.no_room)
                 engine_refuse_waiting(e, -ENOSPC);
         engine_answer_withdrawn(e);
+        erase_abandon(e, -ENOSPC);
         engine_lock(e);
         bool waits = e->trouble.no_room || e->trouble.log_full;
         bool overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
@@ -131,6 +132,7 @@ void engine_failed(struct engine *e, errint_t error) {
         }
         waiters_done(steal_pointer(&e->checkpoints.waiters), -EROFS);
         maintenance_abandon(e);
+        erase_abandon(e, -EROFS);
         engine_abandon_repair(e);
         ev = event_new(EVENT_REPL, 0);
         ev->repl.kind = REPL_STORE_FAILED;

@@ -126,6 +126,26 @@ uint64_t fs_name_now(struct fs *fs, uint64_t dir, const char *name, size_t len, 
         return ino;
 }
 
+bool fs_is_open_file(struct fs *fs, uint64_t ino) {
+        CLEANUP(node_unrefp) struct node *n = node_find(fs, ino);
+        struct fs_entry e;
+        if (!n || fs_is_virtual(ino) || fs_is_gone(fs, ino))
+                return false;
+        (void)pthread_mutex_lock(&n->lock);
+        bool open = n->open > 0;
+        (void)pthread_mutex_unlock(&n->lock);
+        return open && entry_of(fs, ino, &e) == 0 && S_ISREG(e.attr.mode);
+}
+
+void fs_each_open_file(struct fs *fs, void (*fn)(void *ctx, uint64_t ino), void *ctx) {
+        g_autoptr(GPtrArray) all = node_all(fs);
+        for (guint i = 0; i < all->len; i++) {
+                const struct node *n = g_ptr_array_index(all, i);
+                if (fs_is_open_file(fs, n->ino))
+                        fn(ctx, n->ino);
+        }
+}
+
 bool fs_is_linked(struct fs *fs, uint64_t ino) {
         struct attr a;
         const struct state *s = shared_state_read(fs->config.state);

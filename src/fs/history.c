@@ -179,7 +179,7 @@ static void carry_over(struct node *n, struct tree *now, const struct tree *from
                 return;
         }
         (void)pthread_mutex_lock(&n->lock);
-        if (n->pinned)
+        if (n->pinned && now != from)
                 n->pinned = tree_pin(now, n->ino) == 0 || keep_orphan(now, from, n->ino) == 0;
         if (!tree_is_orphan(now, n->ino)) /* the undo was discarded */
                 free(atomic_exchange(&n->revoked, NULL));

@@ -1,6 +1,7 @@
 /* dir.c: READDIR and READDIRPLUS: entries are packed straight into the answer. */
 #include "edge.h"
 
+#include "cache/deferred.h"
 #include "cache/moved.h"
 #include "cache/notify.h"
 
@@ -41,13 +42,14 @@ static bool fill(void *ctx, const char *name, size_t len, uint64_t cookie, uint3
         return true;
 }
 
-/* Nothing was sent to anybody: what `plus` counted as looked up is given back. */
+/* What `plus` counted as looked up is given back, and only the names remain in the answer. */
 static void undo_lookups(const struct listing *l) {
         for (size_t at = 0; at < l->used;) {
-                const struct fuse_direntplus *d = (const struct fuse_direntplus *)(const void *)(l->out + at);
+                struct fuse_direntplus *d = (struct fuse_direntplus *)(void *)(l->out + at);
                 if (d->entry_out.nodeid != 0) {
                         notify_forgotten(l->edge->notify, d->entry_out.nodeid, 1);
                         fs_forget(l->edge->config.fs, d->entry_out.nodeid, 1);
+                        d->entry_out = (struct fuse_entry_out){0};
                 }
                 at += FUSE_DIRENTPLUS_SIZE(d);
         }
@@ -72,8 +74,14 @@ static void list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, uint64_
                 (void)fuse_reply_err(req, -r); /* if it fails, nobody waits any more */
                 return;
         }
-        if (fuse_reply_buf(req, l.out, l.used) < 0 && plus)
+        const struct shown listing = {.kind = SHOWN_LISTING, .ino = ino};
+        if (deferred_is_needed(e->deferred, fuse_req_ctx(req)->pid, listing)) {
+                if (plus) /* the invalidation would wait for the kernel to learn of these inodes */
+                        undo_lookups(&l);
+                deferred_reply(e->deferred, req, listing, 0, l.out, l.used);
+        } else if (fuse_reply_buf(req, l.out, l.used) < 0 && plus) {
                 undo_lookups(&l);
+        }
         notify_trim(e->notify);
 }
 

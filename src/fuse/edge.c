@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "cache/deferred.h"
 #include "cache/notify.h"
 #include "hold.h"
 #include "cache/pause.h"
@@ -185,7 +186,8 @@ struct fuse_edge *edge_new(const struct fuse_edge_config *config) {
         (void)pthread_mutex_init(&e->lock, NULL);
         e->dentries = dentries_new(!config->standalone, DENTRIES_BYTES_MAX, config->crash_table);
         e->retries = retries_new();
-        e->pauses = pauses_new(e->retries);
+        e->pauses = pauses_new(e);
+        e->deferred = deferred_new(e);
         e->revalidator = revalidator_new(e);
         replay_init(&e->replay);
         crew_init(&e->crew);
@@ -213,6 +215,7 @@ void fuse_edge_free(struct fuse_edge *e) {
         if (e->notify)
                 notify_free(e->notify);
         revalidator_free(e->revalidator);
+        deferred_free(e->deferred);
         pauses_free(e->pauses);
         retries_free(e->retries);
         dentries_free(e->dentries);
@@ -322,6 +325,7 @@ void fuse_edge_stop(struct fuse_edge *e) {
         e->stopping = true;
         (void)pthread_mutex_unlock(&e->lock);
         pauses_stop(e->pauses);
+        deferred_stop(e->deferred);
         bool unmounted = e->mounted && !(e->aborted && e->config.keep_dead) && edge_unmount(e->mountpoint, e->mount);
         struct timespec until = after_ms(STOP_WAIT_MS);
         edge_req_wait_all(e, &until);
@@ -336,6 +340,11 @@ void fuse_edge_stop(struct fuse_edge *e) {
 }
 
 /* --- invalidation --- */
+
+void fuse_edge_changed(struct fuse_edge *e, const struct change_set *changes, uint64_t seq) {
+        if (e && deferred_applies_to(changes))
+                notify_transaction(e->notify, changes, seq);
+}
 
 void fuse_edge_invalidate(struct fuse_edge *e, const struct change_set *changes, uint64_t seq, bool local,
                           void (*done)(void *ctx, uint64_t seq), void *ctx) {

@@ -2,7 +2,7 @@
  *
  * Threads: workers block in read(2) of /dev/fuse and run one request each; replies come from them or from whoever finishes an
  * operation; the notification pool (notify.h) talks to the kernel on its own. Lock order: under the pool's lock those of
- * known.h, dentries.h, pause.h, parking and the request layer's past (fs_told), and under parking that of dentries.h; else none is taken under another. */
+ * known.h, dentries.h, pause.h, deferred.h, parking and the request layer's past (fs_told), and under parking that of dentries.h; else none is taken under another. */
 #pragma once
 
 #include "base/crash_table.h"
@@ -31,6 +31,7 @@
 #define REPLAY_FORMERS 4u
 #define EDGE_FOREVER_S UINT64_C(1000000000)
 
+struct deferred;
 struct notify;
 struct hold;
 struct pauses;
@@ -38,6 +39,13 @@ struct retries;
 struct revalidator;
 struct mount_id { /* tells a mount from another at the same place */
         unsigned dev_major, dev_minor;
+};
+
+/* What a reply tells its caller about the tree: see cache/deferred.h. */
+struct shown {
+        enum { SHOWN_NOTHING, SHOWN_INODE, SHOWN_LISTING, SHOWN_ABSENCE, SHOWN_VERSION } kind;
+        uint64_t ino;     /* of an absence: the directory */
+        const char *name; /* of an absence */
 };
 
 /* A request under way. The request layer holds on to `reply`; everything else is the edge's. What says "parking" is protected by
@@ -51,6 +59,7 @@ struct edge_req {
         bool is_dir;            /* an OPENDIR: what to undo when nobody waits for the answer any more */
         bool loses_setuid;      /* a WRITE that changes the mode */
         bool fleeting;          /* the kernel must not keep the attributes of its answer */
+        struct shown shown;     /* only of a request that does not wait */
         const char *name;       /* of a LOOKUP */
         bool counted;           /* a LOOKUP whose inode is known already (known.h) */
         bool names_directory;   /* a RENAME: the kernel has a directory under one of its names */
@@ -104,6 +113,7 @@ struct replay_held {
 struct replay {
         _Atomic int32_t caller;
         _Atomic bool active;
+        _Atomic uint64_t breaking; /* see fuse_replay_breaking */
         _Atomic uint64_t asked_ns; /* when the caller sent its last request */
         pthread_mutex_t lock; /* all that follows. A leaf */
         pthread_cond_t idle;
@@ -145,6 +155,7 @@ struct fuse_edge {
         struct notify *notify;
         struct dentries *dentries;
         struct pauses *pauses;
+        struct deferred *deferred;
         struct retries *retries;
         struct revalidator *revalidator;
         struct refresher *refresher;
@@ -226,6 +237,8 @@ void edge_req_wait_all(struct fuse_edge *e, const struct timespec *until); /* CL
  * of the change set. */
 bool edge_req_needs(struct fuse_edge *e, uint64_t seq, uint64_t dir, uint64_t since_ns);
 bool edge_req_holds(struct fuse_edge *e, uint64_t dir); /* a waiting request holds this directory's lock; 0: any lock */
+/* Answers the GETATTR of thread `pid` that a pause has held, or defers the answer. */
+void edge_end_paused_getattr(struct fuse_edge *e, struct edge_req *q, int32_t pid);
 void edge_req_orphan_all(struct fuse_edge *e);            /* answers EIO to all that wait, and waits for answers under way */
 /* `cache_name`: the name was granted by the table of names. The caller counts the inode with notify_known. */
 bool edge_entry_of(const struct fuse_edge *e, uint64_t ino, struct fs_entry *ret); /* false: there is no such inode */

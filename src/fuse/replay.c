@@ -334,7 +334,34 @@ static void open_file(struct fuse_edge *e, const struct fuse_in_header *in) {
         (void)answer(e, in, 0, &out, sizeof(out));
 }
 
+/* The permission check of an open that breaks leases must leave nothing in the kernel's caches: each further invalidation could cost a
+ * reader the file's size (expired.h). So the attributes get no lifetime, and CAP_DAC_OVERRIDE has to stand in for the ACL. */
+static bool breaks_leases(struct fuse_edge *e, const struct fuse_in_header *in) {
+        struct fs_entry entry;
+        struct fuse_entry_out out;
+
+        switch (in->opcode) {
+        case FUSE_GETATTR:
+                atomic_store(&worker_self->active, notify_generation(e->notify));
+                if (!edge_entry_of(e, in->nodeid, &entry))
+                        return false;
+                edge_entry_out(e, &entry, false, &out);
+                (void)answer(e, in, 0, &(struct fuse_attr_out){.attr = out.attr}, sizeof(struct fuse_attr_out));
+                return true;
+        case FUSE_GETXATTR:
+                (void)answer(e, in, -EACCES, NULL, 0);
+                return true;
+        case FUSE_OPEN:
+                (void)answer(e, in, -ECANCELED, NULL, 0);
+                return true;
+        default:
+                return false;
+        }
+}
+
 static bool caller_asks(struct fuse_edge *e, const struct fuse_in_header *in) {
+        if (in->nodeid == atomic_load(&e->replay.breaking) && breaks_leases(e, in))
+                return true;
         switch (in->opcode) {
         case FUSE_LOOKUP:
                 return lookup(e, in);
@@ -449,12 +476,20 @@ void fuse_replay_caller(struct fuse_edge *e, pid_t pid, int pidfd) {
         (void)pthread_mutex_unlock(&r->lock);
 }
 
+void fuse_replay_breaking(struct fuse_edge *e, uint64_t ino) {
+        atomic_store(&e->replay.breaking, ino);
+}
+
 void fuse_replay_enable(struct fuse_edge *e, bool enabled) {
         notify_replays(e->notify, enabled);
 }
 
 void fuse_replay_reached(struct fuse_edge *e, uint64_t seq) {
         notify_replayed(e->notify, seq);
+}
+
+struct fs *fuse_edge_fs(const struct fuse_edge *e) {
+        return e->config.fs;
 }
 
 uint32_t fuse_edge_device(const struct fuse_edge *e) {

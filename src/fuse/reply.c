@@ -3,6 +3,7 @@
 
 #include "base/env.h"
 #include "base/proc.h"
+#include "cache/deferred.h"
 #include "cache/moved.h"
 #include "cache/notify.h"
 #include "cache/pause.h"
@@ -54,6 +55,12 @@ static void note_locks(struct edge_req *q, const struct fuse_in_header *raw) {
         case FUSE_SETLK:
         case FUSE_SETLKW:
         case FUSE_POLL:
+        case FUSE_READLINK:
+        case FUSE_GETXATTR:
+        case FUSE_LISTXATTR:
+        case FUSE_LOOKUP: /* these three wait only as deferred replies, and deferred.h accounts for their shared lock */
+        case FUSE_READDIR:
+        case FUSE_READDIRPLUS:
                 return;
         case FUSE_CREATE:
                 if (worker_self->tmpfile)
@@ -280,7 +287,10 @@ static void attr_out(const struct attr *a, struct fuse_attr *out) {
 }
 
 static uint64_t attr_lifetime(const struct fuse_edge *e, const struct fs_entry *entry) {
-        return entry->cacheable && !pause_active(e->pauses, entry->ino) ? e->attr_valid_s : 0;
+        if (!entry->cacheable || pause_active(e->pauses, entry->ino) ||
+            deferred_hides(e->deferred, (struct shown){.kind = SHOWN_INODE, .ino = entry->ino}))
+                return 0;
+        return e->attr_valid_s;
 }
 
 struct dentry_value edge_dentry_value(const struct fs_entry *entry) {
@@ -302,7 +312,7 @@ bool edge_grant(struct fuse_edge *e, struct dentry_name name, const struct fs_en
         const struct dentry_value value = edge_dentry_value(entry);
         if (!entry->cacheable)
                 return false;
-        if (replay_holds(e, name, entry->ino)) {
+        if (replay_holds(e, name, entry->ino) || deferred_is_unlogged(e->deferred, name)) {
                 dentries_withhold(e->dentries, name, value);
                 return false;
         }
@@ -366,10 +376,20 @@ static void recheck(struct fuse_edge *e, uint64_t ino, uint64_t seq) {
                 notify_inode(e->notify, ino, -1);
 }
 
+/* True: the reply would show a part of a transaction, and is sent later. */
+static bool defers(const struct edge_req *q, errint_t error, const void *data, size_t len) {
+        if (q->shown.kind == SHOWN_NOTHING || !deferred_is_needed(q->edge->deferred, fuse_req_ctx(q->req)->pid, q->shown))
+                return false;
+        deferred_reply(q->edge->deferred, q->req, q->shown, error, data, len);
+        return true;
+}
+
 /* --- fs_reply_ops --- */
 
 static void reply_err(struct fs_reply *r, int error) {
         CLEANUP(answered) struct edge_req q = take(r);
+        if (error != -ESTALE && defers(&q, error, NULL, 0)) /* ESTALE only makes the kernel look again */
+                return;
         /* For ENOENT the kernel would drop the request's names, with their mounts. For ESTALE it tries again, behind the pause. */
         if (error == -ENOENT && q.op && (q.names_directory || moved_from(q.edge, dentries_op_name(q.op), 0) != 0))
                 error = -ESTALE;
@@ -388,6 +408,10 @@ static void reply_entry(struct fs_reply *r, const struct fs_entry *entry) {
         struct fs_entry moved;
         if (finds_moved(&q, entry, &moved))
                 entry = &moved;
+        if (q.name && entry->ino == 0)
+                q.shown = (struct shown){.kind = SHOWN_ABSENCE, .ino = q.ino, .name = q.name};
+        if (defers(&q, 0, &out, sizeof(out)))
+                return;
         if (q.req && entry->ino != 0 && !q.counted)
                 notify_known(q.edge->notify, entry->ino);
         if (q.req)
@@ -406,11 +430,30 @@ static void reply_attr(struct fs_reply *r, const struct fs_entry *entry) {
         CLEANUP(answered) struct edge_req q = take(r);
         if (!q.req)
                 return;
-        struct fuse_attr_out out = {.attr_valid = q.fleeting ? 0 : attr_lifetime(q.edge, entry)};
+        struct fuse_attr_out out = {0};
         attr_out(&entry->attr, &out.attr);
         notify_answered(q.edge->notify, entry->ino);
+        if (defers(&q, 0, &out, sizeof(out)))
+                return;
+        if (!q.fleeting)
+                out.attr_valid = attr_lifetime(q.edge, entry);
         if (fuse_reply_buf(q.req, (const char *)&out, sizeof(out)) == 0 && out.attr_valid != 0)
                 recheck(q.edge, entry->ino, entry->seq);
+}
+
+void edge_end_paused_getattr(struct fuse_edge *e, struct edge_req *q, int32_t pid) {
+        const struct shown inode = {.kind = SHOWN_INODE, .ino = q->ino};
+        struct fuse_attr_out out = {0};
+        struct fs_entry entry;
+
+        if (!edge_entry_of(e, q->ino, &entry)) {
+                reply_err(&q->reply, -ESTALE);
+        } else if (deferred_is_needed(e->deferred, pid, inode)) {
+                attr_out(&entry.attr, &out.attr);
+                deferred_keep(e->deferred, q, inode, 0, &out, sizeof(out));
+        } else {
+                reply_attr(&q->reply, &entry);
+        }
 }
 
 static void reply_open(struct fs_reply *r, const struct fs_open_out *o) {
@@ -456,15 +499,19 @@ static void reply_data(struct fs_reply *r, const struct iovec *iov, int n_iov) {
         CLEANUP(answered) struct edge_req q = take(r);
         if (!q.req)
                 return;
-        if (n_iov > 1)
+        if (n_iov > 1) { /* only file contents, which need an open file */
                 (void)fuse_reply_iov(q.req, iov, n_iov);
-        else
-                (void)fuse_reply_buf(q.req, n_iov ? iov[0].iov_base : NULL, n_iov ? iov[0].iov_len : 0);
+                return;
+        }
+        const struct iovec one = n_iov ? iov[0] : (struct iovec){0};
+        if (!defers(&q, 0, one.iov_base, one.iov_len))
+                (void)fuse_reply_buf(q.req, one.iov_base, one.iov_len);
 }
 
 static void reply_size(struct fs_reply *r, size_t n) {
         CLEANUP(answered) struct edge_req q = take(r);
-        if (q.req)
+        const struct fuse_getxattr_out out = {.size = (uint32_t)n};
+        if (q.req && !defers(&q, 0, &out, sizeof(out)))
                 (void)fuse_reply_xattr(q.req, n);
 }
 

@@ -218,6 +218,7 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino) {
         struct edge_req q;
         edge_sync_begin(&q, req);
         struct fs_caller c = caller_of(req);
+        q.shown = (struct shown){.kind = SHOWN_INODE, .ino = ino};
         fs_readlink(fs_of(req), &c, ino, &q.reply);
 }
 
@@ -230,7 +231,7 @@ static void getattr_paused(fuse_req_t req, fuse_ino_t ino, const struct fs_calle
         if (own == REVALIDATOR_ESTALE)
                 q->reply.ops->err(&q->reply, -ESTALE);
         else if (own == REVALIDATOR_PASS || !pause_hold(q->edge->pauses, q, c->pid, edge_req_holds(q->edge, ino)))
-                fs_getattr(fs_of(req), c, ino, &q->reply);
+                edge_end_paused_getattr(q->edge, q, c->pid);
         edge_req_end(q);
 }
 
@@ -244,6 +245,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
                 return;
         }
         track(req);
+        q.shown = (struct shown){.kind = SHOWN_INODE, .ino = ino};
         fs_getattr(fs_of(req), &c, ino, &q.reply);
 }
 
@@ -303,6 +305,9 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
         edge_sync_begin(&q, req);
         struct fs_caller c = caller_of(req);
         notify_answered(q.edge->notify, ino); /* the kernel caches ACLs */
+        q.shown = (struct shown){.kind = SHOWN_INODE, .ino = ino};
+        if (strcmp(name, FS_VERSION_XATTR) == 0)
+                q.shown.kind = SHOWN_VERSION;
         fs_getxattr(fs_of(req), &c, ino, name, size, &q.reply);
 }
 
@@ -310,6 +315,7 @@ static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size) {
         struct edge_req q;
         edge_sync_begin(&q, req);
         struct fs_caller c = caller_of(req);
+        q.shown = (struct shown){.kind = SHOWN_INODE, .ino = ino};
         fs_listxattr(fs_of(req), &c, ino, size, &q.reply);
 }
 

@@ -45,6 +45,7 @@ void herald_changed(struct herald *h, const struct change_set *changes, uint64_t
                 h->naps_long = false;
         }
         herald_queue_changes(&h->queue, changes, seq, env_monotonic_ms(env_system()), missed);
+        herald_leases_add_changes(h->leases, changes, seq);
         if (h->queue.coalesced > 0)
                 metric_add(h->config.metrics, METRIC_NOTIFY_COALESCED, h->queue.coalesced);
         if (h->queue.dropped > 0) {
@@ -59,7 +60,7 @@ void herald_told(struct herald *h, uint64_t seq) {
         if (!h)
                 return;
         atomic_store(&h->told_seq, seq);
-        if (atomic_load(&h->queue.n) > 0 && atomic_exchange(&h->sleeps, false))
+        if ((atomic_load(&h->queue.n) > 0 || herald_leases_are_pending(h->leases)) && atomic_exchange(&h->sleeps, false))
                 waker_wake(h->wake);
 }
 
@@ -73,6 +74,7 @@ void herald_lost(struct herald *h) {
                 return;
         (void)pthread_mutex_lock(&h->lock);
         herald_queue_rebase(&h->queue);
+        herald_leases_rebase(h->leases);
         atomic_store(&h->told_seq, 0); /* it counted in the old history */
         h->lost = true;
         (void)pthread_mutex_unlock(&h->lock);
@@ -338,6 +340,7 @@ static void resync(struct herald *h) {
         touch_all(h, watched);
         if (h->unknown)
                 touch_all(h, missed);
+        herald_leases_break_all(h->leases);
 }
 
 static bool is_lost(struct herald *h) {
@@ -345,6 +348,27 @@ static bool is_lost(struct herald *h) {
         bool lost = h->lost;
         (void)pthread_mutex_unlock(&h->lock);
         return lost;
+}
+
+/* The lock is held. The last change of which the kernel and the watchers have been told. Leases are broken only then: the holder must find
+ * the new state, and reaching a removed file raises IN_DELETE_SELF, which has to be its last event. */
+static uint64_t reported_seq(struct herald *h) {
+        const struct herald_entry *waiting[] = {g_queue_peek_head(&h->unsure), herald_queue_head(&h->queue, UINT64_MAX)};
+        uint64_t seq = atomic_load(&h->told_seq);
+
+        for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
+                if (waiting[i] && waiting[i]->seq > 0)
+                        seq = MIN_OF(seq, waiting[i]->seq - 1);
+        return seq;
+}
+
+static void break_leases(struct herald *h) {
+        if (!herald_leases_are_pending(h->leases) || !have_caller(h))
+                return;
+        (void)pthread_mutex_lock(&h->lock);
+        const uint64_t seq = reported_seq(h);
+        (void)pthread_mutex_unlock(&h->lock);
+        herald_leases_break(h->leases, seq);
 }
 
 static uint64_t chores_due_ms(const struct herald *h) {
@@ -365,7 +389,7 @@ static void rest(struct herald *h) {
         uint64_t now = env_monotonic_ms(env_system()), until = UINT64_MAX;
         bool waits = h->unsure.head || is_lost(h);
 
-        if (h->caller.pid == 0 && (waits || atomic_load(&h->queue.n) > 0))
+        if (h->caller.pid == 0 && (waits || atomic_load(&h->queue.n) > 0 || herald_leases_are_pending(h->leases)))
                 until = h->start_at_ms;
         else if (waits)
                 until = MAX_OF(h->scan_at_ms, now + TOLD_SOON_MS);
@@ -381,7 +405,8 @@ static void rest(struct herald *h) {
                                 {.fd = shut ? -1 : h->door, .events = POLLIN}};
         atomic_store(&h->sleeps, !naps);
         (void)pthread_mutex_lock(&h->lock);
-        bool due = !naps && h->caller.pid != 0 && herald_queue_head(&h->queue, atomic_load(&h->told_seq)) != NULL;
+        bool due = !naps && h->caller.pid != 0 &&
+                   (herald_queue_head(&h->queue, atomic_load(&h->told_seq)) || herald_leases_are_due(h->leases, reported_seq(h)));
         (void)pthread_mutex_unlock(&h->lock);
         if (!due && !atomic_load(&h->stop))
                 (void)poll(fds, ARRAY_LEN(fds), until == UINT64_MAX ? -1 : (int)(until > now ? MIN_OF(until - now, 60000u) : 0));
@@ -445,7 +470,11 @@ static void *herald_main(void *arg) {
         struct herald *h = arg;
 
         while (!atomic_load(&h->stop)) {
-                if (herald_wait_if_paused(h) || work(h))
+                if (herald_wait_if_paused(h))
+                        continue;
+                const bool worked = work(h);
+                break_leases(h);
+                if (worked)
                         continue;
                 report_idle(h);
                 rest(h);
@@ -471,6 +500,7 @@ errint_t herald_start(const struct herald_config *config, struct herald **ret) {
         h->heartbeats = heartbeats_new();
         h->writers = herald_writers_new(h);
         h->parking = herald_parking_new(h);
+        h->leases = herald_leases_new(h);
         h->door = -1;
         errint_t error = waker_open(&h->wake);
         if (error == 0)
@@ -512,6 +542,7 @@ void herald_free(struct herald *h) {
         heartbeats_free(h->heartbeats);
         herald_writers_free(h->writers);
         herald_parking_free(h->parking);
+        herald_leases_free(h->leases);
         g_hash_table_destroy(h->watched);
         (void)pthread_mutex_destroy(&h->lock);
         cleanup_fdp_(&h->wake);

@@ -12,7 +12,8 @@ enum herald_call {
         CALL_TOUCH, /* name "": the directory itself */
         CALL_CLOSE, /* a file that a TOUCH kept open; -EBADF: none */
         CALL_EXCHANGE = 16,
-        CALL_FETCH /* only looks the name up afresh */
+        CALL_FETCH, /* only looks the name up afresh */
+        CALL_BREAK_LEASES
 };
 /* Of RENAME and EXCHANGE: which of the names are those of real directories. */
 enum { CALL_FROM_DIRECTORY = 1, CALL_TO_DIRECTORY = 2 };
@@ -24,7 +25,7 @@ struct herald_command {
         uint64_t dir;
         union {
                 uint64_t to_dir;
-                uint64_t ino; /* of CLOSE, and of TOUCH with HERALD_KEEP_OPEN */
+                uint64_t ino; /* of CLOSE and BREAK_LEASES, and of TOUCH with HERALD_KEEP_OPEN */
         };
         char path[LIMIT_PATH], to_path[LIMIT_PATH];
         char name[LIMIT_NAME + 1], to_name[LIMIT_NAME + 1];

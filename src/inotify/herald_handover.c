@@ -61,6 +61,9 @@ void herald_load(struct herald *h, struct dec *d) {
         h->lost = dec_u8(d) != 0;
         for (struct herald_entry *x; dec_left(d) > 0 && (x = herald_entry_decode(d));) {
                 x->queued_ms = env_monotonic_ms(env_system());
+                herald_leases_add(h->leases, x->ino, x->seq);
+                if (x->replaced != 0)
+                        herald_leases_add(h->leases, x->replaced, x->seq);
                 herald_queue_restore(&h->queue, x);
         }
         (void)pthread_mutex_unlock(&h->lock);

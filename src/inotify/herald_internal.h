@@ -4,6 +4,7 @@
 #include "inotify/herald.h"
 #include "heartbeats.h"
 #include "herald_caller.h"
+#include "herald_leases.h"
 #include "herald_parking.h"
 #include "herald_queue.h"
 #include "herald_writers.h"
@@ -25,6 +26,7 @@ struct herald {
         bool pause_wanted, paused;   /* protected by lock; see inotify/handover.h */
         uint64_t directory_seq;      /* protected by lock: of the last change that may have moved a directory */
         bool naps_long;              /* protected by lock */
+        struct herald_leases *leases; /* protected by lock */
         struct herald_status status; /* protected by lock */
         struct herald_caller caller; /* written by the thread under lock */
         /* The thread's own: */
@@ -67,6 +69,7 @@ enum herald_interest herald_interest(struct herald *h, const struct herald_entry
 bool herald_is_program(struct herald *h, uint64_t ino);
 bool herald_note_heartbeat(struct herald *h, const struct herald_entry *e); /* see heartbeats_note; once per entry */
 void herald_replay(struct herald *h, const struct herald_entry *e);
+errint_t herald_break_leases(struct herald *h, uint64_t ino); /* see herald_leases.h */
 struct herald_place {
         uint64_t dir;
         char name[LIMIT_NAME + 1];

@@ -221,25 +221,56 @@ static errint_t modify(struct caller *c, const char *path, uint64_t keep_ino) {
         return 0;
 }
 
+#define FD_PATH_SIZE 48u
+
+/* -EXDEV unless `fd` is in our mount. `path` then names it without a further lookup. */
+static errint_t reach(const struct caller *c, int fd, struct statx *ret_st, char path[FD_PATH_SIZE]) {
+        errint_t error = place_of(fd, ret_st);
+
+        if (error < 0)
+                return error;
+        if (ret_st->stx_mnt_id != c->mount)
+                return -EXDEV;
+        (void)snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);
+        return 0;
+}
+
 /* Where that is not allowed (the file is being executed, or belongs to somebody whose permissions bind us), IN_ATTRIB tells as much. */
 static errint_t touch(struct caller *c, int dir, const char *name, unsigned bits, uint64_t ino) {
         cleanup_fd int own = name[0] ? openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC) : -1;
         int fd = name[0] ? own : dir;
         struct statx st;
-        char path[48];
+        char path[FD_PATH_SIZE];
 
         if (fd < 0)
                 return -errno;
-        errint_t error = place_of(fd, &st);
+        errint_t error = reach(c, fd, &st, path);
         if (error < 0)
                 return error;
-        if (st.stx_mnt_id != c->mount)
-                return -EXDEV;
-        (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
         bool attrib = bits & HERALD_ATTRIB;
         if (bits & HERALD_MODIFY)
                 attrib |= !S_ISREG(st.stx_mode) || modify(c, path, (bits & HERALD_KEEP_OPEN) && st.stx_ino == ino ? ino : 0) < 0;
         return attrib && removexattr(path, NO_XATTR) < 0 ? -errno : 0;
+}
+
+/* The kernel takes the access mode 3 for a writer's when it breaks leases. But it gives no right to write, so it keeps nobody from
+ * executing the file. EWOULDBLOCK: a break has begun. ECANCELED: there was no lease, and the daemon has refused. */
+static errint_t break_leases(const struct caller *c, int dir, const char *name, uint64_t ino) {
+        cleanup_fd int fd = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        struct statx st;
+        char path[FD_PATH_SIZE];
+
+        if (fd < 0)
+                return -errno;
+        errint_t error = reach(c, fd, &st, path);
+        if (error < 0)
+                return error;
+        if (st.stx_ino != ino)
+                return -EXDEV;
+        cleanup_fd int opened = open(path, O_ACCMODE | O_NONBLOCK | O_CLOEXEC);
+        if (opened < 0 && errno != EWOULDBLOCK && errno != ECANCELED)
+                return -errno;
+        return 0;
 }
 
 /* Another process's lookup may have taken a directory to a later name, and rename(2) cannot fetch it from another parent. mkdir(2) can: it
@@ -279,6 +310,8 @@ static errint_t call_in(struct caller *c, const struct herald_command *m, int di
         }
         case CALL_FETCH:
                 return fetch_directory(dir, m->name);
+        case CALL_BREAK_LEASES:
+                return break_leases(c, dir, m->name, m->ino);
         case CALL_TOUCH:
                 return touch(c, dir, m->name, m->bits, m->ino);
         default:

@@ -216,23 +216,54 @@ static errint_t touch_name(struct herald *h, const struct herald_name *name, uns
         return error == -EBUSY ? try_once(h, NULL, 0, false, &busy) : error; /* the kernel still has the directory under this name */
 }
 
-/* IN_DELETE_SELF without the old name, whose directory may be gone too: the kernel raises it when it drops any name of an inode that
- * has no links. So the inode is looked up under a name that nobody else sees. */
-static errint_t tell_gone(struct herald *h, uint64_t ino, bool is_dir) {
-        struct herald_place place;
+/* Makes a call on an inode under a name that nobody else sees. */
+static errint_t call_without_name(struct herald *h, enum herald_call call, uint64_t ino, bool is_dir) {
         struct herald_name name = {.dir = INO_ROOT};
         size_t busy;
 
-        if (!herald_is_watched(h, ino) || !is_known(h, ino) || herald_place_of(h, ino, &place) == 0)
-                return -ENOENT;
         name.len = (uint16_t)snprintf(name.text, sizeof(name.text), ".coterie-removed-%" PRIu64, ino);
         const struct replay_name gone = shown(&name, is_dir ? REPLAY_REMOVED_DIR : REPLAY_REMOVED_FILE, ino);
-        errint_t error = is_there(h, &name) ? -EEXIST : prepare(h, CALL_FETCH, &name, NULL);
+        errint_t error = is_there(h, &name) ? -EEXIST : prepare(h, call, &name, NULL);
         if (error < 0)
                 return error;
+        h->command.ino = ino;
         error = insist(h, &gone, 1, &busy);
         h->command.call = CALL_TOUCH;
         (void)try_once(h, NULL, 0, false, &busy); /* finds that there is no such name, which drops it */
+        return error;
+}
+
+/* IN_DELETE_SELF without the old name, whose directory may be gone too: the kernel raises it when it drops any name of an inode that
+ * has no links. */
+static errint_t tell_gone(struct herald *h, uint64_t ino, bool is_dir) {
+        struct herald_place place;
+
+        if (!herald_is_watched(h, ino) || !is_known(h, ino) || herald_place_of(h, ino, &place) == 0)
+                return -ENOENT;
+        return call_without_name(h, CALL_FETCH, ino, is_dir);
+}
+
+static errint_t break_leases_by_name(struct herald *h, uint64_t ino) {
+        struct herald_place place;
+        size_t busy;
+
+        errint_t error = herald_place_of(h, ino, &place);
+        if (error < 0)
+                return error;
+        const struct herald_name name = name_at(&place);
+        error = prepare(h, CALL_BREAK_LEASES, &name, NULL);
+        if (error < 0)
+                return error;
+        h->command.ino = ino;
+        return try_once(h, NULL, 0, false, &busy);
+}
+
+errint_t herald_break_leases(struct herald *h, uint64_t ino) {
+        fuse_replay_breaking(h->config.edge, ino);
+        errint_t error = break_leases_by_name(h, ino);
+        if (error < 0 && error != -EPIPE) /* it has no name, has just got another, or its path is closed to the process */
+                error = call_without_name(h, CALL_BREAK_LEASES, ino, false);
+        fuse_replay_breaking(h->config.edge, 0);
         return error;
 }
 

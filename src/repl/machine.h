@@ -158,6 +158,7 @@ struct choice {
         uint64_t epoch;
         uint32_t needed, extra; /* votes; extra: of a quorum device */
         bool weak, forgiven;    /* forgiven: who may have forgotten was counted */
+        bool complete;          /* every vote is present, by figures that nobody has forced */
         bool beginning;         /* of the cluster: the founder has promised nothing yet, so nobody has anything to forget */
         bool stale;             /* an absent node may have written after all of these */
         struct peers awaited;   /* which, where that is known */

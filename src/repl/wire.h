@@ -17,6 +17,7 @@
 #include "repl/repl.h"
 
 #define WIRE_MAGIC       0x01525443u
+/* That a header may name. Version 0.9.0 names its tree's level until a round has chosen, and 1 in a farewell. */
 #define WIRE_VERSION_MIN 1u
 #define WIRE_VERSION_MAX FEATURE_LEVEL_NEWEST
 #define WIRE_HEADER      56u
@@ -38,7 +39,7 @@ enum wire_type {
         WIRE_ASK = 9,     /* catching up: the newcomer's question */
         WIRE_GIVE = 10,   /* catching up: a piece of the donor's answer */
         WIRE_STATUS = 11, /* what the sender says of itself: core/nodestatus.h */
-        WIRE_CLOSE = 12,  /* since version 2: core/close_notice.h */
+        WIRE_CLOSE = 12,  /* core/close_notice.h */
         WIRE_TYPE_COUNT
 };
 
@@ -90,10 +91,10 @@ errint_t wire_joined_decode(const void *p, size_t n, struct wire_joined *ret);
 /* TRAFFIC: epoch u64, flags u8; TRAFFIC_ACK: sequence varint, sequence on the medium varint, digest 16; TRAFFIC_BARRIER: sequence varint; then operations
  * to the end: each head length varint, head, payload length varint, payload. */
 enum { TRAFFIC_ACK = 1, TRAFFIC_BARRIER = 2 };
-/* The sender does not wait for the acknowledgement of these operations. Only if every member's election info has batches_acks. */
+/* The sender does not wait for the acknowledgement of these operations. */
 #define TRAFFIC_UNHURRIED 4u
 #define TRAFFIC_FLAGS_AT  8u /* in the body */
-/* As a barrier's sequence: the position after the message's operations. Members before 0.3.0 find nothing to flush, and are asked again. */
+/* As a barrier's sequence: the position after the message's operations. */
 #define TRAFFIC_BARRIER_HERE 0u
 struct wire_traffic {
         uint64_t epoch;

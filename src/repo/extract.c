@@ -1,6 +1,6 @@
 /* extract.c: see repo/extract.h. Directories are made first, then the other files in order of their
  * inode numbers, which is that of their content. Directories get their attributes last. Until then
- * a new one has UNFINISHED_MODE, by which the next restore knows to finish it. */
+ * a new one has INODE_UNFINISHED, by which the next restore knows to finish it. */
 #include "repo/extract.h"
 
 #include "base/env.h"
@@ -16,10 +16,8 @@
 
 enum { SELECTED = 1, ANCESTOR = 2, CREATED = 4, RESUMED = 8, EXISTS = 16 };
 
-/* The sticky bit has no effect on a private directory, so nobody else sets it there. */
-#define UNFINISHED_MODE (S_ISVTX | S_IRWXU)
-#define TEMPORARY       ".restoring-%016" PRIx64
-#define TEMPORARY_SIZE  32
+#define TEMPORARY      ".restoring-%016" PRIx64
+#define TEMPORARY_SIZE 32
 
 struct extraction {
         struct repo *repo;
@@ -214,8 +212,7 @@ static bool gets_attributes(const struct extraction *x, size_t i) {
 static void note_unfinished(struct extraction *x, size_t i, int dir, const char *name) {
         struct output out = {.x = x, .i = i};
         struct stat st;
-        if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
-            (st.st_mode & ~(mode_t)S_ISGID) == (S_IFDIR | UNFINISHED_MODE) &&
+        if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && inode_is_unfinished(st.st_mode) &&
             (st.st_uid == geteuid() || st.st_uid == spec_of(&out).attr.uid))
                 x->marks[i] |= RESUMED;
 }
@@ -375,6 +372,61 @@ static errint_t restore_files(struct extraction *x) {
         return r;
 }
 
+/* --- the target --- */
+
+/* An empty target takes the attributes of the backup's root if that only closes it. */
+static bool closes_target(struct extraction *x) {
+        const struct snapshot_inode *inode = path_at(x, 0)->inode;
+        const mode_t search = S_IXGRP | S_IXOTH;
+        struct stat st;
+
+        if (!inode || fstat(x->root, &st) < 0 || (geteuid() != 0 && geteuid() != st.st_uid))
+                return false;
+        const mode_t mode = inode->image.attr.mode;
+        return st.st_mode & ~mode & search && !(mode & ~st.st_mode & search) &&
+               !inode_has_entries(x->root);
+}
+
+static bool is_approved(struct extraction *x) {
+        g_autoptr(GArray) paths = g_array_new(FALSE, FALSE, sizeof(struct extract_path));
+        g_autoptr(GPtrArray) texts = g_ptr_array_new_with_free_func(g_free);
+
+        for (size_t i = 0; i < snapshot_paths(x->snapshot); i++) {
+                const struct snapshot_path *p = path_at(x, i);
+                char name[LIMIT_NAME + 1];
+                if (!x->marks[i] || !p->inode)
+                        continue;
+                const bool stays = p->is_directory && (i == 0 || x->marks[i] & EXISTS);
+                if (stays && i != 0)
+                        note_unfinished(x, i, open_directory(x, p->parent), name_of(x, i, name));
+                const struct inode_spec spec = spec_of(&(struct output){.x = x, .i = i});
+                g_ptr_array_add(texts, snapshot_path_text(x->snapshot, i));
+                const struct extract_path path = {.path = texts->pdata[texts->len - 1],
+                                                  .attr = spec.attr,
+                                                  .xattrs = spec.xattrs,
+                                                  .xattrs_len = spec.xattrs_len,
+                                                  .is_written = !stays || gets_attributes(x, i)};
+                g_array_append_val(paths, path);
+        }
+        return x->options->approves(x->options->ctx, x->root, paths);
+}
+
+static errint_t reuse_target(struct extraction *x) {
+        const bool closes = closes_target(x);
+
+        note_unfinished(x, 0, x->root, ".");
+        if (closes)
+                x->marks[0] |= RESUMED;
+        const errint_t r = check_target(x);
+        if (r < 0)
+                return r;
+        if (x->options->approves && !is_approved(x))
+                return -ECANCELED;
+        if (closes && !x->options->dry_run)
+                (void)fchmod(x->root, INODE_UNFINISHED); /* not all filesystems have modes */
+        return 0;
+}
+
 static errint_t open_target(struct extraction *x) {
         char why[RESOLVE_WHY];
         bool created = false;
@@ -389,10 +441,8 @@ static errint_t open_target(struct extraction *x) {
         }
         x->marks[0] |= created ? CREATED : 0;
         if (created && path_at(x, 0)->inode)
-                (void)fchmod(x->root, UNFINISHED_MODE); /* not all filesystems have modes */
-        if (!created)
-                note_unfinished(x, 0, x->root, ".");
-        return created ? 0 : check_target(x);
+                (void)fchmod(x->root, INODE_UNFINISHED); /* not all filesystems have modes */
+        return created ? 0 : reuse_target(x);
 }
 
 /* In the tree, fsync of a directory is a barrier for all files. */

@@ -41,6 +41,12 @@ const char *inode_strerror(errint_t error) {
                                        : strerror(-error);
 }
 
+bool inode_is_unfinished(mode_t mode) {
+        if (S_ISREG(mode))
+                return (mode & (S_ISVTX | S_IRWXG | S_IRWXO)) == S_ISVTX;
+        return (mode & ~(mode_t)S_ISGID) == (S_IFDIR | INODE_UNFINISHED);
+}
+
 /* --- identity */
 
 /* FAT and most FUSE filesystems number an inode anew after the kernel has evicted it. */
@@ -292,15 +298,24 @@ static errint_t complete(int fd, const struct inode_spec *s) {
                              : set_attributes(fd, s, false);
 }
 
+/* Others than root need the permission to write in order to set xattrs. A file that stays private
+ * and the caller's needs no mark, which would cost a chmod. */
+static mode_t first_file_mode(const struct inode_spec *s) {
+        mode_t mode = geteuid() == 0 ? s->attr.mode & 0600 : 0600;
+
+        if (s->sticky && (s->attr.mode & (S_IRWXG | S_IRWXO) || s->attr.uid != geteuid()))
+                mode |= S_ISVTX;
+        return mode;
+}
+
 errint_t inode_create(int dir, const char *name, const struct inode_spec *s, struct inode_id *ret) {
         const mode_t mode = s->attr.mode;
         cleanup_fd int fd = -1;
         errint_t r = 0;
 
-        if (S_ISREG(mode)) /* others than root need the permission to write in order to set xattrs
-                            */
+        if (S_ISREG(mode))
                 r = fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-                                geteuid() == 0 ? mode & 0600 : 0600);
+                                first_file_mode(s));
         else if (S_ISDIR(mode))
                 r = mkdirat(dir, name, S_IRWXU | (s->sticky ? S_ISVTX : 0));
         else if (S_ISLNK(mode))

@@ -45,8 +45,9 @@ struct marker {
         struct position of_named; /* the latest position so far in any tree that has a name */
 };
 
-/* One host's backups are compared, so that small differences between clocks mark nothing. A node of
- * 0.2.0 tells neither its tree nor whether it is synced, so it is compared with all newer ones. */
+/* One host's backups are compared, so that small differences between clocks mark nothing. One that
+ * 0.2.0 made tells neither its tree nor whether its node was synced, so it is compared with all
+ * newer ones. */
 static bool is_behind(struct marker *m, struct backup *b) {
         if (b->info.tree == 0)
                 return position_cmp(b->info.pos, m->of_named) < 0;

@@ -341,8 +341,10 @@ errint_t repo_init(struct repo *r) {
         if (error < 0)
                 return error;
         struct stat st;
-        if (fchmod(r->fd, 0700) < 0 && (fstat(r->fd, &st) < 0 || st.st_mode & (S_IRWXG | S_IRWXO)))
-                repo_warn(r, "cannot make the directory private; check who can read the backups");
+        (void)fchmod(r->fd, 0700); /* some filesystems refuse it, and some ignore it */
+        if ((fstat(r->fd, &st) < 0 || st.st_mode & (S_IRWXG | S_IRWXO)) && r->hooks.accepts_open &&
+            !r->hooks.accepts_open(r->hooks.ctx, r->fd))
+                return -ECANCELED;
         for (size_t i = 0; i < ARRAY_LEN(directories); i++) {
                 error = repo_make_directory(r, directories[i]);
                 if (error < 0)

@@ -93,8 +93,8 @@ static const struct backup *source_of(struct chunks *c, const struct backup *all
         return NULL;
 }
 
-/* Whether best's tree was restored from b's, which has had no good backup since. Nodes of 0.2.0
- * name no tree, and may back up beside newer ones. */
+/* Whether best's tree was restored from b's, which has had no good backup since. The backups of
+ * 0.2.0 name no tree, and may lie between newer ones. */
 static bool succeeds(struct chunks *c, const struct backup *all, const struct backup *best,
                      const struct backup *b, bool *evidence) {
         const struct backup *first = first_of(best, all);

@@ -64,7 +64,7 @@ def done_again(t):
 
     def apply(*record, **kw):
         name = r.add(*record, **kw)
-        d.coterie('conflicts', 'apply', name)
+        d.coterie('conflicts', 'apply', name, '--expose')
         eq((r.dir / name).exists(), False, 'applied, and still there')
 
     apply(create(stat.S_IFREG | 0o4640), '/dir/new')
@@ -150,5 +150,5 @@ def failed_replaces_through_temporary_names(t):
         r.add(head(11, varint(ino) + varint(1) + bytes_('f') + inode + renamed, 2), '/f', payload=text)
     r.add(head(12, bytes_('temp_names') + bytes_('*.new')))
     eq('value *.new' in d.coterie('conflicts').stdout, True)
-    d.coterie('conflicts', 'apply', '--all')
+    d.coterie('conflicts', 'apply', '--all', '--expose')
     eq((os.listdir(d.mnt), (d.mnt / 'f').read_text(), d.coterie('get', 'temp_names').stdout), (['f'], 'second', '*.new\n'))

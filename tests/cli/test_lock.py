@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from daemon import BIN, process_state, wait_until
-from harness import eq, group_options, test
+from harness import at_most, eq, group_options, test
 from terminals import Terminal
 
 group_options(__name__, tier='quick', labels=['asan'])
@@ -125,12 +125,13 @@ def tokens_grow_across_restores(t):
     (d.mnt / 'file').write_text('saved')
     d.coterie('lock', 'a', '--ttl=1h', '--', BIN / 'coterie', '--run-dir', d.run_dir, 'backup', t.dir / 'backup')
     token = 'lock', 'b', '--', 'printenv', 'COTERIE_LOCK_TOKEN'
-    for name in 'first.db', 'second.db':
+    for name in 'first.db', 'second.db', 'founder.db':
         before = max(int(d.coterie(*token).stdout) for _ in range(3))
         d.stop()
         d.db = t.dir / name
         d.coterie('restore', t.dir / 'backup', '--db', d.db)
-        d.coterie('cluster', 'init', '--db', d.db)
+        if name == 'founder.db':
+            d.coterie('cluster', 'init', '--db', d.db)
         d.start()
         eq((before < int(d.coterie(*token).stdout) < 2**53, leases(d)), (True, []))
         (d.mnt / 'file').write_text('changed')
@@ -140,33 +141,34 @@ def tokens_grow_across_restores(t):
     eq(d.check().returncode, 0)
 
 
-def with_errors_on_a_terminal(*words):
-    """Returns standard output and standard error."""
-    with Terminal() as terminal:
-        process = terminal.start([BIN / 'coterie', *words], stdin=None, stdout=subprocess.PIPE)
-        return process.communicate()[0], terminal.read_to_end()
-
-
 @test
-def each_restore_names_the_step_for_tokens_only_on_a_terminal(t):
+def tokens_grow_after_each_kind_of_restore(t):
     d = t.daemon()
     token = 'lock', 'a', '--', 'printenv', 'COTERIE_LOCK_TOKEN'
+    d.coterie('backup', t.dir / 'empty')
     (d.mnt / 'file').write_text('saved')
     d.coterie('backup', t.dir / 'backup')
     d.coterie('repo', 'init', t.dir / 'repo')
     d.coterie('repo', 'backup', t.dir / 'repo')
-    for words in ('restore', t.dir / 'backup'), ('repo', 'restore', t.dir / 'repo', 'latest'):
+    for i, words in enumerate((('restore', t.dir / 'empty'), ('restore', t.dir / 'backup'),
+                               ('repo', 'restore', t.dir / 'repo', 'latest'))):
         before = int(d.coterie(*token).stdout)
         d.stop()
-        d.db = t.dir / f"{words[0]}'s new.db"
-        eq(d.coterie(*words, '--db', t.dir / f'{words[0]}-drill.db').stderr, '')
-        output, said = with_errors_on_a_terminal(*words, '--db', d.db, '--json')
-        eq((json.loads(output)['database'], 'lease tokens' in said), (str(d.db), True))
-        subprocess.run(said.split('`')[1], shell=True, check=True, capture_output=True,
-                       env={**os.environ, 'PATH': str(BIN)})
+        d.db = t.dir / f'{i}.db'
+        eq(d.coterie(*words, '--db', d.db).stderr, '')
+        for _ in range(2):  # a start without a change leaves the tree as the backup has it
+            d.start()
+            at_most(d.status()['sequence'], 10, 'the sequence')
+            d.stop()
         d.start()
-        eq(int(d.coterie(*token).stdout) > before, True)
-        eq('lease tokens' in with_errors_on_a_terminal(*words, '--db', d.db)[1], False)
+        first = int(d.coterie(*token).stdout)
+        eq(first > before, True, words)
+        (d.mnt / 'new').touch()
+        eq('offline' in d.coterie('history').stdout, False, words)
+        d.coterie('undo', d.mnt / 'new', '--yes')
+        d.stop()
+        d.start()
+        eq(0 < int(d.coterie(*token).stdout) - first < 10, True, 'only the first start leaps')
 
 
 @test

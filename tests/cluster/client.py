@@ -1,6 +1,6 @@
-"""One client of a history: client.py WORKLOAD DIRECTORY NODE LOG.
+"""One client of a history: client.py WORKLOAD DIRECTORY NODE LOG PAUSE.
 
-Until its standard input ends it works in DIRECTORY, the tree of one node, and notes each call in LOG, one JSON list per line:
+Until its standard input ends it works in DIRECTORY, the tree of one node, with PAUSE seconds between its steps, and notes each call in LOG, one JSON list per line:
 
     [what, node, name, value, begun, ended, epoch, error]
 
@@ -19,7 +19,7 @@ import time
 
 from history import whole
 
-workload, directory, node, log_path = sys.argv[1:]
+workload, directory, node, log_path, pause = sys.argv[1:]
 log = open(log_path, 'w', buffering=1)
 
 
@@ -251,6 +251,6 @@ WORKLOADS = {'files': files, 'fsynced': fsynced, 'own_register': own_register, '
 if __name__ == '__main__':
     signal.signal(signal.SIGALRM, ring)
     n = 0
-    while not select.select([0], [], [], 0.002)[0]:
+    while not select.select([0], [], [], float(pause))[0]:
         WORKLOADS[workload](n)
         n += 1

@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+import faults
 from daemon import CONFINED, Control, confined, pause
 from machine import need_program
 
@@ -59,12 +60,22 @@ class Cluster:
 
     # --- life
     def script(self, *argv, timeout=240, check=True):
+        self.announce(*argv)
         done = subprocess.run([str(SCRIPT), '--dir', str(self.dir), *map(str, argv)], stdin=subprocess.DEVNULL, capture_output=True,
                               text=True, timeout=timeout * FACTOR,
                               env=dict(os.environ, COTERIE_BIN=str(self.bin), COTERIE_PRELOAD=self.preload, COTERIE_TOKEN_MS=str(self.layout.token_ms or self.token_ms)))
         if check and done.returncode != 0:
             raise AssertionError('cluster.sh %s: exit %d: %s' % (' '.join(map(str, argv)), done.returncode, (done.stdout + done.stderr)[-1500:]))
         return done
+
+    def announce(self, command, *words):
+        """Tells the shared checks about a command of cluster.sh that is a fault, or ends a split."""
+        if command in ('partition', 'cut', 'heal'):
+            faults.before(*self.nodes())
+        elif command in ('kill', 'stop'):
+            faults.before(self.node(words[0]))
+        elif command in ('powercut', 'shutdown'):
+            faults.before(*map(self.node, words), orderly=command == 'shutdown')
 
     def up(self, *options, preload=False):
         """`preload`: the daemons have a wall clock that jumps (clockjump.c)."""
@@ -113,16 +124,25 @@ class Cluster:
         """The node's mount, reached from here: one process sees them all, so its clock orders what it does."""
         return Path('/proc/%d/root/mnt' % self.init_pid(node))
 
+    def enter(self, node):
+        return 'nsenter', '-t', str(self.init_pid(node)), '-m', '-n', '-u', '-p', '--'
+
+    def node(self, node):
+        return faults.Node('node %s' % node, str(self.bin / 'coterie'), root=str(self.mnt(int(node)).parent), enter=self.enter(int(node)))
+
+    def nodes(self):
+        return [self.node(n) for n in range(1, self.count + 1) if (self.dir / ('node%d/init.pid' % n)).exists()]
+
     def inside(self, node, *argv, check=True, timeout=120):
-        done = subprocess.run(['nsenter', '-t', str(self.init_pid(node)), '-m', '-n', '-u', '-p', '--', *map(str, argv)],
+        done = subprocess.run([*self.enter(node), *map(str, argv)],
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout * FACTOR)
         if check and done.returncode != 0:
             raise AssertionError('node %d: %s: exit %d: %s' % (node, ' '.join(map(str, argv)), done.returncode, done.stdout + done.stderr))
         return done
 
-    def start_daemon(self, node, *argv, caps='', herald=True, binaries=None, env=(), **kw):
+    def start_daemon(self, node, *argv, caps='', herald=True, env=(), **kw):
         """Starts the node's daemon as its units do, with these arguments in place of the cluster's options."""
-        program = (binaries or self.bin) / 'coteried'
+        program = self.bin / 'coteried'
         command = ['env', *env, program, '--db', '/var/lib/coterie/tree.db', '--run-dir', '/run/coterie', *argv, '/mnt']
         done = self.inside(node, *confined(command, caps), **kw)
         if herald and done.returncode == 0:
@@ -130,6 +150,7 @@ class Cluster:
         return done
 
     def coterie(self, node, *argv, **kw):
+        faults.before_command(self.node(node), argv)
         return self.inside(node, self.bin / 'coterie', *argv, **kw)
 
     def status(self, node):

@@ -3,6 +3,7 @@ import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+import faults
 from cluster import Running
 
 ALL = (1, 2, 3)
@@ -131,6 +132,7 @@ class FullDisk(Nemesis):
         n = self.r.choice(ALL)
         fill = 'avail=$(df --output=avail -B1 /var/lib/coterie | tail -1); fallocate -l $avail /var/lib/coterie/filler; ' \
                'dd if=/dev/zero of=/var/lib/coterie/filler2 bs=4k 2>/dev/null; true'
+        faults.before(self.c.node(n))
         self.c.inside(n, 'sh', '-c', fill)
         self.pause(3, 15)  # there is room in what the log has reserved
         self.c.inside(n, 'sh', '-c', 'rm -f /var/lib/coterie/filler*')
@@ -141,6 +143,7 @@ class SlowDisk(Nemesis):
 
     def once(self):
         n = self.r.choice(ALL)
+        faults.before(self.c.node(n))
         for _ in range(self.r.randrange(1, 6)):
             self.c.inside(n, 'fsfreeze', '-f', '/var/lib/coterie')
             self.clock.sleep(self.r.choice((0.1, 0.5, 1, 4)))
@@ -157,6 +160,7 @@ class ClockJump(Nemesis):
             f.write(struct.pack('=q', seconds))
 
     def once(self):
+        faults.before()
         self.set(self.r.choice(ALL), self.r.choice((-10 ** 6, -3600, -1, 1, 3600, 10 ** 8)))
 
     def mend(self):
@@ -187,6 +191,7 @@ class CorosyncEverywhere(Nemesis):
     stop = 'kill $pid'
 
     def end(self, n):
+        faults.before(self.c.node(n))
         self.c.inside(n, 'sh', '-c', f'pid=$(cat /run/corosync.pid); {self.stop}; tail --pid $pid -s 0.05 -f /dev/null')
 
     def restart(self, n, delay=0):

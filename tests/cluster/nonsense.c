@@ -5,6 +5,7 @@
  *   member     answers each view with a STATE and the JOINED that it hears from others, is counted, and then talks as in `lengths`
  *   huge       messages of 900 KiB
  *   version    a STATE in a protocol version of its own
+ *   old        a STATE in protocol version 3
  *   silent     nothing at all
  *
  * usage: nonsense GROUP MODE SECONDS SEED */
@@ -94,7 +95,7 @@ static void begin_view(void) {
         liar.next.number = 1;
         liar.next.instance++;
         liar.joined = false;
-        if (is_mode("member") || is_mode("version"))
+        if (is_mode("member") || is_mode("version") || is_mode("old"))
                 say_state();
 }
 
@@ -134,7 +135,7 @@ static void talk(void) {
 
         for (size_t i = 0; i < len; i++)
                 bytes[i] = (uint8_t)(random_below(4) ? random_below(256) : 0xff);
-        if (is_mode("silent") || is_mode("version"))
+        if (is_mode("silent") || is_mode("version") || is_mode("old"))
                 return;
         if (is_mode("garbage") || is_mode("huge")) {
                 (void)multicast("", 0, bytes, len + 1);
@@ -164,6 +165,8 @@ int main(int argc, char **argv) {
         liar.mode = argv[2];
         liar.random = strtoull(argv[3], NULL, 10);
         uint8_t version = is_mode("version") ? UINT8_MAX : WIRE_VERSION_MAX;
+        if (is_mode("old"))
+                version = 3;
         liar.next = (struct wire_header){.version = version, .lowest = version, .highest = version, .incarnation = 4711};
         name.length = (uint32_t)strlen(argv[1]);
         memcpy(name.value, argv[1], name.length);

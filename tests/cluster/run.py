@@ -17,10 +17,13 @@ sys.path[:0] = [str(HERE), *(str(path) for path in sorted(HERE.iterdir()) if pat
 os.environ['PYTHONPATH'] = str(HERE.parent / 'lib')
 
 import failures  # noqa: E402
+import faults  # noqa: E402
 import harness  # noqa: E402
 import logins  # noqa: E402
 import registry  # noqa: E402
 from cluster import Cluster, FACTOR  # noqa: E402
+from fault_checks import FaultChecks  # noqa: E402
+from known_failures import KnownFailures  # noqa: E402
 from machine import Skip, need_fuse, need_loop, need_program  # noqa: E402
 
 
@@ -33,28 +36,36 @@ def on_alarm(_signal, _frame):
 
 
 def run_one(test, cluster):
-    """Why it failed, and that in short, line by line; '' and nothing where it did not."""
+    """Why it failed, that in short, line by line, and the first line of each failure; all empty if it passed."""
     signal.alarm(int(test.timeout * FACTOR))
     try:
         need_program(*test.programs)
         if not cluster.is_up:
             cluster.up()
+        faults.begin(FaultChecks())
+        faults.watch(cluster.nodes)
         test.function(cluster)
-        return '', []
+        checked = faults.finish()
+        if checked.summary:
+            cluster.notes.append(checked.summary)
+        if checked.problems:
+            return '\n'.join([*checked.problems, cluster.logs()]), checked.problems.copy(), checked.problems
+        return '', [], []
     except Skip:
         raise
     except BaseException as e:
         signal.alarm(0)
         why, short = failures.explain(e), [failures.headline(e), *failures.values(e), *failures.details(e, 15), *cluster.notes]
         try:
-            return why + cluster.logs(), short + cluster.short_stacks()
+            return why + cluster.logs(), short + cluster.short_stacks(), short[:1]
         except BaseException as e:
-            return why + 'no logs: %s' % e, short
+            return why + 'no logs: %s' % e, short, short[:1]
     finally:
         signal.alarm(0)
+        faults.end()
 
 
-def run_group(name, module, tests, options, directory, counts):
+def run_group(name, module, tests, options, directory, counts, known):
     cluster = Cluster(directory, options.bin, getattr(module, 'NODES', 3), getattr(module, 'OPTIONS', ()), getattr(module, 'TOKEN_MS', 3000))
     default = cluster.layout
     if hasattr(module, 'PRELOAD'):
@@ -65,19 +76,25 @@ def run_group(name, module, tests, options, directory, counts):
             cluster.use(getattr(test.function, 'layout', default))
             began = time.monotonic()
             try:
-                why, short = run_one(test, cluster)
+                why, short, headlines = run_one(test, cluster)
             except Skip as e:
                 counts['skipped'] += 1
                 print('skipped  %s.%s  %s' % (name, test.name, e))
                 continue
-            result = 'failed' if why else 'passed'
+            result, remark = known.judge(name, test.name, headlines)
+            if remark:
+                why += '\n' + remark
+                short.insert(1, remark)
             counts[result] += 1
             print('%-8s %s.%s (%.2f s)' % (result, name, test.name, time.monotonic() - began))
             for note in cluster.notes:
                 print('         ' + note)
-            if why:
+            if result == 'known':
+                failures.remember_known(test.name, short[0])
+            if result == 'failed':
                 print(why)
                 failures.remember(test.name, short[0], short[1:])
+            if why:
                 cluster.down()
             sys.stdout.flush()
     finally:
@@ -88,7 +105,8 @@ def main():
     logins.leave_login()
     options = registry.argument_parser(__doc__).parse_args()
     chosen = registry.select(options, registry.groups_in(HERE))
-    counts = {'passed': 0, 'failed': 0, 'skipped': 0}
+    known = KnownFailures(HERE, chosen)
+    counts = {'passed': 0, 'failed': 0, 'skipped': 0, 'known': 0}
     try:
         need_fuse()
         need_loop()
@@ -105,7 +123,7 @@ def main():
     harness.set_sanitizer_options(work)
     try:
         for name, module, tests in chosen:
-            run_group(name, module, tests, options, os.path.join(work, 'images', 'cluster'), counts)
+            run_group(name, module, tests, options, os.path.join(work, 'images', 'cluster'), counts, known)
         reports = harness.sanitizer_reports(os.path.join(work, 'images'))
         if reports:
             print(reports)

@@ -107,7 +107,7 @@ def removed_and_replaced(c):
     done = conf(c, 1, 'remove', 'node3', *NO_SSH)
     eq(('removed node 3' in done.stdout, 'was not retired: no route' in done.stderr), (True, True), done)
     eq((c.status(1)['offline'], 'node3' in c.inside(2, 'cat', CONF).stdout), ([], False))
-    for n in (1, 2):  # as earlier versions required
+    for n in (1, 2):  # needless, but harmless
         conf(c, n, 'conf', 'install')
     conf(c, 2, 'conf', 'reload')
     c.wait(lambda: c.inside(1, 'corosync-quorumtool', '-s', check=False).stdout.count('Expected votes:   2') == 1, 10, 'two votes are expected')

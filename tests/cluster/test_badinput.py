@@ -79,7 +79,7 @@ def no_rights(c):
         c.coterie(2, '--run-dir', '/run/third', 'stop')
 
 
-def nonsense(c, mode, seconds=7):
+def nonsense(c, mode, seconds=7, meanwhile=lambda: None):
     """Instead of node 3's daemon, for so long and until a writer elsewhere has gone on beside it."""
     c.wait_primary(ALL, 30, synced=3)
     pids = [c.status(n)['pid'] for n in (1, 2)]
@@ -92,6 +92,7 @@ def nonsense(c, mode, seconds=7):
     try:
         eq(liar.stdout.readline(), 'joined\n')
         time.sleep(seconds)
+        meanwhile()
         w.goes_on()
         eq(liar.poll(), None, 'it still talks')
         said = liar.communicate(timeout=60)[0]
@@ -144,3 +145,15 @@ def another_version(c):
     """A member that speaks another protocol version is set aside by name."""
     nonsense(c, 'version')
     eq('node 3 supports protocol versions 255 to 255, but the cluster uses 4: ignoring it' in log(c, 1), True)
+
+
+@test(timeout=60)
+def a_member_that_is_too_old(c):
+    """It is set aside too, and the commands name it and the remedy."""
+    def is_named():
+        c.wait(lambda: 'node 3 supports protocol versions 3 to 3' in log(c, 1), 30, 'set aside')
+        for command in ('status', 'doctor'):
+            said = ' '.join(c.coterie(1, command, check=False).stdout.split())
+            assert 'runs a release of Coterie that is too old' in said and 'upgrade Coterie on' in said, said
+
+    nonsense(c, 'old', seconds=0, meanwhile=is_named)

@@ -7,7 +7,7 @@ import sys
 import time
 from pathlib import Path
 
-from harness import at_least, at_most, eq, group_options, test
+from harness import at_least, at_most, eq, group_options, test, volume
 
 group_options(__name__, tier='standard', seconds=140)
 
@@ -21,7 +21,8 @@ class Writer:
     def __init__(self, c, node, name, mode=None):
         self.c, self.node, self.name = c, node, name
         self.log = c.dir / ('writer-%s-%d' % (name, time.monotonic_ns()))
-        self.process = subprocess.Popen([sys.executable, str(Path(__file__).parent / 'writer.py'), str(c.mnt(node)), name, mode or self.mode, str(self.log)],
+        self.process = subprocess.Popen([sys.executable, str(Path(__file__).parent / 'writer.py'), str(c.mnt(node)), name, mode or self.mode, str(self.log),
+                                         str(volume(0.02, 0.005))],
                                         stdin=subprocess.PIPE)
 
     def count(self):

@@ -24,13 +24,14 @@ SHORT = {'partition_of_one': ['files', 'locks', 'own_register'], 'killed_daemon'
          'stopped_daemon': ['append', 'links', 'replaced', 'interrupted'], 'killed_corosync': ['claims', 'leases', 'large', 'fsynced']}
 GROUPS = 2
 ENOUGH = 10  # changes of a workload that are acknowledged at least
+PAUSE = volume(0.03, 0.002)  # of a client, between its steps
 TOKEN_MS = 1000  # that what is cut off for a few seconds is missed
 
 
 def client(c, workload, n):
     log = c.dir / ('history-%s-%d-%d' % (workload, n, time.monotonic_ns()))
     log.touch()
-    return log, subprocess.Popen([sys.executable, str(HERE / 'client.py'), workload, str(c.mnt(n)), str(n), str(log)], stdin=subprocess.PIPE,
+    return log, subprocess.Popen([sys.executable, str(HERE / 'client.py'), workload, str(c.mnt(n)), str(n), str(log), str(PAUSE)], stdin=subprocess.PIPE,
                                  env=dict(os.environ, COTERIE=str(c.bin / 'coterie')))
 
 

@@ -61,3 +61,29 @@ def cluster_from_a_backup(c):
     c.coterie(1, 'backup', '/var/lib/coterie/set-aside.backup')  # what it has can be saved, also without a quorum
     c.coterie(1, 'dump', '/var/lib/coterie/set-aside.tar', '--from', '/var/lib/coterie/set-aside.backup')
     c.down()
+
+
+@test(timeout=240)
+def tokens_grow_when_a_running_node_founds_from_a_backup(c):
+    c.wait_primary(ALL, 30, synced=3)
+    c.write(1, 'file', 'saved')
+    c.coterie(2, 'backup', '/run/saved')
+    token = 'lock', 'a', '--', 'printenv', 'COTERIE_LOCK_TOKEN'
+    highest = max(int(c.coterie(n, *token).stdout) for n in ALL * 3)
+    for n in ALL:
+        c.coterie(n, 'stop')
+        for path in place(c, n).glob('tree.db*'):
+            if path.is_file():
+                path.unlink()
+    c.coterie(2, 'restore', '/run/saved', '--db', DB)
+    for n in ALL:
+        c.script('start', n, 'daemon')
+    with open(c.mnt(2) / 'file') as reader:
+        c.coterie(2, 'cluster', 'init')
+        c.wait_primary(ALL, 60, synced=3)
+        eq(reader.read(), 'saved')
+    eq([int(c.coterie(n, *token).stdout) > highest for n in ALL], [True] * 3)
+    c.write(3, 'file', 'changed')
+    c.coterie(2, 'undo', '/mnt/file', '--yes')
+    eq(c.read(1, 'file'), 'saved')
+    c.wait_equal()

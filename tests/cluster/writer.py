@@ -1,4 +1,4 @@
-"""One writer, a process of its own (a close that waits for a stopped daemon must not hold up who forks): writer.py DIRECTORY NAME files|synced|register|large LOG.
+"""One writer, a process of its own (a close that waits for a stopped daemon must not hold up who forks): writer.py DIRECTORY NAME files|synced|register|large LOG PAUSE.
 
 Until its standard input ends it writes NAME-0, NAME-1, ... or one file NAME again and again (large: 64 KiB each time, without a pause), and notes in LOG what was acknowledged: "+I SECONDS",
 or "-I SECONDS ERRNO"."""
@@ -7,11 +7,11 @@ import select
 import sys
 import time
 
-directory, name, mode, log = sys.argv[1:]
+directory, name, mode, log, pause = sys.argv[1:]
 i = 0
 large = b'x' * 65536 if mode == 'large' else b''
 with open(log, 'w', buffering=1) as out:
-    while not select.select([0], [], [], 0 if large else 0.005)[0]:
+    while not select.select([0], [], [], 0 if large else float(pause))[0]:
         path = os.path.join(directory, name if mode not in ('files', 'synced') else '%s-%d' % (name, i))
         began = time.monotonic()
         try:

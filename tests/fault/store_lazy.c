@@ -239,8 +239,7 @@ static void lives(uint64_t seed) {
                 if (fate == 3)
                         cut_power(&n, SIMDISK_ANY, seed);
                 POST(comes_back(&n, MAX_OF(began, kept), r->state.pos.seq));
-                /* Without stamps, old records can look like a cut (oplog_seems_to_continue). */
-                POST(fate != 1 || still_cut || RIG_FEATURE_LEVEL(seed) == 0 || !r->loaded.cut);
+                POST(fate != 1 || still_cut || !r->loaded.cut);
         }
 }
 

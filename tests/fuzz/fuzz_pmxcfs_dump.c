@@ -26,7 +26,7 @@ static void check_rows(sqlite3 *db) {
                 return;
         }
         if (problems.count == 0)
-                convert_rows(rows, true, &problems, &state);
+                convert_rows(rows, rows_version(db), true, &problems, &state);
         if (problems.count > 0)
                 return;
         tree_usage(state.tree, &usage);

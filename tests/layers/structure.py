@@ -14,8 +14,8 @@ Sources = dict[str, str]  # path below src -> text
 ORDER = {
     'admin': ['common', 'cluster', 'feed', 'history', 'images', 'leases', 'scrub', 'settings',
               'report', ''],
-    'cli': ['options', 'common', 'txn', 'history', 'conflicts', 'archive', 'pmxcfs', 'check',
-            'repo', 'measure', 'cluster', 'service', 'runner', 'adopt', 'write', 'observe',
+    'cli': ['options', 'common', 'txn', 'exposure', 'history', 'conflicts', 'archive', 'pmxcfs',
+            'check', 'repo', 'measure', 'cluster', 'service', 'runner', 'adopt', 'write', 'observe',
             'control', 'locks', 'rule', 'doctor', 'help', ''],
 }
 # A public header counts for the folder of the source with its name, except for these.

@@ -8,8 +8,8 @@ import os
 import subprocess
 from pathlib import Path
 
-LIBRARIES = ('fuse3', 'glib-2.0', 'jansson', 'libarchive', 'libcpg', 'libqb', 'libsystemd',
-             'libxxhash', 'libzstd', 'mount', 'nettle', 'sqlite3', 'zlib')
+LIBRARIES = ('fuse3', 'glib-2.0', 'jansson', 'libarchive', 'libcpg', 'libisal', 'libqb',
+             'libsystemd', 'libxxhash', 'libzstd', 'mount', 'nettle', 'sqlite3', 'zlib')
 
 
 def directory(name=''):

@@ -42,6 +42,22 @@ def hides_its_values(t):
     contains(lines[0], 'second')
 '''
 
+CHECKED_GROUP = '''
+import faults
+from harness import eq, test
+def upset_a_check():
+    node = faults.Node('one', 'coterie', run_dir='/nowhere')
+    faults.before(node)
+    faults._session.call('add_problem', node, 'a check fails')
+@test(needs_fuse=False)
+def fails_a_check(t):
+    upset_a_check()
+@test(needs_fuse=False)
+def fails_by_itself_too(t):
+    upset_a_check()
+    eq(1, 2)
+'''
+
 
 def report(*entries):
     """A file like CTest's, of (name, status, text) each."""
@@ -107,14 +123,47 @@ def of_reports():
     eq(len(junit(('many', 'fail', ''.join('FAILED   t%d: x\n' % i for i in range(30))))), 1 + 10 + 1)
 
 
+def run_group(*arguments, known=None, group=GROUP, more=''):
+    """Runs the group as mount.some. `known` has the expected failure of each listed test, and `more` is added to the last entry."""
+    with tempfile.TemporaryDirectory(prefix='coterie-test.%s' % os.environ.get('COTERIE_RUN', '')) as tests:
+        (Path(tests) / 'known-failures.toml').write_text(''.join(
+            '[[known]]\ntest = %r\nfailure = %r\nreason = "why"\n' % pair for pair in (known or {}).items()) + more)
+        directory = Path(tests) / 'mount'
+        directory.mkdir()
+        (directory / 'test_some.py').write_text(group)
+        main = directory / 'run.py'
+        main.write_text('import sys\nsys.dont_write_bytecode = True\nsys.path.insert(0, %r)\nimport harness\nsys.exit(harness.main(%r))\n' % (str(HERE), str(directory)))
+        return subprocess.run([sys.executable, str(main), 'some', *arguments], capture_output=True, text=True, stdin=subprocess.DEVNULL,
+                              env={**os.environ, 'COTERIE_TIMEOUT_FACTOR': '2'})  # whatever this very test is given
+
+
+def of_known_failures():
+    done = run_group('--only=is_wrong', known={'mount.some.is_wrong': 'got 1, wanted'})
+    eq((done.returncode, junit(('mount.some', 'run', done.stdout), options=['--allowed-skips', HERE.parent / 'allowed-skips.toml'])),
+       (0, ['0 0 0', 'KNOWN    mount.some: is_wrong: this: got 1, wanted 2 (test_some.py:11)']))
+    for test, name, failure, said in (('is_wrong', 'mount.some.is_wrong', 'got 3', 'expects only this: got 3'),
+                                      ('is_right', 'mount.some.is_right', 'got 1', 'is_right: passes now: remove it from the list'),
+                                      ('is_right', 'mount.some.is_gone', 'got 1', 'mount.some.is_gone is no test'),
+                                      ('is_right', 'mount.other.is_wrong', 'got 1', 'mount.other.is_wrong is no test'),
+                                      ('is_right', 'other.some.is_wrong', 'got 1', 'other.some.is_wrong is no test')):
+        done = run_group('--only=' + test, known={name: failure})
+        eq((done.returncode, said in done.stdout + done.stderr), (1, True), done)
+
+
+def of_shared_checks():
+    done = run_group('--only=fails_a_check', group=CHECKED_GROUP)
+    eq((done.returncode, 'FAILED   fails_a_check: one: a check fails' in done.stdout), (1, True), done)
+    done = run_group(group=CHECKED_GROUP, known={'mount.some.' + name: 'a check fails' for name in ('fails_a_check', 'fails_by_itself_too')})
+    eq(['KNOWN    fails_a_check' in done.stdout, 'FAILED   fails_by_itself_too' in done.stdout], [True, True], done)
+    for elsewhere, status in ('a check fails', 0), ('another check fails', 1):
+        done = run_group('--only=fails_a_check', group=CHECKED_GROUP, known={'mount.some.fails_by_itself_too': 'got 1'},
+                         more='elsewhere = %r' % elsewhere)
+        eq((done.returncode, 'KNOWN    fails_a_check' in done.stdout), (status, status == 0), done)
+
+
 def of_a_runner():
     """False where there can be no namespaces."""
-    with tempfile.TemporaryDirectory(prefix='coterie-test.%s' % os.environ.get('COTERIE_RUN', '')) as directory:
-        (Path(directory) / 'test_some.py').write_text(GROUP)
-        main = Path(directory) / 'run.py'
-        main.write_text('import sys\nsys.dont_write_bytecode = True\nsys.path.insert(0, %r)\nimport harness\nsys.exit(harness.main(%r))\n' % (str(HERE), directory))
-        done = subprocess.run([sys.executable, str(main), 'some'], capture_output=True, text=True, stdin=subprocess.DEVNULL,
-                              env={**os.environ, 'COTERIE_TIMEOUT_FACTOR': '2'})  # whatever this very test is given
+    done = run_group()
     if done.returncode == 77:
         return False
     said = done.stdout.splitlines()
@@ -136,4 +185,6 @@ of_skips()
 if not of_a_runner():
     print('skipped: no namespaces here')
     sys.exit(77)
+of_known_failures()
+of_shared_checks()
 of_sanitizer_logs()

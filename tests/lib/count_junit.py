@@ -5,6 +5,8 @@ usage: count_junit.py [--allowed-skips FILE] REPORT    with FILE, a skip that it
        count_junit.py --brief-skips REPORT...          one line for all skips, with their remedies
        count_junit.py --slowest REPORT...              the ten slowest entries
 
+A known failure is in none of these numbers, and gets a line that begins with KNOWN.
+
 An entry that says how many tests it had (`N passed, N failed, N skipped`, or libcheck's line) counts as that many, any other as one. An entry
 that CTest calls failed counts as one failure at least, whatever it says.
 """
@@ -17,7 +19,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 
-from failures import INDENT, MARK, WIDTH  # noqa: E402
+from failures import INDENT, KNOWN, MARK, WIDTH  # noqa: E402
 from skips import summarize  # noqa: E402
 
 OWN = re.compile(r'^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?\s*$', re.M)
@@ -26,6 +28,7 @@ LIBCHECK = re.compile(r'^\d+%: Checks: (\d+), Failures: (\d+), Errors: (\d+)\s*$
 TOLD = re.compile(r'^%s(.+(?:\n%s.*)*)' % (MARK, INDENT), re.M)
 CHECKED = re.compile(r'^(?:\S*/|/[^:\n]*/)?([^\s/:]+):(\d+):[FE]:[^:\n]*:([^:\n]*):\d+: (.*)$', re.M)
 IN_PLACE = re.compile(r'^failed +(.+)$', re.M)
+EXPECTED = re.compile(r'^%s(.+)$' % KNOWN, re.M)
 SANITIZER = re.compile(r'^SUMMARY: .*$|^.*: runtime error: .*$', re.M)
 SKIP = re.compile(r'^skipped[: ] *(.*)$', re.M)  # skipped  TEST  REASON, or skipped: REASON
 FAILURES = 10  # of one entry that are named
@@ -57,6 +60,7 @@ def count(case, allowed):
             passed += int(checks) - int(failures) - int(errors)
         passed = max(passed - len(skips), 0)  # libcheck counts a skipped test as passed
     skipped = max(skipped, len(skips))
+    known = ['%s%s: %s' % (KNOWN, name, what) for what in EXPECTED.findall(text)]
     lines = []
     if case.find('failure') is not None or status == 'fail':
         failed = max(failed, 1)
@@ -69,7 +73,7 @@ def count(case, allowed):
         else:
             skipped = max(skipped, 1)
             passed = failed = 0
-    elif passed + failed + skipped == 0:
+    elif passed + failed + skipped == 0 and not known:
         if own or LIBCHECK.search(text):
             failed, lines = 1, ['%s%s: it ran no test' % (MARK, name)]
         else:
@@ -78,7 +82,7 @@ def count(case, allowed):
     refused = [why for why in skips if not allowed(name, why)]
     skips = [why for why in skips if why not in refused]
     lines += ['%s%s: skip is not in tests/allowed-skips.toml: %s' % (MARK, name, why) for why in sorted(set(refused))]
-    return passed, failed + len(refused), skips, lines
+    return passed, failed + len(refused), skips, known + lines
 
 
 def entries(report):

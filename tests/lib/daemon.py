@@ -11,6 +11,7 @@ import time
 from pathlib import Path
 from signal import SIGKILL
 
+import faults
 from threads import threads_of
 
 BIN = Path(os.environ.get('COTERIE_BIN', Path(__file__).resolve().parents[2] / 'build' / 'bin'))
@@ -151,6 +152,10 @@ class Daemon(Control):
         self.pid = None
         for directory in (self.base, self.mnt, self.db.parent):
             directory.mkdir(parents=True, exist_ok=True)
+        faults.watch(lambda: [self.node()])
+
+    def node(self):
+        return faults.Node(self.base.name, str(BIN / 'coterie'), str(self.run_dir), str(self.log))
 
     def command(self, *extra):
         argv = [str(BIN / 'coteried'), '--standalone', '--db', str(self.db), '--run-dir', str(self.run_dir), '--log-file', str(self.log)]
@@ -158,10 +163,9 @@ class Daemon(Control):
             argv += ['--sync-level', self.level]
         return argv + self.options + [str(a) for a in extra] + [str(self.mnt)]
 
-    def try_start(self, *extra, timeout=100, executable=None, **kw):
+    def try_start(self, *extra, timeout=100, **kw):
         """Starts without expecting success; returns the finished process of the starter."""
-        program, *words = self.command(*extra)
-        done = subprocess.run(confined([executable or program, *words], self.caps), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, **kw)
+        done = subprocess.run(confined(self.command(*extra), self.caps), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout, **kw)
         if done.returncode == 0:
             self.pid = self.read_pid()
             self.expect_alive = True
@@ -194,6 +198,7 @@ class Daemon(Control):
 
     def freeze(self):
         """SIGSTOP; returns when none of its threads runs any more."""
+        faults.before(self.node())
         self.signal(signal.SIGSTOP)
         wait_until(lambda: self.thread_states() == {'T'}, 100, 'stop of every thread of coteried %d' % self.pid)
 
@@ -209,6 +214,7 @@ class Daemon(Control):
 
     def stop(self, timeout=100):
         """SIGTERM; returns the seconds until the process was gone."""
+        faults.before(self.node(), orderly=True)
         self.expect_alive = False
         began = time.monotonic()
         self.signal(signal.SIGTERM)
@@ -220,11 +226,16 @@ class Daemon(Control):
 
     def kill(self):
         """kill -9, and no daemon takes over: the dead mount stays for the next start to clear away."""
+        faults.before(self.node())
         with mount_refused(self.run_dir):
-            self.crash()
+            self.end_with(SIGKILL)
 
     def crash(self, number=SIGKILL):
         """The guardian keeps the mount for the next start."""
+        faults.before(self.node())
+        self.end_with(number)
+
+    def end_with(self, number):
         self.expect_alive = False
         self.signal(number)
         self.wait_gone()
@@ -233,6 +244,7 @@ class Daemon(Control):
         subprocess.run(['umount', '-l', str(self.mnt)], stdin=subprocess.DEVNULL, capture_output=True)
 
     def coterie(self, *argv, check=True, timeout=100):
+        faults.before_command(self.node(), argv)
         done = subprocess.run([str(BIN / 'coterie'), '--run-dir', str(self.run_dir), *map(str, argv)], stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=timeout)
         if check and done.returncode != 0:

@@ -5,12 +5,13 @@ import reprlib
 import traceback
 
 MARK = 'FAILED   '
+KNOWN = 'KNOWN    '  # a failure that tests/known-failures.toml expects
 INDENT = ' ' * len(MARK)
 LINES = 40  # of one failure
 WIDTH = 240
 VALUES = 12  # variables in the summary of one failure
 RUNNERS = ('harness.py', 'run.py', 'roots.py')  # their frames only call the test, or compare
-_failures = []
+_failures, _known = [], []
 _repr = reprlib.Repr()
 _repr.maxstring = _repr.maxother = 2000
 _repr.maxlist = _repr.maxtuple = _repr.maxset = _repr.maxdict = 50
@@ -71,7 +72,13 @@ def remember(name, head, lines=()):
     _failures.append([name + ': ' + head, *lines])
 
 
+def remember_known(name, head):
+    _known.append(name + ': ' + head)
+
+
 def report():
+    for head in _known:
+        print(KNOWN + head[:WIDTH])
     for head, *lines in _failures:
         print(MARK + head[:WIDTH])
         for line in lines:

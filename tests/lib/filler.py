@@ -5,6 +5,7 @@ import os
 import signal
 import time
 
+import faults
 from daemon import wait_until
 from machine import syncfs
 
@@ -12,6 +13,7 @@ from machine import syncfs
 def leave_free(directory, free=0):
     """Grows DIRECTORY/filler until only `free` bytes are left, and returns its path."""
     path = os.path.join(directory, 'filler')
+    faults.before()
     with open(path, 'ab') as f:
         for chunk in (1 << 20, 1 << 16, 4096, 1024):
             syncfs(str(directory))  # freed blocks become available at a commit
@@ -56,6 +58,7 @@ def runaway_writer(directory):
             os._exit(1)
     try:
         yield
+        faults.lasted()
     finally:
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)

@@ -20,9 +20,12 @@ from pathlib import Path
 from machine import Image, Skip, need_fuse, need_loop, need_program, need_root, run
 import daemon as daemon_module
 import failures
+import faults
 import logins
 import registry
 from daemon import Daemon, process_state
+from fault_checks import FaultChecks
+from known_failures import KnownFailures
 from registry import group_options, test, volume  # noqa: F401 - tests import them from here
 
 # Read once: a sanitizer obeys the last log_path, which must not be that of an earlier test.
@@ -111,36 +114,49 @@ def is_dead_mount(path):
 
 def run_one(entry, directory, target, report):
     os.setsid()
-    outcome = {'result': 'failed', 'why': '', 'short': [], 'notes': []}
+    outcome = {'result': 'failed', 'why': '', 'short': [], 'notes': [], 'headlines': []}
     context = Context(directory, target, None)
     try:
         if entry.needs_fuse and target == 'coterie':
             need_fuse()
         need_program(*entry.programs)
+        faults.begin(FaultChecks())
         entry.function(context)
         context.check_daemons()
+        checked = faults.finish()
+        if checked.summary:
+            context.note(checked.summary)
         outcome['result'] = 'passed'
+        if checked.problems:
+            outcome.update(result='failed', why='\n'.join(checked.problems) + log_tails(context), short=checked.problems,
+                           headlines=checked.problems.copy())
     except Skip as e:
         outcome.update(result='skipped', why=str(e))
     except BaseException as e:
         outcome['why'] = failures.explain(e)
         outcome['short'] = [failures.headline(e), *failures.values(e), *failures.details(e)]
-        for d in context.daemons:
-            tail = d.log_tail(1500)
-            if tail:
-                outcome['why'] += '\n--- end of %s\n%s' % (d.log, tail)
+        outcome['headlines'].append(failures.headline(e))
+        outcome['why'] += log_tails(context)
+    faults.end()
     try:
         context.close()
     except BaseException as e:
+        if outcome['result'] != 'skipped':
+            outcome['headlines'].append('cleaning up: ' + failures.headline(e))
         if outcome['result'] == 'passed':
             outcome.update(result='failed', why='cleaning up: ' + traceback.format_exc(), short=['cleaning up: ' + failures.headline(e)])
     reports = sanitizer_reports(directory)
     if reports:
+        outcome['headlines'].append('a sanitizer has reported an error')
         outcome.update(result='failed', why=outcome['why'] + '\n--- sanitizer\n' + reports,
                        short=[*(outcome['short'] or ['the sanitizer says: ' + reports.lstrip('=\n').partition('\n')[0]]), *reports.splitlines()[:12]])
     outcome['notes'] = context.notes
     with open(report, 'w') as f:
         json.dump(outcome, f)
+
+
+def log_tails(context):
+    return ''.join('\n--- end of %s\n%s' % (d.log, tail) for d in context.daemons if (tail := d.log_tail(1500)))
 
 
 def sanitizer_reports(directory):
@@ -255,7 +271,7 @@ def run_test(entry, target, keep):
             outcome = json.load(f)
     except (OSError, ValueError):
         why = 'no report: ended by %s' % ('the time limit of %g s' % timeout if status is None else 'status %d' % status)
-        outcome = {'result': 'failed', 'why': why, 'short': [why], 'notes': []}
+        outcome = {'result': 'failed', 'why': why, 'short': [why], 'notes': [], 'headlines': [why]}
     end_all()
     if keep and outcome['result'] == 'failed':
         print('kept: %s' % home)
@@ -265,13 +281,25 @@ def run_test(entry, target, keep):
     return outcome
 
 
-def in_namespaces(options, tests):
+def apply_known_failures(known, group, name, outcome):
+    if outcome['result'] == 'skipped':
+        return
+    outcome['result'], remark = known.judge(group, name, outcome['headlines'])
+    if remark:
+        outcome['why'] += '\n' + remark
+        outcome['short'].insert(1, remark)
+    if outcome['result'] == 'known':
+        failures.remember_known(name, outcome['headlines'][0])
+
+
+def in_namespaces(options, tests, known):
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
     make_work()
-    counts = {'passed': 0, 'failed': 0, 'skipped': 0}
+    counts = {'passed': 0, 'failed': 0, 'skipped': 0, 'known': 0}
     try:
-        for entry in tests:
+        for group, entry in tests:
             outcome = run_test(entry, options.on, options.keep)
+            apply_known_failures(known, group, entry.name, outcome)
             counts[outcome['result']] += 1
             print('%-8s %s (%.2f s)%s' % (outcome['result'], entry.name, outcome['seconds'],
                                           '  ' + outcome['why'] if outcome['result'] == 'skipped' else ''))
@@ -339,7 +367,7 @@ def finish(counts):
     print('%(passed)d passed, %(failed)d failed, %(skipped)d skipped' % counts)
     if counts['failed']:
         return 1
-    return 0 if counts['passed'] else 77
+    return 0 if counts['passed'] or counts.get('known') else 77
 
 
 def main(where):
@@ -352,16 +380,18 @@ def main(where):
     daemon_module.BIN = Path(options.bin)
     os.environ['COTERIE_BIN'] = options.bin
     sys.path.insert(0, str(where))
-    tests = [entry for _, _, entries in registry.select(options, registry.groups_in(where)) for entry in entries]
+    chosen = registry.select(options, registry.groups_in(where))
+    known = KnownFailures(where, chosen)
+    tests = [(group, entry) for group, _, entries in chosen for entry in entries]
     if options.inner:
-        return in_namespaces(options, tests)
+        return in_namespaces(options, tests, known)
     try:
         need_root()
         if options.on == 'ext4':
             need_loop()
         enter_namespaces()
     except Skip as e:
-        for entry in tests:
+        for _, entry in tests:
             print('skipped  %s  %s' % (entry.name, e))
         return finish({'passed': 0, 'failed': 0, 'skipped': len(tests)})
 

@@ -10,6 +10,8 @@ import shutil
 import subprocess
 import time
 
+import faults
+
 libc = ctypes.CDLL(None, use_errno=True)
 FIFREEZE, FITHAW = 0xc0045877, 0xc0045878
 CLONE_NEWNS = 0x20000
@@ -186,6 +188,7 @@ class Image:
     @contextlib.contextmanager
     def frozen(self):
         """Writes to the filesystem block meanwhile. No fsfreeze(8): a child process would close, and so flush, the test's open files."""
+        faults.before()
         fd = os.open(self.directory, os.O_RDONLY)
         fcntl.ioctl(fd, FIFREEZE)
         try:

@@ -18,7 +18,7 @@ TIERS = ('quick', 'standard', 'full', 'nightly')
 ENTRY_SECONDS = {'quick': 900, 'standard': 1800, 'full': 1800, 'nightly': 4 * 3600,
                  'soak': 4 * 3600}
 SECONDS_PER_TEST = 5  # assumed where nothing else is known
-# A group that imports one of these starts when the releases are built, so that it wastes no slot.
+# A group that imports one of these starts when the release is built, so that it wastes no slot.
 RELEASE_HELPERS = {'releases', 'released', 'build_release', 'start_released'}
 
 
@@ -175,6 +175,10 @@ def select(options, groups, labels=()):
     global _long, _soak
     # Before the imports: modules call volume() as they load.
     _long, _soak = options.long or options.soak, options.soak
+    # By default, corosync passes its token around 30 times after each message. That is a large part
+    # of what the tests of a cluster compute.
+    if not _long:
+        os.environ.setdefault('COTERIE_IDLE_ROTATIONS', '6')
     for name in options.groups:
         if name not in groups:
             sys.exit(f'unknown group {name}; there are: {" ".join(groups)}')

@@ -66,10 +66,10 @@ def same_contents(root, expected):
     same_lines(lines[1:], expected.read_text().splitlines())
 
 
-def unpack(directory, version):
+def unpack(directory, version, name='fixtures'):
     """Returns the directory with what the release showed."""
     subprocess.run(['tar', '-C', directory, '--warning=no-timestamp', '--numeric-owner', '--xattrs',
-                    '--xattrs-include=*', '-xf', DATA / version / 'fixtures.tar.zst'],
+                    '--xattrs-include=*', '-xf', DATA / version / f'{name}.tar.zst'],
                    check=True)
     return directory / 'expected'
 
@@ -132,3 +132,39 @@ def agree(got, wanted, *keys):
     """Compares two lists of JSON objects by these keys. Later versions may add others."""
     assert wanted
     eq(*([[item.get(key) for key in keys] for item in items] for items in (got, wanted)))
+
+
+def same_json_lines(got, expected):
+    eq(got, [json.loads(line) for line in expected.read_text().splitlines()])
+
+
+def same_versions(command, mnt, expected):
+    """Here and below, command(WORD...) runs coterie beside the daemon whose mount is `mnt`."""
+    versions = json.loads(command('history', f'{mnt}/app', '--json').stdout)['versions']
+    keys = 'position', 'path', 'change', 'node', 'uid', 'program'
+    same_json_lines([[v[key] for key in keys] for v in versions], expected)
+
+
+def cksum(text):
+    return subprocess.check_output(['cksum'], input=text, text=True).strip()
+
+
+def same_shown(command, mnt, expected):
+    """Each line has a path, a position, and the cksum(1) of its content then, or `refused`."""
+    for line in expected.read_text().splitlines():
+        path, at, wanted = line.split(' ', 2)
+        done = command('show', f'{mnt}/{path}', '--at', at, check=False)
+        eq('refused' if done.returncode else cksum(done.stdout), wanted, line)
+
+
+def same_conflicts(command, expected):
+    rows = json.loads(command('conflicts', '--json').stdout)
+    keys = 'path', 'node', 'contested', 'estimate'
+    same_json_lines([sorted([row[key] for key in keys] for row in rows)], expected)
+
+
+def same_settings(command, expected):
+    """Compares locks_max, and the entries of the cluster log that have the tag `fixture`."""
+    log = json.loads(command('log', '--json').stdout)
+    texts = ''.join(entry['text'] + '\n' for entry in log if entry['tag'] == 'fixture')
+    eq(command('get', 'locks_max').stdout.strip() + ' ' + texts, expected.read_text())

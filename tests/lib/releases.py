@@ -1,6 +1,6 @@
-"""The real programs of released versions, built from the git history and kept in the cache.
+"""The real programs of the last release, built from the git history and kept in the cache.
 
-usage: releases.py BUILD-DIR      builds them all, ahead of the tests that need them
+usage: releases.py BUILD-DIR      builds them, ahead of the tests that need them
 """
 import fcntl
 import inspect
@@ -13,25 +13,9 @@ import cache
 from machine import Skip, need_program
 
 ROOT = Path(__file__).resolve().parents[2]
-COMMITS = {
-    '0.1.0': '8b1c4ec',
-    '0.2.0': '2baf113',
-    '0.3.0': 'd8b9809f',
-    '0.4.0': '201e02e0',
-    '0.5.0': '13c9ca07',
-    '0.6.0': '2760ebe6',
-    '0.7.0': '8df750c7',
-    '0.8.0': '8b59b19c',
-}
-LAST = list(COMMITS)[-1]
-PRECOMPILE = ROOT / 'tests/lib/precompile_release.cmake'
-NO_HISTORY = 'needs the commits of earlier releases, which a tarball or shallow clone lacks'
-
-
-def since(version):
-    """That release and all later ones."""
-    versions = list(COMMITS)
-    return versions[versions.index(version):]
+LAST = '0.9.0'
+COMMIT = '466771b9'
+NO_HISTORY = 'needs the commit of the last release, which a tarball or shallow clone lacks'
 
 
 def git(*words, check=True):
@@ -39,29 +23,24 @@ def git(*words, check=True):
                           stdout=subprocess.PIPE, check=check).stdout
 
 
-def commit_of(version):
+def need_commit():
     if not (ROOT / '.git').exists():
         raise Skip(NO_HISTORY)
     need_program('git')
-    commit = COMMITS[version]
-    if git('rev-parse', '--quiet', '--verify', commit + '^{commit}', check=False):
-        return commit
+    if git('rev-parse', '--quiet', '--verify', COMMIT + '^{commit}', check=False):
+        return
     if git('rev-parse', '--is-shallow-repository').strip() == b'true':
         raise Skip(NO_HISTORY)
-    raise Skip(f'this repository lacks {commit}, the commit of {version}')  # CI does not allow it
+    raise Skip(f'this repository lacks {COMMIT}, the commit of {LAST}')  # CI does not allow it
 
 
-def build(commit, directory):
-    subprocess.run(['tar', '-x', '-C', directory], input=git('archive', commit), check=True)
-    # Later releases precompile their headers themselves.
-    own = (directory / 'cmake/CoteriePrecompile.cmake').exists()
-    precompile = [] if own else [f'-DCMAKE_PROJECT_INCLUDE={PRECOMPILE}']
-    profile = ['coteried-pmxcfs'] if (directory / 'src/profile').exists() else []
+def build(directory):
+    subprocess.run(['tar', '-x', '-C', directory], input=git('archive', COMMIT), check=True)
     # Without optimization for speed, and without -Werror for compilers newer than the release.
     for command in (['cmake', '-B', 'build', '-G', 'Ninja', '-DBUILD_TESTING=OFF',
                      '-DCMAKE_BUILD_TYPE=Debug', '-DCMAKE_C_FLAGS_DEBUG=-w -pipe',
-                     '-DCOTERIE_WERROR=OFF', *precompile],
-                    ['ninja', '-C', 'build', 'coteried', 'coterie', *profile]):
+                     '-DCOTERIE_WERROR=OFF', '-DCOTERIE_CACHE='],
+                    ['ninja', '-C', 'build', 'coteried', 'coterie', 'coteried-pmxcfs']):
         done = subprocess.run(command, cwd=directory, text=True, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT)
         assert done.returncode == 0, done.stdout[-3000:]
@@ -82,30 +61,26 @@ def make_once(directory, make):
     return directory
 
 
-def cached(version):
-    commit = commit_of(version)
-    key = cache.key(commit, inspect.getsource(build), cache.toolchain())
-    return make_once(cache.directory('releases') / f'{version}-{key}',
-                     lambda scratch: build(commit, scratch))
+def cached():
+    need_commit()
+    key = cache.key(COMMIT, inspect.getsource(build), cache.toolchain())
+    return make_once(cache.directory('releases') / f'{LAST}-{key}', build)
 
 
-def programs(build_dir, version):
-    """The directory with the programs of `version`, below BUILD-DIR/releases.
+def programs(build_dir):
+    """The directory with the programs, below BUILD-DIR/releases.
 
     It is a copy, because the tests' other users and machines cannot reach the cache."""
-    return make_once(Path(build_dir, 'releases', version, 'bin'),
-                     lambda scratch: shutil.copytree(cached(version), scratch / 'bin',
-                                                     symlinks=True))
+    return make_once(Path(build_dir, 'releases', LAST, 'bin'),
+                     lambda scratch: shutil.copytree(cached(), scratch / 'bin', symlinks=True))
 
 
 def main():
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     try:
-        for version in COMMITS:
-            said = subprocess.check_output([programs(sys.argv[1], version) / 'coteried',
-                                            '--version'], text=True)
-            assert version in said.split(), said
+        said = subprocess.check_output([programs(sys.argv[1]) / 'coteried', '--version'], text=True)
+        assert LAST in said.split(), said
     except Skip as e:
         print(f'skipped: {e}')
         sys.exit(77)

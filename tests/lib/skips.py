@@ -9,7 +9,7 @@ REMEDIES = (
      'for lack of FUSE (run "modprobe fuse", or start the container with --privileged)'),
     (r'namespaces|loop device',
      'for lack of mounts or loop devices (start the container with --privileged)'),
-    (r'shallow clone', 'for lack of the earlier releases (use a full git clone)'),
+    (r'shallow clone', 'for lack of the last release (use a full git clone)'),
 )
 
 

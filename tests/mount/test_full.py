@@ -120,7 +120,7 @@ def deleting_files_restores_the_ballast(t):
         for i in range(0, count, 2):
             os.unlink(d.mnt / ('f%d' % i))
         wait_until(lambda: fits(d.mnt / 'new', os.urandom(2 * MIB)), 60, 'space on ' + fs)
-        d.coterie('set', 'history=off')  # nothing is pruned for the ballast
+        d.coterie('set', 'history=off', '--yes')  # nothing is pruned for the ballast
         d.sync(checkpoint=True)
         wait_until(lambda: fits(d.mnt / 'small', b'x') and os.path.exists(f'{d.db}-ballast'), 60,
                    'more space on ' + fs)

@@ -33,7 +33,7 @@ def generation(root: Path, number: int) -> Path:
 def work(d: Daemon, base: Path) -> None:
     for number in range(1, 1 << 20):
         source = generation(base / 'source', number)
-        if d.coterie('apply', source, '--delete', check=False).returncode != 0:
+        if d.coterie('apply', source, '--delete', '--yes', check=False).returncode != 0:
             return
         with open(base / 'acknowledged', 'ab') as f:
             f.write(b'.')

@@ -79,6 +79,27 @@ def reads_go_on_beside_a_blocked_checkpoint_and_scrub(t):
 
 
 @test
+def a_transaction_that_waits_for_the_disk_is_read_whole(t):
+    disk, d = on_own_disk(t, options=['--sync-level=file'])
+    source, tree = t.dir / 'source', d.mnt / 'conf'
+    source.mkdir()
+    for name in ('first', 'second', 'removed'):
+        (source / name).write_text('old')
+    d.coterie('apply', source, '--to', tree)
+    eq({path.read_text() for path in tree.iterdir()}, {'old'})
+    (source / 'removed').rename(source / 'created')
+    for path in source.iterdir():
+        path.write_text('new')
+    with disk.frozen():
+        applying = command(d, 'apply', source, '--to', tree, '--delete')
+        wait_until(lambda: (tree / 'first').read_text() == 'new', 60, 'the new file')
+        eq({path.name: path.read_text() for path in tree.iterdir()},
+           {'first': 'new', 'second': 'new', 'created': 'new'})
+        eq(((tree / 'removed').exists(), applying.poll()), (False, None))
+    eq(applying.wait(), 0)
+
+
+@test
 def blocked_commands_leave_the_control_socket_free(t):
     (t.dir / 'source').mkdir()
     (t.dir / 'source/large').write_bytes(os.urandom(6 << 20))

@@ -104,8 +104,9 @@ def make_a_cluster(blank, page):
 
 
 @test
-@follows(('Restart', 1), ('Upgrade', 1), ('After a crash', 1), ('Scrubs and repairs', 1))
-def restart_and_crash(cluster, restart, upgrade, crash, scrub):
+@follows(('Restart', 1), ('Upgrade', 0), ('Feature levels', 1), ('After a crash', 1),
+         ('Scrubs and repairs', 1))
+def restart_and_crash(cluster, restart, upgrade, levels, crash, scrub):
     """package.rolling upgrades to other packages."""
     nodes = one, two, _ = list(cluster.nodes.values())
     for node in nodes:
@@ -114,7 +115,7 @@ def restart_and_crash(cluster, restart, upgrade, crash, scrub):
         assert node.run('readlink /proc/%d/exe' % node.status()['pid']) == '/usr/sbin/coteried\n'
         one.wait_writable(3)
     assert upgrade.run_quoted(two, 'coterie members').count('synced') == 3
-    assert 'feature level' in upgrade.run(1, one)
+    assert 'feature level' in levels.run(1, one)
     crashed = two.status()['pid']
     two.run('kill -ABRT %d' % crashed)
     two.wait(lambda s: s['pid'] != crashed and s['primary'])

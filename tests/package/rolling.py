@@ -83,7 +83,7 @@ def versions(cluster):
 
 @test
 def three_nodes_run_the_release(cluster, build):
-    packages, release = packages_of(build / 'package-test/now'), releases.programs(build, releases.LAST)
+    packages, release = packages_of(build / 'package-test/now'), releases.programs(build)
     cluster.script('up', len(NODES), '--no-daemon')
     cluster.is_up = True
     for node in NODES:

@@ -13,7 +13,7 @@ from roots import Skip, Tests, group_options, need_programs, run, test
 group_options(__name__, tier='nightly', seconds=900)
 
 PACKAGES = '''acl adduser attr bind9-host ca-certificates certbot corosync cron curl dbus fuse3 git
-              iproute2 libarchive13t64 libglib2.0-0t64 libjansson4 netbase nftables nginx
+              iproute2 libarchive13t64 libglib2.0-0t64 libisal2 libjansson4 netbase nftables nginx
               openssh-server openssl pebble procps python3 sudo systemd-sysv'''.split()
 # The machines call pivot_root, which fails in a chroot.
 ENTER = '''root=$1 source=$2 build=$3; shift 3

@@ -32,8 +32,9 @@ def for_each(function: Callable[[Example], object]) -> None:
 
 
 def follow(node: Node, heading: str, number: int) -> str:
-    """Runs a block of the guide, and agrees if it asks."""
-    return node.run('exec <<<y\n' + '\n'.join(PAGE[heading].blocks[number - 1]))
+    """Runs a block of the guide as a script, in which an adoption needs --yes."""
+    lines = PAGE[heading].blocks[number - 1]
+    return node.run('\n'.join(line + ' --yes' * ('service adopt' in line) for line in lines))
 
 
 def check_logins(one: Node, two: Node) -> None:
@@ -285,19 +286,6 @@ def a_reboot_during_a_held_typo_stops_nothing(net: Network, one: Node, two: Node
     for node in (one, two):
         node.wait_writable(2)
     for_each(lambda example: example.release(net, 6))
-
-
-@test
-def definitions_of_0_4_work_and_are_updated(net: Network, one: Node, two: Node) -> None:
-    path = f'{DEFINITIONS}/haproxy.conf'
-    current = two.run('cat ' + path)
-    old = (SOURCE / 'src/cli/adopt/examples-0.4/haproxy.conf').read_text()
-    two.write(path[1:], re.sub(r'(?m)^(check|standby|reload|health) = .*',
-                               lambda line: re.search(f'(?m)^{line[1]} = .*', old)[0], current))
-    two.run(f'! grep coterie-adapter {path}; systemctl restart coterie-service')
-    EXAMPLES['haproxy'].release(net, 7)
-    assert "old example's commands" in two.run('coterie service adopt haproxy --yes')
-    assert two.run('cat ' + path) == current
 
 
 def main(tests: Tests, functions: list[Callable[..., None]], build: Path) -> None:

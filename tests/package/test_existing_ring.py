@@ -38,8 +38,8 @@ MANAGER = '''mkdir -p /run/manager/tree
                  --db /run/manager/db /run/manager/tree'''
 STATE = '''systemctl show -p InvocationID,ActiveState,UnitFileState corosync manager
            stat -c '%n %i %z' /etc/corosync/*'''
-# Version 0.3.0 does not say that it is in the ring.
-OLD_PEER = '''read -r describe
+# It has the name of a node, but is not in the ring.
+NAMESAKE = '''read -r describe
               echo '{"reply": 1, "name": "three", "host": "three", "feature_level_max": 99}' '''
 WARNING = 'other programs use corosync (process groups: manager)'
 
@@ -61,6 +61,11 @@ def declines(node: Node, words: str) -> None:
     assert WARNING in said and '[y/N]' in said, said
 
 
+def refuses(node: Node, words: str) -> None:
+    said = node.run('coterie cluster ' + words, 1)
+    assert WARNING in said and f'to go on anyway: coterie cluster {words} --yes' in said, said
+
+
 def await_output(node: Node, command: str, text: str) -> None:
     wait(lambda: text in node.run(command, None), 90 * FACTOR, lambda: node.run(command, None),
          pause=0.3)
@@ -79,13 +84,25 @@ def check_no_loss(node: Node) -> None:
 @test
 def a_standalone_tree_moves_onto_the_ring(one: Node, two: Node, three: Node) -> None:
     make_standalone(one)
+    one.run(f'sed "/^version/a config_version: 9" {CONF} >{TREE}/corosync.conf')
+    says(one, 'create --existing-ring', 'version above 9; nothing was changed', 1)
+    one.run(f'rm {TREE}/corosync.conf')
+    one.run(f'chown :70001 {TREE}/kept; chmod 640 {TREE}/kept')
     with undisturbed(one, two, three):
         says(one, 'create theirs', '--existing-ring', 1)
         says(one, 'create ours --existing-ring', 'is named "theirs"', 1)
         says(one, 'create --existing-ring', 'founded')
         says(one, 'create --existing-ring', 'nothing was changed')
         says(two, 'create --existing-ring', 'already runs on node 1', 1)
-        says(one, 'add two', 'still without Coterie: three')
+        for node, name in (one, 'dns'), (two, 'smtp'):
+            node.run(f'groupadd -g 70001 {name}')
+        says(one, 'add two --force', 'still without Coterie: three')
+        three.run('groupadd -g 70001 smtp')
+        said = one.run('coterie cluster add three', 1)
+        assert 'gid 70001, which is dns on this node, smtp on three' in said, said
+        assert 'to go on anyway: coterie cluster add three --force' in said, said
+        three.run('systemctl is-active coterie', 3)
+        three.run('groupmod -n dns smtp')
         says(one, 'add three', 'three is synced')
     for node in one, two, three:
         node.wait_writable(3)
@@ -97,6 +114,7 @@ def a_terminal_is_asked(one: Node, two: Node, three: Node) -> None:
     with undisturbed(one, two, three):
         declines(one, 'remove three')
         declines(three, 'retire --force')
+        refuses(three, 'retire --force')
 
 
 @test
@@ -123,8 +141,8 @@ def only_coterie_leaves_a_node(one: Node, two: Node, three: Node) -> None:
         two.wait_writable(2)
         says(one, 'status', 'node 3 (three) is in the ring without a daemon')
         says(one, 'remove three --ssh false', 'still runs corosync', 1)
-        one.write('root/old', OLD_PEER)
-        says(one, 'add three --ssh "sh old"', 'would restart corosync', 1)
+        one.write('root/namesake', NAMESAKE)
+        says(one, 'add three --ssh "sh namesake"', 'this is another machine', 1)
         says(one, 'conf apply ' + one.edit(CONF, 'token: 5000', 'token: 6000'),
              'would keep its old corosync.conf', 1)
         says(one, 'remove two --keep-corosync', 'no quorum', 1)
@@ -132,15 +150,20 @@ def only_coterie_leaves_a_node(one: Node, two: Node, three: Node) -> None:
 
 
 @test
-def a_script_is_warned_and_goes_on(one: Node, two: Node, _: Node) -> None:
-    says(one, 'remove three', WARNING)
-    with undisturbed(one, two):
+def a_script_needs_yes(one: Node, two: Node, three: Node) -> None:
+    with undisturbed(one, two, three):
+        refuses(one, 'remove three')
+    says(one, 'remove three --yes', 'removed node 3')
+    with undisturbed(one, two, three):
+        refuses(one, 'add three --address 10.79.0.3')
+        says(one, 'add three --address 10.79.0.3 --dry-run', WARNING)
         declines(one, 'add three --address 10.79.0.3')
     two.run('systemctl stop corosync')
     one.wait(lambda status: not status['cluster']['quorate'])
     declines(one, 'force-quorum')
+    refuses(one, 'force-quorum')
     assert not one.status()['cluster']['quorate']
-    says(one, 'force-quorum', WARNING)
+    says(one, 'force-quorum --yes', 'this node is writable')
     assert one.status()['offline'] == [{'node': 2, 'name': 'two', 'votes': 1, 'witness': 'none',
                                         'vote_counts': False, 'has_directory': False}]
 

@@ -207,7 +207,8 @@ def a_directory_is_restored_exactly_or_not_at_all(page, one, two, _):
     one.run(f'''cd {TREE}/app; echo two >conf; chown 0:0 conf; setfattr -n user.new -v x conf
                 rm link; mkdir link; touch link/new new big; rmdir empty; chmod 755 private
                 setfacl -b private/key; setfacl -d -m u:90:rwx .''')
-    one.run(restore)
+    assert 'user 12 would own' in one.run(restore, 1)
+    one.run(restore.replace('--times', '--times --expose'))
     assert two.run(listing) == before, (before, two.run(listing))
     chunks = [path for path in one.file('/var/backups/coterie').rglob('*') if path.is_file()]
     one.run('rm /' + str(max(chunks, key=lambda path: path.stat().st_size).relative_to(one.root)))

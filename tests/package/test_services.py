@@ -73,7 +73,7 @@ def one_command_adopts_a_service(net, one, two, three):
     one.run('postconf -X myhostname')
     said = one.run('coterie service adopt postfix --all', 1)
     assert '-myhostname = three' in said and 'nothing was changed' in said, said
-    one.run('echo y | coterie service adopt postfix --all')
+    one.run('coterie service adopt postfix --all --yes')
     for name in ('nginx', 'bind9'):
         one.run(f'coterie service adopt {name} --all')
     assert keys == [node.run('cat /etc/bind/rndc.key') for node in (one, two, three)]

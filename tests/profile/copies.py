@@ -2,11 +2,13 @@
 import random
 
 import daemon
+import faults
 from harness import eq
 from hosts import DATABASE, Host
 
 STATE = '/var/lib/pve-cluster'
 PLACED = 'was put in place'
+HURRY = 'profile.hurry=EIO@1+'  # the refresh timer's period is 100 ms
 
 
 def text(seed, size=9000):
@@ -31,7 +33,14 @@ def copy(host):
     return host.path(DATABASE).read_bytes()
 
 
+def is_fresh(host):
+    host.path('/run/probe.db').write_bytes(copy(host))
+    checked = host.coterie('check', '/run/probe.db', '--json', check=False).stdout
+    return host.status()['digest'] in checked
+
+
 def put(host, data, wipe=False):
+    faults.before(host.node)
     if wipe:
         host.run('find', STATE, '-mindepth', '1', '-delete')
     host.path(DATABASE).write_bytes(data)

@@ -15,6 +15,7 @@ import struct
 import time
 from pathlib import Path
 
+import faults
 from daemon import BIN, process_state, wait_until
 from harness import eq
 from hosts import DATABASE, PATIENCE, Network, corosync_conf, hold
@@ -88,6 +89,7 @@ class Disk:
 
     def fail(self):
         """The kernel makes it read-only under open files, as after an error of the device."""
+        faults.before(self.host.node)
         self.remount('abort')
 
     def lose_power(self):
@@ -208,6 +210,7 @@ class Cluster:
         self.wait_for_votes()
 
     def cut_power(self, *nodes):
+        faults.before(*(node.node for node in nodes))
         signal_all(nodes, signal.SIGSTOP)  # so that none sees another go
         disks = [self.disks[node] for node in nodes if node in self.disks]
         for disk in disks:

@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import daemon
+import faults
 from client import Remote
 from daemon import process_state, wait_until
 from machine import need_fuse, need_program
@@ -73,6 +74,9 @@ class Host:
         self.prefix = ['nsenter', '-t', str(self.holder), '-m', '-n', '-u', '--']
         self.tree = self.path('/etc/pve')
         self.corosync = None
+        self.node = faults.Node(self.name, str(daemon.BIN / 'coterie'), root=str(self.path('/')),
+                                enter=tuple(self.prefix))
+        faults.watch(lambda: [self.node])
 
     def path(self, path):
         return Path('/proc/%d/root%s' % (self.holder, path))
@@ -89,6 +93,7 @@ class Host:
                                     stdout=output, stderr=output)
 
     def coterie(self, *argv, **kw):
+        faults.before_command(self.node, argv)
         return self.run(daemon.BIN / 'coterie', *argv, **kw)
 
     def status(self):
@@ -110,14 +115,18 @@ class Host:
 
     def stop(self, how=signal.SIGTERM, pid=None):
         pid = pid or self.pid()
+        faults.before(self.node, orderly=how == signal.SIGTERM)
         os.kill(pid, how)
         wait_until(lambda: process_state(pid) is None, PATIENCE, 'the daemon ends')
+        if how == signal.SIGTERM:
+            faults.stopped(self.node)
 
     def start_corosync(self):
         need_program('corosync')
         self.corosync = self.spawn('corosync', '-f')
 
     def stop_corosync(self):
+        faults.before(self.node)
         self.corosync.terminate()
         self.corosync.wait()
 
@@ -171,9 +180,11 @@ class Network:
                        check=True)
 
     def isolate(self, host):
+        faults.before()
         self.link('set', host.name, 'nomaster')
 
     def reconnect(self, host):
+        faults.before()
         self.link('set', host.name, 'master', 'br0')
 
     def wait_complete(self):

@@ -2,11 +2,11 @@
 import os
 import signal
 
-import daemon
-import releases
-from copies import STATE, checkpoints, copy, files, fill, put, serves, stopped_host
+from copies import PLACED, STATE, checkpoints, copy, files, fill, put, serves, stopped_host
 from harness import eq, test
 from hosts import DATABASE, PATIENCE, Host, wait_until
+from machine import run
+from released_files import same_as_archived, unpack
 
 LINK = DATABASE + '-link'
 DUMP = STATE + '/backup/config-1.sql.gz'
@@ -83,25 +83,18 @@ def a_join_after_a_crash_keeps_the_log_for_the_dump(t):
     serves(host, logged, placed=False)
 
 
-@test(timeout=900)
-def an_upgrade_removes_the_link_and_the_release_can_return(t):
-    old = releases.programs(daemon.BIN.parent, '0.7.0') / 'coteried-pmxcfs'
-    host = Host(t.dir)
-    for seed, end in enumerate((signal.SIGTERM, signal.SIGKILL)):
-        host.run(old)
-        wanted = fill(host, seed)
-        host.stop(end)
+@test
+def the_first_start_removes_the_link_of_0_7_0(t):
+    expected, host = unpack(t.dir, '0.7.0', 'linked'), Host(t.dir)
+    for name in 'stopped', 'killed':
+        run('cp', '-aT', t.dir / name, host.path(STATE))
         eq(names(host), (2, True))
-        serves(host, wanted, placed=False)
+        eq(PLACED in host.start('-l').stderr, False)
+        same_as_archived(host.tree / 'priv', expected / name)
+        host.write('later', 'writable')
+        host.stop()
         eq(names(host), (1, False))
-
-    host.run('cp', old, '/var/lib/program')
-    host.run('/var/lib/program')
-    host.run('cp', '--remove-destination', daemon.BIN / 'coteried-pmxcfs', '/var/lib/program')
-    host.coterie('restart')
-    eq(names(host), (1, False))
-    host.stop()
-    eq(names(host), (1, False))
+        host.run('find', STATE, '-mindepth', '1', '-delete')
 
 
 @test

@@ -442,7 +442,7 @@ def removing_the_rule_is_refused(t):
 @test
 def a_lost_rule_is_added_again(t):
     host = started(t, sample=True)
-    control = daemon.Daemon(t.dir / 'control')  # an older coterie does not refuse the removal
+    control = daemon.Daemon(t.dir / 'control')  # the command itself would refuse the removal
     control.run_dir = host.path('/run/coterie')
     rules = control.ask('rule', 'list')
     control.ask('rule', 'remove', 'pmxcfs')

@@ -7,7 +7,6 @@ import releases
 from harness import eq, fails, test
 from hosts import DATABASE, PATIENCE, Network, corosync_conf, wait_until
 from pvecm import HOST_CONF, add, create, end, mark, printed, set_nodes, switch
-from registry import test_release
 
 
 def cluster_of(t, count):
@@ -150,8 +149,9 @@ def a_member_without_a_directory_is_not_taken_for_a_voter(t):
     alder.stop()
 
 
-def a_pair_goes_on_beside_a_release_and_goes_back(t, version):
-    old = releases.programs(daemon.BIN.parent, version) / 'coteried-pmxcfs'
+@test(timeout=600)
+def a_pair_goes_on_beside_the_last_release_and_goes_back(t):
+    old = releases.programs(daemon.BIN.parent) / 'coteried-pmxcfs'
     alder, birch = cluster_of(t, 2)
 
     def both_have(text):
@@ -175,7 +175,3 @@ def a_pair_goes_on_beside_a_release_and_goes_back(t, version):
         host.run(old)
     both_have('before going back')
     stop(alder, birch)
-
-
-for release in releases.since('0.7.0'):
-    test_release(__name__, release, a_pair_goes_on_beside_a_release_and_goes_back, timeout=600)

@@ -6,11 +6,10 @@ import shutil
 from functools import partial
 
 from harness import eq, group_options
-from hosts import DATABASE, PATIENCE, Host, Network, wait_until
+from hosts import DATABASE, PATIENCE, Host, Network, corosync_conf, wait_until
 from machine import need_program, run
 from registry import test_release
-from releases import since
-from released_files import as_archived, same_lines, stop_and_check, unpack
+from released_files import as_archived, cksum, same_lines, same_settings, stop_and_check, unpack
 
 group_options(__name__, tier='standard')
 
@@ -18,7 +17,7 @@ STATE = '/var/lib/pve-cluster'
 
 
 def configure(t, host):
-    """From 0.8.0 on, the unpacked files include the release's options."""
+    """The unpacked files of 0.8.0 include the release's options."""
     released = t.dir / 'pmxcfs.conf'
     options = released.read_text() if released.exists() else 'log_size = 1M\n'
     host.path('/etc/coterie/pmxcfs.conf').write_text(options)
@@ -47,6 +46,11 @@ def serves(host, manifest, lock=None):
     eq(age['value'], 3650 * 86400)
     log = json.loads(host.coterie('log', '--json').stdout)
     eq([entry['text'] for entry in log if entry['tag'] == 'fixture'], ['kept'])
+    goes_on(host, lock)
+
+
+def goes_on(host, lock=None):
+    """Writes under the stored rule, and then deletes the host's database."""
     host.wait_quorate()
     under_a_rule = host.tree / 'nodes/fixture/own'
     under_a_rule.touch()
@@ -136,23 +140,24 @@ def what_a_join_leaves_of_a_killed_host_is_its_tree(t, version):
     serves(host, expected / 'host-on-disk', 'ha_old')
 
 
-def released_pair(t):
+def released_pair(t, stored):
     """Two hosts with the names and files that the release had. Only corosync runs."""
     hosts = Network(t.dir, 2).hosts
     for host in hosts:
         host.run('hostname', f'node{host.number}')
         host.path('/etc/hosts').write_text('192.0.2.1 node1\n192.0.2.2 node2\n')
         configure(t, host)
-        for name in 'corosync.conf', 'authkey':
-            shutil.copy(t.dir / 'pair' / name, host.path('/etc/corosync'))
-        run('cp', '-aT', t.dir / f'pair/{host.number}/pve-cluster', host.path(STATE))
+        for path in stored.iterdir():
+            if path.is_file():
+                shutil.copy(path, host.path('/etc/corosync'))
+        run('cp', '-aT', stored / f'{host.number}/pve-cluster', host.path(STATE))
         host.start_corosync()
     return hosts
 
 
 def a_stale_partner_waits_for_the_host_that_wrote_alone(t, version):
     expected = unpack(t.dir, version)
-    hosts = survivor, partner = released_pair(t)
+    hosts = survivor, partner = released_pair(t, t.dir / 'pair')
     partner.start()
     same_files(partner.tree, expected / 'partner')
     wait_until(lambda: 'which may have newer changes' in partner.status()['reason'], PATIENCE,
@@ -171,6 +176,74 @@ def a_stale_partner_waits_for_the_host_that_wrote_alone(t, version):
         host.coterie('check', DATABASE)
 
 
+def serves_across_a_restart(host, expected, name, files):
+    host.start()
+    same_files(host.tree, expected / f'{name}-{files}')
+    host.stop()
+    host.coterie('check', DATABASE)
+    host.start()
+    same_files(host.tree, expected / f'{name}-{files}')
+    same_settings(host.coterie, expected / f'{name}-settings')
+
+
+def each_kind_of_copy_keeps_its_tail(t, version):
+    need_program('sqlite3')
+    expected, host = unpack(t.dir, version), empty_host(t)
+    for name in 'profile2', 'profile4':  # by feature level
+        stored = t.dir / name
+        run('sqlite3', stored / 'loaded.db', f".read '{stored}/dump.sql'")
+        for copy in 'live.db', 'online.db', 'loaded.db', 'host/config.db':
+            shutil.copy(stored / copy, host.path(DATABASE))
+            host.coterie('check', DATABASE)
+            serves_across_a_restart(host, expected, name, 'copy')
+            goes_on(host)
+
+
+def a_killed_host_replays_its_log_beyond_the_tail(t, version):
+    expected, host = unpack(t.dir, version), empty_host(t)
+    for name in 'profile2', 'profile4':
+        run('cp', '-aT', t.dir / name / 'host', host.path(STATE))
+        serves_across_a_restart(host, expected, name, 'host')
+        at, content = (expected / f'{name}-version').read_text().strip().split(' ', 1)
+        guest = '/etc/pve/nodes/fixture/qemu-server/104.conf'
+        eq(cksum(host.coterie('show', guest, '--at', at).stdout), content)
+        goes_on(host)
+
+
+def has_kept(host, path, text):
+    """In the tree, or in a conflict record."""
+    file = host.tree / path
+    return (file.exists() and file.read_text() == text) or text == host.coterie(
+        'conflicts', 'show', '/' + path, '--content', check=False).stdout
+
+
+def a_split_pair_meets_and_loses_nothing(t, version):
+    """Host 1 wrote alone and then in local mode. Host 2 was forced later, and was killed."""
+    unpack(t.dir, version)
+    conf = corosync_conf(1, 2).replace('grove', 'fixture')
+    (t.dir / 'hosts/corosync.conf').write_text(
+        conf.replace('alder', 'node1').replace('birch', 'node2'))
+    hosts = alone, forced = released_pair(t, t.dir / 'hosts')
+    for host in forced, alone:
+        host.start()
+    for host in hosts:
+        wait_until(lambda: [m['synced'] for m in host.status()['members']] == [True, True]
+                   and host.status()['writable'], PATIENCE, 'the pair has met')
+    guests = [f'nodes/node1/qemu-server/{number}.conf' for number in range(100, 130)]
+    for host, text, paths in ((alone, 'alone\n', ['priv/both', *guests]),
+                              (alone, 'local\n', ['priv/local']),
+                              (forced, 'forced\n',
+                               ['priv/both', 'nodes/node2/qemu-server/200.conf'])):
+        for path in paths:
+            wait_until(lambda: has_kept(host, path, text), PATIENCE, f'{path} on {host.name}')
+    forced.wait_quorate()
+    forced.write('priv/both', 'met')
+    eq((alone.tree / 'priv/both').read_text(), 'met')
+    for host in hosts:
+        host.stop()
+        host.coterie('check', DATABASE)
+
+
 CHECKS = {
     '0.7.0': [each_kind_of_copy_of_config_db_is_a_backup,
               a_killed_host_replays_its_log,
@@ -182,8 +255,11 @@ CHECKS = {
               the_copy_that_a_restore_has_kept_is_a_backup,
               what_a_join_leaves_of_a_killed_host_is_its_tree,
               a_stale_partner_waits_for_the_host_that_wrote_alone],
+    '0.9.0': [each_kind_of_copy_keeps_its_tail,
+              a_killed_host_replays_its_log_beyond_the_tail,
+              a_split_pair_meets_and_loses_nothing],
 }
 
-for release in since('0.7.0'):  # so every release needs its row
-    for check in CHECKS[release]:
+for release, checks in CHECKS.items():
+    for check in checks:
         test_release(__name__, release, check)

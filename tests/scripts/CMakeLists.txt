@@ -1,2 +1,2 @@
-# Users' scripts give the results that were recorded with the releases.
+# Users' scripts give the results that were recorded with the last release.
 coterie_python_tests()

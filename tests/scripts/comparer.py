@@ -1,6 +1,6 @@
 """Decides from the recordings and differences.toml what a script must print, and compares that.
 
-A line that begins with KEY names a JSON key or a metric. Those of all releases must appear, in any
+A line that begins with KEY names a JSON key or a metric. Those of the release must appear, in any
 order, and more may. All other lines are the result, which must be exact."""
 import difflib
 import tomllib
@@ -24,9 +24,9 @@ def keys_of(lines):
 def parse_differences(text, names):
     """Returns the entries by the name of the situation, which must be among `names`."""
     entries = {}
-    for entry in tomllib.loads(text)['difference']:
-        assert set(entry) in ({'scripts', 'why', 'holds'}, {'scripts', 'why', 'result'}) \
-            and all(entry.values()), f'an entry needs scripts, why, and holds or result: {entry}'
+    for entry in tomllib.loads(text).get('difference', []):
+        assert set(entry) == {'scripts', 'why', 'result'} and all(entry.values()), \
+            f'an entry needs scripts, why and result: {entry}'
         for name in entry['scripts']:
             assert name in names, f'differences.toml lists {name}, which does not exist'
             assert name not in entries, f'differences.toml lists {name} twice'
@@ -39,24 +39,13 @@ def differences():
                              {situation.name for situation in situations.find()})
 
 
-def expected(name, outputs, entry):
-    """The lines that hold, given each release's lines and the entry of differences.toml, if any."""
-    assert outputs, f'{name} has no up-to-date recording; run tests/scripts/record.py'
-    results = {version: result_of(lines) for version, lines in outputs.items()}
-    result, *others = results.values()
-    agree = all(other == result for other in others)
-    if not entry:
-        assert agree, (f'{name}: the releases differ; say in differences.toml which result holds\n'
-                       + recordings.as_text(results))
-    elif 'holds' in entry:
-        assert not agree, f'{name}: the releases agree; remove it from differences.toml'
-        assert entry['holds'] in results, f'{name}: {entry["holds"]} is no recorded release'
-        result = results[entry['holds']]
-    else:
-        result = entry['result'].splitlines()
-        assert result not in results.values(), \
-            f'{name}: a release has that result; use `holds`, or remove it from differences.toml'
-    return result + sorted(set().union(*map(keys_of, outputs.values())))
+def expected(name, recorded, entry):
+    """The lines that hold, given the recorded ones and the entry of differences.toml, if any."""
+    assert recorded, f'{name} has no up-to-date recording; run tests/scripts/record.py'
+    result = entry['result'].splitlines() if entry else result_of(recorded)
+    assert not entry or result != result_of(recorded), \
+        f'{name}: the release has that result; remove it from differences.toml'
+    return result + sorted(keys_of(recorded))
 
 
 def mismatches(wanted, got):

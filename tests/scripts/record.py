@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Records what scripts print with the releases, where that is not recorded yet. Run it as root.
+"""Records what scripts print with the last release, where that is not recorded yet.
 
-The programs are built from the commits in tests/lib/releases.py. No option selects others."""
+Run it as root. The programs are built from the commit in tests/lib/releases.py. No option selects
+others."""
 import argparse
 import sys
 from pathlib import Path
@@ -15,17 +16,14 @@ import recordings  # noqa: E402
 import situations  # noqa: E402
 
 
-def record(situation, times, afresh):
-    kept = {} if afresh else recordings.stored(situation)
-    missing = [version for version in situations.RELEASES if version not in kept]
-    outputs = recordings.take(situation, missing)
+def record(situation, times):
+    lines = recordings.take(situation)
     for _ in range(times - 1):
-        again = recordings.take(situation, missing)
-        assert again == outputs, (f'{situation.name} is unsteady. One run gave\n'
-                                  f'{recordings.as_text(outputs)}and another\n'
-                                  f'{recordings.as_text(again)}')
-    outputs |= kept
-    recordings.write(situation, {version: outputs[version] for version in situations.RELEASES})
+        again = recordings.take(situation)
+        assert again == lines, (f'{situation.name} is unsteady. One run gave\n'
+                                f'{recordings.as_text(lines)}and another\n'
+                                f'{recordings.as_text(again)}')
+    recordings.write(situation, lines)
     print(f'recorded {situation.name}', flush=True)
 
 
@@ -45,8 +43,7 @@ def main():
     machine.need_fuse()
     machine.need_program(*situations.PROGRAMS)
     logins.leave_login()
-    situations.side_by_side(lambda s: record(s, options.times, afresh=bool(options.names)),
-                            map(known.get, names))
+    situations.side_by_side(lambda s: record(s, options.times), map(known.get, names))
 
 
 if __name__ == '__main__':

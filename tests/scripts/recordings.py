@@ -1,10 +1,12 @@
-"""What the releases printed in each situation.
+"""What the last release printed in each situation.
 
-recorded/NAME.txt begins with the digest of the script. Each distinct output follows, below a line
-`==> VERSION...` that names the releases that printed it."""
-import re
+recorded/NAME.txt begins with a line that names the release and the digest of the script."""
+import functools
 
-from situations import HERE, RELEASES, programs_of
+import releases
+from situations import HERE
+
+release_programs = functools.cache(releases.cached)
 
 
 def path_of(situation):
@@ -12,40 +14,25 @@ def path_of(situation):
 
 
 def header(situation):
-    return f'Written by record.py for script {situation.digest}\n'
-
-
-def stored(situation):
-    """The lines of each release that was recorded with the script as it is."""
-    path = path_of(situation)
-    first, *parts = re.split(r'^==> (.*)\n', path.read_text() if path.exists() else '', flags=re.M)
-    if first != header(situation):
-        return {}
-    return {version: text.splitlines() for versions, text in zip(parts[::2], parts[1::2])
-            for version in versions.split()}
+    return f'Written by record.py with {releases.LAST} for script {situation.digest}'
 
 
 def read(situation):
-    """Each release's lines, or None if the recording is missing or out of date."""
-    outputs = stored(situation)
-    if outputs.keys() != set(RELEASES):
-        return None
-    return {version: outputs[version] for version in RELEASES}
+    """The recorded lines, or None if the recording is missing or out of date."""
+    path = path_of(situation)
+    lines = path.read_text().splitlines() if path.exists() else []
+    return lines[1:] if lines[:1] == [header(situation)] else None
 
 
-def take(situation, versions=RELEASES):
-    """Each release's lines, from the programs that are built from its commit."""
-    return {version: situation.play(programs_of(version)).stdout.splitlines()
-            for version in versions}
+def take(situation):
+    """The lines that the programs print which are built from the release's commit."""
+    return situation.play(release_programs()).stdout.splitlines()
 
 
-def as_text(outputs):
-    versions = {}
-    for version, lines in outputs.items():
-        versions.setdefault('\n'.join(lines), []).append(version)
-    return ''.join(f'==> {" ".join(names)}\n{text}\n' for text, names in versions.items())
+def as_text(lines):
+    return ''.join(line + '\n' for line in lines)
 
 
-def write(situation, outputs):
+def write(situation, lines):
     path_of(situation).parent.mkdir(parents=True, exist_ok=True)
-    path_of(situation).write_text(header(situation) + as_text(outputs))
+    path_of(situation).write_text(as_text([header(situation), *lines]))

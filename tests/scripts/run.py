@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares users' scripts with the releases: tests/scripts/run.py GROUP...   See --help."""
+"""Compares users' scripts with the last release: tests/scripts/run.py GROUP...   See --help."""
 import sys
 from pathlib import Path
 

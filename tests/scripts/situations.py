@@ -1,6 +1,5 @@
 """Finds the scripts in situations/, and runs them in the sandbox."""
 import dataclasses
-import functools
 import hashlib
 import os
 import re
@@ -8,22 +7,16 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import releases
-
 HERE = Path(__file__).resolve().parent
-RELEASES = releases.since('0.5.0')
 PROGRAMS = ('jq', 'git', 'rsync', 'sudo', 'setfacl', 'getfattr', 'ps', 'start-stop-daemon', 'zstd',
             'corosync', 'ip', 'sqlite3')
 TIME_LIMIT = 240  # seconds; it only ends a script that hangs
-OPTIONS = {'sleeps', 'old-tree'}
-
-programs_of = functools.cache(releases.cached)
+OPTIONS = {'sleeps'}
 
 
 @dataclasses.dataclass(frozen=True)
 class Situation:
     script: Path
-    old_tree: bool = False  # the first of RELEASES has created the tree
 
     @property
     def subject(self):
@@ -31,12 +24,12 @@ class Situation:
 
     @property
     def name(self):
-        return f'{self.subject}/{self.script.stem}' + '_on_an_old_tree' * self.old_tree
+        return f'{self.subject}/{self.script.stem}'
 
     @property
     def options(self):
         found = set(' '.join(re.findall('^# options:(.*)', self.script.read_text(), re.M)).split())
-        assert found <= OPTIONS, f'{self.script}: the options are {" and ".join(sorted(OPTIONS))}'
+        assert found <= OPTIONS, f'{self.script}: unknown options {sorted(found - OPTIONS)}'
         return found
 
     @property
@@ -46,12 +39,11 @@ class Situation:
 
     def play(self, programs):
         """Returns the finished process."""
-        creator = [programs_of(RELEASES[0])] if self.old_tree else []
         limit = int(TIME_LIMIT * float(os.environ.get('COTERIE_TIMEOUT_FACTOR', 1)))
         done = subprocess.run(
             ['unshare', '--mount', '--net', '--pid', '--uts', '--fork', '--kill-child',
              '--mount-proc', 'env', '--default-signal', 'setsid', HERE / 'sandbox/boot.sh',
-             self.script, programs, *creator],
+             self.script, programs],
             env={'PATH': '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
                  'HOME': '/run/work', 'TMPDIR': '/var/tmp', 'LC_ALL': 'C.UTF-8', 'TZ': 'UTC',
                  'TERM': 'xterm', 'TIME_LIMIT': str(limit)},
@@ -62,10 +54,7 @@ class Situation:
 
 
 def find():
-    for script in sorted(HERE.glob('situations/**/*.sh')):
-        yield Situation(script)
-        if 'old-tree' in Situation(script).options:
-            yield Situation(script, old_tree=True)
+    return [Situation(script) for script in sorted(HERE.glob('situations/**/*.sh'))]
 
 
 def side_by_side(function, situations):

@@ -2,6 +2,7 @@
 import re
 import shutil
 import subprocess
+from unittest import mock
 
 import comparer
 import recordings
@@ -24,7 +25,7 @@ def refused(message, function, *arguments):
 
 @test(needs_fuse=False)
 def every_script_has_a_group_and_one_result(t):
-    every, entries = list(situations.find()), comparer.differences()
+    every, entries = situations.find(), comparer.differences()
     for s in every:
         assert (HERE / f'test_{s.subject}.py').exists(), f'no group runs {s.name}'
         comparer.expected(s.name, recordings.read(s), entries.get(s.name))
@@ -63,24 +64,25 @@ def a_changed_script_needs_a_new_recording(t):
     assert recordings.read(Situation(copy))
     copy.write_text(PUT.read_text() + 'true\n')
     refused('no up-to-date recording', comparer.check, Situation(copy))
-    eq(recordings.stored(Situation(copy)), {}, 'what the recorder would keep')
 
 
 @test(needs_fuse=False)
-def missing_and_stale_entries_fail(t):
-    same, differing = {'1': ['a', 'KEY x'], '2': ['KEY y', 'a']}, {'1': ['a'], '2': ['b']}
-    eq(comparer.expected('s', same, None), ['a', 'KEY x', 'KEY y'])
-    eq(comparer.expected('s', same, {'result': 'c\n'}), ['c', 'KEY x', 'KEY y'])
-    eq([comparer.expected('s', differing, {'holds': v}) for v in '12'], [['a'], ['b']])
-    for message, outputs, entry in (('the releases differ', differing, None),
-                                    ('the releases agree', same, {'holds': '1'}),
-                                    ('no recorded release', differing, {'holds': '3'}),
-                                    ('a release has that result', differing, {'result': 'b\n'})):
-        refused(message, comparer.expected, 's', outputs, entry)
-    entry = '[[difference]]\nscripts = ["s"]\nholds = "1"\nwhy = "reason"\n'
+def a_new_release_needs_new_recordings(t):
+    with mock.patch('releases.LAST', '99.0.0'):
+        refused('no up-to-date recording', comparer.check, Situation(PUT))
+
+
+@test(needs_fuse=False)
+def stale_and_malformed_entries_fail(t):
+    recorded = ['KEY y', 'a', 'KEY x']
+    eq(comparer.expected('s', recorded, None), ['a', 'KEY x', 'KEY y'])
+    eq(comparer.expected('s', recorded, {'result': 'c\n'}), ['c', 'KEY x', 'KEY y'])
+    refused('the release has that result', comparer.expected, 's', recorded, {'result': 'a\n'})
+    entry = '[[difference]]\nscripts = ["s"]\nresult = "c"\nwhy = "reason"\n'
+    eq([list(comparer.parse_differences(text, {'s'})) for text in ('', entry)], [[], ['s']])
     for message, text in (('does not exist', entry.replace('"s"', '"gone"')), ('twice', entry * 2),
                           ('an entry needs', entry.replace('reason', '')),
-                          ('an entry needs', entry + 'result = "c"')):
+                          ('an entry needs', entry + 'other = "key"')):
         refused(message, comparer.parse_differences, text, {'s'})
 
 
@@ -112,7 +114,7 @@ def a_script_that_lacks_a_program_has_no_result(t):
 
 
 @test(tier='nightly', timeout=3600, programs=situations.PROGRAMS)
-def the_releases_still_print_what_is_recorded(t):
+def the_release_still_prints_what_is_recorded(t):
     def replay(s):
         eq(recordings.take(s), recordings.read(s), s.name)
 

@@ -1,5 +1,4 @@
 """Scripts that use `coterie undo`."""
 import comparer
-import releases  # noqa: F401 - the group starts when the releases are built
 
 comparer.add_tests(__name__)

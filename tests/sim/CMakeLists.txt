@@ -13,8 +13,8 @@ file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(coterie-sim ${sources})
 target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store coterie_net coterie_fs coterie_memstore coterie_simdisk coterie_reftree PkgConfig::GLIB)
 target_link_options(coterie-sim PRIVATE -Wl,--wrap=getrandom) # sim.c
-foreach(function IN ITEMS catchup_begin choose expel_delivered fork_add_overlays join_persisted order_part repl_step
-    request_adopted request_applied state_apply synced_min_acked synced_min_medium view_begin view_deliver view_quorum
+foreach(function IN ITEMS catchup_begin choose election_encode_info expel_delivered fork_add_overlays join_persisted order_part
+    repl_step request_adopted request_applied state_apply synced_min_acked synced_min_medium view_begin view_deliver view_quorum
     vouch_doubt wire_joined_encode)
   target_link_options(coterie-sim PRIVATE -Wl,--wrap=${function}) # wrapped_variants.c
 endforeach()
@@ -48,6 +48,9 @@ add_test(NAME sim.variants COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/variants.sh $<TAR
 set_tests_properties(sim.full sim.seeds sim.variants PROPERTIES LABELS full)
 set_tests_properties(sim.seeds PROPERTIES LABELS standard)
 set_tests_properties(sim.full PROPERTIES PROCESSORS 2)
+# Otherwise the variants that need this option would be caught whatever they do.
+add_test(NAME sim.no_lineages COMMAND coterie-sim --no-lineages --nodes 3 --plan mem:15,sqlite:0,script:0,cluster:0,promise:10 --seed 1 --keep-going)
+set_tests_properties(sim.no_lineages PROPERTIES LABELS full)
 add_test(NAME sim.long COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tier.sh $<TARGET_FILE:coterie-sim> long 2)
 set_tests_properties(sim.long PROPERTIES LABELS nightly PROCESSORS 2)
 foreach(slice RANGE 1 20)

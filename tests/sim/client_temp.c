@@ -198,7 +198,7 @@ void temp_client_begin(struct client *c) {
         struct temp_file *f = &c->temp;
 
         if (tree_settings(x->state->tree)->temp_names[0] == '\0') {
-                if (x->primary && state_feature_level(x->state) >= FEATURE_LEVEL_TEMP)
+                if (x->primary)
                         set_patterns(x);
                 if (x->life == c->life)
                         client_finish(c, 0);

@@ -196,9 +196,16 @@ ssize_t __wrap_getrandom(void *p, size_t n, unsigned flags) {
         return (ssize_t)n;
 }
 
+static const struct sim *running;
+
+bool sim_omits_lineages(void) {
+        return running->config.no_lineages && !running->quiet_phase;
+}
+
 void sim_run(struct sim *s, const struct sim_config *config) {
         uint64_t x = config->seed;
 
+        running = s;
         system_random = ~config->seed;
         *s = (struct sim){.config = *config};
         s->random[0] = splitmix(&x);

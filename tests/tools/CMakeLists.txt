@@ -12,5 +12,4 @@ set_tests_properties(lint.deep lint.clang lint.cppcheck PROPERTIES LABELS nightl
 coterie_background()
 
 add_test(NAME tools.scripts COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_scripts.py)
-# Parts of it run at nice 19, and would get no processor beside the builds of the releases.
-set_tests_properties(tools.scripts PROPERTIES LABELS full TIMEOUT 3600 DEPENDS lib.releases)
+set_tests_properties(tools.scripts PROPERTIES LABELS full TIMEOUT 3600)

@@ -12,19 +12,13 @@ from pathlib import Path
 from unittest import mock
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / 'tests/lib'))
-import cache  # noqa: E402
+sys.path[:0] = [str(ROOT / 'tests/lib'), str(ROOT / 'tests/schedule')]
+import unchanged  # noqa: E402
 from daemon import process_state, wait_until  # noqa: E402
 
-COPIED = ('.clang-format', '.clang-tidy', '.flake8', 'cmake/lint.sh', 'tests/allowed-skips.toml',
-          'tests/lib/count_junit.py', 'tests/lib/failures.py', 'tools/cluster.sh', 'tools/lint.py',
-          'tools/test.sh', 'tests/lib/machine.py', 'tests/lib/registry.py', 'tests/lib/releases.py',
-          'tests/lib/cache.py', 'tests/schedule/entries.py', 'tests/schedule/changed.py',
-          'tests/schedule/rotation.py', 'cmake/CoterieCache.cmake', 'tests/lib/entries.cmake.in',
-          'CMakePresets.json', 'cmake/CoterieCompiler.cmake', 'tests/lib/skips.py',
-          'tests/schedule/CMakeLists.txt', 'tests/schedule/costs.cmake', 'tests/schedule/costs.txt',
-          'tests/schedule/record.py', '.ci/run')
-PROGRAMS = ('bash', 'cc', 'ccache', 'clang-tidy-19', 'cmake', 'git', 'python3', 'shellcheck')
+COPIED = (*(path for path in unchanged.inputs()['tools.scripts']
+            if not path.startswith('tests/tools/')),
+          'tests/schedule/costs.txt', 'tests/schedule/inputs.toml', 'tests/schedule/passed.txt')
 NULL_DEREFERENCE = 'int f(void) {\n        int *p = 0;\n        return *p;\n}\n'
 UNTYPED = 'def f(x):\n    return x\n'
 FAULTS = (('clang-format', 'tests/a.c', 'int  x;\n'),
@@ -279,6 +273,14 @@ class Rotation(SmallSuite):
         self.add_entry('cluster', 'soak', properties='COST 1')
         self.assertEqual(self.ran(0, '\n4 passed, 0 failed', 'soak')[-1], 'cluster')
 
+    def test_known_failures_are_counted_and_prevent_a_release(self):
+        self.prepare('true')
+        self.add_entry('one', 'nightly;release', 'echo "KNOWN    a: why"; echo 1 passed, 0 failed')
+        self.write('tests/known-failures.toml', '# none\n\n')
+        self.ran(0, 'known failures: 1 ', 'release')
+        self.write('tests/known-failures.toml', '[[known]]\n')
+        self.ran(1, 'must be empty for a release', 'release')
+
     def test_release_goes_on_after_an_interruption(self):
         self.prepare('true')
         step = self.cache / 'step'
@@ -349,6 +351,21 @@ class Tier(SmallSuite):
         started = re.findall(r'Start +\d+: (good[0-8])', self.expect(0, '', 'tools/test.sh'))
         self.assertEqual(started[0], 'good7')
         self.expect(0, 'recorded 11 entries', 'tests/schedule/record.py')
+
+    def test_the_full_tier_runs_a_listed_entry_until_it_has_passed_on_its_inputs(self):
+        self.prepare('true')
+        self.add_program('int main(void) { return 0; }\n')
+        self.add_entry('sanitized', 'full;asan;tsan')
+        self.add_entry('listed', 'standard', f'grep -q good {self.root}/src/a')
+        self.write('tests/schedule/inputs.toml', 'listed = ["src/*"]')
+        for text, status in ('good', 0), ('bad', 1):
+            self.write('src/a', text)
+            self.assertIn('listed', self.ran(status, '', 'full'))
+            self.expect(0, '', 'tests/schedule/record.py')
+        self.assertIn('listed', self.ran(1, '', 'full'))
+        self.write('src/a', 'good')
+        self.assertNotIn('listed', self.ran(0, 'inputs.toml): listed', 'full'))
+        self.assertIn('listed', self.ran(0, '', 'standard'))
 
     def test_entry_without_a_tier_fails(self):
         self.prepare('true', label='other')
@@ -474,25 +491,10 @@ class Cluster(Project):
                           for stat in Path(f'/proc/{pid}/task').glob('*/stat')], ['T', 'T'])
 
 
-def run_all_unless_passed():
-    own = (*Path(__file__).parent.glob('*.py'), ROOT / 'tests/lib/daemon.py')
-    versions = [subprocess.check_output([name, '--version']) for name in PROGRAMS]
-    mark = cache.directory('tools') / cache.key(
-        sorted(cache.digest(ROOT / name) for name in (*COPIED, *own)), versions)
-    if mark.exists():
-        print('these scripts and tests have passed before, with the same programs')
-    elif unittest.main(exit=False).result.wasSuccessful():
-        mark.touch()
-    else:
-        sys.exit(1)
-
-
 if __name__ == '__main__':
     if sys.argv[1:] == ['--list']:  # each name is an argument that runs only this test
         for suite in unittest.defaultTestLoader.loadTestsFromModule(sys.modules[__name__]):
             for case in suite:
                 print(case.id().removeprefix('__main__.'))
-    elif sys.argv[1:]:
-        unittest.main()
     else:
-        run_all_unless_passed()
+        unittest.main()

@@ -3,7 +3,12 @@
  * waiting for. */
 #include "admin/cluster.h"
 
+#include "admin/nodekeys.h"
+#include "core/origin.h"
+#include "ctl/import_status.h"
+
 #include <glib.h>
+#include <inttypes.h>
 #include <jansson.h>
 #include <string.h>
 
@@ -74,4 +79,31 @@ void founding_command(const struct cluster *cluster, struct ctl_call *c, const c
         cleanup_free char *body = json_dumps(o, 0);
         POST(body != NULL);
         ctl_call_reply(c, CTL_OK, "", body, strlen(body));
+}
+
+/* 0 unless this node still has its own import. */
+static uint64_t imported_version(const struct cluster *cluster, struct shared_state *shared) {
+        struct engine_status s;
+        uint64_t version = 0;
+
+        engine_status(cluster->engine, &s);
+        if (s.repl.founded)
+                return 0;
+        (void)origin_is_import(shared_state_read(shared), &version); /* else it stays 0 */
+        shared_state_done_read(shared);
+        return version;
+}
+
+void founding_announce_import(const struct cluster *cluster, struct shared_state *shared,
+                              struct nodekeys *nodekeys) {
+        const uint64_t version = imported_version(cluster, shared);
+        g_autofree char *published =
+                nodekeys_value(nodekeys, nodekeys_self(nodekeys), IMPORT_VERSION_KEY);
+        g_autofree char *text = g_strdup_printf("%" PRIu64, version);
+
+        /* These fail only if the node has no room for a key. */
+        if (version == 0 && published[0])
+                (void)nodekeys_set(nodekeys, IMPORT_VERSION_KEY, NULL, 0);
+        if (version != 0 && strcmp(text, published) != 0)
+                (void)nodekeys_set(nodekeys, IMPORT_VERSION_KEY, text, strlen(text));
 }

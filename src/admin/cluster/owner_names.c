@@ -2,6 +2,7 @@
  * and has a reference of its own. While it hangs, no other one starts. */
 #include "admin/owner_names.h"
 
+#include "base/acl.h"
 #include "base/thread.h"
 #include "common/report_text.h"
 #include "core/nodestatus.h"
@@ -9,6 +10,7 @@
 
 #include <glib.h>
 #include <stdio.h>
+#include <string.h>
 
 #define POLL_MS      20
 #define SLICE_INODES 4096u /* read under one hold of the tree's lock */
@@ -33,6 +35,23 @@ static void note(struct scan *s, char kind, uint32_t id, uint64_t ino, bool priv
                         json_pack("{sosb}", "path", report_text(path), "privileged", privileged));
 }
 
+/* The mode has the ACL's mask in place of the group's bits. */
+static void note_acl(struct scan *s, const struct attr *a) {
+        const uint8_t *acl = NULL;
+        struct acl_entry entry;
+        size_t len = 0;
+
+        if (tree_xattr_get(s->tree, a->ino, ACL_ACCESS, strlen(ACL_ACCESS), &acl, &len) < 0)
+                return;
+        for (size_t i = 0; acl_get(acl, len, i, &entry); i++) {
+                const bool privileged = (entry.perm & a->mode >> 3 & ~a->mode & 07) != 0;
+                if (entry.tag == ACL_USER && entry.id != 0)
+                        note(s, 'u', entry.id, a->ino, privileged);
+                if (entry.tag == ACL_GROUP && entry.id != 0)
+                        note(s, 'g', entry.id, a->ino, privileged);
+        }
+}
+
 static bool visit(void *ctx, const struct tree_inode_state *inode) {
         const struct attr *a = &inode->attr;
         struct scan *s = ctx;
@@ -41,6 +60,7 @@ static bool visit(void *ctx, const struct tree_inode_state *inode) {
                 note(s, 'u', a->uid, a->ino, true);
         if (a->gid != 0)
                 note(s, 'g', a->gid, a->ino, (a->mode >> 3 & ~a->mode & 07) != 0);
+        note_acl(s, a);
         s->next_ino = a->ino + 1;
         return --s->left > 0;
 }

@@ -83,7 +83,7 @@ static void raised(void *ctx, const struct op_result *result) {
 
 void upgrade_command(const struct cluster *cluster, struct ctl_call *c) {
         struct engine_status s;
-        char text[16];
+        char text[FEATURE_LEVEL_TEXT];
 
         engine_status(cluster->engine, &s);
         if (!s.repl.primary) {
@@ -99,15 +99,11 @@ void upgrade_command(const struct cluster *cluster, struct ctl_call *c) {
         }
         if (!cluster->standalone && !all_can_follow(cluster, &s.repl, c))
                 return;
-        size_t len = (size_t)snprintf(text, sizeof(text), "%u", FEATURE_LEVEL_NEWEST);
-        struct op op = {.kind = OP_SETTING,
-                        .caller = caller_of(c),
-                        .setting = {.name = {FEATURE_LEVEL_NAME, strlen(FEATURE_LEVEL_NAME)},
-                                    .text = text,
-                                    .len = len}};
+        struct op op = feature_level_operation(FEATURE_LEVEL_NEWEST, text);
         struct upgrade *u = NEW(struct upgrade);
 
         *u = (struct upgrade){.cluster = cluster, .call = c, .from = s.repl.feature_level};
+        op.caller = caller_of(c);
         env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
         engine_submit(cluster->engine, &op, raised, u, NULL);
 }

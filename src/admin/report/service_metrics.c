@@ -1,6 +1,7 @@
 /* service_metrics.c: see service_metrics.h. */
 #include "admin/service_metrics.h"
 
+#include "common/lock_probe.h"
 #include "core/nodestatus.h"
 #include "ctl/service_report.h"
 
@@ -77,28 +78,15 @@ static json_t *read_reports(const struct service_metrics *m) {
         return reports;
 }
 
-enum lock { LOCK_IS_MISSING, LOCK_IS_FREE, LOCK_IS_HELD };
-
 /* A runner that was killed cannot say so, but its lock is free. */
-static enum lock test_lock(const char *path) {
-        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
-
-        if (fd < 0)
-                return LOCK_IS_MISSING;
-        if (flock(fd, LOCK_SH | LOCK_NB) < 0)
-                return LOCK_IS_HELD;
-        (void)flock(fd, LOCK_UN); /* a child that is forked just now must not keep it */
-        return LOCK_IS_FREE;
-}
-
-static bool is_stopped(const json_t *report, enum lock lock) {
+static bool is_stopped(const json_t *report, enum lock_state lock) {
         if (lock != LOCK_IS_MISSING)
                 return lock == LOCK_IS_FREE;
         return json_is_null(report) || json_is_true(json_object_get(report, "stopped"));
 }
 
 /* Without a runner, nothing compares the last report with the tree. */
-static const char *phase_of(const json_t *report, enum lock lock) {
+static const char *phase_of(const json_t *report, enum lock_state lock) {
         const char *phase = json_string_value(json_object_get(report, "phase"));
 
         if (!phase || is_stopped(report, lock))
@@ -142,7 +130,8 @@ static void print_files(FILE *f, json_t *reports, const char *metric, const char
 
 void service_metrics_print(const struct service_metrics *m, FILE *f) {
         json_auto_t *reports = read_reports(m);
-        const enum lock lock = json_object_size(reports) > 0 ? test_lock(m->lock) : LOCK_IS_MISSING;
+        const enum lock_state lock =
+                json_object_size(reports) > 0 ? lock_probe(m->lock, LOCK_SH) : LOCK_IS_MISSING;
         const char *name = NULL;
         const json_t *r = NULL;
 

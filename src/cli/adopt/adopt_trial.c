@@ -176,7 +176,8 @@ static int run_child(void *trial) {
 
 /* --- the verdict */
 
-char *adopt_trial_check(const struct adopt_node *n) {
+/* Runs the check on what is here now. */
+static char *check_local_files(const struct adopt_node *n) {
         g_autofree char *failure = run_check(n->draft.definition);
 
         return failure ? g_strdup_printf("install or repair %s first: its check %s",
@@ -192,7 +193,7 @@ static char *judge(const struct adopt_node *n, const json_t *result) {
                 return g_strdup(cli_text(result, "problem"));
         if (!final[0] && !halfway[0])
                 return NULL;
-        g_autofree char *now = adopt_trial_check(n);
+        g_autofree char *now = check_local_files(n);
         if (now) /* the adoption may be what repairs it */
                 return final[0] ? steal_pointer(&now) : NULL;
         if (n->is_shared)

@@ -11,4 +11,3 @@
 json_t *adopt_trial_pack(struct plan *plan, struct rule_shaper *rules);
 /* Adds what would become of the local files to `changes` (adopt_changes.h). */
 char *adopt_trial_run(const struct adopt_node *n, const json_t *copy, json_t *changes);
-char *adopt_trial_check(const struct adopt_node *n); /* runs the check on what is here now */

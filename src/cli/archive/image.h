@@ -9,8 +9,7 @@ struct image_told { /* by whoever gives the image */
         struct position pos;
         struct hash128 digest;
         uint64_t inodes, bytes;
-        bool sparse; /* the image skips holes */
-        /* Of the node, from a daemon after 0.2.0; else empty and zero. */
+        /* Of the node. A backup file does not have these. */
         char cluster_id[2 * CLUSTER_ID_SIZE + 1]; /* in hexadecimal */
         uint64_t adopted;
         bool stale;
@@ -32,7 +31,6 @@ int restore_check_absent(const struct cli *cli, const char *db);
 int restore_database(struct cli *cli, const char *db, struct state *state, uint64_t adopted);
 /* If writing fails, this also sets *cause. */
 int restore_database_with_cause(struct cli *cli, const char *db, struct state *state, uint64_t adopted, errint_t *cause);
-int restore_tell_of_tokens(const struct cli *cli, const char *db); /* on a terminal; returns 0 */
 
 /* --- backup files (docs/internals/format.md) */
 struct backup_writer {

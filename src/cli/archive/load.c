@@ -1,6 +1,8 @@
 /* load.c: `coterie load`: extracts a tar stream into the tree or another directory. */
 #include "commands.h"
 #include "common/progress.h"
+#include "exposure/exposure.h"
+#include "load_check.h"
 #include "owner_options.h"
 #include "tar.h"
 #include "tar_stream.h"
@@ -31,15 +33,40 @@ static errint_t flush(void) {
         return fsync(fd) < 0 && errno != EINVAL ? -errno : 0;
 }
 
-static int load(struct cli *cli, int fd, const char *file, const char *into, bool merge) {
+static uint64_t size_of(int fd) {
+        struct stat st;
+
+        if (fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+                return 0;
+        return (uint64_t)st.st_size;
+}
+
+/* Before the first change. It may replace *fd, as load_check_archive does. */
+static int check_merge(struct cli *cli, int *fd, const char *file, const char *into) {
+        char fault[TAR_FAULT_SIZE];
+
+        progress_step(cli, "checking", size_of(*fd), PROGRESS_BYTES);
+        int exit = inode_has_entries(AT_FDCWD) ? load_check_archive(cli, into, fd) : 0;
+        if (exit != 0)
+                return exit;
+        progress_step(cli, "checking", size_of(*fd), PROGRESS_BYTES);
+        if (tar_stream_verify(*fd, fault) == 0)
+                return 0;
+        progress_end();
+        return cli_fail(cli, CTL_FAILED,
+                        "%s: %s; nothing was loaded; to salvage files, load it --into an empty "
+                        "directory",
+                        file, fault);
+}
+
+static int load(struct cli *cli, int *fd, const char *file, const char *into, bool merge) {
         struct tar_counts counts = {0};
         uint64_t problems;
         char fault[TAR_FAULT_SIZE];
-        struct stat st;
         char why[RESOLVE_WHY];
         cleanup_fd int root = -1;
 
-        if (!merge && tree_mount_holds(into))             /* it has to be empty */
+        if (tree_mount_holds(into))                       /* the checks need its present state */
                 (void)cli_drop(submit_try_catch_up(cli)); /* best effort */
         if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);
@@ -56,24 +83,18 @@ static int load(struct cli *cli, int fd, const char *file, const char *into, boo
         if (fchdir(root) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, strerror(errno));
         tar_locale();
-        uint64_t size = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
-        if (merge) {
-                progress_step(cli, "checking", size, PROGRESS_BYTES);
-                if (tar_stream_verify(fd, fault) < 0) {
-                        progress_end();
-                        return cli_fail(
-                                cli, CTL_FAILED,
-                                "%s: %s; nothing was loaded; to salvage files, load it --into an empty directory",
-                                file, fault);
-                }
-        }
-        progress_step(cli, "unpacking", size, PROGRESS_BYTES);
-        errint_t r = tar_extract(cli, fd, arg_given(&cli->args, "--numeric-owner"), problem,
+        const int exit = merge ? check_merge(cli, fd, file, into) : 0;
+        if (exit != 0)
+                return exit;
+        progress_step(cli, "unpacking", size_of(*fd), PROGRESS_BYTES);
+        errint_t r = tar_extract(cli, *fd, arg_given(&cli->args, "--numeric-owner"), problem,
                                  &counts, &problems, fault, sizeof(fault));
         progress_end();
         bool any =
                 counts.files + counts.directories + counts.symlinks + counts.others + counts.links >
                 0;
+        if (r == -ECANCELED)
+                return CTL_FAILED;
         if (r == -EBADMSG)
                 return cli_fail(cli, CTL_FAILED, "%s: %s; %s", file, fault,
                                 any ? "everything before that was loaded, but not verified"
@@ -113,7 +134,7 @@ static int cli_load(struct cli *cli) {
                         cli, CTL_USAGE,
                         "refusing to read an archive from a terminal; name a file, or redirect the input");
         int exit = into ? 0 : cli_mountpoint(cli, &mount);
-        return exit != 0 ? exit : load(cli, fd, file, into ?: mount, merge);
+        return exit != 0 ? exit : load(cli, &fd, file, into ?: mount, merge);
 }
 
 const struct cli_command command_load = COMMAND(
@@ -127,6 +148,7 @@ const struct cli_command command_load = COMMAND(
                 OPTION("--into DIRECTORY",
                        "extract into this existing directory, not the tree's root"),
                 OPTION("--merge", "overwrite files that are in the archive, and keep the rest"),
+                OPTION("--expose", EXPOSE_HELP),
                 OPTION("--numeric-owner", "set owners by id, even if the archive has names"),
                 OPTION("--owner-names", "set owners by name, where it exists here (the default)"),
                 OPTION_JSON),

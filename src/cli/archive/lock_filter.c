@@ -2,7 +2,6 @@
 #include "lock_filter.h"
 
 #include "core/rule_shape.h"
-#include "txn/submit.h"
 #include "txn/tree_path.h"
 
 struct lock_filter {
@@ -14,15 +13,10 @@ struct lock_filter {
 
 struct lock_filter *lock_filter_new(const struct cli *cli, const char *directory) {
         CLEANUP(lock_filter_freep) struct lock_filter *f = NEW(struct lock_filter);
-        cleanup_fd int root = -1;
 
-        *f = (struct lock_filter){.cli = cli, .rules = rule_shaper_new()};
-        /* A restore to another filesystem must not wait for the daemon. */
-        if (!tree_mount_holds(directory))
-                return NULL;
-        const struct tree_path_options options = {.follow = true, .past = true};
-        if (cli_drop(tree_path_try(cli, directory, options, &root, &f->top)) != 0 ||
-            cli_drop(submit_try_rules(cli, f->rules)) != 0 || !rule_shaper_has_locks(f->rules))
+        f->cli = cli;
+        f->rules = tree_path_rules(cli, directory, &f->top);
+        if (!f->rules || !rule_shaper_has_locks(f->rules))
                 return NULL;
         return steal_pointer(&f);
 }
@@ -35,18 +29,24 @@ void lock_filter_free(struct lock_filter *f) {
         free(f);
 }
 
-bool lock_filter_skips(void *filter, const char *path, bool is_directory) {
-        struct lock_filter *f = filter;
+bool lock_filter_covers(const struct lock_filter *f, const char *path, bool is_directory) {
         g_autofree char *at = g_build_filename(f->top, path, is_directory ? "/" : NULL, NULL);
 
         for (char *slash; (slash = strrchr(at, '/')) > at + strlen(f->top);) {
                 *slash = '\0';
-                if (!rule_shaper_is_lock(f->rules, at))
-                        continue;
-                if (!f->told)
-                        (void)cli_fail(f->cli, 0, "lock directories stay as they are");
-                f->told = true;
-                return true;
+                if (rule_shaper_is_lock(f->rules, at))
+                        return true;
         }
         return false;
+}
+
+bool lock_filter_skips(void *filter, const char *path, bool is_directory) {
+        struct lock_filter *f = filter;
+
+        if (!lock_filter_covers(f, path, is_directory))
+                return false;
+        if (!f->told)
+                (void)cli_fail(f->cli, 0, "lock directories stay as they are");
+        f->told = true;
+        return true;
 }

@@ -11,3 +11,5 @@ DEFINE_FREEP(lock_filter_free, struct lock_filter)
 /* Whether "/a/b" below that directory is a lock directory or lies in one. Says so the first time.
  */
 bool lock_filter_skips(void *filter, const char *path, bool is_directory);
+/* The same without a message. */
+bool lock_filter_covers(const struct lock_filter *f, const char *path, bool is_directory);

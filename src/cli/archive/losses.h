@@ -8,7 +8,7 @@
 
 struct losses;
 
-/* *ret stays NULL if the database is sound, or the daemon too old to tell. */
+/* *ret stays NULL if the database is sound. */
 int losses_ask(const struct cli *cli, struct losses **ret);
 void losses_free(struct losses *d);
 DEFINE_FREEP(losses_free, struct losses)

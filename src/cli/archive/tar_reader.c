@@ -59,12 +59,12 @@ static void free_string(void *string) {
         (void)g_string_free(string, TRUE);
 }
 
-struct tar_reader *tar_reader_new(int fd, bool numeric_owner) {
+struct tar_reader *tar_reader_new(int fd, int copy, bool numeric_owner) {
         struct tar_reader *r = NEW(struct tar_reader);
         struct stat st;
 
         r->input_type = fstat(fd, &st) == 0 ? st.st_mode & S_IFMT : 0;
-        r->stream = tar_stream_new(fd);
+        r->stream = tar_stream_new(fd, copy);
         r->numeric_owner = numeric_owner;
         r->globals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free_string);
         r->tar = archive_read_new();
@@ -93,6 +93,31 @@ const char *tar_reader_fault(const struct tar_reader *r) {
 
 bool tar_reader_paused(const struct tar_reader *r) {
         return r->paused;
+}
+
+errint_t tar_reader_copy_error(const struct tar_reader *r) {
+        return tar_stream_copy_error(r->stream);
+}
+
+char *tar_normalise(const char *path) {
+        g_auto(GStrv) parts = g_strsplit(path, "/", -1);
+        GString *out = g_string_new(".");
+
+        for (char **part = parts; *part; part++) {
+                if (strcmp(*part, "..") == 0)
+                        return g_string_free(out, true);
+                if (**part && strcmp(*part, ".") != 0)
+                        g_string_append_printf(out, "/%s", *part);
+        }
+        return g_string_free(out, false);
+}
+
+bool tar_is_directory(struct archive_entry *entry) {
+        return !archive_entry_hardlink(entry) && archive_entry_filetype(entry) == AE_IFDIR;
+}
+
+bool tar_has_default_acl(struct archive_entry *entry) {
+        return archive_entry_acl_count(entry, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT) > 0;
 }
 
 static void reject(struct tar_member *m, const char *why) {

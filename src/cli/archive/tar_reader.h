@@ -18,7 +18,8 @@ struct tar_block {
         int64_t offset;
 };
 
-struct tar_reader *tar_reader_new(int fd, bool numeric_owner); /* the caller keeps fd */
+/* The descriptors are as for tar_stream_new. */
+struct tar_reader *tar_reader_new(int fd, int copy, bool numeric_owner);
 void tar_reader_free(struct tar_reader *r);
 DEFINE_FREEP(tar_reader_free, struct tar_reader)
 
@@ -26,4 +27,10 @@ DEFINE_FREEP(tar_reader_free, struct tar_reader)
 int tar_reader_next(struct tar_reader *r, const struct tar_member **ret);
 int tar_reader_data(struct tar_reader *r, struct tar_block *ret); /* skips holes */
 const char *tar_reader_fault(const struct tar_reader *r);         /* the reason for -EBADMSG */
-bool tar_reader_paused(const struct tar_reader *r); /* an idle pipe was taken for the end */
+bool tar_reader_paused(const struct tar_reader *r);         /* an idle pipe was taken for the end */
+errint_t tar_reader_copy_error(const struct tar_reader *r); /* as tar_stream_copy_error */
+
+/* Returns "." or "./a/b", without a leading slash as in tar(1). NULL if the path contains "..". */
+char *tar_normalise(const char *path);
+bool tar_is_directory(struct archive_entry *entry);
+bool tar_has_default_acl(struct archive_entry *entry);

@@ -2,6 +2,7 @@
  * format's checksum, so zlib inflates the input first. */
 #include "tar_stream.h"
 
+#include "base/io.h"
 #include "common/progress.h"
 #include "tar.h"
 #include <archive.h>
@@ -17,7 +18,8 @@
 static const uint8_t GZIP_MAGIC[] = {0x1f, 0x8b, 0x08};
 
 struct tar_stream {
-        int fd;
+        int fd, copy;
+        errint_t copy_error;
         struct archive *archive;
         z_stream z; /* next_in and avail_in are the unused input, with or without gzip */
         bool gzip;
@@ -42,6 +44,18 @@ static errint_t fail_in_libarchive(struct tar_stream *s) {
         return fail(s, s->input_ended ? "" : "it is damaged: ", why);
 }
 
+static errint_t copy_input(const struct tar_stream *s, size_t n) {
+        const uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)getpagesize();
+
+        if (s->bytes_read + n > memory / 2)
+                return -EFBIG;
+        return io_write_all(s->copy, s->input + s->z.avail_in, n);
+}
+
+errint_t tar_stream_copy_error(const struct tar_stream *s) {
+        return s->copy_error;
+}
+
 /* Reads until there are at least n unused bytes, or the input ends. */
 static errint_t fill(struct tar_stream *s, size_t n) {
         while (s->z.avail_in < n && !s->input_ended) {
@@ -51,6 +65,8 @@ static errint_t fill(struct tar_stream *s, size_t n) {
                         continue;
                 if (got < 0)
                         return fail(s, "it cannot be read: ", strerror(errno));
+                if (s->copy >= 0 && (s->copy_error = copy_input(s, (size_t)got)) < 0)
+                        return fail(s, "it cannot be copied: ", strerror(-s->copy_error));
                 s->input_ended = got == 0;
                 s->z.avail_in += (uInt)got;
                 s->bytes_read += (uint64_t)got;
@@ -100,11 +116,12 @@ static la_ssize_t feed(struct archive *archive, void *ctx, const void **ret) {
         return len;
 }
 
-struct tar_stream *tar_stream_new(int fd) {
+struct tar_stream *tar_stream_new(int fd, int copy) {
         struct tar_stream *s = NEW(struct tar_stream);
         struct archive_entry *whole;
 
         s->fd = fd;
+        s->copy = copy;
         s->z.next_in = s->input;
         s->archive = archive_read_new();
         int code = inflateInit2(&s->z, GZIP_WINDOW_BITS);
@@ -174,7 +191,7 @@ errint_t tar_stream_verify(int fd, char ret_fault[TAR_FAULT_SIZE]) {
 
         if (start < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
                 return 0;
-        CLEANUP(tar_stream_freep) struct tar_stream *s = tar_stream_new(fd);
+        CLEANUP(tar_stream_freep) struct tar_stream *s = tar_stream_new(fd, -1);
         errint_t r = tar_stream_finish(s) < 0 && !s->input_ended ? -EBADMSG : 0;
         if (lseek(fd, start, SEEK_SET) < 0)
                 r = fail(s, "it cannot be read: ", strerror(errno));

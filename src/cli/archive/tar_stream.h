@@ -7,7 +7,8 @@
 
 #define TAR_FAULT_SIZE 256
 
-struct tar_stream *tar_stream_new(int fd); /* the caller keeps fd */
+/* Unless `copy` is -1, all that is read is also written to it. The caller keeps both. */
+struct tar_stream *tar_stream_new(int fd, int copy);
 void tar_stream_free(struct tar_stream *s);
 DEFINE_FREEP(tar_stream_free, struct tar_stream)
 
@@ -19,6 +20,9 @@ bool tar_stream_is_idle(const struct tar_stream *s, int wait_ms);
 /* Reads a compressed stream to its end, where the checksum is. 0 or -EBADMSG. */
 errint_t tar_stream_finish(struct tar_stream *s);
 const char *tar_stream_fault(const struct tar_stream *s); /* the reason for -EBADMSG */
+
+/* Why the copy is incomplete; else 0. -EFBIG: it would take half of the machine's memory. */
+errint_t tar_stream_copy_error(const struct tar_stream *s);
 
 /* Checks a regular file in advance, and seeks back. -EBADMSG with a reason if it is damaged. A pipe
  * passes, and so does a file that is only cut short: what can be read of it is sound. */

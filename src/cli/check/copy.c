@@ -11,17 +11,18 @@
 static errint_t load_pmxcfs(const struct cli *cli, const char *path, struct state *state,
                             struct store_loaded *ret) {
         struct problems problems = {.out = stderr};
-        g_autoptr(GPtrArray) rows = NULL;
+        CLEANUP(import_source_done) struct import_source source = {0};
         char fault[SQL_FAULT_MAX];
-        errint_t r = import_read(cli, path, g_get_tmp_dir(), &problems, &rows, fault);
+        errint_t r = import_read(path, g_get_tmp_dir(), &problems, &source, fault);
 
+        import_warn_of_log(cli, path, &source);
         if (r < 0) {
                 (void)g_strlcpy(ret->reason, fault, sizeof(ret->reason));
                 return r;
         }
         if (problems.count == 0) {
                 state_done(state);
-                convert_rows(rows, true, &problems, state);
+                convert_rows(source.rows, source.version, true, &problems, state);
         }
         if (problems.count == 0)
                 return 0;

@@ -49,18 +49,22 @@ static int run_setup(struct cli *cli) {
                 OPTION("--name NAME", "the node's name, instead of its host name"),                                                        \
                 OPTION("--dry-run", "check, and show what would be done")
 
-#define YES_OPTION  OPTION_YES("do not ask, although other programs use corosync")
+#define YES_OPTION  OPTION_YES("go on although other programs use corosync")
+#define PLAIN_OPTION OPTION("--force", "even if the file turns encryption or authentication off")
 #define KEEP_OPTION OPTION("--keep-corosync", "take only Coterie off the node, which stays in the ring")
 
 static const struct cli_command conf_subcommands[] = {
         COMMAND("apply", "[FILE]", cluster_conf_apply,
                    "check a corosync.conf, install it on all members and reload it; by default the newest one",
                    .options = OPTIONS(OPTION("--dry-run", "only check, on all members"),
-                                      OPTION("--force", "despite an older or unchanged file, unknown or unreloadable keys, or a lost quorum"),
+                                      OPTION("--force", "despite an older or unchanged file, unknown or unreloadable keys, a lost quorum, or the end of encryption or authentication"),
                                       OPTION_CHANGED)),
-        COMMAND("put", "FILE", cluster_conf_put, "step 1 of a manual conf apply: put FILE into the tree"),
-        COMMAND("install", NULL, cluster_conf_install, "step 2, on every node: install the tree's corosync.conf"),
-        COMMAND("reload", NULL, cluster_conf_reload, "step 3, on one node: make all nodes reload corosync.conf"),
+        COMMAND("put", "FILE", cluster_conf_put, "step 1 of a manual conf apply: put FILE into the tree",
+                .options = OPTIONS(PLAIN_OPTION)),
+        COMMAND("install", NULL, cluster_conf_install, "step 2, on every node: install the tree's corosync.conf",
+                .options = OPTIONS(PLAIN_OPTION)),
+        COMMAND("reload", NULL, cluster_conf_reload, "step 3, on one node: make all nodes reload corosync.conf",
+                .options = OPTIONS(PLAIN_OPTION)),
         {0},
 };
 
@@ -81,10 +85,12 @@ const struct cli_command command_cluster = COMMAND(
                         .options = OPTIONS(SETUP_OPTIONS,
                                            OPTION("--direct-port PORT", "make small writes faster through this UDP port; add passes it on",
                                                   .parse = parse_count, .min = 1, .max = UINT16_MAX, .valid = "1 to 65535"),
-                                           OPTION("--existing-ring", "use the running corosync as it is; NAME is then optional"))),
+                                           OPTION("--existing-ring", "use the running corosync as it is; NAME is then optional"),
+                                           OPTION("--force", "with --existing-ring: even if the tree has a newer corosync.conf"))),
                 COMMAND("add", "HOST", run_setup, "add a machine that has the packages, over ssh; HOST may be USER@HOST",
                            .options =
-                                   OPTIONS(SETUP_OPTIONS, OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh"), YES_OPTION)),
+                                   OPTIONS(SETUP_OPTIONS, OPTION("--ssh COMMAND", "the program that connects to HOST", .fallback = "ssh"),
+                                           OPTION("--force", "even if files would belong to other accounts on HOST"), YES_OPTION)),
                 {.name = "enroll", .run = cluster_enroll},
                 COMMAND("leave", NULL, cluster_leave, "stop this node's daemon, unless the others would lose their quorum",
                            .options = OPTIONS(OPTION("--force", "even if they would"))),
@@ -109,6 +115,7 @@ const struct cli_command command_cluster = COMMAND(
                                    OPTION("--if-needed", "only if all nodes are present and none has a tree; safe on all nodes at once"),
                                    OPTION("--wait DURATION", "how long --if-needed waits for the daemon and the other nodes",
                                           .fallback = "2min", PATIENCE_DURATION),
+                                   OPTION("--force", "even if a member was imported from a newer database of pmxcfs"),
                                    OPTION("--db FILE", "the same for a database that is not in use; one that was used standalone needs no init"),
                                    OPTION_CHANGED),
                            .syntax = SYNTAX_EMPTY),

@@ -3,9 +3,11 @@
  */
 #include "cluster_conf.h"
 #include "commands.h"
+#include "common/consent.h"
 #include "common/profile_host.h"
 
 #include "conf_apply.h"
+#include "conf_guard.h"
 #include "conf_keys.h"
 #include "config/conf_rollout.h"
 #include "config/options.h"
@@ -18,11 +20,18 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-/* Into the tree, with a version above all that is there and here. */
-static int put(const struct cli *cli, const struct where *w, const struct conf_copies *copies, const struct conf_file *draft, const char *change) {
+static int confirm_crypto(const struct cli *cli, const struct conf_file *next) {
+        return conf_guard_crypto(&(struct conf_guard){.cli = cli, .takes_consent = true}, &next->conf);
+}
+
+/* Into the tree, with a version above all that is there and here. The pmxcfs profile installs it from there by itself. */
+static int put(const struct conf_guard *guard, const struct where *w, const struct conf_copies *copies,
+               const struct conf_file *draft, const char *change) {
+        const struct cli *cli = guard->cli;
         CLEANUP(conf_file_freep) struct conf_file *next = NULL;
         int exit = conf_file_next(cli, w, copies, draft, &next);
 
+        exit = exit ?: conf_guard_crypto(guard, &next->conf);
         if (exit || (exit = node_dirs_follow(cli, w, copies, &next->conf, false)) || (exit = conf_put(cli, w, copies, next)))
                 return exit;
         json_auto_t *running = running_conf_read();
@@ -41,7 +50,8 @@ int cluster_conf_put(struct cli *cli) {
 
         if (exit || (exit = conf_file_load(cli, a->words[0], &file)))
                 return exit;
-        return conf_copies_read(cli, &w, false, &copies) ?: put(cli, &w, &copies, file, "");
+        const struct conf_guard guard = {.cli = cli, .takes_consent = true};
+        return conf_copies_read(cli, &w, false, &copies) ?: put(&guard, &w, &copies, file, "");
 }
 
 int cluster_conf_apply(struct cli *cli) {
@@ -57,8 +67,8 @@ int cluster_conf_apply(struct cli *cli) {
         if (exit)
                 return exit;
         const struct conf_file *draft = file ?: copies.newest;
-        const struct apply_options options = {.dry_run = arg_given(a, "--dry-run"), .force = arg_given(a, "--force")};
-        if (options.force || !conf_is_in_force(&w, &copies, draft))
+        const struct apply_options options = {.dry_run = arg_given(a, "--dry-run"), .takes_consent = true};
+        if (arg_given(a, "--force") || !conf_is_in_force(&w, &copies, draft))
                 return conf_apply(cli, &w, &copies, draft, options) ?: cli_changed(cli, true);
         if ((exit = conf_check_members(cli, &w, &copies)))
                 return exit;
@@ -98,6 +108,9 @@ static int install(const struct cli *cli, const struct where *w, struct conf_fil
                                 "%s differs from %s, but has the same config_version, as after a change by pcs; "
                                 "give the right one to `coterie cluster conf put`; nothing was changed",
                                 COROSYNC_CONF, w->tree);
+        const bool is_installed = now && strcmp(now->text, file->text) == 0;
+        if (!is_installed && confirm_crypto(cli, file) != 0)
+                return CTL_FAILED;
         if ((problem = replace_keeping_old(COROSYNC_CONF, file->text, strlen(file->text), 0644)))
                 return cli_fail(cli, CTL_FAILED, "%s", problem);
         const char *doubt = record_installed(w, file);
@@ -119,6 +132,16 @@ int cluster_conf_install(struct cli *cli) {
         if (exit == 0)
                 exit = conf_shared_load(cli, &w, &file);
         return exit ? exit : install(cli, &w, file);
+}
+
+/* `conf install` has judged the tree's copy, but corosync reads the installed file, which may have been edited since. */
+static int confirm_edits(const struct cli *cli, const struct conf_file *shared) {
+        char reason[RESOLVE_WHY];
+        CLEANUP(conf_file_freep) struct conf_file *installed = conf_installed_read(reason);
+
+        if (!installed || strcmp(installed->text, shared->text) == 0)
+                return 0;
+        return confirm_crypto(cli, installed);
 }
 
 /* Corosync reloads on all nodes at once: who has no new file would read its old one. */
@@ -146,7 +169,8 @@ int cluster_conf_reload(struct cli *cli) {
                 return cli_fail(cli, CTL_FAILED,
                                 "the new file is not installed on node %s: run `coterie cluster conf install` there; nothing was reloaded",
                                 missing);
-        if ((exit = conf_shared_load(cli, &w, &file)) || (exit = conf_reload_all(cli, &w, file->conf.version)))
+        if ((exit = conf_shared_load(cli, &w, &file)) || (exit = confirm_edits(cli, file)) ||
+            (exit = conf_reload_all(cli, &w, file->conf.version)))
                 return exit;
         conf_warn_of_absent(cli, &w, &file->conf);
         return cli_done(cli, "reloaded version %" PRIu64 " of corosync.conf", file->conf.version);
@@ -171,34 +195,35 @@ int cluster_rename(struct cli *cli) {
                 return cli_fail(cli, CTL_FAILED, "%s is node %u already; choose another name", name, named->id);
         CLEANUP(conf_file_freep) struct conf_file *draft = conf_file_of(conf_renamed(c, found, name));
         g_autofree char *change = g_strdup_printf("renamed node %u to %s: ", found->id, name);
-        return put(cli, &w, &copies, draft, change);
+        return put(&(struct conf_guard){.cli = cli}, &w, &copies, draft, change);
 }
 
-static int leave(struct cli *cli, const struct where *w, bool force) {
+static int confirm_leaving(const struct cli *cli, const struct where *w) {
+        const struct consent consent = {.option = "--force"};
         int64_t votes = json_integer_value(where_cluster(w, "votes")), needed = json_integer_value(where_cluster(w, "votes_needed"));
         int64_t own = json_integer_value(where_cluster(w, "votes_own"));
 
-        if (!force && votes - own < needed)
-                return cli_fail(cli, CTL_FAILED,
-                                "without this node %s would be left, fewer than a quorum (%" PRId64
-                                "): the others would be read-only; use --force to leave anyway",
-                                counted((uint64_t)MAX_OF(votes - own, 0), "vote", "votes").text, needed);
+        if (votes - own < needed)
+                return consent_ask(cli, consent,
+                                   "without this node %s would be left, fewer than a quorum (%" PRId64
+                                   "): the others would be read-only",
+                                   counted((uint64_t)MAX_OF(votes - own, 0), "vote", "votes").text, needed);
         /* Corosync may run where coteried does not any more: its vote counts, and nobody writes there. (Who weighs votes, or has a device
          * that votes, is left to it.) */
         int64_t others = (int64_t)json_array_size(json_object_get(w->status, "members")) - 1;
         bool plain = own == 1 && json_string_length(where_cluster(w, "weak_quorum")) == 0;
-        if (!force && plain && others < needed)
-                return cli_fail(cli, CTL_FAILED,
-                                "without this node %" PRId64 " member%s left and %" PRId64
-                                " %s needed: the others would be read-only; use --force to leave anyway",
-                                others, others == 1 ? " is" : "s are", needed, needed == 1 ? "is" : "are");
-        return command_stop.run(cli);
+        if (plain && others < needed)
+                return consent_ask(cli, consent,
+                                   "without this node %" PRId64 " member%s left and %" PRId64
+                                   " %s needed: the others would be read-only",
+                                   others, others == 1 ? " is" : "s are", needed, needed == 1 ? "is" : "are");
+        return 0;
 }
 
 int cluster_leave(struct cli *cli) {
-        const struct arguments *a = &cli->args;
         CLEANUP(where_done) struct where w = {0};
         int exit = where_find(cli, &w);
 
-        return exit ? exit : leave(cli, &w, arg_given(a, "--force"));
+        exit = exit ?: confirm_leaving(cli, &w);
+        return exit ?: command_stop.run(cli);
 }

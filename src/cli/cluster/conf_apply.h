@@ -6,7 +6,7 @@
 
 struct apply_options {
         bool dry_run;
-        bool force;                       /* see conf_guard.h */
+        bool takes_consent;               /* see conf_guard.h */
         bool quiet;                       /* no line about success, none about absent nodes */
         struct conf_file **ret_installed; /* may be NULL */
 };

@@ -3,6 +3,7 @@
 
 #include "addresses.h"
 #include "base/env.h"
+#include "common/consent.h"
 #include "common/profile_host.h"
 #include "common/progress.h"
 #include "conf_apply.h"
@@ -280,6 +281,21 @@ static char *check_ring(const struct host *h, const json_t *running) {
                                other);
 }
 
+/* The tree is not writable until other nodes are added, so the copy cannot be replaced here. */
+static int confirm_tree_copy(const struct host *h) {
+        const struct consent consent = {.option = "--force",
+                                        .dry_run = arg_given(&h->cli->args, "--dry-run")};
+
+        if (h->tree.conf_version <= h->corosync->conf.version)
+                return 0;
+        return consent_ask(h->cli, consent,
+                           "the tree holds a corosync.conf with a higher config_version than the "
+                           "ring's, which `cluster add`, `remove` and `conf apply` would install; "
+                           "remove it as soon as the tree is writable, or first raise the ring's "
+                           "version above %" PRIu64,
+                           h->tree.conf_version);
+}
+
 int cluster_create_on_ring(struct cli *cli) {
         if (arg_given(&cli->args, "--name") || arg_given(&cli->args, "--address"))
                 return cli_usage(cli, "--existing-ring takes the name and addresses from corosync");
@@ -295,13 +311,9 @@ int cluster_create_on_ring(struct cli *cli) {
                                ?: cli_done(cli,
                                            "the cluster %s already has a tree; nothing was changed",
                                            cluster);
-        int exit = check_port_is_free(&h, h.corosync->text);
+        int exit = check_port_is_free(&h, h.corosync->text) ?: confirm_tree_copy(&h);
         if (exit != 0)
                 return exit;
-        if (h.tree.conf_version > h.corosync->conf.version)
-                (void)cli_fail(
-                        cli, 0,
-                        "warning: the tree holds a corosync.conf with a higher config_version than the ring's; remove it, or `cluster add`, `remove` and `conf` start from it");
         if (arg_given(&cli->args, "--dry-run")) {
                 describe_port(&h);
                 return cli_done(

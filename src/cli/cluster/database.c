@@ -6,6 +6,7 @@
 #include "base/resolve.h"
 #include "config/corosync_conf.h"
 #include "core/cluster_id.h"
+#include "core/origin.h"
 #include "repl/vouch.h"
 #include "store/files.h"
 #include "store/store.h"
@@ -13,10 +14,6 @@
 #include <glib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define FLOOR_SINCE_US INT64_C(1735689600000000) /* 2025-01-01 */
-#define FLOOR_STEP_US  10                        /* no tree keeps up one operation per step */
-#define FLOOR_MAX      (INT64_C(1) << 52)        /* readers of JSON count exactly up to 2^53 */
 
 struct offline {
         struct state state;
@@ -88,15 +85,8 @@ char *database_inspect(const char *path, struct database_facts *ret) {
         return NULL;
 }
 
-/* Lease tokens are sequence numbers, and the old cluster went on after the backup. Only the clock
- * bounds how far it got. The backup's locks go too: their holders are not in the new cluster.
- * `restore` does neither, since its result has the backup's digest and may join the old cluster. */
 static errint_t overtake_old_cluster(struct offline *o) {
-        const int64_t steps = (g_get_real_time() - FLOOR_SINCE_US) / FLOOR_STEP_US;
-
-        o->state.pos.seq = MAX_OF(o->state.pos.seq, (uint64_t)CLAMP(steps, 0, FLOOR_MAX));
-        locks_free(o->state.locks);
-        o->state.locks = locks_new();
+        origin_overtake(&o->state, origin_floor(g_get_real_time()));
         return o->store->ops->replace(o->store, &o->state, o->loaded.adopted, NULL, NULL);
 }
 
@@ -106,7 +96,7 @@ static char *prepare(const char *path, const uint8_t *cluster_id) {
 
         if (problem)
                 return problem;
-        const bool restored = o.state.pos.seq > 1; /* an import from pmxcfs leaves 1 */
+        const bool restored = origin_was_served(&o.state, o.loaded.adopted);
         errint_t error = cluster_id && restored ? overtake_old_cluster(&o) : 0;
         if (error == 0 && cluster_id)
                 error = o.store->ops->set_cluster_id(o.store, cluster_id);

@@ -1,6 +1,7 @@
 /* owner_diff.c: see owner_diff.h. */
 #include "owner_diff.h"
 
+#include "common/consent.h"
 #include "ctl/accounts.h"
 
 #include <glib.h>
@@ -29,36 +30,52 @@ char *owner_diff(const json_t *owners, const char *id, json_t *nodes, const char
                                cli_text(file, "path"), id[0], id + 1, list->str);
 }
 
-void owner_diff_warn(struct cli *cli, struct remote *remote, const char *name,
-                     const char *mountpoint) {
-        json_auto_t *owners =
-                cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"owners"});
-        g_autoptr(GString) ids = g_string_new(NULL);
-        g_autofree char *error = NULL;
+/* Names each file to which another account has rights on the machine, and returns their number. */
+static size_t list_exposed(const struct cli *cli, json_t *owners, json_t *nodes, const char *name,
+                           const char *mountpoint) {
         const json_t *file = NULL;
         const char *id = NULL;
-        bool differ = false;
+        size_t n = 0;
 
+        json_object_foreach(owners, id, file) {
+                if (!cli_flag(file, "privileged") || !cli_text(json_object_get(nodes, name), id)[0])
+                        continue;
+                g_autofree char *text = owner_diff(owners, id, nodes, mountpoint, &(bool){false});
+                if (!text)
+                        continue;
+                cleanup_free char *shown = cli_shown(text);
+                (void)cli_fail(cli, 0, "%s", shown);
+                n++;
+        }
+        return n;
+}
+
+int owner_diff_confirm(const struct cli *cli, struct remote *remote, const char *name,
+                       const char *mountpoint) {
+        const struct consent consent = {.option = "--force",
+                                        .dry_run = arg_given(&cli->args, "--dry-run")};
+        g_autoptr(GString) ids = g_string_new(NULL);
+        json_auto_t *owners = NULL;
+        const json_t *file = NULL;
+        const char *id = NULL;
+
+        if (arg_given(&cli->args, consent.option))
+                return 0;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"owners"}, &owners);
         json_object_foreach(owners, id, file) {
                 g_string_append_printf(ids, "%s ", id);
         }
-        if (ids->len == 0)
-                return;
-        cli->error = &error;
+        if (exit != 0 || ids->len == 0)
+                return exit;
         json_auto_t *reply =
                 remote_ask(remote, json_pack("{ssss}", "request", "accounts", "ids", ids->str));
-        cli->error = NULL;
-        if (error)
-                (void)cli_fail(cli, 0, "warning: cannot compare the owners of files: %s", error);
+        if (!reply)
+                return consent_ask(cli, consent, "the owners of files cannot be compared with %s",
+                                   name);
         json_auto_t *nodes = json_pack("{sosO*}", "this node", accounts_look_up(ids->str, SIZE_MAX),
                                        name, json_object_get(reply, "accounts"));
-        json_object_foreach(owners, id, file) {
-                g_autofree char *text = owner_diff(owners, id, nodes, mountpoint, &(bool){false});
-                cleanup_free char *shown = text ? cli_shown(text) : NULL;
-                if (shown)
-                        (void)cli_fail(cli, 0, "warning: %s", shown);
-                differ = differ || shown;
-        }
-        if (differ)
-                (void)cli_fail(cli, 0, OWNER_REMEDY);
+        if (list_exposed(cli, owners, nodes, name, mountpoint) == 0)
+                return 0;
+        return consent_ask(cli, consent,
+                           "other accounts would get access to files on %s; " OWNER_REMEDY, name);
 }

@@ -12,6 +12,7 @@
  * *ret_exposed tells whether the file gives rights to different accounts. */
 char *owner_diff(const json_t *owners, const char *id, json_t *nodes, const char *mountpoint,
                  bool *ret_exposed);
-/* Compares this node with a machine that is about to join. Only warns. */
-void owner_diff_warn(struct cli *cli, struct remote *remote, const char *name,
-                     const char *mountpoint);
+/* Compares this node with a machine that is about to join. It takes consent with --force if another
+ * account would get rights to a file there. Returns 0, or an exit code after printing why. */
+int owner_diff_confirm(const struct cli *cli, struct remote *remote, const char *name,
+                       const char *mountpoint);

@@ -1,6 +1,7 @@
 /* ring_users.c: see ring_users.h. */
 #include "ring_users.h"
 
+#include "common/consent.h"
 #include "common/profile_host.h"
 #include "running_conf.h"
 
@@ -57,11 +58,10 @@ int ring_users_confirm(const struct cli *cli, const json_t *status, const char *
 
         if (!users)
                 return 0;
-        (void)cli_fail(cli, 0, "warning: other programs use corosync (process groups: %s). %s",
-                       users, harm);
-        return arg_given(&cli->args, "--yes") || cli_confirm("Go on?", UNATTENDED_YES)
-                       ? 0
-                       : cli_fail(cli, CTL_FAILED, "nothing was changed");
+        const struct consent consent = {.option = "--yes",
+                                        .dry_run = arg_given(&cli->args, "--dry-run")};
+        return consent_ask(cli, consent, "other programs use corosync (process groups: %s). %s",
+                           users, harm);
 }
 
 int ring_users_check_reach(const struct cli *cli, const struct where *w, const struct conf *c) {

@@ -17,7 +17,7 @@ uint64_t ring_users_other_node(const char *group);
 
 /* These return 0, or an exit code after printing why. */
 
-/* If there are other users, warns of `harm`, and asks on a terminal unless --yes was given. */
+/* If there are other users, `harm` needs consent with --yes. */
 int ring_users_confirm(const struct cli *cli, const json_t *status, const char *own_group,
                        const char *harm);
 /* Only daemons install a new corosync.conf. Fails if there are other users, and a node of `c` is

@@ -17,7 +17,7 @@ char *shell_word(const char *text) {
         return g_strdup_printf("$'%s'", word->str);
 }
 
-static void append_word(GString *line, const char *text) {
+void command_line_append(GString *line, const char *text) {
         g_autofree char *word = shell_word(text);
 
         g_string_append_printf(line, " %s", word);
@@ -31,12 +31,12 @@ char *cli_command_line(const struct cli *cli, ...) {
                 /* The user may paste it in another directory. */
                 g_autofree char *cwd = g_get_current_dir();
                 g_autofree char *whole = g_build_filename(cwd, cli->run_dir, NULL);
-                append_word(line, "--run-dir");
-                append_word(line, g_path_is_absolute(cli->run_dir) ? cli->run_dir : whole);
+                command_line_append(line, "--run-dir");
+                command_line_append(line, g_path_is_absolute(cli->run_dir) ? cli->run_dir : whole);
         }
         va_start(words, cli);
         for (const char *word; (word = va_arg(words, const char *));)
-                append_word(line, word);
+                command_line_append(line, word);
         va_end(words);
         return g_string_free(line, false);
 }
@@ -47,7 +47,7 @@ static void append_completed(const struct cli *cli, GString *out, char **words) 
         g_string_append(out, here);
         for (size_t i = 1; words[i]; i++)
                 if (i == 3 && strcmp(words[1], "repo") == 0 && strcmp(words[i], "DIR") == 0)
-                        append_word(out, cli->repository ?: "DIR");
+                        command_line_append(out, cli->repository ?: "DIR");
                 else
                         g_string_append_printf(out, " %s", words[i]);
 }

@@ -7,6 +7,7 @@
 
 /* One word of a command. A path is always quoted, another word only if the shell needs that. */
 char *shell_word(const char *text);
+void command_line_append(GString *line, const char *text); /* a space, and that word */
 
 /* "coterie", then --run-dir if the user gave it, then the words up to the first NULL. */
 char *cli_command_line(const struct cli *cli, ...) __attribute__((sentinel));

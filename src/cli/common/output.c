@@ -99,17 +99,42 @@ void scratch_leave(struct scratch *s) {
         free(steal_pointer(&s->name));
 }
 
-int cli_check_pattern(const struct cli *cli, const char *text, enum pattern_syntax syntax) {
-        g_autoptr(GString) meant = g_string_new(text);
-        cleanup_free char *shown = cli_shown(text);
+/* Whether the tree has the path that the pattern's first `len` bytes spell, in either reading. */
+static bool names_existing_path(const struct cli *cli, const char *pattern, size_t len) {
+        json_auto_t *status =
+                cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
+        const char *mountpoint = cli_text(status, "mountpoint");
+        g_autofree char *path = g_strndup(pattern, len);
+        g_autofree char *rooted = g_strconcat(mountpoint, path, NULL);
 
-        if (syntax == PATTERN_LIST && g_string_replace(meant, "**/", "*/", 0) > 0)
-                (void)cli_fail(cli, 0, "warning: %s: " PATTERN_TWO_STARS, shown);
-        const char *mistake = pattern_mistake(meant->str, syntax);
-        /* A word in parentheses, as in "*.conf (copy)", does not look like a second pattern. */
-        if (!mistake &&
-            matches(syntax == PATTERN_RULE ? "^[^{\\\\]*[ ,]([^(]|$)" : "[^\\\\] ([^(]|$)", text))
-                (void)cli_fail(cli, 0, "warning: %s: a space%s counts as part of the name", shown,
-                               syntax == PATTERN_RULE ? " or comma" : "");
-        return mistake ? cli_fail(cli, CTL_USAGE, "%s: %s", shown, mistake) : 0;
+        return status && path[0] == '/' &&
+               (access(rooted, F_OK) == 0 ||
+                (g_str_has_prefix(path, mountpoint) && access(path, F_OK) == 0));
+}
+
+/* Such a pattern would protect none of the names that its user has listed. */
+static bool may_be_list(const struct cli *cli, const char *pattern, enum pattern_syntax syntax) {
+        const char *separator = pattern_last_separator(pattern, syntax);
+
+        return separator &&
+               !names_existing_path(cli, pattern, (size_t)(strchrnul(separator, '/') - pattern));
+}
+
+int cli_check_pattern(const struct cli *cli, const char *text, enum pattern_syntax syntax) {
+        cleanup_free char *shown = cli_shown(text);
+        const char *mistake = pattern_mistake(text, syntax);
+        g_auto(GStrv) patterns = g_strsplit(text, ",", syntax == PATTERN_LIST ? -1 : 1);
+
+        if (mistake)
+                return cli_fail(cli, CTL_USAGE, "%s: %s", shown, mistake);
+        for (char **p = patterns; *p && syntax != PATTERN_EXCLUDE; p++)
+                if (may_be_list(cli, *p, syntax))
+                        return cli_fail(
+                                cli, CTL_USAGE,
+                                "%s: %s, or put a backslash before it if it is part of a name",
+                                shown,
+                                syntax == PATTERN_RULE
+                                        ? "a space, comma, ; or | does not separate patterns here; give each by itself"
+                                        : "a space, ; or | does not separate patterns; use a comma");
+        return 0;
 }

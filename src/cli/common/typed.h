@@ -1,5 +1,5 @@
 /* typed.h: tells a command that somebody has typed from one in a script. It cannot tell it
- * from one behind `ssh -t`, so it is no license for a new question. */
+ * from one behind `ssh -t`. Questions follow consent.h instead. */
 #pragma once
 
 #include "cli.h"

@@ -324,6 +324,8 @@ void check_members(struct doctor *d) {
                 if (cli_flag(m, "damaged"))
                         found(d, LEVEL_FAULT, "members", "run `coterie doctor` there to see what its healing waits for",
                               "node %" PRIu64 " has a damaged database", cli_number(m, "node"));
+                if (overview_is_too_old(m))
+                        found(d, LEVEL_FAULT, "members", TOO_OLD_REMEDY, "node %" PRIu64 " " TOO_OLD_FINDING, cli_number(m, "node"));
                 if (cli_flag(m, "other_tree"))
                         found(d, cli_flag(d->status, "writable") ? LEVEL_ADVICE : LEVEL_FAULT, "members", other_trees,
                               "node %" PRIu64 " has a different tree", cli_number(m, "node"));
@@ -331,7 +333,7 @@ void check_members(struct doctor *d) {
                 compared += json_object_get(m, "clock_behind_ms") != NULL;
                 clocks = !check_their_clock(d, m) && clocks;
         }
-        if (!cli_flag(cluster_of(d), "quorate") || other_trees)
+        if (!cli_flag(cluster_of(d), "quorate") || other_trees || overview_has_too_old_member(d->status))
                 return; /* the cause has been reported */
         if (synced < json_array_size(members))
                 found(d, LEVEL_ADVICE, "members", unsynced_remedy(d), "%zu of %zu members are synced", synced, json_array_size(members));

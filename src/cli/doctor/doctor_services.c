@@ -55,7 +55,7 @@ static void advise(struct doctor *d, const char *text) {
               end ? (int)(end - text) : INT_MAX, text);
 }
 
-/* Runners up to version 0.4.0 do not tell, and neither does one whose definition is invalid. */
+/* A runner whose definition is invalid reports no digest of it. */
 static void check_definitions(struct doctor *d, const struct view *v, const struct definition *x) {
         g_autoptr(GString) others = g_string_new(NULL);
         const struct node_report *first = NULL;

@@ -1,8 +1,8 @@
 /* exclusions.h: the setting history_exclude, whose patterns are stored from the root of the tree.
  *
- * The command of 0.4.0 and earlier stores a pattern with the mount point as it is, and that
+ * The command of 0.4.0 and earlier stored a pattern with the mount point as it was, and that
  * excludes nothing. The daemon cannot reinterpret it, because all nodes must exclude the same
- * paths, whatever their versions and mount points. So the user is told. `status` is the daemon's;
+ * paths, whatever their mount points. So the user is told. `status` is the daemon's;
  * g_free results. */
 #pragma once
 

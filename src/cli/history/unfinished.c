@@ -23,6 +23,26 @@ GHashTable *unfinished_at(struct session *s, struct position at) {
         return saves;
 }
 
+/* A save through a temporary file leaves the path itself as it was until its last step. The
+ * temporary name exists neither before nor now. */
+static bool is_half_saved(struct session *s, const char *path, struct position before,
+                          struct position at) {
+        struct path_change old, then;
+        const bool quiet = s->quiet;
+
+        s->aside = s->quiet = true;
+        const bool known = session_state(s, path, POSITION_WORD(before), &old) == 0 &&
+                           session_state(s, path, POSITION_WORD(at), &then) == 0 &&
+                           old.from.known && then.from.known;
+        s->aside = false;
+        s->quiet = quiet;
+        if (!known)
+                return true;
+        if (old.from.state.mode == 0 && old.to.state.mode == 0)
+                return false;
+        return version_what(&old.from.state, &then.from.state) != 0;
+}
+
 bool unfinished_warn(struct session *s, struct position at) {
         g_autoptr(GHashTable) saves = unfinished_at(s, at);
         g_autoptr(GList) paths = g_list_sort(g_hash_table_get_keys(saves), (GCompareFunc)strcmp);
@@ -39,5 +59,11 @@ bool unfinished_warn(struct session *s, struct position at) {
                                "to go back to before it began, and undo all since then: %s",
                                POSITION_WORD(at), shown, line);
         }
-        return g_hash_table_size(named) > 0;
+        for (const GList *l = paths; l; l = l->next) {
+                const struct position *before = g_hash_table_lookup(saves, l->data);
+                if (!history_excludes(s->exclude, l->data) &&
+                    is_half_saved(s, l->data, *before, at))
+                        return true;
+        }
+        return false;
 }

@@ -26,8 +26,6 @@ static bool directory_is_in_the_way(const json_t *node) {
 }
 
 const char *absent_vote_finding(const json_t *node) {
-        if (!json_object_get(node, "vote_counts"))
-                return "";
         if (cli_number(node, "votes") == 0)
                 return "; it has no vote";
         if (cli_flag(node, "vote_counts") && is_witness(node, "none"))

@@ -26,6 +26,12 @@ const char *overview_obstacle(const json_t *status);
 /* NULL unless the members have different trees. g_free it. */
 char *overview_other_trees_remedy(const struct cli *cli, const json_t *status);
 
+#define TOO_OLD_FINDING "runs a release of Coterie that is too old for this one"
+#define TOO_OLD_REMEDY  "upgrade Coterie on the nodes that are too old; see guide/upgrade.md"
+/* Whether the member speaks none of this daemon's protocol versions. */
+bool overview_is_too_old(const json_t *member);
+bool overview_has_too_old_member(const json_t *status);
+
 #define NEW_NODE_FINDING "new and still runs pmxcfs"
 #define NEW_NODE_LIMIT                                                                             \
         "Until then, adding a further node is refused, because this one would not get the new corosync.conf"

@@ -2,6 +2,7 @@
  * the files are created under its rule, which also records who holds each lock. */
 #include "convert.h"
 
+#include "core/origin.h"
 #include "pmxcfs_rules.h"
 
 #include "core/rule.h"
@@ -10,7 +11,6 @@
 #include <sys/stat.h>
 
 /* An import is one step of history. */
-static const struct position imported = {.epoch = 1, .seq = 1};
 /* pmxcfs shows 0. With exactly 0 the root would count as new, and show the daemon's start. */
 static const struct timestamp root_ctime = {.nsec = 1};
 
@@ -22,7 +22,7 @@ struct builder {
 };
 
 static errint_t run(struct builder *b, const struct op *op) {
-        errint_t r = tree_apply(b->tree, op, imported.seq, &b->changes, &b->result);
+        errint_t r = tree_apply(b->tree, op, ORIGIN_IMPORTED.seq, &b->changes, &b->result);
 
         return r < 0 ? r : b->result.error;
 }
@@ -115,14 +115,13 @@ static void build(struct builder *b, GPtrArray *rows, bool with_rule) {
                 set_rule(b, "");
 }
 
-void convert_rows(GPtrArray *rows, bool with_rule, struct problems *problems, struct state *ret) {
+void convert_rows(GPtrArray *rows, uint64_t version, bool with_rule, struct problems *problems,
+                  struct state *ret) {
         state_init_at_level(ret, FEATURE_LEVEL_NEWEST);
         struct builder b = {.tree = ret->tree, .problems = problems};
 
         change_set_init(&b.changes);
         build(&b, rows, with_rule);
         change_set_done(&b.changes);
-        ret->pos = imported;
-        ret->history = tree_digest(ret->tree);
-        state_restore_lineage(ret, NULL, 0);
+        origin_begin_import(ret, version);
 }

@@ -4,6 +4,7 @@
 #include "archive/image.h"
 #include "commands.h"
 #include "common/command_line.h"
+#include "common/consent.h"
 #include "ctl/import_status.h"
 #include "source.h"
 #include "summary.h"
@@ -11,19 +12,38 @@
 #include <stdlib.h>
 #include <string.h>
 
-errint_t import_read(const struct cli *cli, const char *file, const char *scratch_dir,
-                     struct problems *problems, GPtrArray **ret, char fault[SQL_FAULT_MAX]) {
-        CLEANUP(sql_closep) sqlite3 *source = NULL;
-        const char *damage = NULL;
-        errint_t r = source_open(file, scratch_dir, &source, &damage, fault);
+#define LOG_DAMAGE                                                                                 \
+        "the write-ahead log of %s %s, so the latest changes may be missing; check the result, "   \
+        "or import another node's database"
 
-        if (damage)
-                (void)cli_fail(
-                        cli, 0,
-                        "warning: the write-ahead log of %s %s, so the latest changes may be "
-                        "missing; check the result, or import another node's database",
-                        file, damage);
-        return r < 0 ? r : rows_read(source, problems, ret, fault);
+void import_source_done(struct import_source *s) {
+        g_clear_pointer(&s->rows, g_ptr_array_unref);
+}
+
+errint_t import_read(const char *file, const char *scratch_dir, struct problems *problems,
+                     struct import_source *ret, char fault[SQL_FAULT_MAX]) {
+        CLEANUP(sql_closep) sqlite3 *db = NULL;
+        errint_t r = source_open(file, scratch_dir, &db, &ret->log_damage, fault);
+
+        if (r == 0)
+                r = rows_read(db, problems, &ret->rows, fault);
+        if (r == 0)
+                ret->version = rows_version(db);
+        return r;
+}
+
+void import_warn_of_log(const struct cli *cli, const char *file, const struct import_source *s) {
+        if (s->log_damage)
+                (void)cli_fail(cli, 0, "warning: " LOG_DAMAGE, file, s->log_damage);
+}
+
+static int confirm_log(const struct cli *cli, const char *file, const struct import_source *s) {
+        const struct consent consent = {.option = "--force"};
+
+        if (s->log_damage && !arg_given(&cli->args, consent.option))
+                return consent_ask(cli, consent, LOG_DAMAGE, file, s->log_damage);
+        import_warn_of_log(cli, file, s);
+        return 0;
 }
 
 static int failure_status(errint_t cause) {
@@ -45,7 +65,7 @@ static int refer_to_export(const struct cli *cli, const char *file) {
 static int cli_import(struct cli *cli) {
         const char *file = cli->args.words[0], *db = arg_text(&cli->args, "--db");
         struct problems problems = {.out = stderr};
-        g_autoptr(GPtrArray) rows = NULL;
+        CLEANUP(import_source_done) struct import_source source = {0};
         CLEANUP(state_done) struct state state = {0};
         struct summary summary = {0};
         char fault[SQL_FAULT_MAX];
@@ -53,25 +73,30 @@ static int cli_import(struct cli *cli) {
         if (restore_check_absent(cli, db) != 0)
                 return CTL_FAILED;
         g_autofree char *scratch_dir = g_path_get_dirname(db);
-        errint_t cause = import_read(cli, file, scratch_dir, &problems, &rows, fault);
+        errint_t cause = import_read(file, scratch_dir, &problems, &source, fault);
+        if (cause < 0 || problems.count > 0) /* it may be the reason */
+                import_warn_of_log(cli, file, &source);
         if (cause < 0 && strcmp(fault, ROWS_FAULT_COTERIE) == 0)
                 return refer_to_export(cli, file);
         if (cause < 0)
                 return cli_fail(cli, failure_status(cause), "%s: %s; nothing was imported", file,
                                 fault);
         if (problems.count == 0)
-                convert_rows(rows, !arg_given(&cli->args, "--no-rules"), &problems, &state);
+                convert_rows(source.rows, source.version, !arg_given(&cli->args, "--no-rules"),
+                             &problems, &state);
         if (problems.count > 0)
                 return cli_fail(cli, CTL_FAILED,
                                 "%s: %zu problem%s, see above; nothing was imported: correct %s "
                                 "in pmxcfs, or in a copy of the database with sqlite3",
                                 file, problems.count, problems.count == 1 ? "" : "s",
                                 problems.count == 1 ? "it" : "them");
-        for (unsigned i = 0; i < rows->len; i++) {
-                const struct row *r = rows->pdata[i];
+        if (confirm_log(cli, file, &source) != 0)
+                return CTL_FAILED;
+        for (unsigned i = 0; i < source.rows->len; i++) {
+                const struct row *r = source.rows->pdata[i];
                 summary_add(&summary, r->is_dir, g_bytes_get_size(r->data));
         }
-        g_clear_pointer(&rows, g_ptr_array_unref);
+        import_source_done(&source);
         if (restore_database_with_cause(cli, db, &state, state.pos.epoch, &cause) != 0)
                 return failure_status(cause);
         summary_print(cli, db, &summary);
@@ -90,5 +115,6 @@ const struct cli_command command_import = COMMAND(
                 "pmxcfs", "FILE", cli_import, "convert FILE",
                 .options = OPTIONS(
                         OPTION("--db DATABASE", "the database to create", .required = true),
+                        OPTION("--force", "even if the write-ahead log of FILE is damaged"),
                         OPTION("--no-rules",
                                "leave out the path rule named pmxcfs, which keeps enforcing its modes, guest ids and locks")))));

@@ -106,6 +106,15 @@ static char *query_text(sqlite3 *db, const char *sql) {
         return g_strdup((const char *)sqlite3_column_text(s, 0));
 }
 
+uint64_t rows_version(sqlite3 *db) {
+        g_autofree char *text = query_text(db, "SELECT version FROM tree WHERE inode = 0");
+        guint64 version = 0;
+
+        if (!text || !g_ascii_string_to_unsigned(text, 10, 0, INT64_MAX, &version, NULL))
+                return 0;
+        return version;
+}
+
 static errint_t read_table(sqlite3 *db, struct problems *problems, GPtrArray *rows,
                            char fault[SQL_FAULT_MAX]) {
         CLEANUP(sql_finalizep) sqlite3_stmt *s = NULL;

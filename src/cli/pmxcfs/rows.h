@@ -36,5 +36,7 @@ struct row {
  * ret_fault: the table cannot be read at all. */
 errint_t rows_read(sqlite3 *db, struct problems *problems, GPtrArray **ret,
                    char ret_fault[SQL_FAULT_MAX]);
+/* The change counter; 0 if the table has none. */
+uint64_t rows_version(sqlite3 *db);
 struct op_name row_name(const struct row *r);
 void row_problem(struct problems *problems, const struct row *r, const char *problem);

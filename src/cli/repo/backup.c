@@ -4,6 +4,7 @@
 #include "archive/image.h"
 #include "archive/lock_filter.h"
 #include "common/progress.h"
+#include "exposure/exposure.h"
 #include "repo/extract.h"
 #include "repo/inode_writer.h"
 #include "repo/writer.h"
@@ -115,6 +116,33 @@ static void print_file(const struct snapshot *snapshot, size_t file, bool existe
         (void)printf("%-7s %s\n", existed ? "replace" : "create", shown);
 }
 
+static bool approves(void *ctx, int directory, const GArray *paths) {
+        const struct cli *cli = ctx;
+        const struct exposure_options options = {.shown_top = arg_text(&cli->args, "--to"),
+                                                 .origin = "in the backup",
+                                                 .remedy = "restore --to a new directory instead",
+                                                 .dry_run = arg_given(&cli->args, "--dry-run")};
+        CLEANUP(exposure_freep)
+        struct exposure *x = exposure_new_extraction(cli, directory, options);
+
+        for (guint i = 0; i < paths->len; i++) {
+                const struct extract_path *p = &g_array_index(paths, struct extract_path, i);
+                const struct txn_node node = {.mode = p->attr.mode,
+                                              .uid = p->attr.uid,
+                                              .gid = p->attr.gid,
+                                              .xattrs = p->xattrs,
+                                              .xattrs_len = p->xattrs_len};
+                if (p->is_written)
+                        exposure_add(x,
+                                     (struct exposure_change){.path = p->path,
+                                                              .node = node,
+                                                              .brings_content = p->attr.size > 0});
+                else
+                        exposure_add_origin(x, NULL, p->path, &node);
+        }
+        return exposure_ask(x) == 0;
+}
+
 static int restore_files(struct repo_session *s, const struct backup *b, struct snapshot *snapshot,
                          bool dry_run) {
         g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
@@ -136,10 +164,13 @@ static int restore_files(struct repo_session *s, const struct backup *b, struct 
                                           .listed = dry_run && !s->cli->json ? print_file : NULL,
                                           .skips = locks ? lock_filter_skips : NULL,
                                           .filter = locks,
+                                          .approves = approves,
                                           .problem = print_problem,
                                           .ctx = s->cli};
         struct extract_counts c = {0};
         errint_t r = extract(s->repo, snapshot, &options, &c);
+        if (r == -ECANCELED)
+                return CTL_FAILED;
         json_t *result = json_pack("{s:s, s:o, s:I, s:I, s:I, s:I, s:I, s:I}", "id", b->name,
                                    "directory", json_escaped(arg_text(s->args, "--to")), "files",
                                    (json_int_t)c.files, "directories", (json_int_t)c.directories,
@@ -193,7 +224,7 @@ static int restore_state(struct repo_session *s, const struct backup *b, struct 
         session_print(s, stdout, result, "%s backup %.8s to the database %s: %s",
                       dry_run ? "would restore" : "restored", b->name, shown,
                       counted(b->info.inodes, "inode", "inodes").text);
-        return dry_run ? 0 : restore_tell_of_tokens(s->cli, database);
+        return 0;
 }
 
 int repo_command_restore(struct repo_session *s) {

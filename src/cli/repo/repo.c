@@ -6,14 +6,19 @@
 #include "common/interrupt.h"
 #include "common/output.h"
 #include "common/progress.h"
+#include "exposure/exposure.h"
 
 #include <linux/magic.h>
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/vfs.h>
 
 static int repo_command_init(struct repo_session *s) {
         cleanup_free char *shown = cli_shown(s->args->words[0]);
-        if (repo_init(s->repo) < 0)
+        const errint_t r = repo_init(s->repo);
+        if (r == -ECANCELED)
+                return CTL_FAILED;
+        if (r < 0)
                 return session_fail(s);
         session_print(s, stdout,
                       json_pack("{s:o, s:i}", "repository", json_escaped(s->args->words[0]),
@@ -24,6 +29,20 @@ static int repo_command_init(struct repo_session *s) {
 
 static void warn(void *ctx, const char *text) {
         (void)cli_fail(ctx, 0, "%s", text);
+}
+
+/* Backups hold every secret of the tree, and count on a private directory. */
+static bool accepts_open(void *ctx, int directory) {
+        const struct cli *cli = ctx;
+        const struct exposure_options options = {
+                .shown_top = cli->repository,
+                .remedy = "the filesystem does not let the directory be made private; mount it "
+                          "with private modes, or below a private directory"};
+        CLEANUP(exposure_freep) struct exposure *x = exposure_new(cli, directory, options);
+
+        exposure_add_origin(x, NULL, "/", &(struct txn_node){.mode = S_IFDIR | S_IRWXU});
+        exposure_add_any_file(x);
+        return exposure_ask(x) == 0;
 }
 
 /* FUSE filesystems, such as sshfs, ignore syncfs(2). */
@@ -37,8 +56,11 @@ static enum repo_sync sync_level(const struct arguments *a) {
 }
 
 static int run(struct repo_session *s, int (*command)(struct repo_session *s)) {
-        struct repo_hooks hooks = {
-                .interrupted = interrupted, .warn = warn, .progress = progress_done, .ctx = s->cli};
+        struct repo_hooks hooks = {.interrupted = interrupted,
+                                   .warn = warn,
+                                   .progress = progress_done,
+                                   .accepts_open = accepts_open,
+                                   .ctx = s->cli};
         CLEANUP(repo_freep) struct repo *repo = repo_new(s->args->words[0], &hooks);
         CLEANUP(chunks_freep) struct chunks *chunks = chunks_new(repo, sync_level(s->args));
         s->repo = repo;
@@ -120,6 +142,8 @@ const struct cli_command command_repo = COMMAND(
         .options = OPTIONS(OPTION_JSON),
         .subcommands = SUBCOMMANDS(
                 COMMAND("init", "DIR", cli_repo, "create a repository in a new or empty directory",
+                        .options = OPTIONS(OPTION(
+                                "--expose", "go on even if other users can read the directory")),
                         .id = INIT),
                 COMMAND("backup", "DIR", cli_repo, "save the tree; only new chunks are written",
                         .options = OPTIONS(SYNC_LEVEL), .id = BACKUP),
@@ -135,6 +159,7 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--to DIRECTORY",
                                        "as files: these paths of the tree, or all"),
                                 OPTION("--overwrite", "replace files that exist in DIRECTORY"),
+                                OPTION("--expose", EXPOSE_HELP),
                                 OPTION("--dry-run", "only show what would be restored"),
                                 OPTION("--numeric-owner", "restore owners by id (the default)"),
                                 OPTION("--owner-names",

@@ -118,13 +118,10 @@ void reporter_recall(struct reporter *r) {
         r->saved_ms = env_now_ms();
         r->seen = json_incref(json_object_get(r->saved, "seen"));
         r->good_links = json_incref(json_object_get(r->saved, "good_links"));
-        const struct report recorded = report_from_record(r->saved);
-        *r->report = recorded;
+        *r->report = report_from_record(r->saved);
         FOR_NODES (n, r->view)
                 if (n->self)
                         *r->report = n->report;
-        if (!position_is_known(r->report->good.since)) /* a runner of 0.3.0 has no record */
-                r->report->good = recorded.good;
 }
 
 void reporter_done(struct reporter *r) {

@@ -1,6 +1,7 @@
 /* run.c: `coterie service run`: one process per service, so that none can hold up another. */
 #include "base/child.h"
 #include "common/interrupt.h"
+#include "erasure.h"
 #include "rollout/target_memory.h"
 #include "runner.h"
 #include "service/roster.h"
@@ -22,6 +23,7 @@ struct run {
         GPtrArray *definitions;
         pid_t *runners; /* per definition; 0: not running */
         int lock;
+        struct erasure erasure;
 };
 
 static json_t *ask(const struct run *r, const char *command, const char *first,
@@ -103,7 +105,7 @@ static int run_service(void *service) {
         return 0;
 }
 
-static void supervise(const struct run *r) {
+static void supervise(struct run *r) {
         const guint n = r->definitions->len;
 
         supervisor = getpid();
@@ -120,7 +122,7 @@ static void supervise(const struct run *r) {
                                 (void)child_start(&c, &r->runners[i]); /* else in the next round */
                         }
                 }
-                (void)poll(NULL, 0, LOOK_MS * 2);
+                erasure_serve(&r->erasure, LOOK_MS * 2);
         }
         for (guint i = 0; i < n; i++)
                 if (r->runners[i])
@@ -132,7 +134,11 @@ static void supervise(const struct run *r) {
 
 int service_run(struct cli *cli) {
         g_autoptr(GPtrArray) definitions = definitions_load();
-        struct run r = {.cli = cli, .definitions = definitions, .lock = -1};
+        struct run r = {
+                .cli = cli,
+                .definitions = definitions,
+                .lock = -1,
+                .erasure = {.cli = cli, .definitions = definitions, .bell = -1, .watch = -1}};
 
         if (!definitions)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", definitions_directory(),
@@ -145,13 +151,16 @@ int service_run(struct cli *cli) {
                 return 0;
         g_autofree pid_t *runners = g_new0(pid_t, definitions->len);
         r.runners = runners;
-        int exit = lock(&r) ?: roster_publish(cli, definitions);
+        int exit = erasure_listen(&r.erasure) ?: lock(&r) ?: roster_publish(cli, definitions);
         if (exit == 0) {
                 target_retire_undefined(definitions);
                 report_problems(&r);
         }
         if (exit == 0 && definitions->len > 0)
                 supervise(&r);
+        else if (exit == 0)
+                erasure_serve(&r.erasure, 0); /* for the services that it has had */
         cleanup_fdp_(&r.lock);
+        erasure_done(&r.erasure);
         return exit;
 }

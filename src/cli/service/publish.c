@@ -15,6 +15,7 @@
 #include "rollout/target_memory.h"
 #include "service.h"
 #include "txn/plan.h"
+#include "txn/read_only.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
 
@@ -341,7 +342,9 @@ static int publish(struct publication *p) {
         if (exit != 0 || (exit = keep_other_files(p)) != 0)
                 return exit;
         g_autoptr(GArray) entries = plan_entries(p->plan);
-        if ((exit = check_services(s->cli, (const void *)entries->data, entries->len)) != 0)
+        const struct txn_entry *all = (const void *)entries->data;
+        exit = read_only_refuse_entries(s->cli, p->root, NULL, all, entries->len);
+        if (exit != 0 || (exit = check_services(s->cli, all, entries->len)) != 0)
                 return exit;
         FOR_FILES (f, p->sent) {
                 link_respell(f->path, &f->node);

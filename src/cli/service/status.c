@@ -381,7 +381,7 @@ static bool observe(struct wait *w) {
         return awaits_held_nodes(w, &failure) || pending;
 }
 
-/* Earlier versions copy a revert without its `change`. */
+/* A revert has no `change` if it comes from a report that had no room for it. */
 static bool is_new(struct wait *w, const struct service_revert *now) {
         const struct revert *revert = &now->revert;
 
@@ -494,11 +494,30 @@ static int judge_exactly(struct wait *w, size_t differences) {
                 return cli_fail(
                         w->cli, CTL_FAILED,
                         "cannot tell whether a node differs, because the runners could not be asked to look; that takes root");
-        if (is_same_failure(&w->earlier, failure_in(&w->view)))
-                return cli_fail(
-                        w->cli, CTL_FAILED,
-                        "the last change was reverted; correct it, or accept that with `touch` on one of the files in the tree");
         return 0;
+}
+
+/* Returns whether a `wait` on this node has failed for that change already. */
+static bool note_reported(const struct wait *w, const struct failure *failure) {
+        g_autofree char *path = g_strconcat(w->cli->run_dir, "/reported.", w->view.service, NULL);
+        g_autofree char *last = NULL;
+
+        if (g_file_get_contents(path, &last, NULL, NULL) && strcmp(last, failure->change) == 0)
+                return true;
+        /* If this user may not write there, the next `wait` fails again. */
+        (void)g_file_set_contents_full(path, failure->change, -1, G_FILE_SET_CONTENTS_CONSISTENT,
+                                       0644, NULL);
+        return false;
+}
+
+/* It must make no difference whether `wait` has begun before the revert or after it. */
+static int judge_earlier(const struct wait *w) {
+        print_failure(stderr, "coterie service: the last change failed", &w->earlier);
+        if (note_reported(w, &w->earlier) && !arg_given(&w->cli->args, "--exact"))
+                return 0;
+        return cli_fail(w->cli, CTL_FAILED,
+                        "the last change was reverted; correct it, or accept that with `touch` on "
+                        "one of the files in the tree");
 }
 
 static int conclude(struct wait *w, bool timed_out, uint64_t records) {
@@ -510,8 +529,10 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
                 json_auto_t *service = describe(&w->view);
                 cli_print_json(service);
         }
-        if (w->failure.present)
+        if (w->failure.present) {
                 print_failure(stderr, "coterie service: the rollout failed", &w->failure);
+                (void)note_reported(w, &w->failure); /* it fails in any case */
+        }
         int exit = w->failure.present ? CTL_FAILED : judge_reverts(w);
         exit = exit ?: judge_conflicts(w->cli, records);
         FOR_NODES (n, v) {
@@ -525,9 +546,8 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
         note_offline(v, stderr, "coterie service: note that ");
         if (exit != 0)
                 return exit;
-        if (is_same_failure(&w->earlier, failure_in(&w->view)))
-                print_failure(stderr, "coterie service: note that the last change failed",
-                              &w->earlier);
+        if (is_same_failure(&w->earlier, failure_in(&w->view)) && judge_earlier(w) != 0)
+                return CTL_FAILED;
         note_missing_paths(v);
         if (arg_given(&w->cli->args, "--exact") && judge_exactly(w, differences) != 0)
                 return CTL_FAILED;

@@ -16,7 +16,7 @@ struct overlap_change {
 };
 
 struct overlap;
-/* If the daemon does not tell, as those up to 0.4.0 do not, there is a gap. */
+/* If the daemon does not answer, there is a gap. */
 struct overlap *overlap_new(const struct cli *cli);
 void overlap_free(struct overlap *o);
 

@@ -26,11 +26,12 @@ int plan_put_mode(const struct cli *cli, int root, struct txn_entry *e);
 int plan_protect(const struct cli *cli, int root, struct txn_entry *e);
 
 struct plan_options {
-        bool times;         /* a different mtime alone is a difference */
-        bool split;         /* above the size limit, use several transactions instead of refusing */
-        bool is_step;       /* of a larger plan, which looks for overlapping changes itself */
-        bool revokes;       /* files are replaced with TXN_REVOKE */
-        const char *spared; /* entries of this name are never deleted; may be NULL */
+        bool times;   /* a different mtime alone is a difference */
+        bool split;   /* above the size limit, use several transactions instead of refusing */
+        bool is_step; /* of a larger plan, which looks for overlapping changes itself */
+        bool revokes; /* files are replaced with TXN_REVOKE */
+        /* These are never deleted, nor are the directories that hold them; may be NULL. */
+        path_test_fn spares;
         /* Nor are these, so deleting their directory fails with CTL_CONDITION; may be NULL. */
         path_test_fn keeps;
         void *ctx;

@@ -5,6 +5,7 @@
 #include "config/options.h"
 #include "mounted/binds.h"
 #include "mounted/mounted.h"
+#include "read_only.h"
 #include "submit.h"
 
 #include <fcntl.h>
@@ -45,11 +46,14 @@ bool tree_mount_holds(const char *directory) {
         return true;
 }
 
-static struct cli_problem open_mount(const struct cli *cli, char **ret_mountpoint, int *ret_root) {
+/* *ret_refuses: the daemon takes no changes at all, and can say why. */
+static struct cli_problem open_mount(const struct cli *cli, char **ret_mountpoint, int *ret_root,
+                                     bool *ret_refuses) {
         json_auto_t *status = NULL;
         const struct cli_problem p = cli_try_json(cli, 1, (const char *const[]){"status"}, &status);
         const char *mountpoint = cli_text(status, "mountpoint");
 
+        *ret_refuses = !cli_flag(status, "writable") && !json_object_get(status, "cluster");
         if (p.exit != 0 || tree_mount_open(mountpoint, ret_mountpoint, ret_root))
                 return p;
         return submit_path_problem(CTL_FAILED, mountpoint, "the daemon's tree is not mounted here");
@@ -250,7 +254,8 @@ struct cli_problem tree_path_try(const struct cli *cli, const char *argument,
         cleanup_free char *mountpoint = NULL, *whole = NULL;
         cleanup_fd int root = -1;
         char why[RESOLVE_WHY];
-        const struct cli_problem p = open_mount(cli, &mountpoint, &root);
+        bool refuses = false;
+        const struct cli_problem p = open_mount(cli, &mountpoint, &root, &refuses);
 
         if (!mountpoint)
                 return p;
@@ -273,6 +278,13 @@ struct cli_problem tree_path_try(const struct cli *cli, const char *argument,
                 return submit_path_problem(CTL_USAGE, given,
                                            r == -EINVAL ? "a virtual file, not part of the tree"
                                                         : strerror(-r));
+        const char *reached = unbound && strcmp(unbound, mounted) != 0 ? mounted : whole;
+        const bool read_only =
+                (options.writes || options.ret_read_only) && !refuses && read_only_at(reached);
+        if (options.writes && read_only)
+                return read_only_problem(given);
+        if (options.ret_read_only)
+                *options.ret_read_only = read_only;
         *ret_path = xstrdup(path);
         *ret_root = steal_fd(&root);
         return CLI_NO_PROBLEM;
@@ -283,7 +295,7 @@ bool tree_path_open_direct(const struct cli *cli, const char *argument, bool fol
         g_autoptr(GPtrArray) links = g_ptr_array_new_with_free_func(g_free);
         g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
         const struct tree_path_options options = {
-                .follow = follow, .links = links, .unfollowed = unfollowed};
+                .follow = follow, .writes = true, .links = links, .unfollowed = unfollowed};
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
 
@@ -293,6 +305,20 @@ bool tree_path_open_direct(const struct cli *cli, const char *argument, bool fol
         *ret_root = steal_fd(&root);
         *ret_path = steal_pointer(&path);
         return true;
+}
+
+struct rule_shaper *tree_path_rules(const struct cli *cli, const char *directory, char **ret_path) {
+        const struct tree_path_options options = {.follow = true, .past = true};
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
+        cleanup_free char *path = NULL;
+        cleanup_fd int root = -1;
+
+        if (!tree_mount_holds(directory) ||
+            cli_drop(tree_path_try(cli, directory, options, &root, &path)) != 0 ||
+            cli_drop(submit_try_rules(cli, rules)) != 0)
+                return NULL;
+        *ret_path = steal_pointer(&path);
+        return steal_pointer(&rules);
 }
 
 /* --- paths that are looked up elsewhere */

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "cli.h"
+#include "core/rule_shape.h"
 #include "rollout/definition.h"
 
 /* --- the mount */
@@ -26,10 +27,12 @@ char *tree_mount_guess(const struct cli *cli);
 /* --- files: put, apply, edit, and the commands of the history */
 
 struct tree_path_options {
-        bool follow;  /* a symlink in the last component; those in directories always are */
-        bool past;    /* parents and the working directory may be gone or replaced */
-        bool literal; /* no symlink in the tree is followed */
-        bool unsure;  /* the caller fails by itself if the tree never had the path */
+        bool follow;         /* a symlink in the last component; those in directories always are */
+        bool past;           /* parents and the working directory may be gone or replaced */
+        bool literal;        /* no symlink in the tree is followed */
+        bool unsure;         /* the caller fails by itself if the tree never had the path */
+        bool writes;         /* so it fails for a path through a read-only mount */
+        bool *ret_read_only; /* for a caller that learns only later whether it writes; or NULL */
         /* NULL, or both get strings to g_free: the symlinks in the tree that the path led through,
          * and what the path would be if one of them were a directory. */
         GPtrArray *links, *unfollowed;
@@ -41,9 +44,14 @@ struct tree_path_options {
 struct cli_problem tree_path_try(const struct cli *cli, const char *argument,
                                  struct tree_path_options options, int *ret_root, char **ret_path);
 #define tree_path_open(cli, ...) cli_tell(cli, tree_path_try(cli, __VA_ARGS__))
-/* The same without a message. False: it failed, or the path leads through a symlink in the tree. */
+/* The same for writing, without a message. False: it failed, or the path leads through a symlink in
+ * the tree. */
 bool tree_path_open_direct(const struct cli *cli, const char *argument, bool follow, int *ret_root,
                            char **ret_path);
+
+/* The path rules for a directory, and its path in the tree; free both. NULL: it is in no tree, or
+ * the daemon does not answer. For another filesystem, the daemon is not asked. */
+struct rule_shaper *tree_path_rules(const struct cli *cli, const char *directory, char **ret_path);
 
 /* --- paths that are looked up elsewhere: in conflict records and backups */
 

@@ -203,9 +203,11 @@ static int cli_edit(struct cli *cli) {
         struct edit e = {.cli = cli, .argument = cli->args.words[0], .entry = plan_put_entry()};
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
-        int exit = submit_take_attributes(cli, &e.entry)
-                           ?: submit_catch_up(cli) ?: tree_path_open(cli, e.argument, (struct tree_path_options){.follow = true}, &root, &path);
+        const struct tree_path_options options = {.follow = true, .writes = true};
+        int exit = submit_take_attributes(cli, &e.entry) ?: submit_catch_up(cli);
 
+        if (exit == 0)
+                exit = tree_path_open(cli, e.argument, options, &root, &path);
         if (exit != 0 || !path)
                 return exit;
         e.mountpoint = tree_mount_path(root);

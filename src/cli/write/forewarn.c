@@ -19,19 +19,10 @@ static void add_change(struct proposal *p, const struct txn_entry *e) {
         const uint32_t uid = e->set & TXN_SET_UID ? e->node.uid : now.node.uid;
         const uint32_t gid = e->set & TXN_SET_GID ? e->node.gid : now.node.gid;
 
-        if (stays && (uid != now.node.uid || gid != now.node.gid)) {
-                g_autofree char *was = owner_text(now.node.uid, now.node.gid),
-                                *is = owner_text(uid, gid);
-                cleanup_free char *shown = cli_shown(e->path);
-                if (!arg_given(&p->cli->args, "--owner"))
-                        (void)cli_fail(
-                                p->cli, 0,
-                                "warning: the owner or group of %s changes from %s to %s; --owner chooses them",
-                                shown, was, is);
-        } else if (stays && blob_equal(now.node.content, e->node.content) &&
-                   (!(e->set & TXN_SET_MODE) || e->node.mode == now.node.mode)) {
+        if (stays && uid == now.node.uid && gid == now.node.gid &&
+            blob_equal(now.node.content, e->node.content) &&
+            (!(e->set & TXN_SET_MODE) || e->node.mode == now.node.mode))
                 return;
-        }
         (void)g_hash_table_insert(p->changes, GUINT_TO_POINTER(g_str_hash(e->path)),
                                   (void *)(uintptr_t)e);
 }

@@ -5,6 +5,6 @@
 #include "cli.h"
 #include "core/txn.h"
 
-/* Warns of the local changes that the entries will replace, and of new owners. TXN_CHECK stands for
- * a content that is not known yet. */
+/* Warns of the local changes that the entries will replace. TXN_CHECK stands for a content that is
+ * not known yet. */
 void forewarn(const struct cli *cli, int root, const struct txn_entry *entries, size_t n);

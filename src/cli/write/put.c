@@ -104,7 +104,8 @@ static int cli_put(struct cli *cli) {
         if (exit == 0 && !tree_path_open_direct(cli, argument, follow, &root, &path))
                 exit = submit_catch_up(cli)
                                ?: tree_path_open(cli, argument,
-                                                 (struct tree_path_options){.follow = follow},
+                                                 (struct tree_path_options){.follow = follow,
+                                                                            .writes = true},
                                                  &root, &path);
         if (exit != 0 || !path)
                 return exit;

@@ -3,6 +3,7 @@
 #include "core/feed.h"
 
 #include "base/text.h"
+#include "base/utc.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -124,24 +125,11 @@ static void member_paths(struct enc *e, const struct feed_event *ev) {
         enc_u8(e, ']');
 }
 
-/* RFC 3339, in UTC, by the proleptic Gregorian calendar. Years are counted from March, so that leap days come last (H. Hinnant,
- * "chrono-Compatible Low-Level Date Algorithms"). */
 static void put_time(struct enc *e, struct timestamp t) {
-        int64_t day = t.sec / 86400, second = t.sec % 86400;
-        if (second < 0) {
-                second += 86400;
-                day--;
-        }
-        day += 719468; /* from 0000-03-01 */
-        int64_t cycle = (day >= 0 ? day : day - 146096) / 146097, in_cycle = day - cycle * 146097;
-        int64_t year = (in_cycle - in_cycle / 1460 + in_cycle / 36524 - in_cycle / 146096) / 365;
-        int64_t in_year = in_cycle - (365 * year + year / 4 - year / 100);
-        int64_t month = (5 * in_year + 2) / 153, in_month = in_year - (153 * month + 2) / 5;
-        char text[96];
-        (void)snprintf(text, sizeof(text), "\"%04" PRId64 "-%02d-%02dT%02d:%02d:%02d.%09uZ\"", year + cycle * 400 + (month >= 10),
-                       (int)(month < 10 ? month + 3 : month - 9), (int)in_month + 1, (int)(second / 3600), (int)(second / 60 % 60),
-                       (int)(second % 60), (unsigned)t.nsec); /* fits */
-        put(e, text);
+        char text[UTC_TEXT];
+        enc_u8(e, '"');
+        put(e, utc_text_ns(t.sec, t.nsec, text));
+        enc_u8(e, '"');
 }
 
 static void member_position(struct enc *e, const char *key, struct position pos) {

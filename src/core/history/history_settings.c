@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NONCE_DIGITS 16u
-
 const char *history_exclude_fault(const char *text, size_t len) {
         char names[LIMIT_NAME + 1];
 
@@ -37,18 +35,26 @@ const char *history_forget_fault(const char *text, size_t len) {
 }
 
 void history_forget_text(uint64_t nonce, const char *path, char ret[HISTORY_FORGET_TEXT]) {
-        (void)snprintf(ret, NONCE_DIGITS + 1, "%016" PRIx64, nonce);
-        hash128_text(hash128_of(path, strlen(path)), ret + NONCE_DIGITS);
+        (void)snprintf(ret, HISTORY_FORGET_NONCE + 1, "%016" PRIx64, nonce);
+        hash128_text(hash128_of(path, strlen(path)), ret + HISTORY_FORGET_NONCE);
+}
+
+static bool names(const char *request, const char *path, size_t len) {
+        char hash[HASH128_TEXT];
+
+        hash128_text(hash128_of(path, len), hash);
+        return strcmp(hash, request + HISTORY_FORGET_NONCE) == 0;
+}
+
+bool history_forget_names(const char request[HISTORY_FORGET_TEXT], const char *path) {
+        return names(request, path, strlen(path));
 }
 
 bool history_forget_covers(const char request[HISTORY_FORGET_TEXT], const char *path) {
-        char hash[HASH128_TEXT];
-
         for (size_t len = 1; path[len - 1] != '\0'; len++) {
                 if (len > 1 && path[len] != '/' && path[len] != '\0')
                         continue;
-                hash128_text(hash128_of(path, len), hash);
-                if (strcmp(hash, request + NONCE_DIGITS) == 0)
+                if (names(request, path, len))
                         return true;
         }
         return false;

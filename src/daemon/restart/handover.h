@@ -30,9 +30,9 @@ enum handover_tag {
         SECTION_MACHINE = 11, /* written last: with it, the state is complete */
         SECTION_SCRUB = 12,
         SECTION_EXTENSION = 15,
-        SECTION_WRITERS = 16, /* since version 0.3.0 */
-        SECTION_CRASH = 17,   /* likewise */
-        SECTION_SOCKETS = 18, /* since version 0.7.0, with direct_port */
+        SECTION_WRITERS = 16,
+        SECTION_CRASH = 17,
+        SECTION_SOCKETS = 18, /* only with direct_port */
         SECTION_TAGS
 };
 

@@ -43,12 +43,12 @@ struct attempt {
         struct fs_call call;
         admitted_fn run;
         uint64_t arrived_ms;
-        uint64_t walked_ms; /* its path was resolved after this */
-        uint64_t absence;   /* and after the changes of this one */
-        bool may_race;      /* with a change that was answered early */
-        bool by_datagrams;  /* it may be admitted; after its echo: it was */
-        bool may_be_second; /* try of its call, which ESTALE would fail */
-        bool is_open;       /* it belongs to an open file, and only waits for the quorum */
+        uint64_t walked_ms;     /* its path was resolved after this */
+        uint64_t absence;       /* and after the changes of this one */
+        bool may_race;          /* with a change that was answered early */
+        bool may_use_datagrams; /* for its echo */
+        bool may_be_second;     /* try of its call, which ESTALE would fail */
+        bool is_open;           /* it belongs to an open file, and only waits for the quorum */
 };
 
 struct admission *admission_new(void) {
@@ -252,7 +252,7 @@ static void examine(struct attempt *t) {
         HOLD(&a->lock);
         t->call.caller.in_window = now.epoch == a->epoch && t->arrived_ms < a->window_end_ms;
         if (!t->call.caller.in_window && reports)
-                t->by_datagrams = count_waiting_call(a, t->arrived_ms) <= DATAGRAM_CALLS;
+                t->may_use_datagrams = count_waiting_call(a, t->arrived_ms) <= DATAGRAM_CALLS;
         prune(a, t->arrived_ms);
         struct restart *x = restart_of(a, call->caller.pid);
         /* The restarts by the previous daemon are not known. */
@@ -309,7 +309,8 @@ static void conclude(const struct attempt *t, struct fs_reply *r) {
 
 struct waiter {
         struct attempt attempt;
-        void *copies[3]; /* of what its call points to */
+        bool by_datagrams; /* its echo was ended */
+        void *copies[3];   /* of what its call points to */
 };
 
 static void finish_waiting(struct gate *g, errint_t error) {
@@ -317,7 +318,7 @@ static void finish_waiting(struct gate *g, errint_t error) {
         struct attempt *t = &w->attempt;
         struct fs_reply *r = gate_take_reply(g); /* NULL: its caller was interrupted */
 
-        if (error == 0 && !t->call.caller.in_window && !t->is_open && !t->by_datagrams)
+        if (error == 0 && !t->call.caller.in_window && !t->is_open && !w->by_datagrams)
                 admission_answered(t->fs, fs_standing(t->fs).epoch, t->arrived_ms);
         else
                 admission_primary(t->fs);
@@ -335,7 +336,7 @@ static void finish_waiting(struct gate *g, errint_t error) {
 static void echoed(void *gate, const struct op_result *result) {
         struct waiter *w = ((struct gate *)gate)->ctx;
 
-        w->attempt.by_datagrams = result->ino == ECHO_ENDED_BY_DATAGRAMS;
+        w->by_datagrams = result->by_datagrams;
         gate_fail(gate, result->error);
         gate_pass(gate);
 }
@@ -350,7 +351,7 @@ static void await_echo(const struct attempt *t, unsigned flags, struct fs_reply 
         call->name = w->copies[0] = g_strdup(call->name);
         call->target = w->copies[1] = g_strdup(call->target);
         call->value = w->copies[2] = g_memdup2(call->value, call->len);
-        if (t->by_datagrams)
+        if (t->may_use_datagrams)
                 flags |= SUBMIT_BY_DATAGRAMS;
         b->echo(b->ctx, t->call.caller.in_window, flags, echoed, g);
 }

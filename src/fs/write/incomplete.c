@@ -10,7 +10,7 @@
 
 /* The words of CRASH_INCOMPLETE. */
 enum { WORD_INO, WORD_LOST, WORDS };
-/* The values of WORD_LOST. Daemons up to 0.4.0 read all but 0 as LOSS_WRITE. */
+/* The values of WORD_LOST. */
 enum loss { LOSS_NONE, LOSS_WRITE, LOSS_INTERRUPTED };
 
 struct incomplete_entry {

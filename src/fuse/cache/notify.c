@@ -74,10 +74,16 @@ static void add_inode(struct notify *n, struct task *t) {
         (void)pthread_cond_signal(&n->inode_work);
 }
 
+/* Deferred replies do not wait for batches_drain, whose callbacks can wait for the disk. */
+static void batch_ready(struct notify *n, struct batch *b) {
+        b->ready = true;
+        if (b->transaction)
+                deferred_invalidated(n->edge->deferred, b->seq);
+}
+
 void batch_settle(struct notify *n, struct batch *b) {
-        (void)n;
         if (b && --b->remaining == 0)
-                b->ready = true;
+                batch_ready(n, b);
 }
 
 void monitor_wake(struct notify *n, bool hurry) {
@@ -211,7 +217,8 @@ static struct batch *batch_new(struct notify *n, uint64_t seq, void (*done)(void
 static void batch_add(struct notify *n, struct batch *b) {
         if (b->inodes.head || b->everything)
                 add_inode(n, task_new(0, b, NULL, 0));
-        b->ready = b->remaining == 0;
+        if (b->remaining == 0)
+                batch_ready(n, b);
         *n->last = b;
         n->last = &b->next;
         batches_drain(n);
@@ -224,8 +231,23 @@ void notify_changes(struct notify *n, const struct change_set *changes, uint64_t
         struct batch *b = batch_new(n, seq, done, ctx);
         (void)pthread_mutex_lock(&n->lock);
         atomic_store(&n->seq, seq);
-        if (!n->stopping)
+        if (n->transaction_begun)
+                deferred_logged(n->edge->deferred, seq);
+        else if (!n->stopping)
                 want_changes(n, b, changes, local);
+        n->transaction_begun = false;
+        batch_add(n, b);
+        (void)pthread_mutex_unlock(&n->lock);
+}
+
+void notify_transaction(struct notify *n, const struct change_set *changes, uint64_t seq) {
+        struct batch *b = batch_new(n, seq, NULL, NULL);
+        b->transaction = true;
+        (void)pthread_mutex_lock(&n->lock);
+        atomic_store(&n->seq, seq);
+        n->transaction_begun = true;
+        if (!n->stopping)
+                want_changes(n, b, changes, false);
         batch_add(n, b);
         (void)pthread_mutex_unlock(&n->lock);
 }
@@ -350,6 +372,7 @@ struct notify *notify_start(struct fuse_edge *e) {
 }
 
 void notify_stop(struct notify *n) {
+        deferred_stop(n->edge->deferred);
         (void)pthread_mutex_lock(&n->lock);
         n->stopping = true;
         (void)pthread_cond_broadcast(&n->inode_work);

@@ -8,6 +8,7 @@
  * - after NOTIFY_NAME_WAIT_NS, if a request holds the directory's lock (edge_req.locks) and its answer needs the name: it has no place in
  *   the order of operations yet, or a later one (edge_req.placed_*);
  * - after NOTIFY_ROUNDABOUT_NS, if such a request holds any lock, because a chain of locks cannot be seen;
+ * - at once, if a deferred reply may keep a lock (deferred.h);
  * - when patience ends (NOTIFY_PATIENCE_NS, or less), and then without waiting for NOTIFY_VEXED_NS;
  * - at once for a moved directory, whose names stay as they are until a replay has moved it in the kernel, with its mounts.
  * docs/internals/decisions/0015-name-cache.md has the argument.
@@ -37,6 +38,8 @@ void notify_free(struct notify *n);
 uint64_t notify_generation(const struct notify *n); /* grows with every change set; >= 1 */
 uint64_t notify_seq(const struct notify *n);        /* of the last change set */
 void notify_changes(struct notify *n, const struct change_set *changes, uint64_t seq, bool local, void (*done)(void *ctx, uint64_t seq), void *ctx);
+/* Does the work of notify_changes for a transaction that is not logged yet. That call follows, and only waits for this one. */
+void notify_transaction(struct notify *n, const struct change_set *changes, uint64_t seq);
 void notify_inode(struct notify *n, uint64_t ino, int64_t offset); /* offset: as below, to the end; -1 also refreshes it (refresh.h) */
 void notify_all(struct notify *n, void (*done)(void *ctx, uint64_t seq), void *ctx);
 /* The kernel renames a name whose invalidation may be pending. After dentries_op_begin, before the operation is submitted. */

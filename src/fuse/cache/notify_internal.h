@@ -3,6 +3,7 @@
 
 #include "notify.h"
 
+#include "deferred.h"
 #include "expired.h"
 #include "known.h"
 #include "pause.h"
@@ -38,6 +39,7 @@ struct batch { /* a change set on its way */
         bool everything;     /* that task forgets all inodes instead */
         size_t remaining;    /* tasks: that one, and its names */
         bool ready;
+        bool transaction; /* replies wait for it (deferred.h) */
         void (*done)(void *ctx, uint64_t seq);
         void *ctx;
         struct batch *next;
@@ -103,6 +105,7 @@ struct notify {
         struct slot slots[NAME_THREADS];
         unsigned next_slot;
         struct batch *first, **last; /* in order of seq */
+        bool transaction_begun;      /* by notify_transaction, and notify_changes has not followed yet */
         bool draining, stopping, monitor_sleeps, monitor_hurries;
         uint64_t woken_ns; /* while the monitor sleeps: when it was told not to; 0: it was not */
         pthread_t threads[INODE_THREADS + NAME_THREADS + 1];

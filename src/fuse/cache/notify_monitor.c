@@ -59,6 +59,9 @@ static bool needs_pause(struct notify *n, const struct lane_snapshot *v) {
             retries_running(n->edge->retries, v->dir, notify_now_ns()) &&
             !edge_req_holds(n->edge, v->dir))
                 return false;
+        const bool deferred_lock = deferred_holds_lock(n->edge->deferred);
+        if (v->awaited && deferred_lock && is_blocked(v->slot))
+                return true;
         if (!v->awaited || v->wants_pause || v->waited_ns < NOTIFY_NAME_WAIT_NS)
                 return v->awaited && v->wants_pause;
         if (v->waited_ns >= notify_patience_ns(n, NOTIFY_NAME_WAIT_NS)) {
@@ -67,6 +70,8 @@ static bool needs_pause(struct notify *n, const struct lane_snapshot *v) {
         }
         if (v->slot && !is_blocked(v->slot))
                 return false;
+        if (deferred_lock)
+                return true;
         bool indirect = v->waited_ns >= NOTIFY_ROUNDABOUT_NS;
         uint64_t since_ns = indirect ? notify_now_ns() - NOTIFY_ROUNDABOUT_NS : 0;
         if (!edge_req_needs(n->edge, v->seq, v->dir, since_ns))

@@ -83,8 +83,12 @@ static void assume(struct dentries *d, const struct change *c) {
                                 : (struct dentry_value){0});
 }
 
-void fuse_edge_expect(struct fuse_edge *e, const struct change_set *changes, bool local) {
-        if (!e || !e->config.standalone || !e->config.crash_table || !changes)
+void fuse_edge_expect(struct fuse_edge *e, const struct change_set *changes, uint64_t seq,
+                      bool local) {
+        if (!e || !changes)
+                return;
+        deferred_applied(e->deferred, changes, seq);
+        if (!e->config.standalone || !e->config.crash_table)
                 return;
         for (const struct change *c = changes->items; c < changes->items + changes->n; c++)
                 if ((c->kind == CHANGE_ENTRY_ADD || c->kind == CHANGE_ENTRY_DEL) &&

@@ -23,6 +23,7 @@ struct paused {
         GQueue held;
 };
 struct pauses {
+        struct fuse_edge *edge;
         struct retries *retries;
         _Atomic unsigned n;   /* of dirs; read without the lock */
         pthread_mutex_t lock; /* guards all that follows */
@@ -31,9 +32,10 @@ struct pauses {
         uint64_t anonymous_ns; /* when threads without a number were last restarted */
 };
 
-struct pauses *pauses_new(struct retries *retries) {
+struct pauses *pauses_new(struct fuse_edge *e) {
         struct pauses *p = NEW(struct pauses);
-        p->retries = retries;
+        p->edge = e;
+        p->retries = e->retries;
         (void)pthread_mutex_init(&p->lock, NULL);
         p->dirs = g_hash_table_new_full(g_int64_hash, g_int64_equal, NULL, free);
         return p;
@@ -48,13 +50,13 @@ void pauses_free(struct pauses *p) {
         free(p);
 }
 
-static void answer_all(GQueue *ready) {
+static void answer_all(const struct pauses *p, GQueue *ready) {
         for (struct held *h; (h = g_queue_pop_head(ready)); free(h)) {
                 struct fs_reply *reply = &h->q->reply;
                 if (h->error < 0)
                         reply->ops->err(reply, h->error);
                 else
-                        fs_getattr(h->q->fs, &(struct fs_caller){0}, h->q->ino, reply);
+                        edge_end_paused_getattr(p->edge, h->q, h->pid);
         }
 }
 
@@ -69,7 +71,7 @@ void pauses_stop(struct pauses *p) {
                 for (struct paused *d = value; d->held.head;)
                         g_queue_push_tail(&ready, g_queue_pop_head(&d->held));
         (void)pthread_mutex_unlock(&p->lock);
-        answer_all(&ready);
+        answer_all(p, &ready);
 }
 
 void pause_begin(struct pauses *p, uint64_t dir) {
@@ -101,7 +103,7 @@ void pause_end(struct pauses *p, uint64_t dir) {
                 p->n--;
         }
         (void)pthread_mutex_unlock(&p->lock);
-        answer_all(&ready);
+        answer_all(p, &ready);
 }
 
 bool pause_active(struct pauses *p, uint64_t dir) {
@@ -218,5 +220,5 @@ void pause_restart(struct pauses *p, uint64_t dir, uint64_t before_ns,
         if (d)
                 take(p, d, before_ns, selection, &ready);
         (void)pthread_mutex_unlock(&p->lock);
-        answer_all(&ready);
+        answer_all(p, &ready);
 }

@@ -12,8 +12,8 @@
 #include "retries.h"
 
 struct pauses;
-struct pauses *pauses_new(struct retries *retries);
-void pauses_free(struct pauses *p); /* after every pause has ended */
+struct pauses *pauses_new(struct fuse_edge *e); /* which has its retries already */
+void pauses_free(struct pauses *p);             /* after every pause has ended */
 /* The mount is ending: answers all held requests and holds no more. Unmounting opens the root. */
 void pauses_stop(struct pauses *p);
 

@@ -5,6 +5,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "core/cluster_id.h"
+#include "core/origin.h"
 #include "ctl/import_status.h"
 #include "engine/note.h"
 #include "first_start.h"
@@ -35,7 +36,8 @@ static errint_t open_staged(bool read_only, struct state *state, struct store **
         return r;
 }
 
-/* The child inherits `lock`, because it goes on if this process is killed. */
+/* The child inherits `lock`, because it goes on if this process is killed. A torn write-ahead log
+ * must not keep the host down: pmxcfs would start from the same rows, and the log is kept. */
 static errint_t stage_import(int lock, struct state *state, struct store_loaded *loaded) {
         g_autofree char *self = g_file_read_link("/proc/self/exe", NULL);
         g_autofree char *directory = g_path_get_dirname(self ?: "/");
@@ -44,7 +46,8 @@ static errint_t stage_import(int lock, struct state *state, struct store_loaded 
                 g_environ_setenv(g_get_environ(), IMPORT_BY_PROFILE_VARIABLE, "1", true);
         char output[16 * KIB] = "";
         const struct child import = {.argv = CHILD_ARGV("coterie", "import", "pmxcfs",
-                                                        (SITE_DATABASE), "--db", (STAGED)),
+                                                        (SITE_DATABASE), "--db", (STAGED),
+                                                        "--force"),
                                      .program = access(sibling, X_OK) == 0 ? sibling : NULL,
                                      .env = env,
                                      .fds = {lock},
@@ -104,6 +107,14 @@ static errint_t stage_copy(const struct state *state, const struct store_loaded 
         return r;
 }
 
+/* Where Coterie has run before, pmxcfs's file is a backup, and leases may have been granted since.
+ * The import has no cluster, so its higher sequence cannot win against a tree. */
+static errint_t restage_as_restored(struct state *state) {
+        store_files_remove(STAGED, ~0u);
+        origin_overtake(state, origin_floor(g_get_real_time()));
+        return stage_copy(state, &(struct store_loaded){.adopted = state->pos.epoch});
+}
+
 /* An earlier version's link is the former config.db, unless that was overwritten in place. */
 static errint_t keep_aside(void) {
         static const struct {
@@ -150,15 +161,21 @@ static errint_t replace(int lock, int fd, struct store_loaded *loaded) {
         errint_t r = whole_load(fd, &state, loaded);
         if (r < 0 && r != -ENOMSG)
                 return r;
+        const bool member = r == 0 && keeps_cluster(&state, loaded);
         store_files_remove(STAGED, ~0u);
         (void)unlink(SITE_DATABASE BALLAST_SUFFIX); /* it holds no data, and the daemon renews it */
-        if (r == 0)
+        if (r == 0) {
                 r = stage_copy(&state, loaded);
-        else
+        } else {
                 r = stage_import(lock, &state, loaded);
+                if (r == 0 && first_start_is_over())
+                        r = restage_as_restored(&state);
+        }
         failpoint_kill("placed.kill");
         if (r == 0)
                 r = keep_aside();
+        if (r == 0 && member) /* it tells the daemon that this is a copy, until it has joined */
+                r = note_replace(SITE_DATABASE, (const uint8_t[REPL_NOTE_SIZE]){0});
         if (r < 0) {
                 store_files_remove(STAGED, ~0u);
                 aside[0] = '\0';

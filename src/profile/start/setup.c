@@ -148,7 +148,7 @@ static void on_result(void *setup, const struct op_result *result) {
 static const char *refusal(errint_t error) {
         if (error == -E2BIG)
                 return "the other rules leave no room; remove one with coterie rule remove";
-        return error == -EOPNOTSUPP ? "run coterie cluster upgrade" : strerror(-error);
+        return strerror(-error);
 }
 
 /* --- while the rule is refused */

@@ -7,6 +7,7 @@
 
 #include "core/rule.h"
 
+#include <string.h>
 #include <sys/stat.h>
 
 #define FIRST_COOKIE 2u /* behind "." and ".." */
@@ -414,6 +415,8 @@ static void compare_setting(struct walk *w, const struct setting_info *info) {
         uint64_t value = settings_get(tree_settings(w->ours), info);
         bool precaution = w->fork->ours.estimated && tree_setting_change(w->ours, info);
 
+        if (strcmp(info->name, FEATURE_LEVEL_NAME) == 0) /* the next operation raises it again */
+                return;
         if ((!span && !precaution) || value == settings_get(tree_settings(w->theirs), info))
                 return;
         struct discarded_item *item =

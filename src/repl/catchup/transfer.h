@@ -20,9 +20,9 @@
  *   LOG_END   id: the first sequence not given; total 0
  *   CLUSTERLOG  the cluster log, as clusterlog_encode gives
  *   LINEAGE   as lineage_encode gives; asked only of a donor whose STATE had election info
- *   SPARSE    only a wish, after BEGIN: pieces of CONTENT may skip holes. An older donor stops reading at it, and sends zeros
+ *   SPARSE    only a wish, after BEGIN. Without it, a donor of version 0.9.0 sends the holes of CONTENT as zeros
  *
- * The digests in NODE, LEAF and INODE have 32 bytes from protocol version 2 on (fingerprint.h). */
+ * The digests in NODE, LEAF and INODE have 32 bytes, but 16 in a backup image (fingerprint.h). */
 #pragma once
 
 #include "core/sparse.h"

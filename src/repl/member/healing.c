@@ -93,7 +93,7 @@ void healing_announce(const struct repl *r, struct wire_state *s) {
 /* --- the source */
 
 /* The newest change of our tree may never have been acknowledged, unless the other member has
- * missed our last epoch. Version 0.1.0 sends no lineage. */
+ * missed our last epoch. */
 static bool lacks_our_writes(const struct repl *r, const struct member *m) {
         struct change_id head = lineage_head(&r->state->lineage);
         bool behind = m->state.adopted < r->adopted;

@@ -2,8 +2,8 @@
  * has taken over a sound state (docs/internals/protocol.md, rule 22).
  *
  * Its state must never be chosen, and its vote must not make a quorum for a state that is not a
- * sound source. Older versions know nothing of damage, so it announces one of two STATEs whose
- * treatment they know:
+ * sound source. The others need no rule for damage, because it announces one of two STATEs that
+ * they know anyway:
  *
  * - It begins each view as an observer: of a reserved cluster, without a vote or a quorum. The
  *   others set it aside, and it sees their STATEs.

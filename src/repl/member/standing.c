@@ -73,11 +73,11 @@ enum standing_verdict standing_verdict(const struct standing *s) {
         return s->behind ? STANDING_BEHIND : STANDING_AWAITED;
 }
 
-/* An EXPEL of its own sender, from before its first view. Versions up to 0.4.0 drop it. */
+/* An EXPEL of its own sender, from before its first view. */
 void standing_farewell(const struct standing *s, uint64_t incarnation,
                        uint8_t ret[STANDING_FAREWELL_SIZE]) {
-        const struct wire_header h = {.version = WIRE_VERSION_MIN,
-                                      .lowest = WIRE_VERSION_MIN,
+        const struct wire_header h = {.version = FEATURE_LEVEL_OLDEST,
+                                      .lowest = FEATURE_LEVEL_OLDEST,
                                       .highest = WIRE_VERSION_MAX,
                                       .type = WIRE_EXPEL,
                                       .ring = s->ring,

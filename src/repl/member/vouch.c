@@ -4,7 +4,7 @@
 #include "core/cluster_id.h"
 #include "election_info.h"
 
-/* Version 0.2.0 does not name the cluster. */
+/* A note that version 0.2.0 has written does not name the cluster. */
 bool vouch_note_is_foreign(const uint8_t data[REPL_NOTE_SIZE], const uint8_t *cluster_id) {
         struct epoch_note note;
 

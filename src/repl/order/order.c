@@ -4,6 +4,7 @@
 #include "early.h"
 #include "member/debt.h"
 #include "machine.h"
+#include "rise.h"
 
 #include "core/op_traits.h"
 #include "base/array.h"
@@ -116,14 +117,13 @@ static void apply_one(struct repl *r, struct opbuf *b, uint64_t epoch, struct re
 }
 
 void order_apply(struct repl *r, const struct wire_op *op, struct opbuf *kept, uint64_t epoch, bool own) {
-        struct request *q = NULL;
+        struct request *q = own ? request_delivered(r, op) : NULL;
         CLEANUP(opbuf_unrefp) struct opbuf *b = opbuf_ref(kept);
-        if (own) {
-                q = request_delivered(r, op);
-                if (!q) {
-                        repl_fail(r, "received an operation in this node's name that it did not send");
-                        return;
-                }
+        if (own && !q && !rise_is_own(r, op)) {
+                repl_fail(r, "received an operation in this node's name that it did not send");
+                return;
+        }
+        if (q) {
                 opbuf_unref(b);
                 b = opbuf_ref(q->op); /* the very bytes: no copy of what was delivered */
         }

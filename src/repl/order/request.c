@@ -21,7 +21,7 @@ void request_reply(struct repl *r, uint64_t token, int error) {
 }
 
 void request_reply_echo(struct repl *r, uint64_t token, bool by_datagrams) {
-        struct op_result result = {.ino = by_datagrams ? ECHO_ENDED_BY_DATAGRAMS : 0};
+        struct op_result result = {.by_datagrams = by_datagrams};
         reply(r, token, &result, r->state->pos);
 }
 

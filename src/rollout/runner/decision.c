@@ -79,7 +79,7 @@ struct runner_standing decision_after(struct runner_standing s, const struct fac
                 break;
         case EVENT_ON_STANDBY:
                 s.defers = true;
-                s.first = false; /* a runner of 0.3.0 would wait for it */
+                s.first = false;
                 break;
         case EVENT_HEALTHY_BEFORE:
                 s.health = s.health == HEALTH_FAILS_RELOAD ? s.health : HEALTH_SOUND;

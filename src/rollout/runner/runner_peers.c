@@ -9,17 +9,14 @@
              n != (r)->sight->nodes + (r)->sight->n_nodes; n++)                                    \
                 if (!n->self)
 
-static bool has_more_time(const struct runner *r, const struct failure *failure) {
-        return failure->timeout_ms > 0 && r->definition->timeout_ms > failure->timeout_ms;
-}
-
 /* Also not if its node has other commands or more time by now, or has succeeded after all. */
 bool runner_is_blocked(const struct runner *r, const struct failure *failure) {
         if (!failure_stands(failure, runner_tree(r)))
                 return false;
         if (failure->node == r->sight->self)
                 return strcmp(failure->commands, r->report.commands) == 0 &&
-                       !has_more_time(r, failure) && strcmp(failure->change, r->pardoned) != 0;
+                       r->definition->timeout_ms <= failure->timeout_ms &&
+                       strcmp(failure->change, r->pardoned) != 0;
         return !failure_is_overcome(failure, r->sight->nodes, r->sight->n_nodes);
 }
 
@@ -79,7 +76,7 @@ void runner_update_good(struct runner *r) {
         r->host->note_good(r->ctx);
 }
 
-/* Runners before 0.5.0 name no tree. A position that lies ahead shows that it is another one. */
+/* A record from before 0.5.0 names no tree. A position that lies ahead shows another one. */
 static bool is_of_this_tree(const struct runner *r, const struct report *report,
                             struct position at) {
         return position_is_known(at) && position_cmp(at, r->sight->position) <= 0 &&

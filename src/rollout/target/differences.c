@@ -93,7 +93,7 @@ static char *acl_difference(const struct definition *d, const struct target_file
                 (void)disk_describe(source ?: path, &shared, NULL);
                 if (acl_grants_more(&local->node, &shared.node))
                         return g_strdup("an ACL that grants more");
-                /* Releases up to 0.5.0 install none. Behind a link, none may be due. */
+                /* A file that 0.5.0 has installed has none. Behind a link, none may be due. */
                 if (g_strcmp0(source, path) == 0 && acl_decides_reading(&shared.node) &&
                     acl_grants_more(&shared.node, &local->node))
                         return g_strdup("without the tree's ACL");

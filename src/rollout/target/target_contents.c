@@ -78,17 +78,20 @@ char *contents_add(const char *directory, const struct target_digest *digest, st
                                                ?: disk_remove(path) ?: disk_write(path, &node));
 }
 
-void contents_keep(const char *directory, GTree *files, const struct target_digest *also) {
+errint_t contents_keep(const char *directory, GTree *files, const struct target_digest *also) {
         g_autoptr(GHashTable) kept = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         g_autoptr(GPtrArray) names = NULL;
 
         (void)g_hash_table_add(kept, name_of(also));
         FOR_FILES (f, files)
                 (void)g_hash_table_add(kept, name_of(&f->digest));
-        (void)disk_list(directory, &names); /* the next call tries again */
+        errint_t r = disk_list(directory, &names);
         for (guint i = 0; i < names->len; i++) {
                 g_autofree char *path = g_build_filename(directory, names->pdata[i], NULL);
-                if (!g_hash_table_contains(kept, names->pdata[i]))
-                        (void)disk_remove(path);
+                if (g_hash_table_contains(kept, names->pdata[i]))
+                        continue;
+                const errint_t removed = disk_remove(path);
+                r = r ?: removed;
         }
+        return r;
 }

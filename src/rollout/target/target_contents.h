@@ -13,5 +13,5 @@ char *contents_of(const char *directory, const struct target_file *f, struct blo
 /* Stores it unless it is there, and then adds the new file's path to `unflushed`. */
 char *contents_add(const char *directory, const struct target_digest *digest, struct blob *content,
                    GPtrArray *unflushed);
-/* Removes all but the contents of `files`, and `also`. What cannot be removed stays. */
-void contents_keep(const char *directory, GTree *files, const struct target_digest *also);
+/* Removes all but the contents of `files`, and `also`. An error does not stop it. */
+errint_t contents_keep(const char *directory, GTree *files, const struct target_digest *also);

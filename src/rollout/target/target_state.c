@@ -7,12 +7,12 @@
  *
  * Freeing an inode adds a dozen blocks to a journal commit. So a small turn leaves the former
  * contents, and the former record under a second name, to the next turn, which changes those blocks
- * anyway.
+ * anyway. The empty file `sweep` makes one turn remove them at once.
  *
  * A long listing is stored among the contents, and the record holds what differs from it.
  *
- * Version 1 has other names, so that 0.4.0 never meets a record that it cannot read. Its records
- * are removed when a turn migrates them. Any that exist are therefore the newer ones. */
+ * Version 1, which 0.4.0 wrote, has other names. Its records are removed when a turn migrates them.
+ * Any that exist are therefore the newer ones. */
 #include "target_state.h"
 
 #include "base/io.h"
@@ -29,6 +29,7 @@
 #define PREPARED  "prepared.2"
 #define PREVIOUS  "previous.2"
 #define TURN_LOCK "turn.lock"
+#define SWEEP     "sweep"
 
 #define POLL_MS    50UL
 #define SMALL_TURN 8 /* entries of `found` */
@@ -230,7 +231,7 @@ static void convert_old(struct target_state *s, const struct target_record old[O
         FOR_FILES (f, good)
                 if (S_ISDIR(f->node.mode) && !g_tree_lookup(s->found, f->path))
                         target_files_put(s->found, f)->found = TARGET_ABOVE;
-        s->is_running = !interrupted; /* 0.4.0 takes no lock that would tell */
+        s->is_running = !interrupted; /* version 1 does not say whether its turn has ended */
 }
 
 static char *load_old(struct target_state *s) {
@@ -425,9 +426,25 @@ static void keep_previous(const struct target_state *s) {
         (void)(disk_remove(previous) ?: disk_link(installed, previous));
 }
 
+/* An open turn has removed all that it does not need. */
+char *target_state_sweep(struct target_state *s) {
+        const struct txn_node empty = {.mode = S_IFREG | 0600, .uid = geteuid(), .gid = getegid()};
+        g_autofree char *marker = state_file_path(s, SWEEP);
+        errint_t r = 0;
+
+        if (!disk_stat(s->contents).stx_mode)
+                return NULL;
+        if (!s->turn_name && !s->is_version_1)
+                r = contents_keep(s->contents, s->installed, &s->base)
+                            ?: remove_record(s, PREVIOUS) ?: disk_flush(s->contents);
+        if (r == 0 && !disk_stat(marker).stx_mode)
+                r = disk_write(marker, &empty) ?: disk_flush(s->directory);
+        return disk_problem(s->directory, r);
+}
+
 char *target_state_prepare(struct target_state *s, GTree *files, GTree *found) {
         /* This includes what a killed process has left, which may not be flushed. */
-        contents_keep(s->contents, s->installed, &s->base);
+        (void)contents_keep(s->contents, s->installed, &s->base); /* else the next time */
         char *problem = s->is_version_1 ? migrate(s) : NULL;
 
         FOR_FILES (f, found)
@@ -450,14 +467,26 @@ char *target_state_begin(struct target_state *s) {
         return problem;
 }
 
+/* What cannot be removed is left to the next turn. */
+static void remove_replaced(const struct target_state *s) {
+        g_autofree char *marker = state_file_path(s, SWEEP);
+
+        if (disk_stat(marker).stx_mode)
+                (void)(contents_keep(s->contents, s->pending, &s->pending_base)
+                               ?: remove_record(s, PREVIOUS)
+                                  ?: disk_flush(s->contents) ?: disk_remove(marker));
+        else if (g_tree_nnodes(s->found) > SMALL_TURN)
+                (void)contents_keep(s->contents, s->pending, &s->pending_base);
+}
+
 char *target_state_confirm(struct target_state *s) {
         if (!s->turn_name)
                 return NULL;
         if (!s->pending)
                 return g_strdup(s->damage ?: "the record of the turn is damaged");
         errint_t r = rename_record(s, s->turn_name, INSTALLED);
-        if (r == 0 && (r = disk_flush(s->directory)) == 0 && g_tree_nnodes(s->found) > SMALL_TURN)
-                contents_keep(s->contents, s->pending, &s->pending_base);
+        if (r == 0 && (r = disk_flush(s->directory)) == 0)
+                remove_replaced(s);
         return disk_problem(s->directory, r);
 }
 
@@ -499,7 +528,7 @@ char *target_state_abandon(struct target_state *s) {
         char *problem = disk_problem(s->directory, r ?: disk_flush(s->directory)) ?: load(s);
         g_ptr_array_set_size(s->unflushed, 0);
         if (!problem)
-                contents_keep(s->contents, s->installed, &s->base);
+                (void)contents_keep(s->contents, s->installed, &s->base); /* likewise */
         return problem;
 }
 

@@ -45,4 +45,6 @@ char *target_state_prepare(struct target_state *s, GTree *files, GTree *found);
 char *target_state_begin(struct target_state *s);
 char *target_state_confirm(struct target_state *s); /* `pending` becomes `installed` */
 char *target_state_abandon(struct target_state *s); /* `installed` stays; needs no space */
-char *target_state_remove(const char *service);     /* all records of turns, even unreadable ones */
+/* Removes the contents that are not needed, and has the next turn do so when it has succeeded. */
+char *target_state_sweep(struct target_state *s);
+char *target_state_remove(const char *service); /* all records of turns, even unreadable ones */

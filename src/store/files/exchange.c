@@ -233,5 +233,7 @@ errint_t exchange_unmark(struct disk *disk, const char *db, enum exchange_kind k
         errint_t r = kind == EXCHANGE_HEALING ? disk->ops->remove_dir(disk, path)
                                               : disk->ops->unlink(disk, path);
 
+        if (r == -ENOENT && kind == EXCHANGE_REPAIR) /* an erasure leaves none */
+                return 0;
         return r < 0 ? r : disk->ops->sync_dir(disk, path);
 }

@@ -205,6 +205,40 @@ errint_t history_db_each(struct home *h, const char *table, bool backwards,
         return r == -ENOENT ? 0 : r;
 }
 
+/* Each of the tables has two columns. */
+static errint_t copy_rows(struct home *from, struct home *to, const char *table) {
+        g_autofree char *select = g_strdup_printf("SELECT * FROM %s", table);
+        g_autofree char *insert = g_strdup_printf("INSERT INTO %s VALUES(?1, ?2)", table);
+        CLEANUP(statement_end) sqlite3_stmt *rows = NULL, *put = NULL;
+        errint_t r = prepare(from, select, &rows) ?: prepare(to, insert, &put);
+
+        while (r == 0 && (r = fetch(&(struct query){.home = from, .st = rows})) == 0) {
+                for (int i = 0; r == 0 && i < 2; i++)
+                        r = home_error(
+                                to, sqlite3_bind_value(put, i + 1, sqlite3_column_value(rows, i)));
+                r = r ?: home_error(to, sqlite3_step(put));
+                (void)sqlite3_reset(put); /* repeats the error of step */
+        }
+        return r == -ENOENT ? 0 : r;
+}
+
+errint_t history_db_copy(struct home *from, struct home *to) {
+        CLEANUP(statement_end) sqlite3_stmt *tables = NULL;
+        errint_t r = prepare(from,
+                             "SELECT name, sql FROM sqlite_master"
+                             " WHERE type = 'table' AND name GLOB 'history_*'",
+                             &tables);
+
+        while (r == 0 && (r = fetch(&(struct query){.home = from, .st = tables})) == 0) {
+                const char *name = (const char *)sqlite3_column_text(tables, 0);
+                const char *create = (const char *)sqlite3_column_text(tables, 1);
+                if (!name || !create)
+                        return -ENOMEM;
+                r = home_exec(to, create) ?: copy_rows(from, to, name);
+        }
+        return r == -ENOENT ? 0 : r;
+}
+
 errint_t history_db_erase(struct home *h) {
         return home_exec(h, "PRAGMA secure_delete = ON");
 }

@@ -6,6 +6,7 @@
 #include "home/home.h"
 
 errint_t history_db_create(struct home *h);
+errint_t history_db_copy(struct home *from, struct home *to); /* all tables, row by row */
 errint_t history_db_drop(struct home *h); /* needs almost no room in the journal */
 /* Instead, if pages are damaged: only the schema forgets the tables. SQLite would refuse to drop
  * them, or free the pages of the tree that a damaged pointer leads to. */

@@ -1,4 +1,4 @@
-/* repair.c: writes a damaged store again from memory.
+/* repair.c: writes a store again from memory, if it is damaged or holds what was forgotten.
  *
  * There is one repair for every kind of damage, and it trusts none of the old files:
  * 1. It leaves a mark, so that a start after a crash does not vouch for the old files.
@@ -13,7 +13,12 @@
  * - After that, the store keeps the new ones open, and the next attempt copies the history from
  *   them, or goes on with them if only space was short. In all cases it stays damaged.
  * - A crash leaves either the old files with the mark, or a repair that the next start completes.
- * - Rows of the history that cannot be read are left out. */
+ * - Rows of the history that cannot be read are left out.
+ *
+ * An erasure takes the same steps after a checkpoint. The old files are sound, so it needs no mark,
+ * and a failure up to step 3 does no harm. A later one makes the store damaged. The second half of
+ * the new database id is a hash of the last request to forget, so the commit that removes the old
+ * files also records that they are gone. */
 #include "base/hold.h"
 #include "content/content_move.h"
 #include "file_watch.h"
@@ -21,14 +26,20 @@
 #include "home/home_move.h"
 #include "oplog/oplog_move.h"
 #include "store/exchange.h"
+#include "store/files.h"
 #include "store_private.h"
 #include "swap.h"
 
 #include "base/env.h"
 #include "base/failpoint.h"
+#include "base/log.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/stat.h>
+
+#define ID_TAG_AT 8u
 
 /* Tests end or fail a repair between its steps. */
 static errint_t next_step(errint_t r) {
@@ -87,7 +98,20 @@ static void staged_free(struct sqlite_store *staged) {
 }
 DEFINE_FREEP(staged_free, struct sqlite_store)
 
-static errint_t create_staged(struct sqlite_store *s, struct sqlite_store **ret) {
+static uint64_t tag_of(const char *request) {
+        return hash128_of(request, strlen(request)).lo;
+}
+
+void store_note_id(struct sqlite_store *s) {
+        struct dec d;
+
+        dec_init(&d, s->meta.database_id + ID_TAG_AT, sizeof(uint64_t));
+        atomic_store(&s->id_tag, dec_u64(&d));
+}
+
+/* `erased` is the tag of an erasure, and NULL in a repair. */
+static errint_t create_staged(struct sqlite_store *s, const uint64_t *erased,
+                              struct sqlite_store **ret) {
         g_autofree char *path = exchange_staged_path(s->path, EXCHANGE_REPAIR);
         const struct store_config config = {.path = path,
                                             .level = s->level,
@@ -103,6 +127,11 @@ static errint_t create_staged(struct sqlite_store *s, struct sqlite_store **ret)
         n->record_max = s->record_max;
         n->meta.log_size = s->log_size;
         env_random_bytes(n->meta.database_id, sizeof(n->meta.database_id));
+        if (erased) {
+                le_put(n->meta.database_id + ID_TAG_AT, *erased, sizeof(*erased));
+                HOLD(&s->lock);
+                n->whole.wanted = s->whole.wanted; /* so that step 4 needs next to no room */
+        }
         errint_t r = home_open(&config, &n->home, &n->meta, &fresh, reason, sizeof(reason));
         if (r == 0 && !fresh)
                 r = -EEXIST;
@@ -118,7 +147,7 @@ static errint_t create_staged(struct sqlite_store *s, struct sqlite_store **ret)
         return 0;
 }
 
-static errint_t copy_history(struct sqlite_store *s, struct sqlite_store *n,
+static errint_t copy_history(struct sqlite_store *s, struct sqlite_store *n, bool suspect,
                              struct history_copy *ret) {
         const struct home_meta meta = s->meta;
 
@@ -128,7 +157,7 @@ static errint_t copy_history(struct sqlite_store *s, struct sqlite_store *n,
         home_allow_spill(n->home);
         errint_t r = home_begin(n->home);
         if (r == 0)
-                r = history_copy(s->history, meta.pos, n->home, n->content, ret);
+                r = history_copy(s->history, meta.pos, suspect, n->home, n->content, ret);
         home_recall_first_page(s->home, false);
         if (r < 0) {
                 home_rollback(n->home);
@@ -177,16 +206,19 @@ static void take_files(struct sqlite_store *s, struct sqlite_store *n) {
 }
 
 /* Steps 2 and 3, and the first half of 4. The lock keeps a full disk from pruning the history. */
-static errint_t move_to_new_files(struct sqlite_store *s, uint64_t *ret_lost) {
+static errint_t move_to_new_files(struct sqlite_store *s, const uint64_t *erased,
+                                  uint64_t *ret_lost) {
         CLEANUP(staged_freep) struct sqlite_store *n = NULL;
         struct history_copy copied = {0};
 
         HOLD(&s->home_lock);
-        errint_t r = next_step(create_staged(s, &n));
+        errint_t r = next_step(create_staged(s, erased, &n));
         if (r == 0)
-                r = next_step(copy_history(s, n, &copied));
+                r = next_step(copy_history(s, n, !erased, &copied));
         if (r == 0)
                 r = next_step(write_state(s, n));
+        if (r == 0 && erased && !ballast_is_held(s->ballast))
+                r = -ENOSPC; /* step 4 might have to prune the history */
         if (r < 0) {
                 exchange_discard(s->disk, s->path);
                 return r;
@@ -197,9 +229,9 @@ static errint_t move_to_new_files(struct sqlite_store *s, uint64_t *ret_lost) {
         return 0;
 }
 
-static errint_t checkpoint(struct sqlite_store *s) {
+static errint_t checkpoint(struct sqlite_store *s, enum store_checkpoint_kind kind) {
         const struct store_memory_access *memory = &s->scrub->memory;
-        errint_t r = store_prepare(&s->base, memory->hold(memory->ctx), CHECKPOINT_RESCUE);
+        errint_t r = store_prepare(&s->base, memory->hold(memory->ctx), kind);
 
         memory->release(memory->ctx);
         return r < 0 ? r : store_checkpoint_run(&s->base);
@@ -220,6 +252,7 @@ static errint_t switch_names(struct sqlite_store *s, struct scrub_findings *ret_
                 r = exchange_finish(s->disk, s->path, false);
         if (r < 0)
                 return r;
+        store_note_id(s);
         oplog_renamed(s->log, s->log_path);
         content_renamed(s->content, s->content_path);
         home_renamed(s->home, s->path);
@@ -241,10 +274,10 @@ errint_t store_repair(struct store *base, uint64_t *ret_lost, struct scrub_findi
         (void)pthread_mutex_unlock(&s->lock);
         errint_t r = check_path(s);
         if (r == 0 && !may_resume(s) && (r = next_step(prepare(s))) == 0)
-                r = move_to_new_files(s, ret_lost);
+                r = move_to_new_files(s, NULL, ret_lost);
         const bool staged = r == 0;
         if (r == 0)
-                r = next_step(checkpoint(s));
+                r = next_step(checkpoint(s, CHECKPOINT_RESCUE));
         if (r == 0)
                 r = switch_names(s, ret_findings);
         s->scrub->staged = staged && disk_is_full(r);
@@ -253,5 +286,94 @@ errint_t store_repair(struct store *base, uint64_t *ret_lost, struct scrub_findi
         s->trouble = r;
         if (r == 0)
                 s->scrub->damage[0] = '\0';
+        return r;
+}
+
+/* --- erasing */
+
+bool store_is_erased(struct store *base, const char *request) {
+        return atomic_load(&STORE_OF(base)->id_tag) == tag_of(request);
+}
+
+/* They are copies of the log and of unused content. The exchange flushes their directory. */
+static errint_t remove_cut_files(struct sqlite_store *s) {
+        static const char *const suffixes[] = {CUT_SUFFIX OPLOG_SUFFIX, CUT_SUFFIX CONTENT_SUFFIX};
+
+        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+                g_autofree char *path = g_strconcat(s->path, suffixes[i], NULL);
+                errint_t r = s->disk->ops->unlink(s->disk, path);
+                if (r < 0 && r != -ENOENT)
+                        return r;
+        }
+        return 0;
+}
+
+/* A rename would replace a symlink and leave the secret in its target, or fail for a mount. */
+static errint_t check_replaceable(const struct sqlite_store *s) {
+        const char *const paths[] = {s->path, s->log_path, s->content_path};
+        struct statx st;
+
+        for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+                if (statx(AT_FDCWD, paths[i], AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) == 0 &&
+                    (S_ISLNK(st.stx_mode) || st.stx_attributes & STATX_ATTR_MOUNT_ROOT))
+                        return -EXDEV;
+        return 0;
+}
+
+/* Unlike a repair, an erasure can wait, so it leaves the ballast to those that cannot. */
+static errint_t prepare_erasure(struct sqlite_store *s) {
+        struct disk_info info = {0};
+
+        exchange_discard(s->disk, s->path);
+        errint_t r = checkpoint(s, CHECKPOINT_NORMAL);
+        if (r == 0)
+                r = check_replaceable(s);
+        if (r == 0)
+                r = store_check_files(s);
+        if (r == 0 && !store_hold_ballast(s))
+                r = -ENOSPC;
+        if (r == 0)
+                r = s->disk->ops->info(s->disk, s->path, &info);
+        if (r < 0)
+                return r;
+        HOLD(&s->home_lock);
+        const uint64_t needed =
+                s->log_size + content_live_bytes(s->content) + home_used_bytes(s->home);
+        return info.fs_free < needed ? -ENOSPC : remove_cut_files(s);
+}
+
+static errint_t erase(struct sqlite_store *s, uint64_t tag) {
+        struct scrub_findings findings = {0};
+        uint64_t lost = 0;
+        errint_t r = move_to_new_files(s, &tag, &lost);
+
+        if (r < 0)
+                return r;
+        if (lost > 0)
+                log_warning("store: old versions that were damaged, and are gone now: %llu",
+                            (unsigned long long)lost);
+        r = next_step(checkpoint(s, CHECKPOINT_RESCUE));
+        if (r == 0)
+                r = switch_names(s, &findings);
+        s->scrub->staged = disk_is_full(r);
+        if (r < 0)
+                store_set_damaged(s, "%s: could not be replaced after `history forget`: %s",
+                                  s->path, findings.damage[0] ? findings.damage : strerror(-r));
+        return r;
+}
+
+errint_t store_erase(struct store *base) {
+        struct sqlite_store *s = STORE_OF(base);
+        const struct store_memory_access *memory = &s->scrub->memory;
+        const uint64_t tag = tag_of(tree_settings(memory->hold(memory->ctx)->tree)->history_forget);
+
+        memory->release(memory->ctx);
+        errint_t r = store_is_damaged(base, NULL) ? -ESTALE : prepare_erasure(s);
+        if (r < 0)
+                return r;
+        HOLD(&s->scrub->erasing);
+        s->scrub->repairing = true;
+        r = erase(s, tag);
+        s->scrub->repairing = false;
         return r;
 }

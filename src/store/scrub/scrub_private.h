@@ -12,6 +12,7 @@ struct scrub_state {
         struct store_memory_access memory;
         struct file_watch *watch; /* NULL: none */
         pthread_mutex_t checking; /* held by store_check_files, before home_lock */
+        pthread_mutex_t erasing;  /* held by store_erase; between `checking` and home_lock */
         bool repairing; /* of the thread that flushes: the files are not at their names yet */
         bool committed; /* likewise: the new database may be at its name, and the watch is old */
         bool staged; /* likewise: the store has the new files, and the disk was full after that */
@@ -32,3 +33,5 @@ void store_ignore_close(struct sqlite_store *s);
 void store_watch_journal(struct sqlite_store *s, bool on);
 /* Has the ballast made again if it was removed or truncated. */
 void store_check_ballast(struct sqlite_store *s);
+/* The files with the id in s->meta are at their names. */
+void store_note_id(struct sqlite_store *s);

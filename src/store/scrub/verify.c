@@ -26,6 +26,7 @@ void store_enable_repair(struct store *base, const struct store_memory_access *m
         PRE(!s->scrub && !s->read_only);
         s->scrub = NEW(struct scrub_state);
         (void)pthread_mutex_init(&s->scrub->checking, NULL);
+        (void)pthread_mutex_init(&s->scrub->erasing, NULL);
         s->scrub->memory = *memory;
         s->scrub->watch = watch ? file_watch_new(s->path) : NULL;
 }
@@ -35,6 +36,7 @@ void scrub_state_free(struct scrub_state *x) {
                 return;
         file_watch_free(x->watch);
         (void)pthread_mutex_destroy(&x->checking);
+        (void)pthread_mutex_destroy(&x->erasing);
         free(x);
 }
 
@@ -309,7 +311,9 @@ errint_t store_verify(struct store *base, const struct scrub_request *request,
                                  .request = request};
         errint_t r = 0;
 
+        (void)pthread_mutex_lock(&s->scrub->erasing); /* its new files are not at their names */
         HOLD(&s->home_lock);
+        (void)pthread_mutex_unlock(&s->scrub->erasing);
         if (!store_is_damaged(base, NULL))
                 begin(&v);
         if (!store_is_damaged(base, NULL)) {

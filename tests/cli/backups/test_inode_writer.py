@@ -131,7 +131,8 @@ def a_file_is_never_more_open_than_in_the_end(t):
                  if '/target/' in line and ('O_CREAT' in line or not line.startswith('openat'))]
         eq([re.match(r'\w+', line)[0] for line in calls],
            ['openat', 'pwrite64', 'fchownat', 'fsetxattr', 'utimensat', 'fsetxattr', 'fchmod'])
-        eq((', 0400)' in calls[0], ACCESS in calls[5]), (True, True), calls)
+        first = ', 0400)' if command == 'apply' else ', 01400)'  # marked as unfinished
+        eq((first in calls[0], ACCESS in calls[5]), (True, True), calls)
 
 
 @test
@@ -225,9 +226,11 @@ def a_planted_directory_does_not_reveal_what_the_real_one_hides(t):
         (w.target / 'keys').mkdir(0o755)
         os.chown(w.target / 'keys', USER, USER)
         if command == 'restore':
+            says(w.run(), 'was more private in the backup')
+            w.argv.append('--expose')
             says(w.run(), 'belongs to another user')
             eq(os.listdir(w.target / 'keys'), [])
-            w.argv.append('--overwrite')
+            w.argv[-1] = '--overwrite'
         need_program('strace')
         w.run('strace', '-qq', '-o', '/dev/null', '-e', 'inject=pwrite64:signal=KILL')
         eq((facts(w.target / 'keys')[:2], len(os.listdir(w.target / 'keys'))),

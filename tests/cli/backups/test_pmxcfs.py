@@ -365,7 +365,7 @@ def a_database_that_pmxcfs_opened_by_mistake_is_explained(t):
 
 
 @test(needs_fuse=False)
-def a_damaged_log_gives_a_warning(t):
+def a_damaged_log_needs_consent(t):
     source = samples(t) / 'wal/config.db'
     log = source.with_name('config.db-wal')
     whole = log.read_bytes()
@@ -384,7 +384,14 @@ def a_damaged_log_gives_a_warning(t):
     cases += [(flipped(at), 'has a damaged header') for at in range(0, 32, 4)]
     for i, (content, cause) in enumerate(cases):
         log.write_bytes(content)
-        done = coterie('import', 'pmxcfs', source, '--db', t.dir / ('%d.db' % i))
+        words = ['import', 'pmxcfs', source, '--db', t.dir / ('%d.db' % i)]
+        if cause:
+            done = coterie(*words)
+            eq((done.returncode, cause in done.stderr, done.stderr.endswith(' --force\n')),
+               (1, True, True), (i, done.stderr))
+            eq(list(t.dir.glob('%d.db*' % i)), [])
+            words.append('--force')
+        done = coterie(*words)
         eq((done.returncode, 'warning' in done.stderr), (0, bool(cause)), (i, done.stderr))
         eq((cause or '') in done.stderr, True, (i, done.stderr))
 

@@ -103,7 +103,7 @@ def owners_go_by_id_or_by_name(t):
     r = Repository(t.dir / 'repo', d)
     r.backup(prefix=elsewhere)
     for options, wanted in ([], ids), (['--numeric-owner'], ids), (['--owner-names'], names):
-        r.run('restore', 'latest', '--to', t.dir / 'out', '--overwrite', *options)
+        r.run('restore', 'latest', '--to', t.dir / 'out', '--overwrite', '--expose', *options)
         eq(owner(t.dir / 'out/file'), wanted, options)
     r.run('restore', 'latest', '--to', t.dir / 'out', '--numeric-owner', '--owner-names', status=2)
     for n, (dump, load, wanted) in enumerate([
@@ -111,7 +111,8 @@ def owners_go_by_id_or_by_name(t):
             (['--owner-names'], ['--numeric-owner'], ids)]):
         subprocess.run([*elsewhere, BIN / 'coterie', '--run-dir', d.run_dir, 'dump', *dump,
                         t.dir / f'{n}.tar'], check=True, stdout=subprocess.DEVNULL)
-        d.coterie('load', t.dir / f'{n}.tar', '--merge', '--into', t.dir / 'out', *load)
+        d.coterie('load', t.dir / f'{n}.tar', '--merge', '--into', t.dir / 'out', '--expose',
+                  *load)
         eq(owner(t.dir / 'out/file'), wanted, (dump, load))
 
 

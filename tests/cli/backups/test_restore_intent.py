@@ -109,6 +109,7 @@ def lock_directories_are_skipped(t: Any) -> None:
 @test
 def a_pipe_ends_by_its_bytes(t: Any) -> None:
     command = [BIN / 'coterie', 'load', '--merge', '--into', t.dir]
+    (t.dir / 'other').touch()  # so that it reads the whole pipe first
     record = 10240
     start = archive(member('a'))
     for sent in (start + b'x' * 512, start + bytes(4096), start.ljust(2 * record, b'\0'),
@@ -117,7 +118,7 @@ def a_pipe_ends_by_its_bytes(t: Any) -> None:
             assert p.stdin
             p.stdin.write(sent)
             p.stdin.flush()
-            wait_until(lambda: p.poll() is not None or (t.dir / 'a').exists() and
+            wait_until(lambda: p.poll() is not None or
                        'pipe_read' in Path(f'/proc/{p.pid}/stack').read_text(), 100, 'a read')
             eq(p.returncode, None, f'the exit status during a pause after {len(sent)} bytes')
             eq(b'members follow' in p.communicate(archive(member('b')))[1], True)

@@ -107,7 +107,8 @@ def a_filesystem_that_refuses_much(t):
                 c.verify(words, top / 'out')
                 eq(leftovers(top), [], words)
                 empty(top)
-            says(c.run('repo', 'init', top / 'repo', inject=inject), 'who can read')
+            says(c.run('repo', 'init', top / 'repo', inject=inject, status=1), 'could read')
+            c.run('repo', 'init', top / 'repo', '--expose', inject=inject)
             for words in ('backup',), ('backup',), ('verify',), ('prune', '--keep-last', '1'):
                 c.run('repo', words[0], top / 'repo', *words[1:], inject=inject)
             eq(os.listdir(top / 'repo/tmp'), [])

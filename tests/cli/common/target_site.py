@@ -61,7 +61,7 @@ class Site(Stage):
         shutil.rmtree(source, ignore_errors=True)
         source.mkdir()
         write(source, files)
-        self.run('apply', source, '--to', to or self.app, '--delete', '--no-check')
+        self.run('apply', source, '--to', to or self.app, '--delete', '--no-check', '--expose')
 
     def saved(self):
         return sorted(contents(self.records / 'saved').values())

@@ -8,12 +8,12 @@ import sys
 from pathlib import Path
 from subprocess import CalledProcessError
 
-import releases
-from daemon import BIN, wait_until
+from daemon import wait_until
 from filler import leave_free, runaway_writer
 from harness import at_least, at_most, eq, fails, group_options, test
 from history_queries import now, shown
 from machine import syncfs
+from released_files import same_as_archived, unpack
 from workload import difference, snapshot
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / 'amplification'))
@@ -75,7 +75,8 @@ def restart_without_room(d, free=0):
     """As after another program has taken the room of the ballast."""
     size = Path(f'{d.db}-oplog').stat().st_size
     for room in (size - 64 * KIB, free):  # the first start returns the free units for the ballast
-        d.stop()
+        if d.alive():
+            d.stop()
         ballast(d).unlink(missing_ok=True)
         filler = leave_free(d.db.parent, room)
         d.start()
@@ -241,7 +242,7 @@ def large_writes_and_pruning_leave_the_reserve(t):
 def scattered_free_units_are_used_before_the_room_of_the_reserve(t):
     """Otherwise each write would reserve the same free units, and then grow the file."""
     d = on_disk(t)
-    d.coterie('set', 'history=off')
+    d.coterie('set', 'history=off', '--yes')
     for i in range(300):
         (d.mnt / str(i)).write_bytes(os.urandom(72 * KIB))
     restart_without_room(d, 14 * MIB)
@@ -417,24 +418,14 @@ def small_versions_do_not_follow_the_last_large_one(t):
     eq(left(), 72)
 
 
-@test(timeout=900)
+@test
 def a_database_with_the_holes_of_0_8_0(t):
     d = on_disk(t, options=SMALL_LOG, start=False)
-    ours, old = d.command, releases.programs(BIN.parent, '0.8.0')
-    d.command = lambda: [str(old / 'coteried'), *ours()[1:]]
-    d.start()
-    top = tiny_versions(d, 60)
-    d.sync(checkpoint=True)
-    filler = leave_free(d.db.parent)
-    for count in itertools.count():
-        if pruned(d) > 60000 or not fits(d.mnt / f'new{count}', os.urandom(64 * KIB)):
-            break
-    wanted = snapshot(d.mnt)
-    d.command = ours
-    restart_without_room(d)
+    expected = unpack(d.db.parent, '0.8.0', 'holes')
+    filler = restart_without_room(d)
     eq(has_holes(d), True)
-    eq(difference(snapshot(d.mnt), wanted), '')
-    for path in top.iterdir():
+    same_as_archived(d.mnt, expected / 'holes')
+    for path in (d.mnt / 'release59').iterdir():
         path.unlink()
     for i in range(30):
         (d.mnt / f'small{i}').write_bytes(os.urandom(900))

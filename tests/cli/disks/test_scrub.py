@@ -83,7 +83,7 @@ class Scene:
         self.put('last', 10)
 
     def forget(self):
-        self.d.coterie('history', 'forget', self.d.mnt)
+        self.d.coterie('history', 'forget', self.d.mnt, '--all')
         self.d.sync(checkpoint=True)
         self.old.clear()
 

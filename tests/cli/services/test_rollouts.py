@@ -188,7 +188,10 @@ def current_means_healthy(t):
         eq(s.reloads(), ['one'])
         s.loaded.write_text('SICK')  # it was restarted by hand with the typo
         s.fail('BAD\n')
+        said = s.wait(1)
+        eq(('last change was reverted' in said, 'health exited' in said), (True, False), said)
         s.wait()
+        s.run('service', 'wait', 'app', '--exact', status=1)
         eq(s.reloads(), ['one', 'one'])
     eq('is stopped' in s.run('service', 'wait', 'app', '--timeout=1s', status=1), True)
 
@@ -293,7 +296,7 @@ def a_revert_is_never_reverted(t):
         wait_until(lambda: s.log.read_text() == 'one\ntwo\none\n' and all(
             x['nodes'][0]['phase'] == 'current' for x in s.status().values()), 100, 'rest')
         for name in ('app', 'proxy'):
-            s.run('service', 'wait', name)
+            assert 'last change was reverted' in s.run('service', 'wait', name, status=1)
     eq((os.listdir(tls), s.said().count('reverted to')), (['one'], 2))
 
 

@@ -100,7 +100,7 @@ def a_change_during_the_turn_is_not_reverted(t):
 @test
 def without_a_history_the_change_stays(t):
     s = Stage(t, 'on_failure = revert\n')
-    s.run('set', 'history=no')
+    s.run('set', 'history=no', '--yes')
     with s.runner():
         s.run('service', 'wait', 'app')
         eq(re.match('not reverted: .*history', s.fail('BAD\n')['outcome']) is not None, True)
@@ -209,7 +209,7 @@ def the_check_sees_what_the_tree_will_be(t):
         fill(rng, t.dir / str(seed), 2)
         (t.dir / str(seed) / 'seed').write_text(str(seed))
         s.run('apply', t.dir / str(seed), *rng.choice(([], ['--to', s.d.mnt / 'z'])),
-              *rng.choice(([], ['--delete'])))
+              *rng.choice(([], ['--delete'])), '--yes', '--expose')
         eq((t.dir / 'seen').read_text(), subprocess.check_output(listing, shell=True, text=True),
            'seed %d' % seed)
 

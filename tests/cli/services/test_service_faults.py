@@ -17,7 +17,7 @@ def a_good_state_may_be_older_than_the_history(t):
     with s.runner():
         s.run('service', 'wait', 'app')
         good = report(s)['good']
-        s.run('set', 'history_age_max=1s')
+        s.run('set', 'history_age_max=1s', '--yes')
 
         def is_pruned():
             (s.d.mnt / 'other').write_text(str(s.d.counters()['operations']))

@@ -55,7 +55,7 @@ def any_tree_becomes_any_other(t):
         save(d, *(item(path, ino=os.lstat(bytes(top) + path).st_ino, **state._asdict())
                   for path, state in wanted.items()),
              *(item(path, kind=REMOVAL) for path in before if path not in wanted))
-        d.coterie('conflicts', 'apply', '--all')
+        d.coterie('conflicts', 'apply', '--all', '--expose')
         assert_states(d.mnt, wanted)
         assert_quiet(d)
         eq(len(listed(d, '--kept')),
@@ -100,7 +100,7 @@ def replaced_versions_can_be_restored(t):
     assert_quiet(d)
     kept = listed(d, '--kept')
     eq([x['status'] for x in kept], ['replaced'] * 3 + ['precaution'])
-    d.coterie('conflicts', 'apply', kept[1]['id'], kept[2]['id'])
+    d.coterie('conflicts', 'apply', kept[1]['id'], kept[2]['id'], '--expose')
     assert_states(d.mnt, before)
     eq(d.coterie('conflicts', 'show', '--kept', '/f', '--content').stdout, 'loser\n')
 

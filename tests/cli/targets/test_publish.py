@@ -260,3 +260,16 @@ def a_published_file_stays_local_if_its_rollout_fails(t):
         publish(s, 'conf', 'new', f'{s.etc}/single')
         s.wait()
         eq((s.local_changes(), (s.d.mnt / 'single').read_text()), ({}, '2'))
+
+
+@test
+def nothing_is_published_through_a_read_only_mount(t):
+    s = merging_site(t, {'conf': 'one'})
+    with s.runner():
+        s.wait()
+        write(s.target, {'conf': 'local'})
+        script = f'mount --bind -o ro {s.app} {s.app}; exec {BIN}/coterie service publish app'
+        done = subprocess.run(['unshare', '--mount', 'sh', '-ec', script], env=s.env, text=True,
+                              capture_output=True)
+        eq((done.returncode, contents(s.app)), (1, {'conf': 'one'}), done)
+        says(done.stderr, 'Read-only file system')

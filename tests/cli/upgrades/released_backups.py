@@ -2,7 +2,8 @@
 import json
 
 from harness import eq
-from released_files import coterie, same_as_archived, same_contents, stop_and_check, unpack
+from released_files import (coterie, same_as_archived, same_contents, same_settings, stop_and_check,
+                            unpack)
 
 
 def a_backup_of_format_2_is_restored(t, version):
@@ -62,14 +63,16 @@ def a_repository_names_its_trees_and_gives_a_database(t, version):
     stop_and_check(d)
 
 
-def a_backup_and_a_repository_are_restored(t, version):
+def a_backup_and_a_repository_are_restored(t, version, files='portable', settings=None):
     expected, repo = unpack(t.dir, version), t.dir / 'repo'
     coterie('repo', 'verify', repo)
     for name, command in (('from-backup', ['restore', t.dir / 'tree.backup']),
                           ('from-repo', ['repo', 'restore', repo, 'latest'])):
         d = t.daemon(name, start=False)
         coterie(*command, '--db', d.db)
-        same_as_archived(d.start().mnt, expected / 'portable')
+        same_as_archived(d.start().mnt, expected / files)
+        if settings:
+            same_settings(d.coterie, expected / settings)
         stop_and_check(d)
     manifests = list(expected.glob('repo-*'))
     eq(len(manifests), 2)

@@ -6,8 +6,10 @@ import released_databases as databases
 import released_history as history
 import released_level_4 as level_4
 import released_services as services
-from registry import group_options, test_release
-from releases import COMMITS
+from harness import eq
+from registry import group_options, test, test_release
+from released_files import DATA
+from releases import LAST
 
 group_options(__name__, tier='quick', labels=['asan-nightly'])
 
@@ -22,6 +24,7 @@ CHECKS = {
               databases.a_history_begun_by_0_2_0_is_whole,
               databases.an_interrupted_repair_is_finished,
               databases.a_member_keeps_its_name_and_its_conflicts,
+              databases.a_database_that_went_to_a_later_release_and_back_opens,
               backups.a_backup_and_a_dump_are_restored,
               partial(backups.repositories_and_a_stream_are_restored, in_repo=3, in_mixed=1),
               backups.a_repository_names_its_trees_and_gives_a_database],
@@ -63,8 +66,17 @@ CHECKS = {
               history.an_interrupted_count_of_the_history_is_finished,
               history.a_skew_after_the_last_checkpoint_is_kept,
               backups.a_backup_and_a_repository_are_restored],
+    # tests/cluster/restarts/test_stored_clusters.py has the stopped clusters.
+    '0.9.0': [databases.a_database_keeps_its_history_and_its_conflicts,
+              partial(backups.a_backup_and_a_repository_are_restored, files='db-files',
+                      settings='level4-settings')],
 }
 
-for version in COMMITS:  # so every release needs its row
-    for check in CHECKS[version]:
+for version, checks in CHECKS.items():
+    for check in checks:
         test_release(__name__, version, check)
+
+
+@test(needs_fuse=False)
+def every_release_has_its_row(t):
+    eq(set(CHECKS), {path.name for path in DATA.iterdir() if path.is_dir()} | {LAST})

@@ -67,7 +67,7 @@ def a_broken_example_is_the_same_command(t):
 def a_subcommand_has_its_own_page(t):
     add = piped('cluster', 'add', '--help')
     eq(re.findall(r'(?m)^  (\S+)', add),
-       ['--address', '--name', '--dry-run', '--ssh', '-y,', 'coterie'])
+       ['--address', '--name', '--dry-run', '--ssh', '--force', '-y,', 'coterie'])
     eq(add.splitlines()[-1], '  coterie cluster add two.example.org')
     for argv in (['cluster', 'add', 'host', '--typo', '-h'], ['cluster', '--help', 'add'],
                  ['cluster', '--run-dir', 'x', '--yes', 'add', '--help']):

@@ -10,24 +10,37 @@ NOWHERE = ('*.key, *.pem', '*.key;*.pem', '["*.key"]', "a.b '*.pem'", '**/*.key'
 def settings_and_rules_refuse_what_would_match_nothing(t):
     d = t.daemon()
     for name in ('history_exclude', 'temp_names', 'lazy_paths'):
-        for value in ('my file.txt', 'Copy of *.txt', "it's", '**.key', '{id}', r'a.b\ c.d',
+        for value in (r'my\ file.txt', 'Copy?of?*.txt', "it's", '**.key', '{id}', r'a.b\ c.d',
                       COMMAS):
             d.coterie('set', f'{name}={value}')
-        for value in (*NOWHERE, SPACES, BRACES, '"*.key"', '/a /b', '/a/**/b /c'):
+        for value in (*NOWHERE, SPACES, BRACES, '"*.key"', '/a /b', '/a/**/b /c',
+                      'keys certs', '*.key certs', '/a/**/**/b', 'x,/a/**.key'):
             eq(d.coterie('set', f'{name}={value}', check=False).returncode, 2, value)
         eq(d.coterie('get', name).stdout, COMMAS + '\n')
-        for value in ('keys certs', '*.key certs'):
-            assert 'a space counts' in d.coterie('set', f'{name}={value}').stderr
         eq(d.coterie('set', f'{name}=*.conf (copy),*.bak').stderr, '')
-    for name in ('history_exclude', 'lazy_paths'):
-        assert '** matches one name only' in d.coterie('set', f'{name}=/a/**/**/b').stderr
-        eq(d.coterie('get', name).stdout, '/a/**/**/b\n')
-    assert '** matches one name only' in d.coterie('doctor', check=False).stdout
+    d.coterie('set', 'history_exclude=/a/**,**.key,/b')
+    (d.mnt / 'my dir').mkdir()
+    (d.mnt / 'dc=a,dc=b').mkdir()
+    d.coterie('set', f'history_exclude=/my dir/*.key,{d.mnt}/my dir')
     rule = ('rule', 'add', 'r', '--replace', 'plain')
-    for value in (BRACES, '/{a.b,c.d}', '*,v', '/dc=a,dc=b', '/my dir', '/*.conf (copy)'):
+    for value in (BRACES, '/{a.b,c.d}', '*,v', '/dc=a,dc=b', '/my dir', '/*.conf (copy)',
+                  r'shadow\,gshadow'):
         d.coterie(*rule, value)
-    for value in (*NOWHERE, COMMAS, SPACES, '"*.key"', '/a,/b', '*.{key, pem}'):
+    for value in (*NOWHERE, COMMAS, SPACES, '"*.key"', '/a,/b', '*.{key, pem}',
+                  'shadow,gshadow', 'a|b', '/etc/shadow gshadow', '{a,b}/c,d', '/a/**/b'):
         eq(d.coterie(*rule, value, check=False).returncode, 2, value)
+
+
+@test
+def an_escaped_separator_is_part_of_the_name(t):
+    d = t.daemon()
+    d.coterie('rule', 'add', 'r', 'mode', r'a\,b', r'c\ d', 'file=0600')
+    d.coterie('set', r'history_exclude=c\ d')
+    for name in 'a,b', 'c d':
+        (d.mnt / name).write_text('secret')
+        eq((d.mnt / name).stat().st_mode & 0o777, 0o600)
+    said = d.coterie('history').stdout
+    eq(('a,b' in said, 'c d' in said), (True, False), said)
 
 
 @test

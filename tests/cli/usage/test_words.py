@@ -83,12 +83,12 @@ def status_leads_with_the_state_and_advice(t):
 @test
 def get_lists_values_as_set_takes_them(t):
     d = t.daemon()
-    d.coterie('set', 'user_size_max=1000', 'history_age_max=90m')
+    d.coterie('set', 'user_size_max=1000', 'history_age_max=90min')
     before = [s['value'] for s in json.loads(d.coterie('get', '--json').stdout)]
     rows = [line.split() for line in d.coterie('get').stdout.splitlines()[1:]]
     values = {row[0]: row[1] for row in rows if len(row) == 4}
     wanted = {'tree_size_max': '1G', 'commit_bytes': '8M', 'user_size_max': '1000',
-              'history': 'yes', 'direct': 'yes', 'history_age_max': '90m'}
+              'history': 'yes', 'direct': 'yes', 'history_age_max': '90min'}
     eq({name: values[name] for name in wanted}, wanted)
     d.coterie('set', *('%s=%s' % pair for pair in values.items() if pair[0] != 'feature_level'))
     eq([s['value'] for s in json.loads(d.coterie('get', '--json').stdout)], before)
@@ -143,16 +143,15 @@ def usage_has_its_own_line_on_a_terminal(t):
 
 
 @test
-def positions_have_one_form_on_a_terminal(t):
-    def check(piped, *argv):
-        for text, form in ((d.coterie(*argv).stdout, piped),
-                           (on_terminal(d, 200, *argv), r'\d+\.\d+')):
-            assert re.search(f'position +{form}, ', text), text
+def positions_have_one_form(t):
+    def check(*argv):
+        for text in d.coterie(*argv).stdout, on_terminal(d, 200, *argv):
+            assert re.search(r'position +\d+\.\d+, ', text), text
     d = t.daemon()
-    check(r'epoch \d+, sequence \d+', 'status')
-    check(r'\(\d+, \d+\)', 'backup', '--replace', t.dir / 'backup')
+    check('status')
+    check('backup', '--replace', t.dir / 'backup')
     d.stop()
-    check(r'\(\d+, \d+\)', 'check', d.db)
+    check('check', d.db)
 
 
 @test

@@ -131,7 +131,7 @@ def renames_of_a_large_directory_obey_rules_and_limits(t):
     d.coterie('revert', d.mnt / 'old', '--to', before)
     eq(state(d.mnt)['old/kinds/conf'], wanted['old/kinds/conf'])
 
-    d.coterie('set', 'history_versions_max=1')
+    d.coterie('set', 'history_versions_max=1', '--yes')
     (d.mnt / 'old').rename(d.mnt / 'new')
     (d.mnt / 'new/kinds/conf').chmod(0o600)
     (d.mnt / 'new').rename(d.mnt / 'old')
@@ -300,7 +300,7 @@ def model_a_revert_equals_the_recorded_tree(t):
         def revert(what):
             at, wanted = r.choice(recorded)
             interrupted(d, at, 1)  # the next run has to finish it
-            d.coterie('revert', d.mnt, '--to', at)
+            d.coterie('revert', d.mnt, '--to', at, '--yes')
             eq(difference(state(d.mnt), wanted), '', 'seed %d, %s, to %s' % (seed, what, at))
 
         def save_and_diff(way, line):

@@ -64,7 +64,7 @@ class Scene:
     def goes_on(self):
         """Writing, checkpoints and pruning work, and leave a sound database."""
         d = self.d
-        d.coterie('set', 'history_versions_max=1')
+        d.coterie('set', 'history_versions_max=1', '--yes')
         for text in ('two', 'three'):
             at = now(d)
             for name in self.old:

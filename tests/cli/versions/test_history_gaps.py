@@ -6,11 +6,11 @@ import re
 import sqlite3
 import subprocess
 
-import releases
 from clocked import Clocked
 from daemon import BIN
 from harness import at_least, at_most, eq, group_options, test, volume
 from history_queries import history, now, replace, shown
+from released_files import unpack
 from versions import changes, listing, refused
 
 group_options(__name__, labels=['asan-nightly'], long=True)
@@ -38,8 +38,8 @@ def change(r, way, path, size):
             f.write(r.randbytes(size // 40))
 
 
-def show(d, path, at, programs=BIN):
-    return subprocess.run([programs / 'coterie', '--run-dir', d.run_dir, 'show', path, '--at', at],
+def show(d, path, at):
+    return subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'show', path, '--at', at],
                           capture_output=True)
 
 
@@ -173,7 +173,9 @@ def undo_finds_the_state_before_a_burst(t):
             script.stdin.write(b'line\n')
             script.stdout.readline()
     d.sync(checkpoint=True)
-    d.coterie('undo', conf, '--yes')
+    said = d.coterie('undo', conf, '--yes', check=False).stderr
+    assert 'pruned steps' in said, said
+    d.coterie('undo', conf, '--yes', '--change', said.split()[-1])
     eq(conf.read_text(), 'port 80')
 
 
@@ -196,41 +198,18 @@ def forget_reaches_backups_across_gaps(t):
     eq(stored(), 0)
 
 
-@test(timeout=900)
-def with_a_history_of_0_5_0(t):
-    """Its versions of swap files do no harm, and it misreads no gap."""
-    c, old = Clocked(t), releases.programs(BIN.parent, '0.5.0')
-    d, ours = c.d, c.d.command
-    d.command = theirs = lambda: [str(old / 'coteried'), *ours()[1:]]
-    c.start()
-    begin, swaps = now(d), {'conf': '.conf.swp', '.env': '.env.swo', 'key': '#key#'}
-    for i in range(70):
-        (d.mnt / '.busy.swp').write_text(str(i))
-    for swap in swaps.values():
-        (d.mnt / swap).write_text('secret')
-    typed = now(d)
-    for swap in swaps.values():
-        (d.mnt / swap).unlink()
-    d.stop()
-    d.command = ours
-    c.start()
+@test
+def the_swap_files_in_a_history_of_0_5_0_do_no_harm(t):
+    """It has 70 versions of .busy.swp, and one of each other swap file, which was then deleted."""
+    begin, typed = (unpack(t.dir, '0.5.0', 'histories') / 'swaps').read_text().split()
+    d = t.daemon(db=t.dir / 'swaps/tree.db')
+    swaps = {'conf': '.conf.swp', '.env': '.env.swo', 'key': '#key#'}
     for at in (begin, typed):
         eq(d.coterie('revert', d.mnt, '--to', at).stdout, 'Nothing to revert.\n')
     for name, swap in swaps.items():
         eq(shown(d, d.mnt / swap, typed), b'secret')
         d.coterie('history', 'forget', d.mnt / name)
         eq(show(d, d.mnt / swap, typed).returncode, 1)
-
-    d.coterie('set', 'history_versions_max=11')
-    path = d.mnt / 'mixed'
-    states, stood = bursts(c, random.Random(7), path, WAYS + ('patch',) * 9, 2000, 10)
-    d.coterie('set', 'history_versions_max=22')  # 0.5.0 reads no version beyond the limit
-    d.stop()
-    d.command = theirs
-    c.start()
-    for at, content in states.items():
-        done = show(d, path, at, old)
-        eq(done.stdout == (b'' if done.returncode and at not in stood else content), True, at)
     d.stop()
     eq(('damaged' in d.log_tail(), d.check().returncode), (False, 0))
 

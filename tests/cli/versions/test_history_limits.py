@@ -70,7 +70,7 @@ def versions_per_path(t):
     eq((done.returncode, 'INCOMPLETE' in done.stderr), (1, True), done.stderr)
     eq(done.stderr.count(str(hot)), 1, done.stderr)
     eq((calm.read_text(), hot.read_text()), ('good', '149'))
-    d.coterie('set', 'history_versions_max=2')
+    d.coterie('set', 'history_versions_max=2', '--yes')
     d.sync(checkpoint=True)
     d.coterie('set', 'history_versions_max=')
     eq((count(d, hot), count(d, calm)), (2, 2))
@@ -97,13 +97,13 @@ def bytes_go_from_a_busy_path_and_then_from_the_largest_queue(t):
     at_most(on_disk(d), 12 * MIB, 'bytes on disk after 40 MB of versions')
     eq(shown(d, gone, before) == lost, True)
 
-    d.coterie('set', 'history_bytes_max=1100K')  # with room for two contents of the busy file
+    d.coterie('set', 'history_bytes_max=1100K', '--yes')  # room for two contents of the busy file
     d.sync(checkpoint=True)
     eq((count(d, calm), shown(d, gone, before) == lost), (30, True))
-    d.coterie('set', 'history_bytes_max=690K')
+    d.coterie('set', 'history_bytes_max=690K', '--yes')
     d.sync(checkpoint=True)
     eq((count(d, calm), count(d, gone)), (30, 0))
-    d.coterie('set', 'history_bytes_max=64K')
+    d.coterie('set', 'history_bytes_max=64K', '--yes')
     d.sync(checkpoint=True)
     refused(d.coterie('show', gone, '--at', before, check=False), 1, 'pruned')
     eq(shown(d, calm, before) == calm.read_bytes(), True)
@@ -186,7 +186,7 @@ def off_drops_everything(t):
     one = now(d)
     conf.write_text('two')
     d.sync(checkpoint=True)
-    d.coterie('set', 'history=off')
+    d.coterie('set', 'history=off', '--yes')
     conf.write_text('three')
     refused(d.coterie('history', check=False), 1, 'history is off')
     d.stop()
@@ -234,7 +234,7 @@ def forget_erases_its_rows_and_says_what_remains(t):
     eq(found() > 10, True)
     said = d.coterie('history', 'forget', d.mnt / 'keys').stdout
     eq(found(), 0)
-    for words in ('their own forget', '-journal', '-content', 'change the secret'):
+    for words in ('copies of the file', 'backups'):
         eq(words in said, True, words)
 
 
@@ -341,7 +341,7 @@ def power_cuts(t):
         with Image(t.dir / ('after%d' % cut), 0, path=str(t.dir / 'cut.img')) as after:
             e = t.daemon('e%d' % cut, db=after.directory + '/tree.db')
             for at, wanted in r.sample(recorded, 4):
-                e.coterie('revert', e.mnt, '--to', at)
+                e.coterie('revert', e.mnt, '--to', at, '--yes')
                 eq(difference(state(e.mnt), wanted), '', 'cut %d, to %s' % (cut, at))
             e.stop()
 

@@ -70,7 +70,7 @@ def goes_on(t, d, name, *words, renames):
 
 @test
 def while_a_lower_limit_is_applied(t):
-    goes_on(t, start(t), 'history.prune', 'set', 'history_bytes_max=64K', renames=2)
+    goes_on(t, start(t), 'history.prune', 'set', 'history_bytes_max=64K', '--yes', renames=2)
 
 
 @test
@@ -80,16 +80,16 @@ def while_it_forgets(t):
 
 
 @test
-def forgetting_takes_one_checkpoint_although_others_write(t):
-    """A second one would empty the log, from which a node that is cut off catches up."""
+def what_others_write_while_it_forgets_is_in_the_new_files(t):
     d = start(t)
-    before = d.counters()['checkpoints']
     with pauses.paused(t.dir, d.log, 'history.forget',
                        lambda: begin(d, 'history', 'forget', d.mnt / 'old')) as command:
         save(d.mnt / 'state', b'meanwhile')
         eq(command.poll(), None, 'the status before the versions are gone')
     eq(command.wait(), 0)
-    eq(d.counters()['checkpoints'] - before, 1, 'checkpoints')
+    d.kill()
+    d.start()
+    eq((d.mnt / 'state').read_bytes(), b'meanwhile')
 
 
 @test
@@ -116,7 +116,7 @@ def a_barrier_waits_only_for_the_contents_that_it_needs(t):
     def overwrite_beyond_the_limit():
         for _ in range(2):
             (d.mnt / 'large').write_bytes(os.urandom(200 * KIB))
-    d.coterie('set', 'history_bytes_max=64K')
+    d.coterie('set', 'history_bytes_max=64K', '--yes')
     d.sync(checkpoint=True)
     with pauses.paused(t.dir, d.log, 'store.content.sync', overwrite_beyond_the_limit):
         eq(has_blocked_request(d), False, 'a request before the sync')

@@ -220,7 +220,7 @@ def versions_outlast_an_interruption(t):
             (d.mnt / 'g').write_bytes(random.randbytes(100000))
             positions.append(now(d))
         d.sync(checkpoint=True)
-        d.coterie('revert', d.mnt, '--to', at)
+        d.coterie('revert', d.mnt, '--to', at, '--yes')
         eq(difference(state(d.mnt), wanted), '', limit)
         d.sync(checkpoint=True)  # the limit holds again
         kept = [p for p in positions
@@ -253,8 +253,8 @@ def a_relative_time_does_not_pass_for_finishing_a_revert(t):
     eq(interrupted(d, at, 1), True)
     warning = 'an earlier revert of this path is unfinished'
     for _ in range(2):  # the hold stays
-        said = d.coterie('revert', d.mnt, '--to', '0s ago').stderr
-        eq(warning in said, True, said)
+        refused(d.coterie('revert', d.mnt, '--to', '0s ago', check=False), 1, warning)
+        d.coterie('revert', d.mnt, '--to', '0s ago', '--yes')
     for when in (at, '0s ago'):
         said = d.coterie('revert', d.mnt, '--to', when).stderr
         eq((warning in said, difference(state(d.mnt), wanted)), (False, ''), said)
@@ -285,13 +285,18 @@ def it_says_first_if_it_cannot_be_undone(t):
                                  '--to', at])
         said = terminal.read_to_end()
     eq((revert.wait(), warning in said, list(inodes(d))), (1, True, ['large']), said)
-    eq((warning in d.coterie('revert', d.mnt, '--to', at).stderr, inodes(d)), (True, {}))
+    for words in ('revert', d.mnt, '--to', at), ('undo', d.mnt, '--yes'):
+        done = d.coterie(*words, check=False)
+        eq((done.returncode, warning in done.stderr, list(inodes(d))), (1, True, ['large']), done)
+    d.coterie('undo', d.mnt, '--yes', '--force')
+    eq(inodes(d), {})
 
     d.coterie('set', 'history_bytes_max=1M')
     for name, said in (('fits', False), ('does not fit beside it', True)):
         at = now(d)
         (d.mnt / name).write_bytes(random.randbytes(600000))
-        eq(warning in d.coterie('revert', d.mnt, '--to', at).stderr, said, name)
+        eq(warning in d.coterie('revert', d.mnt, '--to', at, check=False).stderr, said, name)
+        d.coterie('revert', d.mnt, '--to', at, '--yes')
 
 
 def accident(r, d, serial):

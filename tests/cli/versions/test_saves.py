@@ -316,8 +316,8 @@ def forget_says_what_it_leaves(t):
 
     def notes(name):
         lines = d.coterie('history', 'forget', d.mnt / name).stdout.splitlines()
-        eq(lines[-4].startswith('Existing files keep their content'), True, lines)
-        return sorted(line.replace(str(d.mnt), '').split(';')[0] for line in lines[1:-4])
+        eq(lines[-1].startswith('Not reached: what the tree holds now'), True, lines)
+        return sorted(line.replace(str(d.mnt), '').split(';')[0] for line in lines[1:-1])
     eq(notes('f'), [name + ' still exists and may hold that content'
                     for name in ('/dir/far', '/hard')])
     eq(notes('link'), ['/link is a symlink'])

@@ -108,7 +108,7 @@ def one_command(t):
             ('rm app/f4', None, None),
             ('rm app/f5', 'app', 'rm'),
             ('echo x | coterie put app/put', None, None),
-            ('coterie apply $T/v1 --to app --delete', 'app', 'coterie'),
+            ('coterie apply $T/v1 --to app --delete --expose', 'app', 'coterie'),
             ('mv app oops', 'oops', 'mv'),
             ('mv app oops', 'app', 'mv'),
             ('mv app oops', 'oops/sub/a', 'mv'),
@@ -457,13 +457,19 @@ def a_position_inside_a_save_is_named(t):
         new, (epoch, end) = state(conf.parent), now(d).split('.')
         for seq in range(int(begin.split('.')[1]), int(end) + 1):
             for path in conf, conf.parent:
-                done = d.coterie('revert', path, '--to', f'{epoch}.{seq}')
+                before = state(d.mnt)
+                done = d.coterie('revert', path, '--to', f'{epoch}.{seq}', check=False)
+                if done.returncode != 0:
+                    eq(state(d.mnt), before, done)
+                    paste(done.stderr, 'to go on anyway')
+                else:
+                    assert state(conf.parent).get('conf') in (old['conf'], new['conf']), (way, seq)
                 if 'inside a save' in done.stderr:
                     assert seq < int(end), (way, done.stderr)
                     paste(done.stderr, 'inside a save')
                     eq(state(conf.parent)['conf'], old['conf'], (way, seq, done.stderr))
                 else:
-                    assert state(conf.parent).get('conf') in (old['conf'], new['conf']), (way, seq)
+                    eq(done.returncode, 0, done)
                     assert not [n for n in os.listdir(conf.parent) if n.startswith('sed')], seq
     shell(d, 'echo old >f')
     shell(d, 'echo new >$T/new; install $T/new f')

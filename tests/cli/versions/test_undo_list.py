@@ -62,7 +62,7 @@ def a_failure_after_the_confirmation_has_a_message(t):
 
     def drop_the_history():
         for value in 'off', 'on':
-            d.coterie('set', 'history=' + value)
+            d.coterie('set', 'history=' + value, '--yes')
         return 'y'
     jobs(top, 'touch a b', 'rm a', 'rm b')
     status, said = undo(d, top, '2', drop_the_history)
@@ -176,7 +176,7 @@ def a_version_that_is_gone_is_not_passed_over(t):
 def a_directory_that_was_private_only_for_the_later_change_still_protects(t):
     d = t.daemon()
     jobs(d.mnt, 'touch a', 'mkdir -m 700 p; echo secret >p/x', 'rm p/x', 'chmod 755 p')
-    status, said = undo(d, d.mnt, '2,4', 'y')
+    status, said = undo(d, d.mnt, '2,4', 'y', 'n')
     eq((status, 'was more private' in said, files(d.mnt)), (1, True, {'a': []}), said)
 
 

@@ -132,7 +132,7 @@ def what_has_taken_a_removed_name_is_still_in_the_way(t):
 def a_new_directory_that_is_less_private_gets_no_secrets(t):
     d = t.daemon()
     remove_and_remake(d.mnt, 'mkdir app; touch app/status', make='mkdir -m 700 app')
-    status, said = undo(d, d.mnt, '2', 'y')
+    status, said = undo(d, d.mnt, '2', 'y', 'n')
     eq((status, 'was more private' in said, list(files(d.mnt))), (1, True, ['app/status']), said)
     jobs(d.mnt, 'chmod 700 app')
     eq((undo(d, d.mnt, '3', 'y')[0], len(files(d.mnt))), (0, 3))

@@ -256,13 +256,12 @@ def a_rollout_reverts_beside_ignored_names(t: Context) -> None:
 
 
 @test
-def an_older_daemon_gives_the_same_results(t: Context) -> None:
-    """It knows neither `catch-up` nor `events`, until `coterie restart` replaces it."""
+def a_daemon_that_gives_no_events_leads_to_the_same_results(t: Context) -> None:
     d = t.daemon()
-    unknown = (b'catch-up', b'events')
+    unknown = (b'events',)
     src = reset(t, d)
-    succeeded(apply(Relay(d, before='touch app/new', number=3, unknown=unknown), src, '--delete'))
+    succeeded(apply(Relay(d, before='touch app/new', unknown=unknown), src, '--delete'))
     assert_equal(d.mnt / 'app', src)
     for script, status in (('touch outside', 0), ('touch app/new', 1)):
-        done = revert(t, d, 'echo 2 >app/a', before=script, number=3, unknown=unknown)
+        done = revert(t, d, 'echo 2 >app/a', before=script, unknown=unknown)
         eq((done.returncode, (d.mnt / 'app/a').read_text()), (status, '1'), done.stderr)

@@ -152,10 +152,10 @@ def apply_without_a_target_leaves_the_root_alone(t: Context) -> None:
     run('setfacl', '-m', f'u:{USER + 1}:rwx,d:u:{USER + 1}:rwx', src)
     run('setfacl', '-m', 'u:7:rx', d.mnt)
     before = snapshot(d.mnt)['.']
-    eq(d.coterie('apply', src).stdout, 'create  /app.conf\n')
+    eq(d.coterie('apply', src, '--expose').stdout, 'create  /app.conf\n')
     d.coterie('apply', src, '--owner', '5:6', '--times', '--delete')
     eq((snapshot(d.mnt)['.'], d.mnt.stat().st_mtime_ns), (before, src.stat().st_mtime_ns))
-    d.coterie('apply', src, '--to', d.mnt)
+    d.coterie('apply', src, '--to', d.mnt, '--expose')
     eq(snapshot(d.mnt), snapshot(src))
 
 
@@ -168,7 +168,7 @@ def apply_gives_no_users_setuid_file_to_root(t: Context) -> None:
         (src / name).chmod(0o6755)
     for options, theirs in (([], (0o6755, USER, USER)), (['--owner', '0'], (0o755, 0, USER)),
                             (['--owner', ':6'], (0o755, USER, 6))):
-        d.coterie('apply', src, *options)
+        d.coterie('apply', src, '--expose', *options)
         eq((attributes(d.mnt / 'theirs'), attributes(d.mnt / 'ours')[0]), (theirs, 0o6755))
 
 

@@ -138,7 +138,8 @@ class Trial:
         with tempfile.TemporaryDirectory(dir=self.c.dir.parent.parent) as source:
             os.chmod(source, 0o755)
             rights.build(Path(source), cases)
-            self.changer.coterie('apply', source, '--to', self.changer.inside / self.name)
+            self.changer.coterie('apply', source, '--to', self.changer.inside / self.name,
+                                 '--expose')
 
     def apply_change(self):
         self.apply([case._replace(before=case.after) for case in self.cases])

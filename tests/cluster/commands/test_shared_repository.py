@@ -22,6 +22,15 @@ def a_node_without_quorum_does_not_make_the_latest_backup(c):
         for command in 'backup', 'dump':
             done = c.coterie(node, command, '/run/saved-by-' + command)
             assert ('may be out of date' in done.stderr) == (node == 3), done.stderr
+    saved = c.mnt(3).parent / 'run/saved-by-backup'
+    saved.write_text('a newer backup')
+    for words in ('backup', '--replace'), ('dump',), ('export', 'pmxcfs'):
+        done = c.coterie(3, *words, '/run/saved-by-backup', check=False)
+        assert done.returncode != 0 and saved.read_text() == 'a newer backup', done
+        assert ('was not replaced' in done.stderr) == ('backup' in words), done.stderr
+    assert not list(saved.parent.glob('*partial'))
+    c.coterie(3, 'backup', '/run/another-name', '--replace')
+    c.coterie(1, 'backup', '/run/saved-by-backup', '--replace')
     c.coterie(3, 'repo', 'export', REPO, '/run/stream')
     stream = (c.mnt(3).parent / 'run/stream').read_bytes()
     (c.mnt(1).parent / 'run/stream').write_bytes(stream)

@@ -4,6 +4,7 @@ import os
 import signal
 
 from daemon import process_state
+from faults import before as before_fault
 from harness import eq
 
 ALL = (1, 2, 3)
@@ -21,6 +22,7 @@ def run_dir(c, node):
 
 
 def flip(path, offset, bit=0):
+    before_fault()
     with open(path, 'r+b') as f:
         byte = os.pread(f.fileno(), 1, offset)[0]
         os.pwrite(f.fileno(), bytes([byte ^ 1 << bit]), offset)
@@ -38,10 +40,10 @@ def status(c, node):
         return None
 
 
-def start(c, node, *options, failpoints='', binaries=None):
+def start(c, node, *options, failpoints=''):
     """Returns the exit code and the message."""
     done = c.start_daemon(node, *c.options, *options, env=['COTERIE_FAILPOINTS=' + failpoints],
-                          binaries=binaries, check=False)
+                          check=False)
     return done.returncode, done.stderr
 
 
@@ -61,6 +63,7 @@ def is_running(c, node):
 
 
 def kill(c, node):
+    before_fault(c.node(node))
     pid = (run_dir(c, node) / 'coteried.pid').read_text().strip()
     c.inside(node, 'kill', '-%d' % signal.SIGKILL, pid)
     c.wait(lambda: not is_running(c, node), 10, 'the daemon has ended')

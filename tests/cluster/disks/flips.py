@@ -16,7 +16,7 @@ HEADER = 100
 COMMANDS = (  # each gives the file $1 the content of `input`
     'coterie put /mnt/$1 <input',
     'VISUAL="cp $PWD/input" coterie edit /mnt/$1',
-    'rm -rf flips; mkdir flips; cp input $1; coterie apply flips --to /mnt/flips',
+    'rm -rf flips; mkdir flips; cp input $1; coterie apply flips --to /mnt/flips --expose',
     'coterie rule add flips --replace --fix mode /$1 file=0600; coterie put /mnt/$1 <input')
 
 

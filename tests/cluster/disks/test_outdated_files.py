@@ -6,7 +6,7 @@ import damage
 from damage import DB, file_of, start, start_ok, status, stop, wait_reason, wait_whole
 from harness import eq, test
 from test_healing import assert_healed, damage_key, prepare
-from upgrades import start_at_level_of
+from upgrades import put_in_place, unpacked
 
 OPTIONS = damage.OPTIONS
 TOKEN_MS = 3000
@@ -88,17 +88,16 @@ def a_killed_repair_of_removed_files_heals(c):
     eq([file_of(c, 2, s).exists() for s in ('-aside', '-repair', '-damaged')], [True, False, False])
 
 
-@test(timeout=1800)
-def a_healing_is_finished_by_the_other_version(c):
-    old = start_at_level_of(c, '0.3.0')
-    for first, second in ((old, c.bin), (c.bin, old)):
+@test(timeout=300)
+def a_healing_that_0_3_0_began_is_finished(c):
+    with unpacked('0.3.0', 'healing') as stored:
+        for node in 2, 1, 3:
+            put_in_place(c, node, stored / ('step3' if node == 2 else str(node)))
+        c.boot(1, 3)
         for step in (3, 6, 10):  # committed; the log is missing; the database is missing
-            prepare(c)
-            stop_damaged(c)
-            before = file_of(c, 2).read_bytes()
-            start(c, 2, failpoints='heal.kill=EIO@%d' % step, binaries=first)
-            wait_killed(c)
+            put_in_place(c, 2, stored / f'step{step}')
             c.coterie(2, 'check', DB)
-            start_ok(c, 2, binaries=second)
-            assert_healed(c, 2)
-            eq(file_of(c, 2, '-aside/latest/tree.db').read_bytes() == before, True, step)
+            start_ok(c, 2)
+            assert_healed(c, 2, key=(stored / 'expected/key').read_bytes())
+            damaged = (stored / f'expected/damaged-{step}.db').read_bytes()
+            eq(file_of(c, 2, '-aside/latest/tree.db').read_bytes() == damaged, True, step)

@@ -12,7 +12,7 @@ from terminals import Terminal
 SSH = '''#!/bin/sh
 while [ "$1" = -o ]; do shift 2; done
 node=${{1##*.}}
-export NODE=$node COTERIE_SERVICES_DIR={dir}/$node PATH={dir}/bin$node:{dir}:{bin}:$PATH
+export NODE=$node COTERIE_SERVICES_DIR={dir}/$node PATH={dir}:{bin}:$PATH
 exec nsenter -t "$(cat {dir}/init$node)" -m -n -u -- unshare --mount-proc sh -c "$2"
 '''
 SYSTEMCTL = '''#!/bin/sh

@@ -164,7 +164,7 @@ class Sequence:
             self.publish(n, name)
             self.check()
         if self.can_undo:
-            self.coterie(1, 'undo /mnt/app --yes')
+            self.coterie(1, 'undo /mnt/app --yes --user root')
         self.can_undo = False
 
     def adopt(self, n, _):

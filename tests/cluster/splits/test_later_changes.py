@@ -120,7 +120,7 @@ def changes_after_a_split_stay(c):
 @on(TWO_NODE)
 def without_a_history_the_lineage_decides(c):
     start(c, BOTH)
-    c.coterie(1, 'set', 'history=off')
+    c.coterie(1, 'set', 'history=off', '--yes')
     held = lose_a_split(c, {name: x for name, x in CASES.items() if name != 'came-and-went'})
     eq({path for path, mark in marks(c, 2).items() if mark}, set(held))
     remove_bases(c, 2)

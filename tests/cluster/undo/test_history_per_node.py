@@ -67,7 +67,8 @@ def undo_tells_two_nodes_that_write_at_once_apart(c):
               'done; rsync -r /tmp/s/$0* /mnt/both')
     with ThreadPoolExecutor() as pool:
         list(pool.map(lambda n: c.inside(n, 'sh', '-ec', script, str(n)), (1, 2)))
-    said = c.coterie(3, 'undo', '/mnt/both', '--yes').stdout
+    last = c.coterie(3, 'changes', '/mnt/both', '-n', 1).stdout.split()[0]
+    said = c.coterie(3, 'undo', '/mnt/both', '--yes', '--change', last).stdout
     left = os.listdir(c.mnt(1) / 'both')
     eq((len(left), len({name[0] for name in left})), (41, 1), said)
     assert f'on node{3 - int(left[0][0])} with rsync' in said, said

@@ -24,7 +24,7 @@ def members_leave_and_return_while_pruning_stands_still(c):
     c.wait_primary(ALL, 60, 3)
     c.inside(1, 'sh', '-ec', 'head -c 100K /dev/urandom >/mnt/old; rm /mnt/old')
     with pauses.paused(run_of(c, 1), run_of(c, 1) / 'coterie/coteried.log', 'history.prune',
-                       lambda: c.coterie(2, 'set', 'history_bytes_max=64K')):
+                       lambda: c.coterie(2, 'set', 'history_bytes_max=64K', '--yes')):
         save(c, 2, 'with three')
         c.script('kill', 3, 'corosync')
         c.wait_primary((1, 2), 60, 2)

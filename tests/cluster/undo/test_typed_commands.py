@@ -267,7 +267,7 @@ def try_situation(c, terminal, number, line, expected):
     """Returns what went wrong, if anything did."""
     earlier, _, command = line.rpartition(' ## ')
     undo = ('coterie undo .', 'coterie undo . --yes', f'sudo -E {c.bin}/coterie undo .')[number % 3]
-    if expected == 'warned':  # a question lists the earlier change instead
+    if line == PAUSED:  # the change is in doubt, so it asks all the same
         undo = 'coterie undo . --yes'
     for attempt in range(8):
         name = f'{number}-{attempt}'
@@ -292,7 +292,7 @@ def try_situation(c, terminal, number, line, expected):
 @test(timeout=900, programs=PROGRAMS)
 def typed_commands_are_undone(c):
     situations = [*((line, 'whole') for line in WHOLE),
-                  *((line, 'adjoining') for line in ADJOINING), (PAUSED, 'warned')]
+                  *((line, 'adjoining') for line in ADJOINING), (PAUSED, 'adjoining')]
     c.inside(1, 'sh', '-ec', SETUP)
     prepare(c, [f'{n}-0' for n in range(len(situations))])
     with contextlib.closing(Login(c, 1)) as terminal, contextlib.closing(Login(c, 2)) as far:

@@ -399,7 +399,7 @@ class Client:
 
     def apply(self, _name):
         i, delete = self.random.randrange(len(SOURCES)), self.random.random() < 0.6
-        call = self.command('apply', f'{self.sources}/{i}', '--to', self.inside,
+        call = self.command('apply', f'{self.sources}/{i}', '--to', self.inside, '--expose',
                             *['--delete'] * delete)
         self.add(call, 'apply', SOURCES[i], delete, waited=True)
         if call.outcome != REFUSED:  # a second transaction may correct what the first overlooked

@@ -1,4 +1,4 @@
-"""Random faults in a cluster with both values of `acknowledge`, and a member of version 0.3.0.
+"""Random faults in a cluster with both values of `acknowledge`, and a member of the last release.
 
 Node 1 has `local`: each write that it answered is in the tree or in its conflict records, and what
 an fsync confirmed is in the tree. The other nodes keep all their promises."""
@@ -7,12 +7,13 @@ import errno
 import json
 import re
 
+import releases
 from harness import eq, group_options, test
 from test_acknowledge_local import error_of, fsync, lose
 from test_conflict_records import wait_alarm
 from test_faults import Writer
 from test_nemesis import ALL, Keepers, Register, draw_seed, run_faults
-from upgrades import released, start_at_level_of
+from upgrades import released
 
 group_options(__name__, seconds=70, long=True, serial_if_soak=True, release=True)
 
@@ -20,22 +21,22 @@ TOKEN_MS = 1000
 
 
 def mix(c):
-    """From now on, node 1 starts with `local`, and node 3 as version 0.3.0."""
-    old, script = start_at_level_of(c, '0.3.0'), c.script
+    """From now on, node 1 starts with `local`, and node 3 as the last release."""
+    script = c.script
 
     def by_node(*argv, **options):
         node = argv[1] if argv[0] == 'start' else None
         if node:
             (c.dir / 'daemon.options').write_text('--acknowledge=local\n' * (node == 1))
-        with released(c, old) if node == 3 else contextlib.nullcontext():
+        with released(c) if node == 3 else contextlib.nullcontext():
             return script(*argv, **options)
     c.script = by_node
     for n in (1, 3):
         c.coterie(n, 'stop')
         c.script('start', n, 'daemon')
         c.wait_primary(ALL, 60, synced=3)
-    eq([c.coterie(n, 'get', 'acknowledge', check=False).stdout for n in ALL],
-       ['local\n', 'all\n', ''])
+    eq([c.coterie(n, 'get', 'acknowledge').stdout for n in ALL], ['local\n', 'all\n', 'all\n'])
+    eq(c.status(3)['version'], releases.LAST)
 
 
 def listed_records(c, node):

@@ -34,8 +34,8 @@ Pace = collections.namedtuple('Pace', 'pause actions name_weights on_cue',
                               defaults=((6, 2, 1), False))
 # Quick clients collide, and slow ones leave their results for others to see. Both are soon stuck in
 # a call if their node is behind. So some begin only on a cue: first the others, then that node.
-PACES = (Pace(0.01, 100), Pace(0.05, 100), Pace(0.2, 100), *[Pace(1, 100)] * 9,
-         *[Pace(0.05, 2, (1, 0, 0), on_cue=True)] * 24)
+PACES = (Pace(0.01, 100), Pace(0.05, 100), Pace(0.2, 100), *[Pace(1, 100)] * volume(3, 9),
+         *[Pace(0.05, 2, (1, 0, 0), on_cue=True)] * volume(10, 24))
 BEHIND = (Behind, Lagging, Behind, BehindDaemon)
 # A power cut of all nodes may take back what was not flushed, which cluster.matrix judges.
 OTHERS = tuple(n for n in NEMESES.values() if not hasattr(n, 'only'))

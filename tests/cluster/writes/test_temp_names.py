@@ -233,6 +233,6 @@ def a_discarded_replace_is_a_conflict_record(c):
     records = json.loads(c.coterie(2, 'conflicts', '--json').stdout)
     eq(sorted((r['path'], r['contested']) for r in records),
        [('/split/f', False), ('temp_names', False)])
-    c.coterie(2, 'conflicts', 'apply', '--all')
+    c.coterie(2, 'conflicts', 'apply', '--all', '--expose')
     eq([(one / name).read_text() for name in ('f', 'waiting')], ['loser', 'waiting'])
     eq(c.coterie(1, 'get', 'temp_names').stdout, '*.tmp.*,*.loser\n')

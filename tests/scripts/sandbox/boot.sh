@@ -1,5 +1,5 @@
 #!/bin/bash
-# usage: boot.sh SCRIPT PROGRAMS [PROGRAMS-THAT-CREATE-THE-TREE]
+# usage: boot.sh SCRIPT PROGRAMS
 # Makes new namespaces look like a single host with Coterie at its usual paths, and runs SCRIPT
 # there. Everything that it writes is in memory, and ends with this process.
 set -eu
@@ -9,13 +9,12 @@ set -eu
 umask 022
 umount -n -l -a -t fuse.coterie || true # our copies would keep other tests' mounts alive
 mount -n -t tmpfs -o mode=755 tmpfs /run
-mkdir -p /run/{sandbox,creator,work,etc/{upper,work},local/{bin,sbin},var/{lib/coterie,backups,tmp}}
+mkdir -p /run/{sandbox,work,etc/{upper,work},local/{bin,sbin},var/{lib/coterie,backups,tmp}}
 mkdir /run/stderr
 : >/run/stderr/lines
 cp "$1" /run/script
 mount -n -r --bind "${0%/*}" /run/sandbox
 mount -n -r --bind "$2" /run/local/bin
-[ $# = 2 ] || mount -n -r --bind "$3" /run/creator
 mount -n --rbind /run/local /usr/local
 mount -n --bind /run/var /var
 mount -n -t tmpfs tmpfs /dev/shm
@@ -26,10 +25,6 @@ echo '127.0.0.1 localhost' >/etc/hosts
 hostname localhost
 cd /run/work
 
-if [ $# = 3 ]; then
-        PATH=/run/creator:$PATH start_daemon
-        /run/creator/coterie stop >&2
-fi
 start_daemon
 timeout "$TIME_LIMIT" setsid -w bash /run/script || [ $? != 124 ] || give_up 'the script hangs'
 sort -u /run/stderr/lines

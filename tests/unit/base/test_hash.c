@@ -1,8 +1,9 @@
 #include "base/hash.h"
 #include "unit.h"
 #include <string.h>
+#include <sys/mman.h>
 
-/* The definition, one bit at a time, to compare both fast forms with. */
+/* The definition, one bit at a time, to compare the library with. */
 static uint32_t crc32c_slow(uint32_t chain, const uint8_t *p, size_t n) {
         uint32_t c = ~chain;
         for (size_t i = 0; i < n; i++) {
@@ -26,13 +27,12 @@ START_TEST(crc32c_known_values) {
         ck_assert_uint_eq(crc32c(0, ones, 32), 0x62A8AB43u);
         ck_assert_uint_eq(crc32c(0, up, 32), 0x46DD794Eu);
         ck_assert_uint_eq(crc32c(0, down, 32), 0x113FDB5Cu);
-        ck_assert_uint_eq(crc32c_table_(0, "123456789", 9), 0xE3069283u);
         ck_assert_uint_eq(crc32c(0, NULL, 0), 0);
         ck_assert_uint_eq(crc32c(0x12345678, NULL, 0), 0x12345678u);
 }
 END_TEST
 
-START_TEST(crc32c_forms_agree_at_every_length_and_alignment) {
+START_TEST(crc32c_agrees_at_every_length_and_alignment) {
         uint8_t bytes[128];
         uint64_t seed = 1;
         for (size_t i = 0; i < sizeof(bytes); i++)
@@ -42,14 +42,13 @@ START_TEST(crc32c_forms_agree_at_every_length_and_alignment) {
                         uint32_t chain = (uint32_t)next_random(&seed);
                         uint32_t want = crc32c_slow(chain, bytes + from, n);
                         ck_assert_uint_eq(crc32c(chain, bytes + from, n), want);
-                        ck_assert_uint_eq(crc32c_table_(chain, bytes + from, n), want);
                         size_t cut = n / 3;
                         ck_assert_uint_eq(crc32c(crc32c(chain, bytes + from, cut), bytes + from + cut, n - cut), want);
                 }
 }
 END_TEST
 
-START_TEST(crc32c_of_long_input_in_lanes) {
+START_TEST(crc32c_of_long_input) {
         static uint8_t bytes[3 * 6144 + 64];
         uint64_t seed = 2;
         for (size_t i = 0; i < sizeof(bytes); i++)
@@ -59,6 +58,35 @@ START_TEST(crc32c_of_long_input_in_lanes) {
                         uint32_t chain = (uint32_t)next_random(&seed);
                         ck_assert_uint_eq(crc32c(chain, bytes + from, n), crc32c_slow(chain, bytes + from, n));
                 }
+}
+END_TEST
+
+/* The sanitizers do not see what the library's assembly code reads. */
+START_TEST(crc32c_reads_no_neighbouring_page) {
+        const size_t size = 65536;
+        uint8_t *all = mmap(NULL, 3 * size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        ck_assert_ptr_ne(all, MAP_FAILED);
+        uint8_t *bytes = all + size;
+        ck_assert_int_eq(mprotect(bytes, size, PROT_READ | PROT_WRITE), 0);
+        memset(bytes, 0x5a, size);
+        for (size_t n = 0; n <= 8192; n++)
+                ck_assert_uint_eq(crc32c(0, bytes + size - n, n), crc32c(0, bytes, n));
+        ck_assert_int_eq(munmap(all, 3 * size), 0);
+}
+END_TEST
+
+START_TEST(crc32c_of_more_bytes_than_an_int_counts) {
+        const size_t piece = 1 << 20, size = 2048 * piece + 9;
+        uint8_t *bytes = mmap(NULL, size, PROT_READ | PROT_WRITE,
+                              MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+        ck_assert_ptr_ne(bytes, MAP_FAILED);
+        (void)madvise(bytes, size, MADV_HUGEPAGE); /* only saves page faults */
+        bytes[0] = bytes[size - 1] = 1;
+        uint32_t want = 0;
+        for (size_t at = 0; at < size; at += piece)
+                want = crc32c(want, bytes + at, MIN_OF(size - at, piece));
+        ck_assert_uint_eq(crc32c(0, bytes, size), want);
+        ck_assert_int_eq(munmap(bytes, size), 0);
 }
 END_TEST
 
@@ -101,9 +129,13 @@ END_TEST
 
 static Suite *suite_hash(void) {
         const TTest *const tests[] = {
-                crc32c_known_values,  crc32c_forms_agree_at_every_length_and_alignment,
-                crc32c_known_values,  crc32c_of_long_input_in_lanes,
-                hash128_known_values, hash128_chain_is_the_hash_of_both,
+                crc32c_known_values,
+                crc32c_agrees_at_every_length_and_alignment,
+                crc32c_of_long_input,
+                crc32c_reads_no_neighbouring_page,
+                crc32c_of_more_bytes_than_an_int_counts,
+                hash128_known_values,
+                hash128_chain_is_the_hash_of_both,
                 hash128_sums_roll,
         };
         return suite_of("hash", tests, ARRAY_LEN(tests));

@@ -11,6 +11,9 @@ START_TEST(as_people_read_it) {
         ck_assert_str_eq(utc_text_ms(4449513600, 999999999, buf), "2111-01-01T00:00:00.999Z");
         ck_assert_str_eq(utc_text_ms(INT64_MAX, 5, buf), "?");
         ck_assert_uint_lt(strlen(utc_text_ms(67767976233532799, 999999999, buf)), UTC_TEXT); /* the last one */
+        ck_assert_str_eq(utc_text_ns(-62135596800, 5, buf), "0001-01-01T00:00:00.000000005Z");
+        ck_assert_str_eq(utc_text_ns(67767976233532799, 999999999, buf), "2147483647-12-31T23:59:59.999999999Z");
+        ck_assert_str_eq(utc_text_ns(INT64_MAX, 5, buf), "?");
 }
 END_TEST
 

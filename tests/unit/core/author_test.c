@@ -35,9 +35,8 @@ END_TEST
 START_TEST(facts_need_level_4) {
         struct op op = {.kind = OP_UNLINK, .caller.facts.login = alice};
 
-        feature_level_fit(&op, 4);
         ck_assert_uint_eq(feature_level_needed(&op), 4);
-        feature_level_fit(&op, 3);
+        op.caller.facts = (struct author_facts){0};
         ck_assert_uint_eq(feature_level_needed(&op), 1);
 }
 END_TEST

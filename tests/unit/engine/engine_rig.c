@@ -87,7 +87,7 @@ static void quiet(enum log_level level, const char *line, void *ctx) {
 void rig_setup(void) {
         log_set_sink(quiet, NULL); /* trouble is wanted here */
         rig.backing = store_backing_new();
-        rig.config = (struct store_config){.level = LEVEL_FILESYSTEM};
+        rig.config = (struct store_config){.level = LEVEL_FILESYSTEM, .feature_level = FEATURE_LEVEL_NEWEST};
         rig.hooks = (struct engine_hooks){0};
         rig.interval_ms = 60000;
 }

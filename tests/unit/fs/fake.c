@@ -256,7 +256,7 @@ static void b_echo(void *ctx, bool is_member, unsigned flags, void (*done)(void 
         struct fake_item *i = NEW(struct fake_item);
         *i = (struct fake_item){.echo = true, .done = done, .ctx = done_ctx};
         if (k->has_datagrams && flags & SUBMIT_BY_DATAGRAMS)
-                i->result.ino = ECHO_ENDED_BY_DATAGRAMS;
+                i->result.by_datagrams = true;
         else
                 k->echo_trips += is_member ? 1 : 2;
         hand_over(k, i);
@@ -415,6 +415,10 @@ struct fake *fake_new(enum fake_mode mode) {
         struct fake *k = NEW(struct fake);
         k->mode = mode;
         k->state = shared_state_new(1);
+        struct state *empty = shared_state_write(k->state);
+        state_done(empty);
+        state_init_at_level(empty, FEATURE_LEVEL_NEWEST);
+        shared_state_done_write(k->state);
         (void)pthread_mutex_init(&k->lock, NULL);
         (void)pthread_cond_init(&k->cond, NULL);
         k->to_apply_tail = &k->to_apply;
@@ -519,7 +523,7 @@ void fake_other_history(struct fake *k, unsigned n, uint64_t lost_ino, const str
         struct state other, old;
         struct change_set changes;
         struct op_result r;
-        state_init(&other);
+        state_init_at_level(&other, FEATURE_LEVEL_NEWEST);
         change_set_init(&changes);
         for (unsigned i = 0; i < n; i++) {
                 char name[2] = {(char)('0' + i)};

@@ -115,15 +115,10 @@ void expect_data(const struct scene *s, const char *text) {
         ck_assert_str_eq(do_read_text(s->k, s->data, s->data_fh), text);
 }
 
-static struct scene scene_with(void (*configure)(struct fs_config *c), const char *level) {
+static struct scene scene_with(void (*configure)(struct fs_config *c)) {
         struct scene s = {.k = fake_new(FAKE_AT_ONCE)};
-        struct op upgrade = {.kind = OP_SETTING,
-                             .setting = {.name = {FEATURE_LEVEL_NAME, strlen(FEATURE_LEVEL_NAME)},
-                                         .text = level,
-                                         .len = 1}};
 
         fake_fs_config(s.k, configure);
-        ck_assert_int_eq(fake_remote(s.k, &upgrade).error, 0);
         s.lock = do_create(s.k, INO_ROOT, "lock", 0600, &s.lock_fh);
         s.data = do_create(s.k, INO_ROOT, "data", 0600, &s.data_fh);
         ck_assert_int_eq(write_as(&s, &stranger, s.data_fh, "old"), 0);
@@ -133,7 +128,7 @@ static struct scene scene_with(void (*configure)(struct fs_config *c), const cha
 }
 
 struct scene scene_new(void) {
-        return scene_with(with_processes, "1");
+        return scene_with(with_processes);
 }
 
 static void in_cluster(struct fs_config *c) {
@@ -142,5 +137,5 @@ static void in_cluster(struct fs_config *c) {
 }
 
 struct scene scene_in_cluster(void) {
-        return scene_with(in_cluster, "2");
+        return scene_with(in_cluster);
 }

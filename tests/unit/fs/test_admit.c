@@ -293,11 +293,8 @@ END_TEST
 
 START_TEST(a_chown_that_is_ordered_first_wins) {
         struct scene s = scene_new(true, 0);
-        struct op level = {.kind = OP_SETTING,
-                           .setting = {{FEATURE_LEVEL_NAME, strlen(FEATURE_LEVEL_NAME)}, "4", 1}};
         struct answer a;
 
-        ck_assert_int_eq(fake_remote(s.k, &level).error, 0);
         start(&s, CALL_SETATTR, &a);
         remote_chown(&s, 0);
         ck_assert_int_eq(outcome(&s, &a), -EPERM);

@@ -22,7 +22,7 @@ START_TEST(another_history) {
         ck_assert_int_eq(do_setxattr(k, g, "user.x", "y", 1, 0), 0);
         ck_assert_int_eq(do_text(k, f, fh, 3, "+gathered"), 0);
         struct state other;
-        state_init(&other);
+        state_init_at_level(&other, FEATURE_LEVEL_NEWEST);
         struct change_set changes;
         struct op_result r;
         change_set_init(&changes);
@@ -96,6 +96,22 @@ START_TEST(created_in_two_histories) {
 }
 END_TEST
 
+/* A node that catches up learns only the result of its request, and the file may be gone by then. */
+START_TEST(created_and_removed_before_the_answer) {
+        struct fake *k = fake_new(FAKE_BY_HAND);
+        struct answer a;
+        answer_init(k, &a);
+        fs_create(k->fs, &root_caller, INO_ROOT, "mine", 0600, O_CREAT | O_RDWR, &a.reply);
+        fake_apply(k);
+        fake_other_history(k, 0, INO_ROOT + 1, NULL);
+        fake_answer(k);
+        ck_assert_int_eq(a.kind, ANSWER_ERR);
+        ck_assert_int_eq(a.error, -EIO);
+        answer_done(&a);
+        fake_free(k);
+}
+END_TEST
+
 /* A number that a lost history gave to one file, and the history that is taken over to another: who has the first one open has nothing of
  * the second. */
 START_TEST(a_number_of_two_histories) {
@@ -149,7 +165,8 @@ START_TEST(queued_for_a_lost_number) {
 END_TEST
 
 static Suite *suite_history(void) {
-        const TTest *const tests[] = {another_history, created_in_two_histories, a_number_of_two_histories, queued_for_a_lost_number};
+        const TTest *const tests[] = {another_history, created_in_two_histories, created_and_removed_before_the_answer,
+                                      a_number_of_two_histories, queued_for_a_lost_number};
         return suite_of("history", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite_history)

@@ -38,16 +38,13 @@ static void in_a_cluster(struct fs_config *c) {
 }
 
 /* A closed file with three bytes. */
-static struct fake *cluster_with_file(const char *level, uint64_t *ret_ino) {
+static struct fake *cluster_with_file(uint64_t *ret_ino) {
         struct fake *k = fake_new(FAKE_AT_ONCE);
-        uint64_t fh = 0;
+        struct op op = {.kind = OP_CREATE,
+                        .create = {.parent = INO_ROOT, .name = {"f", 1}, .mode = S_IFREG | 0600}};
         fake_fs_config(k, in_a_cluster);
-        *ret_ino = do_create(k, INO_ROOT, "f", 0600, &fh);
-        do_release(k, *ret_ino, fh);
+        *ret_ino = fake_remote(k, &op).ino;
         fake_remote_append(k, *ret_ino, "old");
-        struct op op = {.kind = OP_SETTING, .setting = {.text = level, .len = strlen(level)}};
-        op.setting.name = (struct op_name){FEATURE_LEVEL_NAME, strlen(FEATURE_LEVEL_NAME)};
-        ck_assert_int_eq(fake_remote(k, &op).error, 0);
         n_notices = 0;
         return k;
 }
@@ -64,7 +61,7 @@ static void claim_elsewhere(struct fake *k, uint64_t ino, uint64_t end) {
 
 START_TEST(a_silent_generator_is_held_for_a_minute) {
         uint64_t f = 0;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         uint64_t fh = do_open(k, f, O_WRONLY);
         ck_assert_int_eq(do_truncate(k, f, 0, 0), 0);
         ck_assert_int_eq(do_flush(k, f, fh), 0);
@@ -80,7 +77,7 @@ END_TEST
 
 START_TEST(the_next_writer_does_not_hide_a_close) {
         uint64_t f = 0;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         uint64_t first = do_open(k, f, O_WRONLY);
         ck_assert_int_eq(do_text(k, f, first, 0, "one"), 0);
         ck_assert_int_eq(do_flush(k, f, first), 0);
@@ -105,9 +102,9 @@ START_TEST(the_next_writer_does_not_hide_a_close) {
 }
 END_TEST
 
-START_TEST(a_claim_costs_one_operation_from_level_two_on) {
+START_TEST(a_claim_costs_one_operation) {
         uint64_t f = 0;
-        struct fake *k = cluster_with_file(_i == 0 ? "1" : "2", &f);
+        struct fake *k = cluster_with_file(&f);
         unsigned before = k->submits;
         do_release(k, f, do_open(k, f, O_RDONLY));
         do_release(k, f, do_open(k, f, O_WRONLY));
@@ -116,9 +113,9 @@ START_TEST(a_claim_costs_one_operation_from_level_two_on) {
         do_release(k, f, do_open(k, f, O_RDWR));
         do_release(k, f, fh);
         do_release(k, f, do_open(k, f, O_RDWR));
-        ck_assert_uint_eq(k->submits - before, _i == 0 ? 0 : 1);
-        ck_assert_int_eq(try_claim_elsewhere(k, f, MAPPING_CLAIMED), _i == 0 ? 0 : -EAGAIN);
-        ck_assert_uint_eq(n_notices, _i == 0 ? 0 : 1);
+        ck_assert_uint_eq(k->submits - before, 1);
+        ck_assert_int_eq(try_claim_elsewhere(k, f, MAPPING_CLAIMED), -EAGAIN);
+        ck_assert_uint_eq(n_notices, 1);
         claim_elsewhere(k, f, MAPPING_CLAIMED);
         fake_free(k);
 }
@@ -126,7 +123,7 @@ END_TEST
 
 START_TEST(a_claim_that_another_node_wants_ends_with_the_last_close) {
         uint64_t f = 0;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         do_release(k, f, do_open(k, f, O_RDWR));
         uint64_t fh = do_open(k, f, O_RDWR);
         for (unsigned i = 0; i < 2; i++)
@@ -141,7 +138,7 @@ END_TEST
 START_TEST(an_open_waits_for_a_slow_release) {
         uint64_t f = 0;
         struct answer a;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         claim_elsewhere(k, f, MAPPING_CLAIMED);
         k->mode = FAKE_BY_HAND;
         answer_init(k, &a);
@@ -165,7 +162,7 @@ END_TEST
 
 START_TEST(idle_claims_are_few_and_end_before_a_restart) {
         uint64_t f = 0, fh = 0;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         for (unsigned i = 0; i < 2 * IDLE_CLAIMS_MAX; i++) {
                 g_autofree char *name = g_strdup_printf("%u", i);
                 f = do_create(k, INO_ROOT, name, 0600, &fh);
@@ -182,7 +179,7 @@ END_TEST
 START_TEST(a_direct_write_waits_for_the_page_cache) {
         uint64_t f = 0;
         struct answer a;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         claim_elsewhere(k, f, MAPPING_CLAIMED);
         uint64_t fh = do_open(k, f, O_RDWR);
         answer_init(k, &a);
@@ -201,7 +198,7 @@ END_TEST
 
 START_TEST(a_saved_handle_keeps_the_claim) {
         uint64_t f = 0;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         uint64_t old = do_open(k, f, O_RDWR);
         uint64_t successor = do_open(k, f, O_WRONLY);
         mapping_load(handle_of(successor), mapping_save(handle_of(old)));
@@ -219,7 +216,7 @@ START_TEST(a_first_page_keeps_a_write_that_is_under_way) {
         uint64_t f = 0;
         struct answer a;
         char text[8];
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         uint64_t fh = do_open(k, f, O_RDWR);
         k->mode = FAKE_BY_HAND;
         answer_init(k, &a);
@@ -240,7 +237,7 @@ END_TEST
 START_TEST(a_write_that_the_first_store_overtakes_fails) {
         uint64_t f = 0;
         struct answer a;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         uint64_t fh = do_open(k, f, O_WRONLY);
         ck_assert_int_eq(do_text(k, f, fh, 0, "new"), 0);
         k->mode = FAKE_BY_HAND;
@@ -258,7 +255,7 @@ END_TEST
 
 START_TEST(a_file_that_another_node_has_locked_cannot_be_mapped) {
         uint64_t f = 0;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         if (_i == 1) /* with an idle claim */
                 do_release(k, f, do_open(k, f, O_RDWR));
         struct op op = {.kind = OP_LOCK, .lock = {.ino = f, .owner = 50, .start = 128, .end = 128}};
@@ -280,7 +277,7 @@ END_TEST
 START_TEST(fsync_covers_what_came_before_it_and_its_own_write) {
         uint64_t f = 0;
         struct answer a;
-        struct fake *k = cluster_with_file("2", &f);
+        struct fake *k = cluster_with_file(&f);
         uint64_t fh = do_open(k, f, O_WRONLY);
         ck_assert_int_eq(do_text(k, f, fh, 0, "new"), 0);
         k->mode = FAKE_BY_HAND;
@@ -315,14 +312,14 @@ static Suite *suite_open_files(void) {
                                       a_first_page_keeps_a_write_that_is_under_way,
                                       a_write_that_the_first_store_overtakes_fails,
                                       a_claim_that_another_node_wants_ends_with_the_last_close,
+                                      a_claim_costs_one_operation,
                                       an_open_waits_for_a_slow_release,
                                       idle_claims_are_few_and_end_before_a_restart};
         Suite *s = suite_of("open_files", tests, ARRAY_LEN(tests));
-        TCase *levels = tcase_create("levels");
-        tcase_set_timeout(levels, 60);
-        tcase_add_loop_test(levels, a_claim_costs_one_operation_from_level_two_on, 0, 2);
-        tcase_add_loop_test(levels, a_file_that_another_node_has_locked_cannot_be_mapped, 0, 2);
-        suite_add_tcase(s, levels);
+        TCase *loops = tcase_create("loops");
+        tcase_set_timeout(loops, 60);
+        tcase_add_loop_test(loops, a_file_that_another_node_has_locked_cannot_be_mapped, 0, 2);
+        suite_add_tcase(s, loops);
         return s;
 }
 UNIT_SUITE(suite_open_files)

@@ -30,7 +30,6 @@ static uint64_t prepare(struct fake *k, const char *name, const char *text) {
 static struct fake *begin(enum fake_mode mode) {
         struct fake *k = fake_new(FAKE_AT_ONCE);
 
-        ck_assert_int_eq(set(k, FEATURE_LEVEL_NAME, "2"), 0);
         ck_assert_int_eq(set(k, "temp_names", "*.tmp"), 0);
         (void)prepare(k, "first.tmp", "x");
         ck_assert_int_eq(do_unlink(k, INO_ROOT, "first.tmp"), 0);
@@ -65,16 +64,16 @@ static void end(struct fake *k) {
 }
 
 START_TEST(needs_feature_level_2) {
-        struct fake *k = fake_new(FAKE_AT_ONCE);
-        struct op many = {.kind = OP_RESERVE_INO, .reserve_ino.extra = 1};
-        struct op adopt = {
+        const struct op names = {.kind = OP_SETTING,
+                                 .setting = {name_of("temp_names"), "*.tmp", strlen("*.tmp")}};
+        const struct op many = {.kind = OP_RESERVE_INO, .reserve_ino.extra = 1};
+        const struct op adopt = {
                 .kind = OP_ADOPT,
                 .adopt = {2, INO_ROOT, name_of("f"), {.mode = S_IFREG}, NULL, 0, ADOPT_PUBLISH}};
 
-        ck_assert_int_eq(set(k, "temp_names", "*.tmp"), -EOPNOTSUPP);
-        ck_assert_int_eq(fake_remote(k, &many).error, -EOPNOTSUPP);
-        ck_assert_int_eq(fake_remote(k, &adopt).error, -EOPNOTSUPP);
-        end(k);
+        ck_assert_uint_eq(feature_level_needed(&names), 2);
+        ck_assert_uint_eq(feature_level_needed(&many), 2);
+        ck_assert_uint_eq(feature_level_needed(&adopt), 2);
 }
 END_TEST
 
@@ -285,7 +284,6 @@ START_TEST(publications_race_with_writers) {
         struct fake *k = fake_new(FAKE_THREAD);
         pthread_t threads[4];
 
-        ck_assert_int_eq(set(k, FEATURE_LEVEL_NAME, "2"), 0);
         ck_assert_int_eq(set(k, "temp_names", "*.tmp"), 0);
         for (size_t i = 0; i < ARRAY_LEN(threads); i++)
                 ck_assert_int_eq(pthread_create(&threads[i], NULL, replace_often, k), 0);

@@ -290,6 +290,10 @@ struct fuse_edge_config fixture_config(void) {
 
 void fixture_prepare(struct fixture *f) {
         *f = (struct fixture){.state = shared_state_new(1), .order = 1};
+        struct state *empty = shared_state_write(f->state);
+        state_done(empty);
+        state_init_at_level(empty, FEATURE_LEVEL_NEWEST); /* no machine would raise it */
+        shared_state_done_write(f->state);
         pthread_mutex_init(&f->lock, NULL);
         pthread_cond_init(&f->changed, NULL);
         (void)snprintf(f->mountpoint, sizeof(f->mountpoint), "/tmp/coterie-fuse-XXXXXX");

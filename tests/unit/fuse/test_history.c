@@ -23,7 +23,7 @@ static void take_over(const char *name) {
         op.create.parent = INO_ROOT;
         op.create.name = op_name_of(name);
         op.create.mode = S_IFREG | 0640;
-        state_init(&other);
+        state_init_at_level(&other, FEATURE_LEVEL_NEWEST);
         change_set_init(&changes);
         struct state *s = shared_state_write(f.state);
         other.pos = (struct position){s->pos.epoch, s->pos.seq + 1};

@@ -498,8 +498,8 @@ static void explore_one(uint64_t seed, size_t totals[4]) {
         x->c.drop = drop_message;
         x->c.hooks = (struct hhooks){.effect = on_effect, .event = on_event, .ctx = x};
         for (size_t i = 0; i < n; i++) {
-                state_init(&x->disks[i].written);
-                state_init(&x->disks[i].medium);
+                state_init_at_level(&x->disks[i].written, FEATURE_LEVEL_NEWEST);
+                state_init_at_level(&x->disks[i].medium, FEATURE_LEVEL_NEWEST);
                 x->up[i] = true;
                 hc_boot(&x->c, i);
         }

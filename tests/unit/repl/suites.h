@@ -21,6 +21,7 @@ Suite *suite_losses(void);
 Suite *suite_merge(void);
 Suite *suite_nodestatus_messages(void);
 Suite *suite_portions(void);
+Suite *suite_rise(void);
 Suite *suite_share(void);
 Suite *suite_split(void);
 Suite *suite_sides(void);

@@ -106,8 +106,7 @@ static size_t cost_of_admission(uint64_t ms) {
         run(ms);
         hc_ok(&c, 0, token);
         const size_t messages = ring_messages() - before;
-        ck_assert_uint_eq(hc_reply(&c, 0, token)->result.ino,
-                          messages == 0 ? ECHO_ENDED_BY_DATAGRAMS : 0);
+        ck_assert(hc_reply(&c, 0, token)->result.by_datagrams == (messages == 0));
         return messages;
 }
 

@@ -13,7 +13,17 @@
 
 static const char *const names[] = {"a", "b", "c", "d"};
 
+static bool omits_stamps;
+
+__typeof__(oplog_set_stamp) __real_oplog_set_stamp, __wrap_oplog_set_stamp;
+void __wrap_oplog_set_stamp(struct oplog *l, struct oplog_stamp stamp) {
+        if (!omits_stamps)
+                __real_oplog_set_stamp(l, stamp);
+}
+
+/* At feature level 1, the log gets no stamps, like those that releases up to 0.9.0 have left. */
 static void begin(struct bed *b, unsigned feature_level, enum sync_level level) {
+        omits_stamps = feature_level == 1;
         *b = (struct bed){.disk = simdisk_new(&(struct simdisk_config){.capacity = 4 * MIB})};
         rig_init(&b->r, &(struct store_config){.path = DB,
                                                .level = level,
@@ -156,7 +166,8 @@ START_TEST(stamps_begin_with_the_upgrade) {
         sync_four(&b, 20);
         struct sqlite_store *s = store_of(&b);
         ck_assert_uint_eq(oplog_find_stamps(s->log, 0, s->salt[0], &stamp), 0);
-        OK(rig_setting(&b.r, FEATURE_LEVEL_NAME, "2"));
+        omits_stamps = false;
+        OK(rig_setting(&b.r, FEATURE_LEVEL_NAME, "4"));
         OK(rig_barrier(&b.r));
         bed_file(&b, "later", 20);
         bed_kill(&b);

@@ -12,11 +12,11 @@
 
 static struct bed bed;
 
-static void begin_at(unsigned feature_level, enum sync_level level) {
+static void begin_at(enum sync_level level) {
         bed = (struct bed){.disk = simdisk_new(NULL)};
         rig_init(&bed.r, &(struct store_config){.path = DB,
                                                 .level = level,
-                                                .feature_level = feature_level,
+                                                .feature_level = FEATURE_LEVEL_NEWEST,
                                                 .log_size = 4 * MIB,
                                                 .boot_id = "1",
                                                 .disk = simdisk_disk(bed.disk)});
@@ -62,11 +62,6 @@ static uint64_t metric(enum metric m) {
         return metric_get(&bed.r.metrics, m);
 }
 
-static void raise_level(struct rig *r) {
-        OK(rig_setting(r, FEATURE_LEVEL_NAME, "2"));
-        ck_assert_uint_eq(state_feature_level(&r->state), 2);
-}
-
 /* What follows goes straight to the content file. */
 static void begin_burst(void) {
         burst_add(&store()->burst, 64 * KIB, 0);
@@ -82,7 +77,7 @@ static const size_t saved_sizes[] = {4 * KIB, (8 * KIB) + 1, 32 * KIB};
 /* Each size at the levels none, filesystem and file. */
 START_TEST(a_synced_save_stays_in_the_log) {
         const size_t size = saved_sizes[_i / 3];
-        begin_at(2, (enum sync_level)(_i % 3));
+        begin_at((enum sync_level)(_i % 3));
         save("large", (32 * KIB) + 1);
         ck_assert_uint_eq(files_in_extents(), 1);
         const uint64_t flushes = metric(METRIC_CONTENT_FLUSHES);
@@ -100,7 +95,7 @@ END_TEST
 
 /* Whatever is accepted fits into the content file, although another program fills the disk. */
 START_TEST(a_save_in_the_log_keeps_its_room) {
-        begin_at((unsigned)_i, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         const struct store_ops *ops = bed.r.store->ops;
         const size_t size = (4 * KIB) + 1;
         simdisk_set_capacity(bed.disk, simdisk_used(bed.disk) + (2 * MIB));
@@ -138,7 +133,7 @@ START_TEST(a_pause_ends_a_burst) {
 END_TEST
 
 START_TEST(padding_is_written_once_per_barrier) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         begin_burst();
         uint64_t before = metric(METRIC_CONTENT_BYTES);
         write_files(100, 4097);
@@ -159,7 +154,7 @@ START_TEST(a_trickle_without_barriers_is_no_burst) {
 END_TEST
 
 START_TEST(small_files_are_packed_only_in_a_burst) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         uint64_t flushes = metric(METRIC_CONTENT_FLUSHES);
         for (unsigned i = 0; i < 100; i++) {
                 bed_file(&bed, name_of(i), SMALL);
@@ -180,7 +175,7 @@ START_TEST(small_files_are_packed_only_in_a_burst) {
 END_TEST
 
 START_TEST(packing_does_not_postpone_checkpoints) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         for (unsigned i = 0; i < 6000; i++) {
                 bed_file(&bed, "f", SMALL);
                 OK(rig_settle(&bed.r));
@@ -191,7 +186,7 @@ START_TEST(packing_does_not_postpone_checkpoints) {
 END_TEST
 
 START_TEST(level_file_keeps_small_files_in_the_log) {
-        begin_at(2, LEVEL_FILE);
+        begin_at(LEVEL_FILE);
         uint64_t flushes = metric(METRIC_CONTENT_FLUSHES);
         write_files(100, SMALL);
         ck_assert_uint_eq(metric(METRIC_CONTENT_FLUSHES), flushes);
@@ -199,7 +194,7 @@ START_TEST(level_file_keeps_small_files_in_the_log) {
 END_TEST
 
 START_TEST(an_edited_small_file_is_one_piece) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         write_files(40, SMALL);
         OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
         ck_assert_ptr_nonnull(file_find(store(), rig_lookup(&bed.r, "f39")));
@@ -210,10 +205,10 @@ START_TEST(an_edited_small_file_is_one_piece) {
 }
 END_TEST
 
-/* At feature level _i, a file of 1 MiB is written anew after 63 or 511 edits. */
+/* A file of 1 MiB is written anew after 511 edits. */
 START_TEST(the_limit_of_edits_follows_the_size) {
-        begin_at((unsigned)_i, LEVEL_FILESYSTEM);
-        const unsigned most = _i == 2 ? 511 : 63;
+        begin_at(LEVEL_FILESYSTEM);
+        const unsigned most = 511;
         bed_file(&bed, "f", MIB);
         for (unsigned i = 0; i < most; i++) {
                 OK(rig_append(&bed.r, "f", "ab", 2));
@@ -230,33 +225,15 @@ START_TEST(the_limit_of_edits_follows_the_size) {
 }
 END_TEST
 
-/* Also the migration: old and new extents live side by side. */
-START_TEST(nothing_is_packed_before_the_upgrade) {
-        begin_at(1, LEVEL_FILESYSTEM);
-        write_files(60, 5000);
-        write_files(50, SMALL);
-        OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
-        ck_assert_uint_eq(files_in_extents(), 10);
-        ck_assert_uint_eq(packed_files(), 0);
-        raise_level(&bed.r);
-        write_files(40, SMALL);
-        bed_reopen(&bed);
-        ck_assert_uint_eq(files_in_extents(), 50);
-        ck_assert_uint_eq(packed_files(), 39);
-        OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
-        bed_reopen(&bed);
-}
-END_TEST
-
 /* The other history has the same files, at feature level _i. */
-START_TEST(a_takeover_packs_as_its_feature_level_allows) {
-        begin_at(1, LEVEL_FILESYSTEM);
+START_TEST(a_takeover_packs_at_any_feature_level) {
+        begin_at(LEVEL_FILESYSTEM);
         struct rig other;
         rig_init(&other, &(struct store_config){.path = "other/db",
+                                                .feature_level = (unsigned)_i,
                                                 .log_size = 4 * MIB,
                                                 .disk = simdisk_disk(bed.disk)});
         OK(rig_open(&other));
-        raise_level(&bed.r);
         begin_burst();
         uint8_t data[5000];
         for (unsigned i = 0; i < 80; i++) {
@@ -269,22 +246,20 @@ START_TEST(a_takeover_packs_as_its_feature_level_allows) {
                 OK(rig_create(&bed.r, name_of(i), S_IFREG | 0644));
                 OK(rig_replace(&bed.r, name_of(i), data, len));
         }
-        if (_i == 2)
-                raise_level(&other);
         OK(rig_checkpoint(&bed.r, CHECKPOINT_NORMAL));
         ck_assert_uint_eq(packed_files(), 9);
         OK(bed.r.store->ops->replace(bed.r.store, &other.state, 1, NULL, NULL));
         bed_kill(&bed);
         OK(rig_open(&bed.r));
         ck_assert(hash128_equal(state_digest(&bed.r.state), state_digest(&other.state)));
-        ck_assert_uint_eq(files_in_extents(), _i == 2 ? 80 : 40);
-        ck_assert_uint_eq(packed_files(), _i == 2 ? 78 : 0);
+        ck_assert_uint_eq(files_in_extents(), 80);
+        ck_assert_uint_eq(packed_files(), 78);
         rig_done(&other);
 }
 END_TEST
 
 START_TEST(a_unit_is_free_when_its_last_content_is) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         begin_burst();
         write_files(8, 6144); /* two to three units */
         for (unsigned i = 0; i < 8; i += 2)
@@ -301,7 +276,7 @@ START_TEST(a_unit_is_free_when_its_last_content_is) {
 END_TEST
 
 START_TEST(small_files_do_not_take_reserved_room) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         const struct store_ops *ops = bed.r.store->ops;
         bed_file(&bed, "large", 64 * KIB);
         uint64_t room = content_file_size(store()->content) - (64 * KIB) - CONTENT_UNIT;
@@ -319,7 +294,7 @@ END_TEST
 
 /* Leaves 100 files of SMALL bytes, spread over twice the units that they need. */
 static void fragment(void) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         bed_file(&bed, "large", 64 * KIB);
         write_files(200, SMALL);
         OK(rig_unlink(&bed.r, "large"));
@@ -460,7 +435,7 @@ static void note_synced(void) {
 }
 
 START_TEST(a_unit_with_synced_content_is_not_written) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         bed.r.random = (uint64_t)_i;
         memset(synced, 0, sizeof(synced));
         writes_into_synced = writes_inside_a_unit = 0;
@@ -491,7 +466,7 @@ END_TEST
 
 /* A cut record's content may lie in a unit that an earlier record keeps in use. */
 START_TEST(the_copy_of_a_cut_has_the_shared_unit) {
-        begin_at(2, LEVEL_FILESYSTEM);
+        begin_at(LEVEL_FILESYSTEM);
         begin_burst();
         write_files(2, 5000);
         uint8_t written[5000];
@@ -512,7 +487,7 @@ static Suite *suite_pack(void) {
         TCase *t = tcase_create("all");
         tcase_add_checked_fixture(t, NULL, end);
         tcase_add_loop_test(t, a_synced_save_stays_in_the_log, 0, 9);
-        tcase_add_loop_test(t, a_save_in_the_log_keeps_its_room, 1, 3);
+        tcase_add_test(t, a_save_in_the_log_keeps_its_room);
         tcase_add_test(t, a_pause_ends_a_burst);
         tcase_add_test(t, padding_is_written_once_per_barrier);
         tcase_add_test(t, small_files_are_packed_only_in_a_burst);
@@ -520,9 +495,8 @@ static Suite *suite_pack(void) {
         tcase_add_test(t, packing_does_not_postpone_checkpoints);
         tcase_add_test(t, level_file_keeps_small_files_in_the_log);
         tcase_add_test(t, an_edited_small_file_is_one_piece);
-        tcase_add_loop_test(t, the_limit_of_edits_follows_the_size, 1, 3);
-        tcase_add_test(t, nothing_is_packed_before_the_upgrade);
-        tcase_add_loop_test(t, a_takeover_packs_as_its_feature_level_allows, 1, 3);
+        tcase_add_test(t, the_limit_of_edits_follows_the_size);
+        tcase_add_loop_test(t, a_takeover_packs_at_any_feature_level, 1, 3);
         tcase_add_test(t, a_unit_is_free_when_its_last_content_is);
         tcase_add_test(t, small_files_do_not_take_reserved_room);
         tcase_add_test(t, a_full_disk_is_compacted);

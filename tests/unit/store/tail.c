@@ -378,6 +378,26 @@ START_TEST(a_full_disk_gets_no_tail) {
 }
 END_TEST
 
+/* The checkpoint erases the frame that had the content, and finds no room for a spare. */
+START_TEST(a_content_that_is_left_out_needs_another_refresh) {
+        struct bed b;
+
+        begin(&b);
+        edit(&b, "large", 60000);
+        leave_free(&b, 0);
+        (void)store_make_room(store_of(&b)); /* and another program takes the reserve's room */
+        leave_free(&b, 32 * KIB);
+        checkpoint(&b);
+        g_autoptr(GByteArray) copy = copy_of(b.disk);
+        ck_assert_int_eq(restored_by(&b, copy), -1);
+        ck_assert_uint_ne(whole_maintain(b.r.store), 0);
+        simdisk_set_capacity(b.disk, 0);
+        checkpoint(&b);
+        expect_fresh(&b);
+        bed_end(&b);
+}
+END_TEST
+
 START_TEST(the_store_does_not_depend_on_it) {
         static const char *const changes[] = {
                 "DROP TABLE tail",
@@ -504,6 +524,7 @@ static Suite *suite(void) {
         tcase_add_loop_test(c, a_power_cut_harms_nothing, 0, 2);
         tcase_add_loop_test(c, a_failing_call_harms_nothing, 0, 4);
         tcase_add_test(c, a_full_disk_gets_no_tail);
+        tcase_add_test(c, a_content_that_is_left_out_needs_another_refresh);
         tcase_add_loop_test(c, the_store_does_not_depend_on_it, 0, 6);
         tcase_add_loop_test(c, a_damaged_log_costs_nothing_that_the_tail_has, 0, LOG_HARMS);
         tcase_add_test(c, only_frames_of_this_checkpoint_count);

@@ -35,6 +35,10 @@ void cluster_command(const struct cluster *cluster, struct ctl_call *c);
 /* Tries once, and answers at once; the client repeats the call. The random `token` gives the new
  * cluster its id, and so tells the client whether it was the one that founded it. */
 void founding_command(const struct cluster *cluster, struct ctl_call *c, const char *token);
+/* For the main thread: publishes or withdraws IMPORT_VERSION_KEY (ctl/import_status.h). */
+struct nodekeys;
+void founding_announce_import(const struct cluster *cluster, struct shared_state *shared,
+                              struct nodekeys *nodekeys);
 void upgrade_command(const struct cluster *cluster, struct ctl_call *c);
 /* Takes the next step towards a writable node and answers at once; the client repeats the call.
  * With `if_quorate`, it fails unless corosync has a quorum, and never changes corosync's votes. */

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "admin/conf_installer.h"
+#include "admin/eraser.h"
 #include "admin/feed.h"
 #include "admin/history.h"
 #include "admin/images.h"
@@ -28,6 +29,7 @@ struct command_targets {
         struct nodekeys *nodekeys;
         struct feed_server *feed;
         struct history_server *history;
+        struct eraser *eraser;
         struct lease_server *leases;
         struct images *images;
         struct scrubber *scrubber;

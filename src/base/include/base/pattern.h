@@ -9,7 +9,8 @@ enum pattern_syntax {
         PATTERN_RULE,    /* one of a path rule, which may have braces */
 };
 
-#define PATTERN_TWO_STARS "** matches one name only, as * does"
-
 /* Returns the cause and the remedy, or NULL. A backslash before a character makes it plain. */
 const char *pattern_mistake(const char *text, enum pattern_syntax syntax);
+/* The last space, comma, ; or | of one pattern that may be meant to separate two; else NULL. One in
+ * braces does not count, nor that of "*.conf (copy)" or of RCS's "*,v". */
+const char *pattern_last_separator(const char *pattern, enum pattern_syntax syntax);

@@ -19,8 +19,7 @@ errint_t parse_bytes(const char *text, uint64_t *ret);
 /* Milliseconds. Units: ms, s, m, h, d, w and their longer names; "1h30m" is a sum. A bare number
  * is seconds, and "never" is DURATION_NEVER. */
 errint_t parse_duration(const char *text, uint64_t *ret_ms);
-/* Likewise, but also months of 30 days (mo) and years of 365 (y). Releases up to 0.7.0 lack these,
- * so such a text must not be stored or sent as it is. */
+/* Likewise, but also months of 30 days (mo) and years of 365 (y). */
 errint_t parse_age(const char *text, uint64_t *ret_ms);
 /* A duration from min_ms to max_ms; otherwise -ERANGE. */
 errint_t parse_duration_within(const char *text, uint64_t min_ms, uint64_t max_ms,

@@ -9,3 +9,5 @@
 const char *utc_text(int64_t sec, char buf[UTC_TEXT]);
 /* "2026-11-30T17:54:44.125Z"; nsec: below 10^9. */
 const char *utc_text_ms(int64_t sec, uint32_t nsec, char buf[UTC_TEXT]);
+/* "2026-11-30T17:54:44.125000000Z", as RFC 3339 has it: the year has at least four digits. */
+const char *utc_text_ns(int64_t sec, uint32_t nsec, char buf[UTC_TEXT]);

@@ -1,20 +1,18 @@
-/* list.c: `coterie history` and `coterie history forget`. */
+/* list.c: `coterie history`. */
 #include "list.h"
 #include "commands.h"
+#include "forget.h"
 #include "history/listing.h"
 
 #include "base/text.h"
 #include "common/nodes.h"
 #include "common/pager.h"
 #include "mounted/mounted.h"
-#include "txn/submit.h"
 
 #include <dirent.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #define PRUNED_SHOWN 5u
-#define LIVE_SHOWN   20u
 #define PATH_COLUMN  5u
 
 /* --- as a table */
@@ -363,102 +361,16 @@ int list_check_links(const struct session *s, const char *since, int exit) {
 
 /* --- the command */
 
-/* Names the files of the listed versions that now exist outside the session's path. */
-static void print_live_names(const struct listing *l) {
-        const struct session *s = l->session;
-        g_autoptr(GHashTable) index = NULL;
-        unsigned found = 0;
-
-        for (guint i = 0; s->path[1] && i < l->versions->len; i++) {
-                const struct row *row = &g_array_index(l->versions, struct row, i);
-                const struct path_state *was = &row->version.was;
-                if (!S_ISREG(was->mode))
-                        continue;
-                index = index ?: mounted_index(s->root);
-                const GPtrArray *names = g_hash_table_lookup(index, &was->ino);
-                for (guint k = 0; names && k < names->len; k++) {
-                        if (history_path_within(names->pdata[k], s->path) || found++ >= LIVE_SHOWN)
-                                continue;
-                        cleanup_free char *shown = session_shown(s, names->pdata[k]);
-                        (void)printf("%s still exists and may hold that content; replace or delete "
-                                     "it, then forget it too.\n",
-                                     shown);
-                }
-                (void)g_hash_table_remove(index, &was->ino);
-        }
-        if (found > LIVE_SHOWN)
-                (void)printf("So do %u more paths.\n", found - LIVE_SHOWN);
-}
-
-static void print_not_forgotten(const struct listing *l, const char *shown) {
-        const struct session *s = l->session;
-
-        if (S_ISLNK(mounted_type(s->root, s->path)))
-                (void)printf("%s is a symlink; the history of its target is not forgotten.\n",
-                             shown);
-        print_live_names(l);
-        bool pruned = l->pruned->len > 0;
-        for (guint i = 0; i < l->versions->len; i++)
-                pruned |= history_follows_gap(&g_array_index(l->versions, struct row, i).version);
-        if (pruned && s->path[1])
-                (void)puts("Its older versions were already gone, so a name that it had back then "
-                           "may keep its content.");
-        (void)puts("Existing files keep their content, and copies need their own forget.\n"
-                   "Its bytes can remain on every node: in free space of the database, in the\n"
-                   "files beside it (-journal, -content, the log), in conflict records and in\n"
-                   "backups. If it was a secret, change the secret.");
-}
-
-/* Other nodes may have versions that this one lacks or cannot read, so it is sent in any case. */
-static int forget(struct listing *l) {
-        struct session *s = l->session;
-        cleanup_free char *shown = session_shown(s, s->path);
-
-        if (!s->path[1] && !arg_given(&s->cli->args, "--all") &&
-            (isatty(STDIN_FILENO) || isatty(STDOUT_FILENO)))
-                return cli_fail(s->cli, CTL_USAGE,
-                                "%s is the whole tree; give --all to forget all history on all "
-                                "nodes, or name a path in it",
-                                shown);
-        s->quiet = true;
-        (void)listing_fetch(l, "");
-        int exit = cli_ask(s->cli, 3, (const char *const[]){"history", "forget", s->path}, NULL);
-        if (exit != 0)
-                return exit;
-        if (s->cli->json) {
-                (void)printf("{\"forgotten\": %u}\n", l->versions->len);
-                return 0;
-        }
-        const char *none =
-                l->versions->len > 0
-                        ? ""
-                        : "This node had no version of it; check the path if you expected some.\n";
-        const bool first = isatty(STDOUT_FILENO);
-        (void)printf("%sAll nodes forget the history of %s (versions on this node: %u).\n%s",
-                     first ? none : "", shown, l->versions->len, first ? "" : none);
-        print_not_forgotten(l, shown);
-        return 0;
-}
-
 static int cli_history(struct cli *cli) {
         SESSION(s, cli);
         CLEANUP(listing_done) struct listing l = listing_of(&s);
         char since[WHEN_TEXT];
-        const bool forgets = cli->args.command != &command_history;
 
-        /* Forgetting cannot be undone, so a slash does not extend it to a symlink's target. */
-        g_autofree char *path = g_strdup(cli->args.words[0]);
-        while (forgets && g_str_has_suffix(path, "/") && path[1])
-                path[strlen(path) - 1] = '\0';
-        s.forgets = forgets;
         int exit = session_when(cli, "--since", since);
-        if (exit == 0 && forgets) /* for the symlinks in the path */
-                exit = submit_catch_up(cli);
         if (exit == 0)
-                exit = session_open(&s, path);
-        if (exit != 0 || forgets)
-                return exit != 0 ? exit : forget(&l);
-        exit = listing_fetch(&l, since);
+                exit = session_open(&s, cli->args.words[0]);
+        if (exit == 0)
+                exit = listing_fetch(&l, since);
         if (exit != 0)
                 return exit;
         const uint64_t count = arg_number(&cli->args, "-n");
@@ -485,7 +397,6 @@ const struct cli_command command_history = COMMAND(
                            OPTION("-n N", "list only the newest N changes", POSITIVE_COUNT),
                            OPTION_NO_FOLLOW, OPTION_JSON),
         .subcommands = SUBCOMMANDS(COMMAND(
-                "forget", "PATH", cli_history,
-                "remove the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
-                .options = OPTIONS(OPTION(
-                        "--all", "confirm that PATH is the whole tree; required on a terminal")))));
+                "forget", "PATH", cli_history_forget,
+                "erase the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
+                .options = OPTIONS(OPTION("--all", "confirm that PATH is the whole tree")))));

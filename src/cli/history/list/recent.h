@@ -2,7 +2,7 @@
  * that `revert` prints without --to.
  *
  * It reads the newest versions, and then eight times as many, until the wanted changes begin more
- * than a pause after the oldest of them. A daemon before 0.6.0 can only list all versions. */
+ * than a pause after the oldest of them. */
 #pragma once
 
 #include "history/grouping.h"
@@ -16,6 +16,7 @@ struct recent {
         struct position until; /* not zeros: later rows are left out, as if they did not exist */
         int64_t adjoining_ns;  /* not 0: read the changes that adjoin the wanted one too */
         char *path;            /* that the user has named */
+        uint64_t node;         /* this one; 0: standalone */
         GPtrArray *rows;       /* of that path, and of the other names in those changes' renames */
         struct grouping grouping;
         GPtrArray *changes; /* the last ones that concern the path, newest first */

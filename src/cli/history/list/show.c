@@ -269,7 +269,7 @@ int show_change(struct session *s, const struct user_change *c, struct position 
         return d.exit; /* a missing version was named; in a long list, that is normal */
 }
 
-/* Since 0.2.0, scripts get the last version of a file, and the last of their own writes. */
+/* Scripts get the last version of a file, and the last of their own writes. */
 static bool is_for_script(const struct session *s, const struct user_change *c) {
         const struct row *row = g_hash_table_lookup(c->paths, s->path);
 

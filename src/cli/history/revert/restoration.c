@@ -290,8 +290,7 @@ static void add(struct restoration *r, const char *path, const struct path_state
         }
         x.node.content = content;
         const bool differs = then->size != now->size || then->check != now->check;
-        x.reveals = S_ISREG(then->mode) && then->size > 0 &&
-                    (differs || x.node.mode & ~now->mode & (S_IRGRP | S_IROTH));
+        x.gets_content = S_ISREG(then->mode) && then->size > 0 && differs;
         x.replaced_ino = differs && S_ISREG(then->mode) && S_ISREG(now->mode) ? now->ino : 0;
         g_array_append_val(r->paths, x);
         if (differs) {

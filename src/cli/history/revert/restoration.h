@@ -13,7 +13,7 @@ struct restored {
         const char *verb; /* as a plan would print it */
         bool is_directory;
         bool implied;          /* it is deleted with its directory */
-        bool reveals;          /* a file gets a content back, or a right to read it */
+        bool gets_content;     /* a file gets another content, which is not empty */
         uint64_t replaced_ino; /* of the file that gives way to one with another content, or 0 */
         struct txn_node node;  /* as the path rules shape it */
         void *xattrs;          /* of `node` */

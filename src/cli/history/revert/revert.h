@@ -1,10 +1,10 @@
 /* revert.h: a revert of the session's path, for `coterie revert` and `coterie undo`. */
 #pragma once
 
+#include "exposure/exposure.h"
 #include "history/grouping.h"
 
-#define OPTION_EXPOSE                                                                              \
-        OPTION("--expose", "restore files even if their directory is less private now")
+#define OPTION_EXPOSE OPTION("--expose", EXPOSE_HELP)
 
 struct revert_request {
         const char *when; /* as session_when gives it */

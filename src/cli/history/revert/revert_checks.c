@@ -2,8 +2,10 @@
 #include "revert_checks.h"
 #include "hazards.h"
 #include "history/unfinished.h"
+#include "revert_exposure.h"
 
-#include "common/typed.h"
+#include "common/consent.h"
+#include "txn/read_only.h"
 
 #define VERSIONS_PER_PATH 3u /* that the steps may add: a rename away, one back, and the rest */
 #define SMALL_SHARE       8u /* of history_bytes_max */
@@ -28,10 +30,15 @@ static bool fits_history(const struct revert *r, uint64_t limit) {
         return cli_number(size, "bytes") + needed <= limit + r->restoration.restored_bytes;
 }
 
-static int confirm(const struct revert *r) {
-        return r->request->confirmed || cli_confirm("Revert anyway?", UNATTENDED_YES)
-                       ? 0
-                       : cli_fail(r->cli, CTL_FAILED, "canceled; nothing was changed");
+/* Every script has to give --yes to an undo, so that is no consent to more. */
+static int ask(struct revert *r, const char *harm) {
+        const struct consent consent = {.option = r->request->only ? "--force" : "--yes",
+                                        .dry_run = r->request->dry_run};
+
+        r->consent = consent.option;
+        if (r->request->listed) /* the user has seen the harm before the undo's question */
+                return 0;
+        return consent_ask(r->cli, consent, "%s", harm);
 }
 
 int revert_check_undoable(struct revert *r) {
@@ -43,20 +50,20 @@ int revert_check_undoable(struct revert *r) {
                 return exit;
         cli_bytes(r->restoration.displaced_bytes, bytes, sizeof(bytes));
         cli_bytes(bytes_max, limit, sizeof(limit));
+        g_autofree char *harm = NULL;
         if (!fits_history(r, bytes_max))
-                (void)cli_fail(r->cli, 0,
-                               "this revert may be impossible to undo: it replaces or deletes %s, "
-                               "too much for what is left of history_bytes_max (%s); raise that "
-                               "or make a backup first",
-                               bytes, limit);
+                harm = g_strdup_printf(
+                        "this revert may be impossible to undo: it replaces or deletes %s, "
+                        "too much for what is left of history_bytes_max (%s); raise that "
+                        "or make a backup first",
+                        bytes, limit);
         else if (revert_has_several_steps(r) && versions_max < VERSIONS_PER_PATH)
-                (void)cli_fail(r->cli, 0,
-                               "this revert may be impossible to undo: it needs a "
-                               "history_versions_max of %u; raise that or make a backup first",
-                               VERSIONS_PER_PATH);
-        else
-                r->undoable = true;
-        return r->undoable || r->request->dry_run ? 0 : confirm(r);
+                harm = g_strdup_printf(
+                        "this revert may be impossible to undo: it needs a "
+                        "history_versions_max of %u; raise that or make a backup first",
+                        VERSIONS_PER_PATH);
+        r->undoable = !harm;
+        return r->undoable ? 0 : ask(r, harm);
 }
 
 /* A time such as "10m ago" has moved on since the interrupted run, perhaps past the mistake. */
@@ -76,59 +83,67 @@ static int refuse_undoing_steps(const struct revert *r) {
                         line);
 }
 
-static int check_resumable(const struct revert *r) {
+static int check_resumable(struct revert *r) {
         const struct row *last = r->request->only ? r->request->only->last : NULL;
 
         if (r->resumes && last && row_is_by_us(last))
                 return refuse_undoing_steps(r);
         if (!revert_may_leave_unfinished(r))
                 return 0;
-        (void)cli_fail(r->cli, 0,
-                       "an earlier revert of this path is unfinished, and a relative time now "
-                       "means a later moment; to finish that revert, use the command that it "
-                       "printed, or a position from coterie history");
-        return confirm(r);
+        return ask(r, "an earlier revert of this path is unfinished, and a relative time now "
+                      "means a later moment; to finish that revert, use the command that it "
+                      "printed, or a position from coterie history");
 }
 
-static int check_whole_saves(const struct revert *r) {
+static int check_whole_saves(struct revert *r) {
         if (r->request->only || !unfinished_warn(r->session, r->session->from.pos))
                 return 0;
-        return r->request->dry_run ? 0 : confirm(r);
+        return ask(r, "the result may be half of a file");
 }
 
-static void warn_of_losses(const struct revert *r) {
+static void note_losses(const struct revert *r) {
         cleanup_free char *shown = session_shown(r->session, r->session->path);
 
-        if (!r->request->only && !r->request->confirmed && cli_is_typed(r->cli) &&
-            restoration_empties(&r->restoration))
+        if (!r->request->only && !r->request->confirmed && restoration_empties(&r->restoration))
                 (void)cli_fail(r->cli, 0,
-                               "warning: %s had no files at that time, so this deletes all of them",
-                               shown);
+                               "%s had no files at that time, so this deletes all of them", shown);
         if (!r->request->listed)
-                hazards_warn_in_use(&r->restoration);
+                hazards_name_in_use(&r->restoration);
 }
 
-/* --yes is no consent to this, because every script has to give it. */
-static int check_exposure(struct revert *r) {
-        bool exposes = false;
-        const int exit = hazards_warn_exposed(&r->restoration, &exposes);
+/* Also for the list that an undo prints before its question. */
+static int check_mounts(const struct revert *r) {
+        const struct session *s = r->session;
+        const GArray *paths = r->restoration.paths;
+        int exit = 0;
 
-        if (exit != 0 || !exposes || r->request->dry_run || arg_given(&r->cli->args, "--expose"))
-                return exit;
-        return cli_fail(r->cli, CTL_FAILED,
-                        "nothing was changed; give that directory its former permissions "
-                        "first, or add --expose to let them read it");
+        if (arg_given(&r->cli->args, "--dry-run"))
+                return 0;
+        if (s->read_only)
+                return cli_tell(r->cli, read_only_problem(r->cli->args.words[0] ?: s->mountpoint));
+        CLEANUP(read_only_freep) struct read_only *mounts = read_only_new(r->cli, s->root, s->path);
+        for (guint i = 0; i < paths->len && exit == 0; i++)
+                exit = read_only_refuse(mounts, g_array_index(paths, struct restored, i).path);
+        for (guint i = 0; i < revert_count_moves(r) && exit == 0; i++) {
+                const struct move *m = revert_move_at(r, i);
+                exit = read_only_refuse(mounts, m->to);
+                if (exit == 0 && m->from)
+                        exit = read_only_refuse(mounts, m->from);
+        }
+        return exit;
 }
 
 int revert_check(struct revert *r) {
-        int exit = check_resumable(r);
+        int exit = check_mounts(r);
 
+        if (exit == 0)
+                exit = check_resumable(r);
         if (exit == 0)
                 exit = check_whole_saves(r);
         if (exit == 0)
-                exit = check_exposure(r);
+                exit = revert_exposure_ask(&r->restoration, r->request->dry_run);
         if (exit == 0)
-                warn_of_losses(r);
+                note_losses(r);
         if (exit == 0)
                 exit = revert_check_undoable(r);
         return exit;

@@ -1,6 +1,7 @@
 /* revert_paths.c: see revert_paths.h. */
 #include "revert_paths.h"
 #include "parts.h"
+#include "ring_conf.h"
 
 #include "base/scratch.h"
 #include "txn/submit.h"
@@ -47,6 +48,8 @@ int revert_compare(struct revert *r, GTree **ret) {
                 if (exit == 0 && parts_overlay(parts, part, later, *ret))
                         r->staggered = true;
         }
+        if (exit == 0)
+                r->spares_ring_conf = ring_conf_leave_out(r->session, *ret);
         return exit;
 }
 

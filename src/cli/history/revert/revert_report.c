@@ -30,8 +30,13 @@ char *revert_finishing_line(const struct revert *r) {
         g_autofree char *line = r->request->only
                                         ? undo_line(r, r->request->from, r->request->to)
                                         : session_revert_line(r->session, r->session->from.pos);
+        GString *whole = g_string_new(line);
 
-        return g_strconcat(line, arg_given(&r->cli->args, "--expose") ? " --expose" : NULL, NULL);
+        if (arg_given(&r->cli->args, "--expose"))
+                command_line_append(whole, "--expose");
+        if (r->consent)
+                command_line_append(whole, r->consent);
+        return g_string_free(whole, false);
 }
 
 void revert_say_how_to_finish(const struct revert *r) {

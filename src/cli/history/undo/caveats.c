@@ -46,7 +46,7 @@ static bool follows_pruned(const struct recent *r, const struct user_change *c) 
         return false;
 }
 
-static bool spans_gap(const struct recent *r, const struct user_change *c) {
+bool caveats_spans_gap(const struct recent *r, const struct user_change *c) {
         for (guint i = 0; i < r->rows->len; i++) {
                 const struct row *row = r->rows->pdata[i];
                 if (history_follows_gap(&row->version) && change_concerns(c, row->path) &&
@@ -70,7 +70,7 @@ void caveats_print_pruned(const struct recent *r, const struct user_change *c, F
                         "The version before it was pruned or forgotten. If that was part of this "
                         "change, it is not undone.\n",
                         out);
-        if (spans_gap(r, c))
+        if (caveats_spans_gap(r, c))
                 (void)fputs("Some of its steps were pruned. If somebody else changed the same file "
                             "between them, that is undone too.\n",
                             out);

@@ -13,6 +13,8 @@ bool caveats_is_afterwards(const struct recent *r, const struct user_change *c,
 /* A version that is gone may be part of the change, or later than it. This adds its path to those
  * of the change, so that the revert finds it missing. */
 void caveats_add_missing(const struct recent *r, struct user_change *c);
+/* Whether pruning has taken steps out of the change, which may have been somebody else's. */
+bool caveats_spans_gap(const struct recent *r, const struct user_change *c);
 /* Prints what pruning, or a process that the daemon could not see, leaves uncertain. */
 void caveats_print_unseen(const struct user_change *c, FILE *out);
 void caveats_print_pruned(const struct recent *r, const struct user_change *c, FILE *out);

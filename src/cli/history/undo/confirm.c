@@ -2,6 +2,7 @@
 #include "confirm.h"
 #include "answer.h"
 
+#include "common/consent.h"
 #include "txn/submit.h"
 
 #include <unistd.h>
@@ -51,7 +52,7 @@ int confirm_and_revert(struct session *s, struct revert_request request, const c
                 return revert_run(s, &request);
         if (!confirm_list_paths(s, request, &count, &exit))
                 return exit;
-        if (!isatty(STDIN_FILENO))
+        if (!consent_can_ask(cli))
                 return cli_fail(cli, CTL_USAGE,
                                 "nothing was changed; without a terminal, give --yes to undo this");
         if (count == 0) {

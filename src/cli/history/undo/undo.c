@@ -3,6 +3,7 @@
 #include "caveats.h"
 #include "commands.h"
 #include "confirm.h"
+#include "doubts.h"
 #include "history/grouper.h"
 #include "history/list/list.h"
 #include "history/list/recent.h"
@@ -14,6 +15,7 @@
 #include "remade.h"
 #include "selection.h"
 
+#include "common/consent.h"
 #include "mounted/mounted.h"
 #include "txn/submit.h"
 
@@ -143,14 +145,6 @@ static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, 
                       arg_given(&cli->args, "--yes") ? " --yes" : "");
 }
 
-/* The last change may then be a background job's, and not the one that the user means. */
-static bool overlaps_another(const struct recent *r, const struct user_change *c) {
-        const GPtrArray *all = r->grouping.changes;
-        const struct user_change *previous = all->len > 1 ? all->pdata[all->len - 2] : c;
-
-        return previous != c && position_cmp(previous->last->version.at.pos, c->before) > 0;
-}
-
 static void describe(const struct recent *r, struct user_change *c, const GPtrArray *adjoining,
                      bool has_menu) {
         const struct cli *cli = r->listing.session->cli;
@@ -172,7 +166,7 @@ static void describe(const struct recent *r, struct user_change *c, const GPtrAr
         caveats_print_pruned(r, c, out);
         if (has_menu) /* it shows the other changes */
                 return;
-        if (!caveats_is_chosen(r) && overlaps_another(r, c))
+        if (!caveats_is_chosen(r) && doubts_overlaps_another(r, c))
                 (void)fprintf(out,
                               "Other changes were made meanwhile, and are not undone; see: %s\n",
                               list);
@@ -322,7 +316,7 @@ static bool absorb_back_to(GPtrArray *adjoining, struct position first) {
 }
 
 static bool is_interactive(const struct cli *cli, const struct revert_request *request) {
-        return !request->confirmed && !cli->json && isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+        return !request->confirmed && consent_can_ask(cli) && isatty(STDOUT_FILENO);
 }
 
 /* Leaves *ret alone if nobody is asked, if --change has answered, or if the change is the only one.
@@ -369,6 +363,13 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
                                 "%s are not adjoining changes of one user; nothing was changed; "
                                 "undo them one by one, or use --from and --to",
                                 choice);
+        g_autofree char *doubt = NULL;
+        if (request.confirmed && !request.dry_run && !choice)
+                doubt = doubts_find(r, c, adjoining);
+        if (doubt && consent_can_ask(s->cli)) {
+                (void)cli_fail(s->cli, 0, "%s", doubt); /* returns 0 */
+                request.confirmed = false;
+        }
         request.only = c;
         request.when = POSITION_WORD(c->before);
         request.seen = s->span.end.pos;
@@ -400,6 +401,8 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         exit = judge_alone(r, c, undone);
         if (exit != 0)
                 return exit;
+        if (doubt && request.confirmed)
+                return consent_refuse(s->cli, doubt, "--change", POSITION_WORD(request.to), NULL);
         return confirm_and_revert(s, request, THIS_CHANGE);
 }
 
@@ -413,7 +416,7 @@ static int undo_choice(const struct cli *cli, const char *choice, struct revert_
                 return cli_usage(cli,
                                  "--change takes a position such as 3.1042, or 3.1030..3.1042");
         r.at = choice ? &last : NULL;
-        r.user = choice ? NULL : arg_text(&cli->args, "--user");
+        r.user = arg_text(&cli->args, "--user");
         /* A script may run the command after "To undo all", so that keeps to the short pause. */
         r.adjoining_ns = first.seq != 0 ? LONG_PAUSE_NS : STEP_PAUSE_NS;
         int exit = request.dry_run ? 0 : submit_catch_up(cli);
@@ -440,15 +443,15 @@ static int cli_undo(struct cli *cli) {
 
         if (cli->json && !request.dry_run && !request.confirmed)
                 return cli_usage(cli, "--json needs --yes or --dry-run");
-        if (range + (choice != NULL) + arg_given(&cli->args, "--user") > 1)
-                return cli_usage(cli, "give either --change, or --from and --to, or --user");
+        if (range && (choice || arg_given(&cli->args, "--user")))
+                return cli_usage(cli, "give either --from and --to, or --change or --user");
         return range ? undo_range(&s, request) : undo_choice(cli, choice, request);
 }
 
 const struct cli_command command_undo = COMMAND(
         "undo", "PATH", cli_undo, "take back the last change of a file or directory",
         .help = "A change is what one typed command, such as a script or git pull, has done at or "
-                "below PATH until it paused. Within a script, and below feature level 4, it is "
+                "below PATH until it paused. Within a script, it is "
                 "what one program has done. Shows the last change, whoever made it, and asks. On a "
                 "terminal it also numbers the recent changes, with one line for those that repeat; "
                 "answer 2, 1-3 or 1,3 to see what undoing those would change, and then confirm. An "
@@ -457,7 +460,7 @@ const struct cli_command command_undo = COMMAND(
         .examples = "coterie undo /etc/cluster.d/app/app.conf\n"
                     "coterie undo /etc/cluster.d/app --user alice",
         .options = OPTIONS(
-                OPTION_YES("do not ask; required without a terminal"),
+                OPTION_YES("do not ask if the change is clear; required without a terminal"),
                 OPTION("--dry-run", "only show the change and list what would change"),
                 OPTION("--change POSITION",
                        "undo this change instead of the last; FIRST..LAST undoes adjoining changes of one user"),
@@ -466,4 +469,5 @@ const struct cli_command command_undo = COMMAND(
                 OPTION("--to POSITION", "with --from: the end of what is undone"),
                 OPTION("--partial",
                        "if versions are missing, restore the rest; the exit status is still 1"),
+                OPTION("--force", "go on even if the history cannot keep what the undo replaces"),
                 OPTION_EXPOSE, OPTION_NO_FOLLOW, OPTION_JSON));

@@ -3,7 +3,7 @@
  * The command writes the text to ROLLOUT_FILE at the top of the tree and sets its node's key
  * ROLLOUT_REQUEST to "STEP INODE SHA-256", first for the step "check" and then for "install". Every
  * daemon answers in its key ROLLOUT_REPLY: the request, a blank, and "ok" or the reason for a
- * refusal. Before that, it publishes conf_key_digest() as ROLLOUT_KEY; version 0.2.0 does not.
+ * refusal. Before that, it publishes conf_key_digest() as ROLLOUT_KEY.
  * Only root sets keys, so write access to the tree is not enough to change the file. */
 #pragma once
 

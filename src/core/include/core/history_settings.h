@@ -7,8 +7,9 @@
 
 #include "base/hash.h"
 
-#define HISTORY_FORGET_NAME "history_forget"
-#define HISTORY_FORGET_TEXT (16 + HASH128_TEXT)
+#define HISTORY_FORGET_NAME  "history_forget"
+#define HISTORY_FORGET_NONCE 16u
+#define HISTORY_FORGET_TEXT  (HISTORY_FORGET_NONCE + HASH128_TEXT)
 
 /* NULL if the value is valid, else what is wrong with it. */
 const char *history_exclude_fault(const char *text, size_t len);
@@ -17,3 +18,4 @@ const char *history_forget_fault(const char *text, size_t len);
 void history_forget_text(uint64_t nonce, const char *path, char ret[HISTORY_FORGET_TEXT]);
 /* True: the request names this path or a directory above it. */
 bool history_forget_covers(const char request[HISTORY_FORGET_TEXT], const char *path);
+bool history_forget_names(const char request[HISTORY_FORGET_TEXT], const char *path); /* itself */

@@ -157,6 +157,7 @@ bool op_name_valid(const char *text, size_t len);
 /* What apply answered; recorded and replicated. */
 struct op_result {
         int32_t error; /* 0 or a negative errno */
+        bool by_datagrams; /* only of an echo: they have ended it (SUBMIT_BY_DATAGRAMS) */
         uint64_t ino;  /* CREATE, LINK, ADOPT, RESERVE_INO; of the inode written, changed or locked otherwise; LEASE_TAKE: the token */
         uint64_t offset; /* WRITE_APPEND: where the first byte went; ADOPT: the first reserved number; LOCK, LEASE_TAKE: 0 granted, else queued */
 };

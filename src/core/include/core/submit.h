@@ -20,10 +20,9 @@ enum submit_flag {
         SUBMIT_BRIEF = 1 << 7,   /* an echo that ends with a quorum, before this node catches up */
         SUBMIT_NO_KERNEL = 1 << 8, /* the daemon's own, so this node's kernel must be told too */
         /* An echo that the members' datagrams may end. It then shows that this node is up to date,
-         * but not that it can send. */
+         * but not that it can send. Its result says whether they did. */
         SUBMIT_BY_DATAGRAMS = 1 << 9,
 };
-#define ECHO_ENDED_BY_DATAGRAMS 1u /* as the `ino` of its result */
 
 /* The members that run with `acknowledge = local`. */
 enum early_answers { EARLY_HERE = 1 << 0, EARLY_ELSEWHERE = 1 << 1 };

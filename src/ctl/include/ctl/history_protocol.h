@@ -15,7 +15,15 @@
  *   hold PATH, release PATH       suspend pruning for a revert, or end that; {"changed": BOOL}
  *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts
- *   forget PATH
+ *   forget PATH                   answers when this node has removed the versions
+ *   erasure                       how far the members are with erasing for the last `forget`:
+ *                                 {"request": TEXT, "writable": BOOL, "nodes": [{"node", "self",
+ *                                 "state", "reason", "version", "runner_stopped", "installed",
+ *                                 "copies"}]}
+ *   forgotten                     for the runner: [{"request", "time_us", "fresh"}], oldest first.
+ *                                 A fresh request also covers files that were saved after its time,
+ *                                 by a rollout that its command has been waiting for
+ *   erased REQUEST FAILURE SERVICES    its answer; those services have an old content installed
  *
  * The first seven answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
  * then items, each a u8 kind, bytes path, and what its kind says. */
@@ -28,6 +36,12 @@
 #define HISTORY_DAMAGED_TEXT "damaged"
 /* Ends a time that an earlier answer gave for a duration. It is counted back from now, too. */
 #define HISTORY_COUNTED_ZONE " UTC"
+
+#define ERASURE_RUNNING "erasing"
+#define ERASURE_DONE    "erased"
+#define ERASURE_FAILED  "failed"
+#define ERASURE_TOO_OLD "too old" /* the member's version */
+#define ERASURE_AWAY    "not synced"
 
 enum history_item {
         HISTORY_MORE = 1,    /* the last item: ask again with this path as the cursor */

@@ -7,3 +7,7 @@
 
 #define IMPORT_BY_PROFILE_VARIABLE "COTERIE_IMPORT_BY_PROFILE"
 #define IMPORT_EXIT_DISK_FULL      28
+
+/* While a node has an imported tree and no cluster, its daemon publishes pmxcfs's change counter
+ * under this key, in decimal. `coterie cluster init` compares them. */
+#define IMPORT_VERSION_KEY "coteried.imported"

@@ -1,9 +1,8 @@
 /* ping.h: how `coterie doctor` learns that the other daemons respond, without writing anything.
  *
  * An idle daemon sends nothing, so a frozen one looks like a healthy one. The command sets its
- * node's key PING_KEY to a new value. Every other daemon lists the values that
- * it sees in its key PONG_KEY, separated by blanks, and removes that key when it sees none. Daemons
- * that support only feature level 1 do not answer. */
+ * node's key PING_KEY to a new value. Every other daemon lists the values that it sees in its key
+ * PONG_KEY, separated by blanks, and removes that key when it sees none. */
 #pragma once
 
 #define PING_KEY       "coteried.ping"

@@ -10,6 +10,8 @@
         "coterie.wait." /* and the name: the number of a request for health tests */
 
 #define RUNNER_LOCK "service.lock" /* in the run directory; the runner holds it with flock(2) */
+/* Beside it; the runner takes a shared lock on it first. The daemon touches it after a `forget`. */
+#define RUNNER_BELL "service.bell"
 
 /* What outlasts a boot is in DATABASE SERVICE_RECORDS "/" NAME SERVICE_RECORD_SUFFIX. */
 #define SERVICE_RECORDS       "-rollouts"

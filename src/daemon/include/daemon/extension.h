@@ -21,6 +21,7 @@ struct extension {
         /* Files in the root of the mount. Their functions get the instance as their context. */
         const struct fs_root_file *files;
         size_t n_files;
+        const char *const *old_copies; /* see admin/eraser.h */
 
         /* --- On the main thread, in this order. */
 

@@ -31,3 +31,11 @@ errint_t engine_scrub(struct engine *e, const struct scrub_request *request,
                       struct scrub_result *ret);
 /* The caller has just scrubbed, so engine_stop need not. */
 void engine_skip_last_scrub(struct engine *e);
+
+/* Call before engine_start. `forgotten` is called under the state's write lock for each request of
+ * `coterie history forget` that is applied. */
+void engine_watch_forgets(struct engine *e, void (*forgotten)(void *ctx, const struct op *op),
+                          void *ctx);
+/* Runs store_erase once a checkpoint has the operation `seq`. `done` is called from any thread. */
+void engine_erase(struct engine *e, uint64_t seq, void (*done)(void *ctx, errint_t error),
+                  void *ctx);

@@ -355,6 +355,9 @@ errint_t fs_path_now(struct fs *fs, uint64_t ino, char *ret_path, size_t size); 
 errint_t fs_name_of(struct fs *fs, uint64_t ino, uint64_t *ret_dir, char ret_name[LIMIT_NAME + 1]); /* likewise */
 /* If a caller has reached the inode by a path that leads elsewhere by now, replaces *path by that; both malloc'ed. Under any lock. */
 void fs_stale_path(struct fs *fs, uint64_t ino, char **path);
+/* Regular files of the tree that a process of this node has open, also those without a name. No lock is held while `fn` runs. */
+bool fs_is_open_file(struct fs *fs, uint64_t ino);
+void fs_each_open_file(struct fs *fs, void (*fn)(void *ctx, uint64_t ino), void *ctx);
 bool fs_is_linked(struct fs *fs, uint64_t ino); /* the inode has a name in the tree */
 /* What a name leads to right now; 0: it is not there. Open: by a process of this node. */
 uint64_t fs_name_now(struct fs *fs, uint64_t dir, const char *name, size_t len, bool *ret_is_dir, bool *ret_is_open);

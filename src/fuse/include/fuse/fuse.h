@@ -47,8 +47,12 @@ void fuse_edge_free(struct fuse_edge *e); /* after fuse_edge_stop, when nobody i
  * the notification pool; with nothing to do, at once from here. `local`: the kernel asked for it itself and knows. */
 void fuse_edge_invalidate(struct fuse_edge *e, const struct change_set *changes, uint64_t seq, bool local, void (*done)(void *ctx, uint64_t seq), void *ctx);
 /* A standalone edge does not list the names that the kernel caches. So it has to learn which ones an operation changes behind the kernel's
- * back before the operation is logged, for the sake of the next daemon after a crash. With the state's write lock; e may be NULL. */
-void fuse_edge_expect(struct fuse_edge *e, const struct change_set *changes, bool local);
+ * back before the operation is logged, for the sake of the next daemon after a crash. Any edge keeps a transaction out of sight from here
+ * on, until it is invalidated. With the state's write lock; e may be NULL. */
+void fuse_edge_expect(struct fuse_edge *e, const struct change_set *changes, uint64_t seq, bool local);
+/* Between that and fuse_edge_invalidate, before the operation is logged. Readers wait for the invalidation of a transaction, so it begins
+ * here. e may be NULL. */
+void fuse_edge_changed(struct fuse_edge *e, const struct change_set *changes, uint64_t seq);
 void fuse_edge_invalidate_inode(struct fuse_edge *e, uint64_t ino);
 /* The same, then done is called from the notification pool. It waits behind no name. Without an edge, done is called at once. */
 void fuse_edge_drop_pages(struct fuse_edge *e, uint64_t ino, void (*done)(void *ctx), void *ctx);

@@ -48,6 +48,8 @@ errint_t fuse_replay_begin(struct fuse_edge *e, const struct replay_name *names,
 /* 0: what the caller asked for was answered; -EAGAIN: a name was looked at meanwhile, try again; -ECANCELED: it never asked, or for something
  * else. */
 errint_t fuse_replay_end(struct fuse_edge *e);
+/* The caller is about to open this file only to break its leases, and is refused once the kernel has done that. 0: it has finished. */
+void fuse_replay_breaking(struct fuse_edge *e, uint64_t ino);
 /* While replays are enabled, the names of a directory that another node has moved stay as they are, and path walks wait, until
  * fuse_replay_reached says that the moves up to its `seq` were replayed or given up. So the kernel moves it with its mounts. */
 void fuse_replay_enable(struct fuse_edge *e, bool enabled);
@@ -62,4 +64,5 @@ void fuse_replay_placed(struct fuse_edge *e, uint64_t ino, uint64_t dir, const c
 void fuse_replay_drop(struct fuse_edge *e, uint64_t dir, const char *name);
 /* Whether this kernel's own change moves such a directory. The replays would take it back, so that change must be replayed after them. */
 bool fuse_replay_is_overtaken(struct fuse_edge *e, const struct change_set *changes);
+struct fs *fuse_edge_fs(const struct fuse_edge *e);
 uint32_t fuse_edge_device(const struct fuse_edge *e); /* as fdinfo's sdev: major << 20 | minor */

@@ -17,7 +17,7 @@
  *
  * herald_queue.c: the queue. herald_backlog.c: its compact part, for a node that catches up.
  * herald_caller.c: the life of the process and its commands. herald_process.c: the process.
- * herald_writers.c: files that are still open on another node. */
+ * herald_writers.c: files that are still open on another node. herald_leases.c: leases of fcntl(2) on changed files. */
 #pragma once
 
 #include "base/metrics.h"

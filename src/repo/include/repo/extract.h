@@ -4,6 +4,15 @@
 
 #include "repo/snapshot.h"
 
+/* A path as the backup has it, with the owner that it will get. */
+struct extract_path {
+        const char *path;
+        struct attr attr;
+        const uint8_t *xattrs;
+        size_t xattrs_len;
+        bool is_written; /* else it is a directory that exists, and keeps its attributes */
+};
+
 struct extract_options {
         const char *directory;    /* made if it is missing */
         const char *const *paths; /* in the tree, each with all below it */
@@ -14,6 +23,9 @@ struct extract_options {
         void (*listed)(const struct snapshot *s, size_t file, bool existed); /* may be NULL */
         bool (*skips)(void *filter, const char *path, bool is_directory);    /* may be NULL */
         void *filter;
+        /* For a directory that exists, before the first change: gets that directory, and an array
+         * of struct extract_path. False ends the restore with -ECANCELED. May be NULL. */
+        bool (*approves)(void *ctx, int directory, const GArray *paths);
         /* A path could not be restored as it was, for a reason other than a bad chunk. */
         void (*problem)(void *ctx, const char *path, const char *what, errint_t error);
         void *ctx;

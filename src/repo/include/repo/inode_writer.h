@@ -14,6 +14,11 @@
 
 #define INODE_REPLACED (-EREMCHG)
 
+/* The mode of a directory that is being filled, by which the next run knows to finish it. The
+ * sticky bit has no effect on a private directory, so nobody else sets it there. */
+#define INODE_UNFINISHED 01700u
+bool inode_is_unfinished(mode_t mode); /* also for a private file with that bit */
+
 /* An inode as it was seen. The owner counts, because numbers are reused. */
 struct inode_id {
         uint64_t ino;
@@ -30,7 +35,7 @@ struct inode_spec {
         size_t xattrs_len;
         const char *target;                  /* of a symlink */
         errint_t (*fill)(void *ctx, int fd); /* writes a regular file's content */
-        bool sticky;                         /* a new directory is sticky as well as private */
+        bool sticky;                         /* until it is finished, for inode_is_unfinished */
         bool inherit_acls; /* a new inode keeps what its directory's default ACL gives it */
         /* If set, an existing inode loses its other xattrs, except those with this prefix. */
         const char *keep_only;

@@ -30,6 +30,9 @@ struct repo_hooks {
         bool (*interrupted)(void);
         void (*warn)(void *ctx, const char *text);
         void (*progress)(uint64_t done);
+        /* The filesystem keeps a new repository open to others. False ends repo_init with
+         * -ECANCELED, and no line. */
+        bool (*accepts_open)(void *ctx, int directory);
         void *ctx;
 };
 

@@ -11,7 +11,7 @@
 #define SERVICE_NAME_MAX  48U
 #define SERVICE_PATHS_MAX 16U
 #define USUAL_MOUNT       "/etc/cluster.d" /* as examples and other nodes name the tree */
-/* After "#", it means "exclude =", a key that versions up to 0.5.0 refuse. */
+/* After "#", it means "exclude =", and takes every character as it is. */
 #define EXCLUDE_COMMENT " adopt excludes: "
 
 /* A local copy of one path. No target of a service is at or below another. */

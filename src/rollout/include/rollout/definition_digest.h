@@ -8,15 +8,15 @@ struct definition_digests {
         char targets[STATE_TEXT];  /* where and how the files are installed; "" without targets */
         char commands[STATE_TEXT]; /* that, and the commands */
 };
-/* Without `install = merge`, these are the digests of version 0.4.0. */
+/* Runners of different versions compare these, so they must not change. */
 struct definition_digests definition_digests_of(const struct definition *d);
 /* Whether a node that reports these `targets` installs the files where `d` does, in any mode. */
 bool definition_has_targets(const struct definition *d, const char *targets);
 
 /* Covers all that the file means. Comments, layout and the node's mount point do not count. */
 struct definition_id {
-        char keys[STATE_TEXT];       /* all but `exclude`; "" in reports up to version 0.4.0 */
-        char exclusions[STATE_TEXT]; /* "" in reports up to version 0.6.0 */
+        char keys[STATE_TEXT]; /* all but `exclude`; "" in the report of an invalid definition */
+        char exclusions[STATE_TEXT];
 };
 struct definition_id definition_id_of(const struct definition *d, const char *mountpoint);
-bool definition_ids_differ(struct definition_id a, struct definition_id b); /* as far as known */
+bool definition_ids_differ(struct definition_id a, struct definition_id b);

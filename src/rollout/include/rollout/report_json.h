@@ -1,14 +1,13 @@
-/* report_json.h: a report as JSON. docs/internals/format.md lists the keys, which runners of all
- * versions exchange. Anything that cannot be understood reads as absent. Pure, any thread. */
+/* report_json.h: a report as JSON. docs/internals/format.md lists the keys, which runners
+ * exchange. Anything that cannot be understood reads as absent. Pure, any thread. */
 #pragma once
 
 #include "rollout/report.h"
 
 struct report_codec {
-        /* Versions ignore different names, so digests are translated while they are current. */
-        struct tree_reader tree;
+        void *ctx;
         /* Every user can read a published report, so its private fields go through these. They
-         * get tree.ctx, and return a text to g_free, or NULL if they lack the key. */
+         * get `ctx`, and return a text to g_free, or NULL if they lack the key. */
         char *(*seal)(void *ctx, const char *text);
         char *(*unseal)(void *ctx, const char *sealed);
         /* Other runners need a report's paths. This says whether all of them can unseal those, and

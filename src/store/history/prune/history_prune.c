@@ -206,6 +206,13 @@ bool prune_forgets(const char *request, const char *path) {
                history_forget_covers(request, hidden);
 }
 
+bool history_forgets_with(const char *named, const char *path) {
+        char request[HISTORY_FORGET_TEXT];
+
+        history_forget_text(0, named, request);
+        return prune_forgets(request, path);
+}
+
 static bool is_not_forgotten(void *request, const char *path, const struct history_entry *x) {
         return x->n == 0 || !prune_forgets(*(const char **)request, path);
 }

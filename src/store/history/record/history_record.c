@@ -341,7 +341,7 @@ void history_replaced(struct history *h, const struct state *old, const struct s
         CLEANUP(version_list_done) struct version_list l = {0};
         const struct settings *next = tree_settings(now->tree);
 
-        if (!h)
+        if (!h || old == now) /* only the sequence has been raised, so nothing was missed */
                 return;
         HOLD(&h->lock);
         const struct history_mark from = h->end, to = {now->pos, history_stamp_now(h)};

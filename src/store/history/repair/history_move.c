@@ -3,14 +3,15 @@
 
 #include "content/content_move.h"
 #include "history/prune/history_survey.h"
+#include "history_probe.h"
 #include "history_rewrite.h"
 
 /* Those of an older copy of the database lack the versions since. */
-static bool is_current(struct history *h, const struct history_scan *scan) {
+static bool is_current(struct history *h, const struct history_meta *meta) {
         HOLD(&h->lock);
         const struct batch *oldest = h->batches->pdata[0];
 
-        return scan && scan->has_meta && scan->meta.serial + 1 >= oldest->serial;
+        return meta->serial + 1 >= oldest->serial;
 }
 
 static uint64_t count_lost(const struct history_scan *scan) {
@@ -37,13 +38,9 @@ static void add_pending_extents(struct history *h, GArray *extents) {
         }
 }
 
-errint_t history_copy(struct history *h, struct position pos, struct home *home,
-                      struct content *content, struct history_copy *ret) {
-        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+/* A scan keeps all rows in memory. */
+static errint_t copy_by_scan(struct history *h, struct home *home, struct history_copy *ret) {
         CLEANUP(history_scan_freep) struct history_scan *scanned = NULL;
-
-        if (!h)
-                return 0;
         errint_t r =
                 h->salvage || h->unowned
                         ? 0
@@ -51,9 +48,32 @@ errint_t history_copy(struct history *h, struct position pos, struct home *home,
         if (r == -ENOMEM)
                 return r;
         const struct history_scan *scan = h->salvage ? h->salvage : scanned;
-        *ret = (struct history_copy){.tables = is_current(h, scan), .pos = pos};
+        ret->tables = scan && scan->has_meta && is_current(h, &scan->meta);
         ret->lost = ret->tables ? count_lost(scan) : h->unowned ? 0 : atomic_load(&h->stored);
-        r = ret->tables ? history_put_scan(h, scan, home) : 0;
+        return ret->tables ? history_put_scan(h, scan, home) : 0;
+}
+
+static bool is_sound(struct history *h, struct history_meta *ret) {
+        return !h->salvage && !h->unowned && history_db_get_meta(h->config.home, ret) == 0 &&
+               is_current(h, ret) && history_probe(h->config.home, NULL, NULL);
+}
+
+errint_t history_copy(struct history *h, struct position pos, bool suspect, struct home *home,
+                      struct content *content, struct history_copy *ret) {
+        g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        struct history_meta meta;
+        errint_t r = 0;
+
+        if (!h)
+                return 0;
+        *ret = (struct history_copy){.pos = pos};
+        if (!suspect && is_sound(h, &meta)) {
+                ret->tables = true;
+                h->stored_after = meta.count;
+                r = history_db_copy(h->config.home, home);
+        } else {
+                r = copy_by_scan(h, home, ret);
+        }
         if (r == 0 && ret->tables)
                 r = history_db_extents(home, extents);
         if (r < 0)

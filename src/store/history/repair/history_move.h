@@ -10,8 +10,9 @@ struct history_copy {
         uint64_t lost; /* versions that were not */
 };
 /* In a transaction of `home`: stores what a scan can save of the tables, and copies the extents of
- * stored and pending versions. `pos` is that of the old database. The history does not change. */
-errint_t history_copy(struct history *h, struct position pos, struct home *home,
+ * stored and pending versions. `pos` is that of the old database. The history does not change.
+ * Unless the tables are `suspect` or damaged, their rows are copied as they are. */
+errint_t history_copy(struct history *h, struct position pos, bool suspect, struct home *home,
                       struct content *content, struct history_copy *ret);
 /* The history's home and content have the new files now. */
 void history_moved(struct history *h, const struct history_copy *copied);

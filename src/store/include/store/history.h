@@ -93,7 +93,9 @@ bool history_temporary_at(const struct history_version *v, struct position at,
 struct position history_temporary_before(const struct history_version *v);
 char *history_temporary_path(const struct history_version *v, const char *path); /* g_free it */
 bool history_excludes(const char *patterns, const char *path); /* as in history_exclude */
-bool history_path_within(const char *path, const char *top);   /* it is top, or below it */
+/* Whether forgetting `named` removes the versions of `path`. */
+bool history_forgets_with(const char *named, const char *path);
+bool history_path_within(const char *path, const char *top); /* it is top, or below it */
 
 /* Paths that have lost all their versions may share one row, which has this name in a directory
  * above them. It has only a floor. */

@@ -1,6 +1,5 @@
 #!/bin/bash
 # A script makes each kind of backup, and restores a directory.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # A monitoring script asks a healthy node.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

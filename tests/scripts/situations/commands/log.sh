@@ -1,6 +1,5 @@
 #!/bin/bash
 # A script splits a message that was logged behind sudo into columns.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 (

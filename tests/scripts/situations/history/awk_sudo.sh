@@ -1,6 +1,5 @@
 #!/bin/bash
 # A script reads the author of a change behind sudo, by column and from JSON.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

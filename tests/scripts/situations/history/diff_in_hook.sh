@@ -1,6 +1,5 @@
 #!/bin/bash
 # A hook prints the last change of a file to which another job has appended twice.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # A script prints its last change as a patch.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

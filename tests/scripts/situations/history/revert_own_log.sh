@@ -1,6 +1,5 @@
 #!/bin/bash
 # A script logs into the directory that it rolls back, and goes on afterwards.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # A script notes the position, makes all kinds of changes, and rolls them back.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # The recipe "Deploy from git", with a good commit, a bad one, and its correction.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 start_service

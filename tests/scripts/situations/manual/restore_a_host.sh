@@ -1,6 +1,5 @@
 #!/bin/bash
 # The guide's steps for restoring a single host from a backup.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

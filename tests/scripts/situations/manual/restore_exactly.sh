@@ -1,6 +1,5 @@
 #!/bin/bash
 # The recipe "Restore a directory exactly".
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # The guide's examples of rules and settings.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 try mode coterie rule add secrets mode /secrets owner=root file=0600 dir=0700

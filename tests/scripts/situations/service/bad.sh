@@ -1,6 +1,5 @@
 #!/bin/bash
 # A bad change is refused by `put`, written directly, and undone.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 start_service

@@ -1,6 +1,5 @@
 #!/bin/bash
 # A deployment reloads the service once, however often the script waits.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 start_service

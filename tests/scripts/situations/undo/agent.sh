@@ -1,6 +1,6 @@
 #!/bin/bash
 # An agent puts an unrelated file every few seconds. Somebody else calls `undo`.
-# options: sleeps old-tree
+# options: sleeps
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # A deployment swaps two directories.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

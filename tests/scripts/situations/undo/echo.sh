@@ -1,6 +1,5 @@
 #!/bin/bash
 # The shell itself writes a file twice.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

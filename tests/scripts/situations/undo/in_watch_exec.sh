@@ -1,6 +1,5 @@
 #!/bin/bash
 # A hook of `watch` takes back the bad file that a job puts after a good one.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 hook_has_run() { setsid -w touch "$APP/b" && test -e checked; }

@@ -1,6 +1,5 @@
 #!/bin/bash
 # One step of a CI job puts three files. The next step, in another session, calls `undo`.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

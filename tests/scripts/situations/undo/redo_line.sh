@@ -1,6 +1,5 @@
 #!/bin/bash
 # A script runs the command that `undo` prints for redoing the change.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

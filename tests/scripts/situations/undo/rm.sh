@@ -1,6 +1,5 @@
 #!/bin/bash
 # A removed directory comes back.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

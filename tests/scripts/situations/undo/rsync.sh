@@ -1,6 +1,5 @@
 #!/bin/bash
 # rsync, which has several processes, replaces one file and deletes another.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # A rule forbids the mode that `undo` would bring back.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

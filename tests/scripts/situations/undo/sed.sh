@@ -1,6 +1,5 @@
 #!/bin/bash
 # A script edits two files with two programs, and calls `undo`.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # `undo` runs behind su, which starts a new session.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # Each step runs behind sudo.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,6 +1,5 @@
 #!/bin/bash
 # The edits and `undo` each run under a lock.
-# options: old-tree
 . /run/sandbox/common.sh || exit
 
 deploy_app

@@ -1,0 +1,395 @@
+/* eraser.c: see admin/eraser.h. */
+#include "admin/eraser.h"
+
+#include "base/hold.h"
+#include "base/log.h"
+#include "base/waker.h"
+#include "common/lock_probe.h"
+#include "common/report_text.h"
+#include "core/history_settings.h"
+#include "ctl/history_protocol.h"
+#include "ctl/service_report.h"
+#include "engine/scrub.h"
+#include "store/files.h"
+
+#include <fcntl.h>
+#include <glib.h>
+#include <glob.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define STATUS_KEY    "coteried.erased"
+#define FIRST_VERSION "0.10.0" /* that erases */
+#define RETRY_MIN_MS  10000u   /* after a failure; it doubles */
+#define RETRY_MAX_MS  (3600u * 1000u)
+#define RUNNER_MS     250   /* between checks that the awaited runner still runs */
+#define REQUESTS_MAX  1024u /* that wait for a runner */
+#define COPIES_MAX    8u
+#define TEXT_MAX      1000u
+
+struct request {
+        char text[HISTORY_FORGET_TEXT];
+        uint64_t seq;
+        struct timestamp time;
+        bool fresh; /* see ctl/history_protocol.h */
+};
+
+/* What is known about the last request. */
+struct outcome {
+        struct request request;
+        errint_t error;    /* of the last attempt to erase the store */
+        uint64_t retry_ms; /* the pause after it */
+        uint64_t due_ms;
+        bool runner_woken, runner_answered;
+        char runner_failure[TEXT_MAX], installed[TEXT_MAX];
+};
+
+struct eraser {
+        struct eraser_config config;
+        char *runner_lock, *runner_bell, *runner_records;
+
+        pthread_mutex_t lock; /* guards what follows; taken after the state's lock */
+        GArray *requests;     /* for the runner, oldest first */
+        struct outcome last;
+        bool busy;                           /* the engine erases */
+        char attempted[HISTORY_FORGET_TEXT]; /* for this request */
+        bool settled;                        /* the published outcome is final */
+};
+
+/* Under lock. */
+static void remember(struct eraser *x, const struct request *q) {
+        if (x->requests->len == REQUESTS_MAX)
+                g_array_remove_index(x->requests, 0);
+        g_array_append_val(x->requests, *q);
+        x->last = (struct outcome){.request = *q};
+        x->settled = false;
+}
+
+static void on_forget(void *ctx, const struct op *op) {
+        struct eraser *x = ctx;
+        struct request q = {.time = op->time, .fresh = true};
+
+        memcpy(q.text, op->setting.text, MIN_OF(op->setting.len, sizeof(q.text) - 1));
+        HOLD(&x->lock);
+        remember(x, &q);
+        waker_wake(x->config.wake);
+}
+
+struct eraser *eraser_new(const struct eraser_config *config) {
+        struct eraser *x = NEW(struct eraser);
+
+        x->config = *config;
+        x->runner_lock = g_build_filename(config->run_dir, RUNNER_LOCK, NULL);
+        x->runner_bell = g_build_filename(config->run_dir, RUNNER_BELL, NULL);
+        x->runner_records = g_strconcat(config->cluster->db, SERVICE_RECORDS, NULL);
+        (void)pthread_mutex_init(&x->lock, NULL); /* default attributes: cannot fail */
+        x->requests = g_array_new(FALSE, FALSE, sizeof(struct request));
+        engine_watch_forgets(config->cluster->engine, on_forget, x);
+        return x;
+}
+
+void eraser_free(struct eraser *x) {
+        if (!x)
+                return;
+        g_array_unref(x->requests);
+        (void)pthread_mutex_destroy(&x->lock); /* nobody holds it */
+        g_free(x->runner_records);
+        g_free(x->runner_bell);
+        g_free(x->runner_lock);
+        free(x);
+}
+
+/* A start and a state transfer bring a request without its operation. */
+static struct request follow_state(struct eraser *x) {
+        const struct setting_info *info =
+                settings_find(HISTORY_FORGET_NAME, strlen(HISTORY_FORGET_NAME));
+        const struct tree *tree = shared_state_read(x->config.state)->tree;
+        const struct setting_change *change = tree_setting_change(tree, info);
+        struct request q = {.seq = UINT64_MAX};
+
+        (void)g_strlcpy(q.text, tree_settings(tree)->history_forget, sizeof(q.text));
+        if (change) {
+                q.seq = change->seq;
+                q.time = change->time;
+        }
+        HOLD(&x->lock);
+        if (strcmp(q.text, x->last.request.text) != 0)
+                remember(x, &q);
+        shared_state_done_read(x->config.state);
+        return q;
+}
+
+/* --- the store */
+
+static void on_erased(void *ctx, errint_t error) {
+        struct eraser *x = ctx;
+        struct outcome *o = &x->last;
+
+        HOLD(&x->lock);
+        x->busy = false;
+        waker_wake(x->config.wake);
+        if (error == 0 || strcmp(x->attempted, o->request.text) != 0)
+                return;
+        if (error != o->error && error != -EROFS) /* that has been reported */
+                log_warning("store: cannot erase what was forgotten: %s; it is tried again",
+                            strerror(-error));
+        o->error = error;
+        o->retry_ms = CLAMP(2 * o->retry_ms, RETRY_MIN_MS, RETRY_MAX_MS);
+        o->due_ms = env_now_ms() + o->retry_ms;
+}
+
+static bool claim_attempt(struct eraser *x, const struct request *q) {
+        HOLD(&x->lock);
+        if (x->busy || env_now_ms() < x->last.due_ms)
+                return false;
+        x->busy = true;
+        memcpy(x->attempted, q->text, sizeof(x->attempted));
+        return true;
+}
+
+static void add_matches(json_t *paths, const char *pattern) {
+        glob_t found = {0};
+
+        (void)glob(pattern, 0, NULL, &found); /* else it is empty */
+        for (size_t i = 0; i < found.gl_pathc && json_array_size(paths) < COPIES_MAX; i++)
+                (void)json_array_append_new(paths, report_text(found.gl_pathv[i]));
+        globfree(&found);
+}
+
+/* They may hold what no other file has, so only the administrator removes them. */
+static json_t *old_copies(const struct eraser *x) {
+        json_t *paths = json_array();
+
+        for (const char *const *set = (const char *const[]){"/oldest", "/latest", NULL}; *set;
+             set++) {
+                g_autofree char *path =
+                        g_strconcat(x->config.cluster->db, ASIDE_SUFFIX, *set, NULL);
+                if (access(path, F_OK) == 0)
+                        (void)json_array_append_new(paths, report_text(path));
+        }
+        for (const char *const *pattern = x->config.old_copies; pattern && *pattern; pattern++)
+                add_matches(paths, *pattern);
+        return paths;
+}
+
+/* --- the runner */
+
+enum runner { RUNNER_NONE, RUNNER_STOPPED, RUNNER_TOO_OLD, RUNNER_LISTENS };
+
+static bool runner_listens(const struct eraser *x) {
+        return lock_probe(x->runner_bell, LOCK_EX) == LOCK_IS_HELD;
+}
+
+static enum runner find_runner(const struct eraser *x) {
+        if (runner_listens(x))
+                return RUNNER_LISTENS;
+        if (lock_probe(x->runner_lock, LOCK_SH) == LOCK_IS_HELD) /* it may have started just now */
+                return runner_listens(x) ? RUNNER_LISTENS : RUNNER_TOO_OLD;
+        return access(x->runner_records, F_OK) == 0 ? RUNNER_STOPPED : RUNNER_NONE;
+}
+
+/* Under lock. */
+static void end_freshness(struct eraser *x) {
+        for (guint i = 0; i < x->requests->len; i++)
+                g_array_index(x->requests, struct request, i).fresh = false;
+}
+
+/* --- the outcome */
+
+static void put(json_t *o, const char *key, const char *text) {
+        (void)json_object_set_new(o, key, report_text(text)); /* fails only without memory */
+}
+
+static void put_failure(json_t *status, const char *reason) {
+        put(status, "state", ERASURE_FAILED);
+        put(status, "reason", reason);
+}
+
+/* The store is erased. Returns false while the runner is awaited. */
+static bool describe_runner(const struct outcome *o, enum runner runner, json_t *status) {
+        if (!o->runner_answered && runner == RUNNER_LISTENS)
+                return false;
+        put(status, "state", ERASURE_DONE);
+        if (o->runner_failure[0])
+                put_failure(status, o->runner_failure);
+        else if (o->runner_answered)
+                put(status, "installed", o->installed);
+        else if (runner == RUNNER_TOO_OLD)
+                put_failure(status, "an older version runs the services; restart "
+                                    "coterie-service.service there");
+        else if (runner == RUNNER_STOPPED)
+                (void)json_object_set_new(status, "runner_stopped", json_true());
+        return true;
+}
+
+/* Every user can read a node's status, so it has only the random part of the request. */
+static bool publish(struct eraser *x, const struct request *q, json_t *status) {
+        g_autofree char *id = g_strndup(q->text, HISTORY_FORGET_NONCE);
+        struct nodekeys *keys = x->config.nodekeys;
+
+        put(status, "request", id);
+        cleanup_free char *text = json_dumps(status, JSON_COMPACT);
+        g_autofree char *published = nodekeys_value(keys, nodekeys_self(keys), STATUS_KEY);
+        return strcmp(text, published) == 0 ||
+               nodekeys_set(keys, STATUS_KEY, text, strlen(text)) == 0;
+}
+
+static int report_store(struct eraser *x, const struct request *q) {
+        json_auto_t *status = json_pack("{ss}", "state", ERASURE_RUNNING);
+
+        (void)pthread_mutex_lock(&x->lock);
+        const errint_t error = x->last.error;
+        const uint64_t now_ms = env_now_ms(), due_ms = x->last.due_ms;
+        const bool busy = x->busy;
+        (void)pthread_mutex_unlock(&x->lock);
+        g_autofree char *reason = g_strconcat(strerror(-error), "; see the log there", NULL);
+        if (disk_is_full(error))
+                put_failure(status, "its disk has no room for a second copy of the database; "
+                                    "free some space");
+        else if (error == -EXDEV)
+                put_failure(status, "a file of its database is a symlink or a mount point, and so "
+                                    "cannot be replaced; move the files into one directory");
+        else if (error < 0)
+                put_failure(status, reason);
+        (void)publish(x, q, status); /* the next tick tries again */
+        return busy ? -1 : (int)(due_ms - MIN_OF(now_ms, due_ms));
+}
+
+static int report_runner(struct eraser *x, const struct request *q) {
+        const enum runner runner = find_runner(x);
+        json_auto_t *status =
+                json_pack("{ssso}", "state", ERASURE_RUNNING, "copies", old_copies(x));
+
+        (void)pthread_mutex_lock(&x->lock);
+        const bool current = strcmp(x->last.request.text, q->text) == 0;
+        const bool wakes = current && runner == RUNNER_LISTENS && !x->last.runner_woken;
+        const bool ended = current && describe_runner(&x->last, runner, status);
+        x->last.runner_woken |= wakes;
+        x->settled = ended;
+        if (ended)
+                end_freshness(x);
+        (void)pthread_mutex_unlock(&x->lock);
+        if (wakes)
+                (void)utimensat(AT_FDCWD, x->runner_bell, NULL, 0); /* it was there just now */
+        if (publish(x, q, status) && ended)
+                return -1;
+        HOLD(&x->lock);
+        x->settled = false;
+        return RUNNER_MS;
+}
+
+static bool is_settled(struct eraser *x) {
+        HOLD(&x->lock);
+        return x->settled;
+}
+
+int eraser_tick(struct eraser *x) {
+        struct engine *engine = x->config.cluster->engine;
+        const struct request q = follow_state(x);
+
+        if (!q.text[0])
+                return -1;
+        if (store_is_erased(engine_store(engine), q.text))
+                return is_settled(x) ? -1 : report_runner(x, &q);
+        if (claim_attempt(x, &q))
+                engine_erase(engine, q.seq, on_erased, x);
+        (void)pthread_mutex_lock(&x->lock);
+        x->settled = false;
+        (void)pthread_mutex_unlock(&x->lock);
+        return report_store(x, &q);
+}
+
+/* --- commands */
+
+static void reply(struct ctl_call *c, const json_t *answer) {
+        cleanup_free char *body = json_dumps(answer, JSON_COMPACT);
+
+        ctl_call_reply(c, CTL_OK, "", body, strlen(body));
+}
+
+static json_t *member_status(struct eraser *x, uint32_t node, const char *request) {
+        g_autofree char *version = nodekeys_value(x->config.nodekeys, node, "version");
+        g_autofree char *text = nodekeys_value(x->config.nodekeys, node, STATUS_KEY);
+        json_auto_t *status = json_loads(text, 0, NULL);
+        const char *id = json_string_value(json_object_get(status, "request"));
+
+        if (version[0] && strverscmp(version, FIRST_VERSION) < 0)
+                return json_pack("{ssso}", "state", ERASURE_TOO_OLD, "version",
+                                 report_text(version));
+        if (id && strncmp(id, request, HISTORY_FORGET_NONCE) == 0)
+                return json_incref(status);
+        return json_pack("{ss}", "state", ERASURE_RUNNING);
+}
+
+static void answer_erasure(struct eraser *x, struct ctl_call *c) {
+        const struct request q = follow_state(x);
+        json_t *nodes = json_array();
+        struct engine_status s;
+
+        engine_status(x->config.cluster->engine, &s);
+        for (size_t i = 0; i < s.repl.n_members; i++) {
+                const uint32_t node = s.repl.members[i].node;
+                json_t *status = s.repl.members[i].synced
+                                         ? member_status(x, node, q.text)
+                                         : json_pack("{ss}", "state", ERASURE_AWAY);
+                (void)json_object_set_new(status, "node", json_integer(node));
+                (void)json_object_set_new(status, "self",
+                                          json_boolean(node == nodekeys_self(x->config.nodekeys)));
+                (void)json_array_append_new(nodes, status);
+        }
+        json_auto_t *answer = json_pack("{sssbso}", "request", q.text, "writable",
+                                        s.repl.primary && !s.store_reason[0], "nodes", nodes);
+        reply(c, answer);
+}
+
+static void answer_forgotten(struct eraser *x, struct ctl_call *c) {
+        json_auto_t *list = json_array();
+
+        (void)follow_state(x);
+        (void)pthread_mutex_lock(&x->lock);
+        for (guint i = 0; i < x->requests->len; i++) {
+                const struct request *q = &g_array_index(x->requests, struct request, i);
+                const json_int_t time_us =
+                        CLAMP(q->time.sec, 0, INT64_MAX / 2000000) * 1000000 + q->time.nsec / 1000;
+                if (q->text[0])
+                        (void)json_array_append_new(list, json_pack("{sssIsb}", "request", q->text,
+                                                                    "time_us", time_us, "fresh",
+                                                                    q->fresh));
+        }
+        (void)pthread_mutex_unlock(&x->lock);
+        reply(c, list);
+}
+
+/* The last request stays, for a runner that starts later. */
+static void take_answer(struct eraser *x, const char *request, const char *failure,
+                        const char *installed) {
+        HOLD(&x->lock);
+        if (!request[0] || strcmp(request, x->last.request.text) != 0)
+                return;
+        x->last.runner_answered = true;
+        (void)g_strlcpy(x->last.runner_failure, failure, TEXT_MAX);
+        (void)g_strlcpy(x->last.installed, installed, TEXT_MAX);
+        if (!failure[0])
+                g_array_remove_range(x->requests, 0, x->requests->len - 1);
+        end_freshness(x);
+        x->settled = false;
+        waker_wake(x->config.wake);
+}
+
+bool eraser_command(struct eraser *x, struct ctl_call *c) {
+        const char *name = ctl_call_word(c, 0);
+
+        if (strcmp(name, "erasure") == 0 && ctl_call_count(c) == 1) {
+                answer_erasure(x, c);
+        } else if (strcmp(name, "forgotten") == 0 && ctl_call_count(c) == 1) {
+                answer_forgotten(x, c);
+        } else if (strcmp(name, "erased") == 0 && ctl_call_count(c) == 4) {
+                take_answer(x, ctl_call_word(c, 1), ctl_call_word(c, 2), ctl_call_word(c, 3));
+                ctl_call_reply(c, CTL_OK, "", NULL, 0);
+        } else {
+                return false;
+        }
+        return true;
+}

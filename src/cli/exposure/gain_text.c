@@ -1,0 +1,76 @@
+/* gain_text.c: see gain_text.h. */
+#include "gain_text.h"
+
+#include "cli.h"
+#include "rollout/differences.h"
+
+#include <grp.h>
+#include <pwd.h>
+#include <sys/stat.h>
+
+static char *shown_below(const char *top, const char *path) {
+        if (!path[1])
+                return cli_shown(top);
+        g_autofree char *whole = g_build_filename(top, path, NULL);
+        return cli_shown(whole);
+}
+
+static char *who_text(const struct gain *g) {
+        if (g->uid != ACL_NO_ID) {
+                const struct passwd *user = getpwuid(g->uid);
+                if (user)
+                        return g_strconcat("user ", user->pw_name, NULL);
+                return g_strdup_printf("user %u", g->uid);
+        }
+        if (g->n_groups == 0)
+                return g_strdup("other users");
+        const struct group *group = getgrgid(g->gid);
+        const char *members = g->n_groups > 1 ? "some members" : "members";
+        if (group)
+                return g_strdup_printf("%s of group %s", members, group->gr_name);
+        return g_strdup_printf("%s of group %u", members, g->gid);
+}
+
+static const char *verb_of(const struct gain_report *r) {
+        static const char *const verbs[] = {[GAIN_READ] = "read",
+                                            [GAIN_WRITE] = "write to",
+                                            [GAIN_ENTER] = "enter",
+                                            [GAIN_DELETE] = "delete any file in",
+                                            [GAIN_SET_ID] = "take on another id by running"};
+
+        if (r->gain.kind == GAIN_READ && S_ISDIR(r->after.mode))
+                return "list";
+        return verbs[r->gain.kind];
+}
+
+static char *cause_of(const struct gain_report *r) {
+        const struct acl_file *was = &r->before, *is = &r->after;
+
+        if (gain_same_rights(was, is))
+                return g_strdup("only a directory protects it now");
+        if (was->uid != is->uid || was->gid != is->gid) {
+                g_autofree char *old = owner_text(was->uid, was->gid);
+                g_autofree char *new = owner_text(is->uid, is->gid);
+                return g_strdup_printf("it would change from %s %04o to %s %04o", old,
+                                       was->mode & ALLPERMS, new, is->mode & ALLPERMS);
+        }
+        if (was->mode == is->mode)
+                return g_strdup("its ACL would change");
+        return g_strdup_printf("its mode would change from %04o to %04o", was->mode & ALLPERMS,
+                               is->mode & ALLPERMS);
+}
+
+char *gain_text(const struct gain_report *r, const char *top, const char *origin) {
+        cleanup_free char *path = shown_below(top, r->path);
+        g_autofree char *who = who_text(&r->gain), *cause = cause_of(r);
+
+        if (r->gain.kind == GAIN_OWNER)
+                return g_strdup_printf("%s would own %s: %s", who, path, cause);
+        if (!r->gain.by_origin)
+                return g_strdup_printf("%s could %s %s: %s", who, verb_of(r), path, cause);
+        if (!origin)
+                return g_strdup_printf("%s could %s %s", who, verb_of(r), path);
+        cleanup_free char *directory = shown_below(top, r->barrier);
+        return g_strdup_printf("%s was more private %s, so %s could %s %s", directory, origin, who,
+                               verb_of(r), path);
+}

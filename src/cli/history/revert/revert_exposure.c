@@ -1,0 +1,265 @@
+/* revert_exposure.c: see revert_exposure.h. */
+#include "revert_exposure.h"
+#include "parts.h"
+
+#include "exposure/exposure.h"
+#include "mounted/mounted.h"
+
+#include <sys/stat.h>
+
+struct survey {
+        const struct restoration *r;
+        struct exposure *exposure;
+        GHashTable *origins; /* set of the moments and directories that were added as such */
+        GHashTable *handled; /* set of the present paths that are restored, renamed or deleted */
+        GHashTable *walked;  /* set of the present directories whose other entries were added */
+};
+
+static char *moment_of(const struct restoration *r, const char *path) {
+        const struct user_change *part = r->parts ? parts_first(r->parts, path) : NULL;
+
+        if (part)
+                return g_strdup(POSITION_WORD(part->before));
+        return g_strdup(r->when);
+}
+
+/* *ret is not `known` if the path has no history. The daemon refuses one that never existed, such
+ * as a path that only a rename of this revert brings about. */
+static int read_state(const struct restoration *r, const char *path, const char *when,
+                      struct path_change *ret) {
+        struct session *s = r->session;
+
+        *ret = (struct path_change){0};
+        if (history_excludes(s->exclude, path))
+                return 0;
+        const bool was_quiet = s->quiet, may_be_new = mounted_type(s->root, path) == 0;
+        s->aside = true;
+        s->quiet = was_quiet || may_be_new;
+        const int exit = session_state(s, path, when, ret);
+        s->aside = false;
+        s->quiet = was_quiet;
+        if (exit == CTL_FAILED && may_be_new) {
+                *ret = (struct path_change){0};
+                return 0;
+        }
+        if (exit != 0 && may_be_new)
+                return cli_fail(s->cli, exit, "cannot read the history; try again");
+        return exit;
+}
+
+static int add_origins(struct survey *v, const char *path, const char *when) {
+        for (const char *slash = path; slash && path[1]; slash = strchr(slash + 1, '/')) {
+                g_autofree char *directory = g_strndup(path, (size_t)MAX_OF(slash - path, 1));
+                const struct path_change *c = g_tree_lookup(v->r->changes, directory);
+                struct path_change read;
+                if (!g_hash_table_add(v->origins, g_strconcat(when, directory, NULL)))
+                        continue;
+                if (!c) {
+                        const int exit = read_state(v->r, directory, when, &read);
+                        if (exit != 0)
+                                return exit;
+                        c = &read;
+                }
+                const struct txn_node node = restoration_node(&c->from.state);
+                if (c->from.known)
+                        exposure_add_origin(v->exposure, when, directory, &node);
+        }
+        return 0;
+}
+
+static int add(struct survey *v, struct exposure_change change) {
+        g_autofree char *when = moment_of(v->r, change.path);
+
+        change.source = when;
+        exposure_add(v->exposure, change);
+        g_hash_table_add(v->handled, g_strdup(change.present_path));
+        if (change.node.mode == 0)
+                return 0;
+        return add_origins(v, change.path, when);
+}
+
+/* --- what the revert changes */
+
+static const char *present_path(const struct restoration *r, const char *path) {
+        const struct path_change *c = r->moves.rest ? g_tree_lookup(r->moves.rest, path) : NULL;
+
+        if (c)
+                return c->path;
+        return path;
+}
+
+static bool begins_with(struct blob *whole, const struct blob *start) {
+        CLEANUP(blob_unrefp) struct blob *cut = NULL;
+        const uint64_t n = blob_size(start);
+
+        return blob_size(whole) >= n && blob_edit(whole, n, NULL, 0, NULL, 0, n, &cut) == 0 &&
+               blob_equal(cut, start);
+}
+
+/* Taking back what was appended to a file reveals nothing. */
+static bool brings_content(const struct restoration *r, const struct restored *x) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+
+        if (!x->gets_content || x->replaced_ino == 0)
+                return x->gets_content;
+        return mounted_read(r->session->root, present_path(r, x->path), &now) < 0 ||
+               !begins_with(now.node.content, x->node.content);
+}
+
+/* How the steps before the transaction leave a path. False: they do not touch it, or remove it. */
+static bool is_moved(GTreeNode *n, struct exposure_change *ret) {
+        const struct path_change *c = g_tree_node_value(n);
+
+        *ret = (struct exposure_change){.path = g_tree_node_key(n),
+                                        .node = restoration_node(&c->to.state),
+                                        .present_path = c->path};
+        return ret->node.mode != 0 && (strcmp(ret->path, c->path) != 0 || S_ISDIR(ret->node.mode));
+}
+
+static GTreeNode *first_after_steps(const struct restoration *r) {
+        if (!r->moves.rest)
+                return NULL;
+        return g_tree_node_first(r->moves.rest);
+}
+
+static int add_moved(struct survey *v) {
+        struct exposure_change change;
+        int exit = 0;
+
+        for (GTreeNode *n = first_after_steps(v->r); n && exit == 0; n = g_tree_node_next(n))
+                if (is_moved(n, &change))
+                        exit = add(v, change);
+        return exit;
+}
+
+static int add_restored(struct survey *v) {
+        int exit = 0;
+
+        for (guint i = 0; i < v->r->paths->len && exit == 0; i++) {
+                const struct restored *x = &g_array_index(v->r->paths, struct restored, i);
+                exit = add(v,
+                           (struct exposure_change){.path = x->path,
+                                                    .node = x->node,
+                                                    .brings_content = brings_content(v->r, x),
+                                                    .present_path = present_path(v->r, x->path)});
+        }
+        return exit;
+}
+
+/* --- what stays in a directory that is reopened */
+
+static bool was_there(const struct path_change *c) {
+        const struct path_state *then = &c->from.state, *now = &c->to.state;
+
+        return c->from.known && (then->mode & S_IFMT) == (now->mode & S_IFMT) &&
+               then->size == now->size && then->check == now->check;
+}
+
+/* The history is asked only about a path to which somebody gains access. */
+static int add_staying(struct survey *v, const char *path, const char *present, const char *when) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {0};
+        struct txn_node original = {0};
+        struct path_change c;
+        const errint_t r = mounted_read(v->r->session->root, present, &now);
+
+        if (r < 0) /* what it is remains unknown, so it counts as open to all */
+                now.node.mode = S_IFREG | DEFFILEMODE;
+        struct exposure_change change = {.path = path,
+                                         .node = now.node,
+                                         .present_path = present,
+                                         .source = when,
+                                         .original = &original};
+        exposure_add(v->exposure, change);
+        if (!exposure_opens(v->exposure, path))
+                return 0;
+        const int exit = read_state(v->r, path, when, &c);
+        if (exit != 0 || !was_there(&c))
+                return exit;
+        original = restoration_node(&c.from.state);
+        exposure_add(v->exposure, change);
+        return add_origins(v, path, when);
+}
+
+static int add_entries(struct survey *v, const char *directory) {
+        CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = v->r->session->root};
+        const char *top = present_path(v->r, directory);
+        g_autofree char *when = moment_of(v->r, directory);
+        int exit = 0;
+
+        if (g_hash_table_add(v->walked, g_strdup(top)))
+                (void)mounted_walk_enter(&walk, top); /* it may be gone, or another filesystem */
+        for (const struct mounted_entry *e; exit == 0 && (e = mounted_walk_next(&walk));) {
+                g_autofree char *path = g_build_filename(directory, e->path + strlen(top), NULL);
+                if (g_hash_table_contains(v->handled, e->path) ||
+                    (e->is_directory && rule_shaper_is_lock(v->r->rules, e->path)))
+                        continue;
+                exit = add_staying(v, path, e->path, when);
+                if (e->is_directory && g_hash_table_add(v->walked, g_strdup(e->path)))
+                        (void)mounted_walk_enter(&walk, e->path); /* likewise */
+        }
+        return exit;
+}
+
+static int add_reopened(struct survey *v) {
+        const struct restoration *r = v->r;
+        int exit = 0;
+
+        for (guint i = 0; i < r->paths->len && exit == 0; i++) {
+                const struct restored *x = &g_array_index(r->paths, struct restored, i);
+                if (S_ISDIR(x->node.mode) && exposure_widens(v->exposure, x->path))
+                        exit = add_entries(v, x->path);
+        }
+        for (GTreeNode *n = first_after_steps(r); n && exit == 0; n = g_tree_node_next(n)) {
+                const struct path_change *c = g_tree_node_value(n);
+                if (S_ISDIR(c->to.state.mode) && exposure_widens(v->exposure, g_tree_node_key(n)))
+                        exit = add_entries(v, g_tree_node_key(n));
+        }
+        return exit;
+}
+
+static GHashTable *new_set(void) {
+        return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+}
+
+int revert_exposure_ask(const struct restoration *r, bool dry_run) {
+        const struct session *s = r->session;
+        const struct exposure_options options = {
+                .shown_top = s->mountpoint,
+                .origin = "then",
+                .remedy = "make the files or their directory private first",
+                .dry_run = dry_run,
+                .origin_entitles = true};
+        CLEANUP(exposure_freep) struct exposure *exposure = exposure_new(s->cli, s->root, options);
+        g_autoptr(GHashTable) origins = new_set(), handled = new_set(), walked = new_set();
+        struct survey v = {r, exposure, origins, handled, walked};
+
+        int exit = add_moved(&v);
+        if (exit == 0)
+                exit = add_restored(&v);
+        if (exit == 0)
+                exit = add_reopened(&v);
+        if (exit == 0)
+                exit = exposure_ask(exposure);
+        return exit;
+}
+
+bool revert_exposure_by_renames(const struct restoration *r) {
+        const struct session *s = r->session;
+        struct exposure_change change;
+
+        if (!r->moves.rest)
+                return false;
+        CLEANUP(exposure_freep)
+        struct exposure *x = exposure_new(s->cli, s->root, (struct exposure_options){0});
+        for (GTreeNode *n = first_after_steps(r); n; n = g_tree_node_next(n))
+                if (is_moved(n, &change))
+                        exposure_add(x, change);
+        for (guint i = 0; i < r->paths->len; i++) {
+                const char *path = g_array_index(r->paths, struct restored, i).path;
+                GTreeNode *n = g_tree_lookup_node(r->moves.rest, path);
+                if (n && is_moved(n, &change) && S_ISREG(change.node.mode) &&
+                    exposure_widens(x, path))
+                        return true;
+        }
+        return false;
+}

@@ -1,0 +1,85 @@
+/* read_only.c: see read_only.h. */
+#include "read_only.h"
+
+#include "submit.h"
+#include "tree_path.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+struct read_only {
+        const struct cli *cli;
+        char *mountpoint;
+        bool bypassed;
+        GHashTable *writable; /* set of directories */
+};
+
+bool read_only_at(const char *path) {
+        g_autofree char *at = g_canonicalize_filename(path, NULL);
+        cleanup_fd int fd = -1;
+        struct statvfs fs;
+
+        while ((fd = open(at, O_PATH | O_NOFOLLOW | O_CLOEXEC)) < 0 && strchr(at, '/'))
+                *strrchr(at, '/') = '\0';
+        return fd >= 0 && fstatvfs(fd, &fs) == 0 && fs.f_flag & ST_RDONLY;
+}
+
+struct cli_problem read_only_problem(const char *path) {
+        g_autofree char *why = g_strconcat(strerror(EROFS), "; nothing was changed", NULL);
+
+        return submit_path_problem(CTL_FAILED, path, why);
+}
+
+struct read_only *read_only_new(const struct cli *cli, int root, const char *given) {
+        struct read_only *r = NEW(struct read_only);
+
+        r->cli = cli;
+        r->mountpoint = tree_mount_path(root);
+        r->writable = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        if (given) {
+                g_autofree char *whole = g_strconcat(r->mountpoint, given, NULL);
+                r->bypassed = read_only_at(whole);
+        }
+        return r;
+}
+
+void read_only_free(struct read_only *r) {
+        if (!r)
+                return;
+        g_free(r->mountpoint);
+        g_hash_table_unref(r->writable);
+        free(r);
+}
+
+static bool is_mount_point(const char *path) {
+        struct statx st;
+
+        return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+               st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
+}
+
+/* Each statfs is a request to the daemon, so a directory answers for its entries. */
+int read_only_refuse(struct read_only *r, const char *path) {
+        g_autofree char *whole = g_strconcat(r->mountpoint, path, NULL);
+        g_autofree char *directory = g_path_get_dirname(whole);
+
+        if (r->bypassed ||
+            (g_hash_table_contains(r->writable, directory) && !is_mount_point(whole)))
+                return 0;
+        if (read_only_at(whole))
+                return cli_tell(r->cli, read_only_problem(whole));
+        if (!is_mount_point(whole))
+                g_hash_table_add(r->writable, g_steal_pointer(&directory));
+        return 0;
+}
+
+int read_only_refuse_entries(const struct cli *cli, int root, const char *given,
+                             const struct txn_entry *entries, size_t n) {
+        CLEANUP(read_only_freep) struct read_only *mounts = read_only_new(cli, root, given);
+        int exit = 0;
+
+        for (size_t i = 0; i < n && exit == 0; i++)
+                exit = read_only_refuse(mounts, entries[i].path);
+        return exit;
+}

@@ -1,0 +1,63 @@
+/* overtake.c: see overtake.h. */
+#include "overtake.h"
+
+#include "core/cluster_id.h"
+#include "core/origin.h"
+#include "machine.h"
+
+#include <inttypes.h>
+
+static bool holds_chosen_state(const struct repl *r, const struct member *m) {
+        return m->in_round && m->aside == ASIDE_NO && !cluster_id_is_none(m->state.cluster_id) &&
+               join_holds_best(r, &m->state);
+}
+
+static bool another_vouches(const struct repl *r) {
+        for (size_t i = 0; i < r->n_members; i++)
+                if (i != r->self && holds_chosen_state(r, &r->members[i]) &&
+                    !(r->members[i].state.flags & STATE_FORGETFUL))
+                        return true;
+        return false;
+}
+
+/* To the driver, this is a takeover in which the tree stays the same. */
+static void leap(struct repl *r) {
+        struct tree_usage usage;
+
+        origin_overtake(r->state, r->config.restored_floor);
+        r->config.restored_floor = 0;
+        repl_log(r, 5, "the tree was restored: going on at %" PRIu64 ", above all lease tokens",
+                 r->state->pos.seq);
+        stable_rebase(r, false);
+        stable_move_barriers(r);
+        tree_usage(r->state->tree, &usage);
+        struct repl_effect *e = repl_effect(r, EFFECT_REPLACE);
+        e->replace.everything = true;
+        e->replace.old = r->state;
+        e->replace.lost_ino = usage.next_ino;
+        e->replace.adopted = r->replaced_adopted = r->adopted;
+        r->persist_seq = r->state->pos.seq;
+        r->persisting = r->replacing = true;
+        r->persist_began = r->now;
+}
+
+/* Every holder of the state leaps, not only the best one. Else the others could begin the epoch. */
+bool overtake_if_restored(struct repl *r) {
+        if (r->config.restored_floor <= r->state->pos.seq || r->config.overtakes_late ||
+            r->healing || !holds_chosen_state(r, repl_me(r)) || another_vouches(r))
+                return false;
+        if (r->config.restored_copy && !r->choice.complete)
+                return false;
+        if (!r->persisting) /* else the next round tries again */
+                leap(r);
+        view_ask_round(r, ROUND_QUORUM);
+        return true;
+}
+
+bool overtake_before_sending(struct repl *r) {
+        if (r->config.restored_floor == 0 || !r->next_send)
+                return false;
+        r->config.overtakes_late = false;
+        view_ask_round(r, ROUND_QUORUM);
+        return true;
+}

@@ -1,0 +1,79 @@
+"""What nodes keep when they meet again, and what it costs to apply their lost changes."""
+import json
+
+from cluster import FACTOR, TWO_NODE, Running, on
+from harness import at_most, eq, test
+
+FORGETFUL_SECONDS = 1
+OPTIONS = [f'--forgetful-wait={FORGETFUL_SECONDS}s']
+RECORDS = 300
+
+
+def deploy(c, node, content):
+    source = c.mnt(node).parent / 'run/site'
+    source.mkdir(exist_ok=True)
+    for number in range(RECORDS):
+        (source / f'{number}.conf').write_text(content)
+    c.coterie(node, 'apply', '/run/site', '--to', '/mnt/site')
+
+
+@test
+def applying_all_conflicts_takes_few_transactions(c):
+    deploy(c, 1, 'first')
+    c.script('partition', '1,2', 3)
+    c.wait_primary([1, 2], 40, synced=2)
+    c.wait(lambda: c.coterie(3, 'cluster', 'force-quorum', '--yes', check=False).returncode == 0
+           and c.is_primary(3, synced=1), 40, 'node 3 is forced')
+    deploy(c, 3, 'second')
+    for number in range(40):
+        c.write(1, 'other', str(number))
+    c.script('heal')
+    c.wait_primary([1, 2, 3], 60, synced=3)
+    c.wait(lambda: len(json.loads(c.coterie(3, 'conflicts', '--json').stdout)) >= RECORDS, 60,
+           'node 3 has its records')
+    c.coterie(3, 'sync')
+
+    before = c.status(3)['counters']['messages_sent']
+    c.coterie(3, 'conflicts', 'apply', '--all')
+    messages = c.status(3)['counters']['messages_sent'] - before
+    eq([path.read_text() for path in (c.mnt(1) / 'site').iterdir()], ['second'] * RECORDS)
+    at_most(messages, RECORDS // 10, f'messages for {RECORDS} records')
+
+
+@test
+def an_empty_node_does_not_help_to_outvote_flushed_writes(c):
+    c.shutdown(3)
+    c.wait_primary([1, 2], 40, synced=2)
+    c.write(1, 'app.conf', 'precious')
+    c.coterie(1, 'sync')
+    c.coterie(2, 'stop')
+    c.inside(2, 'sh', '-c', 'cd /var/lib/coterie && mv tree.db* "$(mktemp -d old.XXXXXX)"')
+    c.shutdown(1)
+    c.boot(2, 3)
+    c.wait(lambda: len(c.status(3)['members']) == 2, 40, 'nodes 2 and 3 meet')
+
+    clock = Running()
+    while clock.now() < FORGETFUL_SECONDS + 3 * FACTOR:  # no event says that nothing will happen
+        eq(c.status(3)['writable'], False, 'writable without the node that has the file')
+        clock.sleep(0.1)
+    c.boot(1)
+    c.wait_primary([1, 2, 3], 60, synced=3)
+    eq(c.read(3, 'app.conf'), 'precious')
+
+
+@test
+@on(TWO_NODE)
+def the_loser_of_a_split_keeps_its_history(c):
+    """The shared checks miss the versions from before the split."""
+    for workers in range(5):
+        c.write(1, 'app.conf', f'workers = {workers}')
+    c.script('partition', 1, 2)
+    c.wait_primary([1, 2], 40, synced=1)
+    c.coterie(2, 'restart')  # which gives it the higher epoch
+    c.wait_primary([2], 40, synced=1)
+    c.write(2, 'of-node-2', 'two')
+    for number in range(20):
+        c.write(1, f'of-node-1.{number}', 'one')
+    c.script('heal')
+    c.wait_primary([1, 2], 60, synced=2)
+    c.wait_equal()

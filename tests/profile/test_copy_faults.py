@@ -1,0 +1,241 @@
+"""Copies and restores of config.db under faults. Several tests only set up a fault, and leave the
+verdict to the shared checks (tests/lib/fault_checks.py)."""
+import contextlib
+import os
+import random
+import signal
+import subprocess
+
+import faults
+from copies import HURRY, STATE, checkpoints, copy, files, is_fresh, put, start_with, text
+from daemon import wait_until
+from filler import leave_free, release, runaway_writer
+from harness import at_most, eq, test
+from hosts import DATABASE, PATIENCE, Host
+
+GUESTS = 'nodes/alder/qemu-server'
+SAVED = '/run/saved.db'
+FEW_SECONDS = 10  # of edits that a copy may lack after a pause; the timer's period is 50 s
+KIB, MIB = 1 << 10, 1 << 20
+
+
+def start(host, failpoints=''):
+    start_with(host, failpoints)
+    wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+
+
+def started_host(t, failpoints='', disk=None):
+    """With an empty tail."""
+    host = Host(t.dir)
+    if disk:
+        host.run('mount', '--bind', disk.directory, STATE)
+    start(host, failpoints)
+    host.coterie('sync', '--checkpoint')
+    return host
+
+
+def edit(host, path, content):
+    host.write(path, content)
+    wait_until(lambda: is_fresh(host), PATIENCE, 'the refresh')
+
+
+def take_reserve(host):
+    """Another program gets the room of the reserve, without a race with the daemon."""
+    host.path(DATABASE + '-ballast').rename(host.path(STATE + '/taken'))
+
+
+def replace_database(host, data):
+    """As Proxmox VE's manual says, which leaves the other files alone."""
+    host.path(DATABASE).unlink()
+    put(host, data)
+
+
+@test(programs=('sqlite3',))
+def a_backup_after_a_pause_has_the_edits(t):
+    host = started_host(t)
+    (host.tree / GUESTS).mkdir(parents=True)
+    host.stop()
+    start(host)  # so that the period of the timer begins now, and has no change yet
+    edit(host, GUESTS + '/100.conf', 'scsi0: old-storage')
+    host.write(GUESTS + '/100.conf', 'scsi0: new-storage')
+    host.write(GUESTS + '/101.conf', 'cores: 2')
+    with contextlib.suppress(AssertionError):
+        wait_until(lambda: is_fresh(host), FEW_SECONDS, 'the refresh')
+    host.run('sqlite3', DATABASE, '.backup ' + SAVED)
+    faults.copied(host.node, SAVED)
+
+
+@test(programs=('sqlite3',))
+def a_connection_that_stays_open_copies_the_present_tree(t):
+    host = started_host(t)
+    with subprocess.Popen([*host.prefix, 'sqlite3', '-bail', DATABASE], text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+        for day in range(3):
+            host.write(f'{GUESTS}/{100 + day}.conf', 'memory: 2048')
+            host.coterie('sync', '--checkpoint')
+            print(f'.backup /run/day{day}.db\n.print saved', file=shell.stdin, flush=True)
+            eq(shell.stdout.readline(), 'saved\n')
+            faults.copied(host.node, f'/run/day{day}.db')
+
+
+@test
+def a_copy_with_a_damaged_frame_is_refused(t):
+    host = started_host(t, HURRY)
+    earlier = copy(host)
+    edit(host, 'storage.cfg', text(0, 3000))
+    saved = bytearray(copy(host))
+    appended = [offset for offset, (old, new) in enumerate(zip(earlier, saved)) if old != new]
+    saved[appended[len(appended) // 2]] ^= 1
+    host.path(SAVED).write_bytes(saved)
+    faults.copied(host.node, SAVED)
+
+
+@test(programs=('sqlite3',))
+def a_slow_dump_that_succeeds_restores(t):
+    host = started_host(t)
+    for n in range(300):
+        host.write(f'{n}.conf', text(n, 400))
+    host.coterie('sync', '--checkpoint')
+    with subprocess.Popen([*host.prefix, 'sqlite3', DATABASE, '.dump'],
+                          stdout=subprocess.PIPE) as reader:
+        dump = reader.stdout.read(60000)
+        host.write('299.conf', 'changed')
+        host.coterie('sync', '--checkpoint', check=False)  # it may wait for the reader, and fail
+        dump += reader.stdout.read()
+    if reader.returncode != 0:
+        return
+    host.path('/run/dump.sql').write_bytes(dump)
+    host.run('sh', '-c', f'sqlite3 {SAVED} </run/dump.sql', check=False)
+    host.stop()
+    put(host, host.path(SAVED).read_bytes(), wipe=True)
+    eq(host.start('-l', check=False).returncode, 0, 'the start from a dump that has succeeded')
+    eq(len(files(host)), 300, 'restored files')
+
+
+@test
+def a_copy_is_good_again_when_space_returns(t):
+    disk = t.image(size=256 * MIB)
+    host = started_host(t, disk=disk)
+    for n in range(4):  # so that the content file has little to spare
+        (host.tree / f'large.{n}').write_bytes(random.Random(n).randbytes(1004 * KIB))
+    host.stop()
+    start(host, HURRY)
+    (host.tree / 'user.cfg').write_bytes(random.Random(4).randbytes(60000))
+    host.coterie('sync')
+    wait_until(lambda: is_fresh(host), PATIENCE, 'the refresh')
+    filler = leave_free(disk.directory)
+    take_reserve(host)
+    release(filler, 24 * KIB)
+    host.coterie('sync', '--checkpoint')
+    os.unlink(filler)
+    disk.settle()
+
+
+@test
+def a_copy_from_a_full_disk_is_current_or_refused(t):
+    disk = t.image(size=128 * MIB, mkfs_options=('-m', '0'))
+    host = started_host(t, disk=disk)
+    with runaway_writer(disk.directory):
+        take_reserve(host)
+        for number in range(100, 300):
+            host.write(f'{GUESTS}/{number}.conf', text(number, 1500))
+        host.stop(signal.SIGKILL)
+        # Otherwise a checkpoint could win the race with the writer for a freed block.
+        start_with(host, HURRY + ';store.home.commit=ENOSPC@1+')
+        with contextlib.suppress(OSError):  # a refusal is right too
+            host.write(GUESTS + '/999.conf', 'name: newest')
+        host.coterie('sync', check=False)
+    host.stop(signal.SIGKILL)
+    start(host, HURRY)
+
+
+@test
+def a_scrub_mends_an_overwritten_tail(t):
+    host = started_host(t, HURRY)
+    edit(host, GUESTS + '/100.conf', 'name: first')
+    earlier = copy(host)
+    edit(host, GUESTS + '/101.conf', 'name: second')
+    put(host, earlier)
+    host.coterie('scrub', check=False)
+    host.write(GUESTS + '/102.conf', 'name: third')
+
+
+@test
+def a_start_from_the_tail_keeps_the_history_true(t):
+    host = started_host(t)
+    for memory in 1024, 2048:
+        (host.tree / 'guest.cfg').write_text(f'memory: {memory}')
+    host.stop()
+    start(host, HURRY)
+    log = host.path(DATABASE + '-oplog')
+    earlier = log.read_bytes()
+    (host.tree / 'guest.cfg').write_text('memory: 9999')
+    wait_until(lambda: is_fresh(host), PATIENCE, 'the refresh')
+    host.stop(signal.SIGKILL)
+    with open(log, 'r+b') as file:  # all but the header
+        file.seek(4096)
+        file.write(earlier[4096:])
+    host.start()
+    eq((host.tree / 'guest.cfg').read_text(), 'memory: 9999')
+
+
+@test
+def a_restore_after_a_crash_takes_effect_or_is_refused(t):
+    host = started_host(t, HURRY)
+    host.write('user.cfg', 'user:alice')
+    host.coterie('sync', '--checkpoint')
+    saved = copy(host)
+    (host.tree / 'user.cfg').unlink()
+    host.coterie('sync')
+    wait_until(lambda: is_fresh(host), PATIENCE, 'the refresh')
+    host.stop(signal.SIGKILL)
+    replace_database(host, saved)
+    if host.start(check=False).returncode == 0 and host.status()['writable']:
+        eq(list(files(host)), ['user.cfg'], 'the files after the restore')
+
+
+@test
+def the_last_copy_restores_a_host_with_damaged_contents(t):
+    host = started_host(t)
+    host.write('user.cfg', text(0, 15000))
+    wanted = files(host)
+    host.stop()
+    with open(host.path(DATABASE + '-content'), 'r+b') as contents:
+        contents.seek(4096)
+        contents.write(bytes(4096))
+    replace_database(host, copy(host))
+    host.start()
+    eq(host.status()['writable'], True, 'writable after the restore')
+    eq(files(host) == wanted, True, 'the tree is back')
+
+
+def bytes_for_an_edit(t, size):
+    """On the device, with a later small edit and a checkpoint. ext4's journal is not counted,
+    because its timer would decide the result."""
+    disk = t.image(f'disk{size}', 512 * MIB, journal_mib=16)
+    host = started_host(t, HURRY, disk)
+
+    def written():
+        host.coterie('sync', '--checkpoint')
+        disk.settle()
+        return disk.counters().written
+
+    def save(name, count):
+        (host.tree / name).write_bytes(random.Random(name).randbytes(count))
+        wait_until(lambda: is_fresh(host), PATIENCE, 'the refresh')
+
+    save('warm.cfg', size)
+    before = written()
+    save('large.cfg', size)
+    save('small.cfg', 100)
+    return written() - before
+
+
+@test
+def a_middle_sized_edit_is_written_three_times(t):
+    """To the content file, to the tail, and to the database's own copy."""
+    small = bytes_for_an_edit(t, KIB)
+    copies = {size: round((bytes_for_an_edit(t, size) - small) / (size - KIB), 1)
+              for size in (50000, 65000, 75000)}
+    t.note(f'copies by size: {copies}')
+    at_most(max(copies.values()), 3.7, 'copies of an edit that reach the device')

@@ -1,0 +1,32 @@
+"""`history forget` erases a secret from config.db, which stays a backup by itself."""
+import shutil
+
+from copies import HURRY, copy, files, is_fresh, put, serves, start_with
+from erasure import found, leak, new_secrets
+from harness import eq, test
+from hosts import DATABASE, PATIENCE, Host, wait_until
+
+
+@test
+def neither_spares_nor_tail_keep_a_secret(t):
+    host = Host(t.dir)
+    state = host.path(DATABASE).parent
+    stored, appended = new_secrets(), new_secrets()[:3]
+    start_with(host, HURRY)
+    leak(host.tree / 'other', new_secrets())
+    leak(host.tree / 'keys', stored)
+    host.coterie('sync', '--checkpoint')
+    leak(host.tree / 'keys/more', appended)
+    wait_until(lambda: all(secret[:24] in copy(host) for secret in stored + appended), PATIENCE,
+               'the refresh')
+    shutil.rmtree(host.tree / 'keys')
+    (state / 'backup').mkdir(exist_ok=True)
+    said = host.coterie('history', 'forget', '/etc/pve/keys').stdout
+    eq((found(stored + appended, state), is_fresh(host)), ([], True))
+    eq('/var/lib/pve-cluster/backup' in said, True, said)
+    host.write('after', 'written')
+    wait_until(lambda: is_fresh(host), PATIENCE, 'the next refresh')
+    wanted, data = files(host), copy(host)
+    host.stop()
+    put(host, data)
+    serves(host, wanted)
