@@ -26,6 +26,7 @@ static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
 
 void engine_checkpointed(struct engine *e, uint64_t seq) {
         e->checkpoints.seq = seq;
+        e->checkpoints.postponed = false;
         e->trouble.no_room_told = e->trouble.pauses = false;
         engine_lock(e);
         e->waits_for_room = false;
@@ -36,13 +37,23 @@ void engine_checkpointed(struct engine *e, uint64_t seq) {
         engine_unlock(e);
 }
 
-/* Those who wait for the checkpoint wait for the repair, too. */
-static void wait_for_repair(struct engine *e, struct waiter *waiters) {
+static void wait_again(struct engine *e, struct waiter *waiters) {
         struct waiter **last = &e->checkpoints.waiters;
 
         while (*last)
                 last = &(*last)->next;
         *last = waiters;
+}
+
+static void postpone(struct engine *e, struct waiter *waiters) {
+        wait_again(e, waiters);
+        e->checkpoints.postponed = true;
+        engine_retry_later(e);
+}
+
+/* Those who wait for the checkpoint wait for the repair, too. */
+static void wait_for_repair(struct engine *e, struct waiter *waiters) {
+        wait_again(e, waiters);
         atomic_store(&e->troubled, true);
         engine_update_stall(e);
 }
@@ -69,9 +80,20 @@ static void answer_late_waiters(struct engine *e) {
         waiters_done(answered, 0);
 }
 
+static void wish_refresh(struct engine *e, enum refresh_wish wish) {
+        e->checkpoints.refresh_wanted = MAX_OF(e->checkpoints.refresh_wanted, wish);
+}
+
 static void checkpoint_job_done(struct engine *e, struct store_job *job, errint_t error) {
         if (engine_is_damaged(e)) {
                 wait_for_repair(e, job->waiters);
+                free(job);
+                return;
+        }
+        if (error < 0 && e->checkpoints.last_refresh != REFRESH_NONE)
+                wish_refresh(e, REFRESH_WITHOUT_CHECKPOINT);
+        if (error == -EBUSY && job->kind == CHECKPOINT_NORMAL) {
+                postpone(e, job->waiters);
                 free(job);
                 return;
         }
@@ -126,13 +148,16 @@ static void ignore_result(void *ctx, errint_t error) {
 
 /* The checkpoint begins with the next checkpoints_settle, also if no operation came since the last
  * one. */
-static void refresh_failed(struct engine *e) {
-        if (e->checkpoints.refresh_running != REFRESH_IN_ANY_CASE)
+static void refresh_failed(struct engine *e, errint_t error) {
+        const enum refresh_wish wish = e->checkpoints.last_refresh;
+
+        if (wish == REFRESH_WITHOUT_CHECKPOINT)
                 return;
-        struct waiter *w = waiter_new(ignore_result, NULL);
+        if (wish == REFRESH_UNLESS_DISK_FULL && disk_is_full(error))
+                return;
         e->checkpoints.seq = UINT64_MAX;
-        w->next = e->checkpoints.waiters;
-        e->checkpoints.waiters = w;
+        if (!e->checkpoints.waiters)
+                e->checkpoints.waiters = waiter_new(ignore_result, NULL);
 }
 
 static errint_t refresh_job_run(struct engine *e, struct store_job *job) {
@@ -146,23 +171,19 @@ static errint_t refresh_job_run(struct engine *e, struct store_job *job) {
 static void refresh_job_done(struct engine *e, struct store_job *job, errint_t error) {
         free(job);
         if (error < 0)
-                refresh_failed(e);
+                refresh_failed(e, error);
         engine_settle(e);
 }
 
 static void start_refresh(struct engine *e) {
         struct store *store = e->config.store;
 
-        e->checkpoints.refresh_running = e->checkpoints.refresh_wanted;
+        e->checkpoints.last_refresh = e->checkpoints.refresh_wanted;
         e->checkpoints.refresh_wanted = REFRESH_NONE;
         if (whole_maintain(store) == 0) /* a checkpoint came first */
                 return;
-        const bool prepared = whole_prepare_refresh(store, shared_state_read(e->config.state));
+        whole_prepare_refresh(store, shared_state_read(e->config.state));
         shared_state_done_read(e->config.state);
-        if (!prepared) {
-                refresh_failed(e);
-                return;
-        }
         struct store_job *job = NEW(struct store_job);
         *job = (struct store_job){.run = refresh_job_run,
                                   .done = refresh_job_done,
@@ -176,7 +197,9 @@ void checkpoints_settle(struct engine *e) {
 
         if (e->checkpoints.refresh_wanted != REFRESH_NONE && engine_may_checkpoint(e))
                 start_refresh(e);
-        if (!engine_may_checkpoint(e) || (!e->checkpoints.waiters && erase_continue(e)))
+        if (!engine_may_checkpoint(e) || e->checkpoints.postponed)
+                return;
+        if (!e->checkpoints.waiters && erase_continue(e))
                 return;
         /* Once per position: what a checkpoint could not make better it does not better by being
          * repeated. */
@@ -222,7 +245,7 @@ void engine_checkpoint_up_to(struct engine *e, uint64_t seq,
 static void refresh_call(struct engine *e, void *ctx) {
         cleanup_free enum refresh_wish *wish = ctx;
 
-        e->checkpoints.refresh_wanted = MAX_OF(e->checkpoints.refresh_wanted, *wish);
+        wish_refresh(e, *wish);
         engine_settle(e);
 }
 

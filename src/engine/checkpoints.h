@@ -5,7 +5,8 @@
  * flushes, epochs and catching up need only the log, and go on meanwhile. A rescue (trouble.h) runs
  * while nothing is stepped.
  *
- * A refresh (store/whole.h) takes its turn with the checkpoints, and may become one.
+ * A refresh (store/whole.h) takes its turn with the checkpoints, and may become one. A checkpoint
+ * that would tear what another program is reading is postponed, and its waiters go on waiting.
  *
  * The runner alone calls these functions. Other threads use engine_checkpoint. */
 #pragma once
@@ -18,7 +19,8 @@ struct waiter;
 struct checkpoints {
         uint64_t seq;           /* what the database has; UINT64_MAX: not known */
         struct waiter *waiters; /* for a checkpoint that has not begun */
-        enum refresh_wish refresh_wanted, refresh_running;
+        enum refresh_wish refresh_wanted, last_refresh;
+        bool postponed; /* for a reader of the database, until the engine's next retry */
 };
 
 /* Only if engine_may_checkpoint. The rescue of a damaged store becomes a repair. */

@@ -50,6 +50,13 @@ void engine_check_stall(struct engine *e) {
                 checkpoints_start(e, CHECKPOINT_NORMAL);
 }
 
+void engine_retry_later(struct engine *e) {
+        engine_lock(e);
+        e->trouble.retry_at = engine_now_ms(e) + ENGINE_RETRY_MS;
+        (void)pthread_cond_signal(&e->engine_cond);
+        engine_unlock(e);
+}
+
 /* --- a full disk */
 
 /* Rolled back for want of room. The log goes on while it can; after that, or when it is the log
@@ -76,9 +83,8 @@ void engine_disk_full(struct engine *e) {
         bool waits = e->trouble.no_room || e->trouble.log_full;
         bool overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
         e->waits_for_room = waits;
-        e->trouble.retry_at = engine_now_ms(e) + ENGINE_RETRY_MS;
-        (void)pthread_cond_signal(&e->engine_cond);
         engine_unlock(e);
+        engine_retry_later(e);
         if (overflows)
                 engine_suspend_net(e, true);
 }
@@ -87,7 +93,7 @@ static void retry_call(struct engine *e, void *ctx) {
         struct store *store = e->config.store;
 
         (void)ctx;
-        e->trouble.pauses = false;
+        e->trouble.pauses = e->checkpoints.postponed = false;
         if (e->store_work.database_work_running || atomic_load(&e->failed))
                 return;
         e->trouble.no_room = false;

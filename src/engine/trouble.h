@@ -35,5 +35,6 @@ void engine_check_stall(struct engine *e);
 void engine_trouble(struct engine *e, errint_t error, const char *what); /* a call has failed */
 void engine_end_trouble(struct engine *e);
 void engine_disk_full(struct engine *e); /* a checkpoint has found no room */
+void engine_retry_later(struct engine *e);
 void engine_retry(struct engine *e);     /* the engine's thread: retry_at is over */
 void engine_failed(struct engine *e, errint_t error);

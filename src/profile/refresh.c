@@ -5,13 +5,16 @@
 #include "base/waker.h"
 #include "store/whole.h"
 
-#define PERIOD_MS 50000u /* leaves a checkpoint ten seconds */
-#define PAUSE_MS  200u
+#define PERIOD_MS  50000u /* leaves a checkpoint ten seconds */
+#define PAUSE_MS   200u
+#define SPACING_MS 3000u
+#define CREDIT_MS  (4 * SPACING_MS) /* so many refreshes may come early */
 
 struct refresh {
         const struct extension_host *host;
         uint64_t timer_at_ms;
         uint64_t look_at_ms;    /* whether the changes have paused; 0: never */
+        uint64_t paid_until_ms; /* each refresh at a pause costs SPACING_MS */
         uint64_t last_change;   /* as whole_maintain returned it at the last look */
         _Atomic bool listening; /* the next change sets `changed` */
         _Atomic bool changed;
@@ -35,21 +38,37 @@ void refresh_tree_changed(struct refresh *r) {
         waker_wake(r->host->wake);
 }
 
-static void look_for_pause(struct refresh *r, uint64_t change, uint64_t now_ms) {
-        r->look_at_ms = 0;
+/* It looks once more later, because a refresh that has failed is due again when there is room. */
+static void refresh_at_pause(struct refresh *r, uint64_t now_ms) {
+        if (r->paid_until_ms > now_ms + CREDIT_MS) {
+                r->look_at_ms = r->paid_until_ms - CREDIT_MS;
+                return;
+        }
+        r->paid_until_ms = MAX_OF(r->paid_until_ms, now_ms) + SPACING_MS;
+        r->look_at_ms = now_ms + SPACING_MS;
+        engine_refresh_database(r->host->cluster->engine, REFRESH_UNLESS_DISK_FULL);
+}
+
+static void look_for_pause(struct refresh *r, uint64_t now_ms) {
+        atomic_store(&r->listening, true); /* first, so that no change is missed */
+        const uint64_t change = whole_maintain(engine_store(r->host->cluster->engine));
+
         if (change == 0) /* only heartbeats and locks */
-                atomic_store(&r->listening, true);
+                r->look_at_ms = 0;
         else if (change != r->last_change)
                 r->look_at_ms = now_ms + PAUSE_MS;
         else
-                engine_refresh_database(r->host->cluster->engine, REFRESH_IF_CHEAP);
+                refresh_at_pause(r, now_ms);
         r->last_change = change;
+}
+
+static void look_soon(struct refresh *r, uint64_t now_ms) {
+        if (r->look_at_ms == 0 || r->look_at_ms > now_ms + PAUSE_MS)
+                r->look_at_ms = now_ms + PAUSE_MS;
 }
 
 static void begin_period(struct refresh *r, uint64_t change, uint64_t now_ms) {
         r->timer_at_ms = now_ms + (failpoint("profile.hurry") < 0 ? 100 : PERIOD_MS);
-        r->look_at_ms = 0;
-        atomic_store(&r->listening, true);
         if (change != 0)
                 engine_refresh_database(r->host->cluster->engine, REFRESH_IN_ANY_CASE);
 }
@@ -58,13 +77,14 @@ int refresh_tick(struct refresh *r) {
         const uint64_t now_ms = env_now_ms();
         /* At each tick, because healing brings a new store. */
         const uint64_t change = whole_maintain(engine_store(r->host->cluster->engine));
+        const bool unnoticed = r->look_at_ms == 0 && (change != 0 || !atomic_load(&r->listening));
 
-        if (atomic_exchange(&r->changed, false))
-                r->look_at_ms = now_ms + PAUSE_MS;
+        if (atomic_exchange(&r->changed, false) || unnoticed)
+                look_soon(r, now_ms);
         if (now_ms >= r->timer_at_ms)
                 begin_period(r, change, now_ms);
         if (r->look_at_ms != 0 && now_ms >= r->look_at_ms)
-                look_for_pause(r, change, now_ms);
+                look_for_pause(r, now_ms);
         if (r->look_at_ms != 0 && r->look_at_ms < r->timer_at_ms)
                 return (int)(r->look_at_ms - now_ms);
         return (int)(r->timer_at_ms - now_ms);

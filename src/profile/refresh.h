@@ -1,9 +1,8 @@
-/* refresh.h: when config.db is brought up to date, so that a copy of it lacks at most a minute
- * (store/whole.h).
+/* refresh.h: when config.db is brought up to date (store/whole.h).
  *
- * A timer refreshes the file every 50 seconds if need be, which can take a checkpoint. Once in each
- * of these periods, the changes are appended earlier, as soon as they pause. That shares the
- * filesystem's commit with them, while a later write needs a commit of its own.
+ * It is refreshed as soon as the changes pause, which shares the filesystem's commit with them.
+ * After a few such refreshes in a row, there is at most one every three seconds. For changes that
+ * never pause, a timer refreshes it every 50 seconds, so a copy lacks at most a minute.
  *
  * The main thread owns the object. */
 #pragma once

@@ -1,1 +1,1 @@
-coterie_library(store USES base core LIBS PkgConfig::SQLITE PkgConfig::ZSTD)
+coterie_library(store USES base core LIBS PkgConfig::SQLITE PkgConfig::ZSTD PkgConfig::NETTLE)

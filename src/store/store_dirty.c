@@ -85,14 +85,14 @@ static struct entry_key *entry_find(const struct dirty *d, uint32_t hash, uint64
         return NULL;
 }
 
-void dirty_entry(struct dirty *d, uint64_t parent, const char *name, size_t len) {
+static void mark_entry(struct dirty *d, uint64_t parent, const char *name, size_t len, bool recent) {
         PRE(len <= UINT8_MAX);
         if (d->seed == 0)
                 d->seed = store_random() | 1; /* names that collide cannot be chosen */
         uint32_t hash = (uint32_t)hash128_chain((struct hash128){parent, d->seed}, name, len).lo;
         struct entry_key *key = entry_find(d, hash, parent, name, len);
         if (key) {
-                key->recent = true;
+                key->recent |= recent;
                 return;
         }
         if (must_grow(d->n_entries, d->entry_slots)) {
@@ -108,10 +108,14 @@ void dirty_entry(struct dirty *d, uint64_t parent, const char *name, size_t len)
         key->parent = parent;
         key->hash = hash;
         key->len = (uint8_t)len;
-        key->recent = true;
+        key->recent = recent;
         memcpy(key->name, name, len);
         entry_place(d, key);
         d->n_entries++;
+}
+
+void dirty_entry(struct dirty *d, uint64_t parent, const char *name, size_t len) {
+        mark_entry(d, parent, name, len, true);
 }
 
 /* --- all of it --- */
@@ -124,8 +128,18 @@ void dirty_clear_recent(struct dirty *d) {
                         d->entries[i]->recent = false;
 }
 
+void dirty_mark_all_recent(struct dirty *d) {
+        for (size_t i = 0; i < d->inode_slots; i++)
+                d->inodes[i].recent = d->inodes[i].flags;
+        for (size_t i = 0; i < d->entry_slots; i++)
+                if (d->entries[i])
+                        d->entries[i]->recent = true;
+}
+
 static void merge_inode(struct dirty *into, const struct dirty_inode *from) {
-        struct dirty_inode *in = dirty_mark(into, from->ino, from->flags & ~(unsigned)DIRTY_CONTENT);
+        struct dirty_inode *in = dirty_mark(into, from->ino, 0);
+        in->flags |= from->flags & ~(unsigned)DIRTY_CONTENT & 0xfu;
+        in->recent |= from->recent;
         if (!(from->flags & DIRTY_CONTENT) || in->flags & (DIRTY_CONTENT | DIRTY_GONE))
                 return; /* what came later is right */
         in->flags |= DIRTY_CONTENT;
@@ -140,7 +154,7 @@ void dirty_merge(struct dirty *into, struct dirty *from) {
                         merge_inode(into, &from->inodes[i]);
         for (size_t i = 0; i < from->entry_slots; i++)
                 if (from->entries[i])
-                        dirty_entry(into, from->entries[i]->parent, from->entries[i]->name, from->entries[i]->len);
+                        mark_entry(into, from->entries[i]->parent, from->entries[i]->name, from->entries[i]->len, from->entries[i]->recent);
         into->settings |= from->settings;
         into->log |= from->log;
         into->other |= from->other;

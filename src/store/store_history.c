@@ -155,6 +155,10 @@ errint_t store_maintain(struct store *base) {
         if (store_check_files(s) < 0 || !is_healthy(s))
                 return 0; /* the repair or the rescue comes first */
         HOLD(&s->home_lock);
+        if (home_is_being_read(s->home)) { /* the next checkpoint waits for that reader */
+                history_suspend_maintenance(s->history);
+                return 0;
+        }
         errint_t r = transact(s, history_maintain);
         if (r == -EBADMSG && store_repair_history_locked(s, true) == 0)
                 r = transact(s, history_maintain);

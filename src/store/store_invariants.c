@@ -28,10 +28,9 @@ static void check_file(const struct sqlite_store *s, const struct file *f) {
 
 /* The frames are gone now, so whatever counts as covered must be in a row. */
 static void check_copy(const struct sqlite_store *s, bool lacks_spares) {
-        INVARIANT(s->whole.changed <= s->tick && s->whole.covered <= s->tick);
-        INVARIANT(s->tail.frames == 0 && s->tail.used == 0);
-        INVARIANT(!lacks_spares || s->whole.covered == 0);
-        INVARIANT(!s->tail.open || (s->whole.covered > 0 && !s->meta.clean));
+        INVARIANT(s->copy.changed <= s->tick && s->copy.covered <= s->tick);
+        INVARIANT(s->tail.written.frames == 0 && s->tail.written.cells == 0);
+        INVARIANT(!lacks_spares || s->copy.covered == 0);
 }
 
 void store_check_invariants(struct sqlite_store *s, bool keeps_whole) {

@@ -12,6 +12,7 @@
 #include <fcntl.h>
 #include <glib.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -291,6 +292,37 @@ static errint_t system_lock(struct disk_file *f) {
         return lock_range(sf->fd, F_WRLCK, RESERVED_BYTE, 1) ?: lock_range(sf->fd, F_RDLCK, SHARED_FIRST, SHARED_SIZE);
 }
 
+static bool system_is_being_read(struct disk_file *f) {
+        struct flock fl = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = SHARED_FIRST, .l_len = SHARED_SIZE};
+        return admits_readers && fcntl(CONTAINER_OF(f, struct system_file, base)->fd, F_OFD_GETLK, &fl) == 0 && fl.l_type != F_UNLCK;
+}
+
+/* The kernel grants a write lease only to a file's sole opener. An open(2) between the two calls sends a signal, so that is one which
+ * is ignored. */
+static bool system_may_be_cached(struct disk_file *f) {
+        const int fd = CONTAINER_OF(f, struct system_file, base)->fd;
+        if (!admits_readers)
+                return false;
+        if (fcntl(fd, F_SETSIG, SIGURG) < 0 || fcntl(fd, F_SETLEASE, F_WRLCK) < 0)
+                return true;
+        (void)fcntl(fd, F_SETLEASE, F_UNLCK); /* it is ours */
+        return false;
+}
+
+/* Inode numbers alone are used again at once. */
+static uint64_t system_identity(struct disk_file *f) {
+        DISK_WAIT();
+        struct statx st;
+        if (statx(CONTAINER_OF(f, struct system_file, base)->fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &st) < 0 ||
+            !(st.stx_mask & STATX_BTIME))
+                return 0;
+        uint8_t facts[20];
+        le_put(facts, st.stx_ino, 8);
+        le_put(facts + 8, (uint64_t)st.stx_btime.tv_sec, 8);
+        le_put(facts + 16, st.stx_btime.tv_nsec, 4);
+        return hash128_of(facts, sizeof(facts)).lo | 1;
+}
+
 static const struct disk_ops system_ops;
 
 static errint_t system_open(struct disk *d, const char *path, unsigned flags, struct disk_file **ret) {
@@ -352,6 +384,9 @@ static const struct disk_ops system_ops = {
         .allocated = system_allocated,
         .lock = system_lock,
         .write_log = system_write_log,
+        .identity = system_identity,
+        .is_being_read = system_is_being_read,
+        .may_be_cached = system_may_be_cached,
 };
 
 errint_t disk_allocate_extents(struct disk_file *f, uint64_t offset, uint64_t n, uint64_t extent_max) {

@@ -82,7 +82,8 @@ static errint_t write_header(struct sqlite_store *s, const struct home_meta *met
         for (unsigned h = 0; h < 2; h++) /* s->salt changes only under home_lock */
                 log.salt[h] = meta->salt[h] == s->salt[h] ? 0 : meta->salt[h];
         (void)pthread_rwlock_rdlock(&s->log_use);
-        errint_t r = oplog_write_pairing(s->log, &log);
+        const struct identities files = {home_identity(s->home), oplog_identity(s->log)};
+        errint_t r = oplog_write_pairing(s->log, &log, &files);
         (void)pthread_rwlock_unlock(&s->log_use);
         return r;
 }

@@ -386,6 +386,26 @@ errint_t home_write_meta(struct home *h, const struct home_meta *m) {
         return r < 0 ? r : put_pairing(h, &m->pairing);
 }
 
+void home_yield_to_readers(struct home *h) {
+        PRE(h->in_transaction);
+        vfs_yield_to_readers(h->vfs, true);
+}
+
+bool home_is_being_read(struct home *h) {
+        struct disk_file *f = vfs_database_file(h->db);
+        return f && disk_is_being_read(f);
+}
+
+uint64_t home_identity(struct home *h) {
+        struct disk_file *f = vfs_database_file(h->db);
+        return f ? disk_identity(f) : 0;
+}
+
+void home_after_commit(struct home *h) {
+        (void)sqlite3_db_release_memory(h->db); /* cannot fail. It reads the first page again, with the counter */
+        vfs_raise_change_counter(h->db);
+}
+
 errint_t home_commit(struct home *h, const struct home_meta *meta) {
         PRE(h->in_transaction);
         errint_t r = home_write_meta(h, meta);
@@ -397,13 +417,15 @@ errint_t home_commit(struct home *h, const struct home_meta *meta) {
         }
         h->in_transaction = false;
         (void)home_exec(h, "PRAGMA cache_spill = OFF; PRAGMA secure_delete = OFF"); /* cannot fail: no I/O */
-        (void)sqlite3_db_release_memory(h->db); /* pages of a large checkpoint are not kept */
+        vfs_yield_to_readers(h->vfs, false);
+        home_after_commit(h);
         return 0;
 }
 
 void home_rollback(struct home *h) {
         if (!h->in_transaction)
                 return;
+        vfs_yield_to_readers(h->vfs, false);
         if (!sqlite3_get_autocommit(h->db))
                 (void)run_plain(h, ST_ROLLBACK); /* what cannot be undone now is, from the journal, when the home is opened again */
         h->in_transaction = false;

@@ -66,6 +66,7 @@ struct content_sharing { /* may exchange a content that was read for an equal on
 struct home_load_ops {
         void (*fault)(void *ctx, const char *line); /* may be NULL */
         void (*piece)(void *ctx, uint64_t ino, const struct piece *p); /* each one with extents, and each edit; may be NULL */
+        void (*spared)(void *ctx, uint64_t ino); /* a piece was damaged in the content file, and its spare was used; NULL: it is a fault */
         void *ctx;
         const struct store_progress *progress; /* may be NULL */
         struct content_sharing share;          /* fn may be NULL */
@@ -88,6 +89,10 @@ errint_t home_integrity_of_tree(struct home *h, void (*fault)(void *ctx, const c
 errint_t home_begin(struct home *h);
 /* Before home_begin: in that transaction, SQLite may write changed pages early instead of keeping all of them in memory. */
 void home_allow_spill(struct home *h);
+/* After home_begin: if another program is reading the database when this transaction would first change the file, it fails with -EBUSY. */
+void home_yield_to_readers(struct home *h);
+bool home_is_being_read(struct home *h);
+uint64_t home_identity(struct home *h); /* see disk_identity */
 uint64_t home_content_check(const struct blob *content); /* what the inode's row says of its content: 0 for none */
 errint_t home_put_inode(struct home *h, const struct tree_inode_state *inode, uint64_t content_check);
 errint_t home_put_xattrs(struct home *h, uint64_t ino, const uint8_t *xattrs, size_t len); /* len 0: none */

@@ -104,6 +104,10 @@ static errint_t stored_form(struct content_reader *r, const struct piece *p, con
         if (!r->content)
                 return home_read_spare(r->h, r->last, p, buffer);
         errint_t e = content_read(r->content, p->extents, p->n_extents, buffer, p->stored_len, p->crc);
+        if (e < 0 && r->ops->spared && home_read_spare(r->h, r->last, p, buffer) == 0) {
+                r->ops->spared(r->ops->ctx, r->last);
+                return 0;
+        }
         *ret_why = e == -EBADMSG ? "its checksum in the content file differs" : "it cannot be read from the content file";
         return e < 0 && e != -ENOMEM ? -EBADMSG : e;
 }

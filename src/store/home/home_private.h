@@ -63,6 +63,7 @@ void home_mend_schema(struct home *h);
 
 /* home.c */
 errint_t home_prepare(struct home *h);
+void home_after_commit(struct home *h); /* drops SQLite's cache, and makes readers drop theirs */
 errint_t home_write_meta(struct home *h, const struct home_meta *meta);
 
 /* CRC of a row: its numbers, then its byte strings, each with its length before it. */

@@ -7,6 +7,7 @@
 
 bool home_has_spares(struct home *h); /* the table, which may be empty */
 /* Whether a piece is known to have no row. */
+bool home_spares_are_sound(struct home *h); /* none is missing or damaged */
 bool home_lacks_spares(struct home *h);
 /* In a transaction, after its pieces. Removes the rows that are not needed, and with `verify` the
  * damaged ones. Adds the missing ones from `content`, unless that is NULL. */

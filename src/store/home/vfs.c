@@ -37,6 +37,7 @@ struct vfs {
         uint8_t first_page[BLOCK];
         size_t first_page_len;
         bool recalls, overlooks_header;
+        bool yields; /* until the next write to the database */
         vfs_read_fn watch;
         void *watch_ctx;
         struct layer *layers;
@@ -257,6 +258,13 @@ static void count_bytes(struct vfs_file *f, uint64_t offset, uint64_t n) {
 static int file_write(sqlite3_file *base, const void *p, int n, sqlite3_int64 offset) {
         struct vfs_file *f = file_of(base);
         errint_t r = freeze_file(f);
+        if (r == 0 && f->database && f->vfs->yields) {
+                f->vfs->yields = false; /* the rollback writes only what the file has */
+                if (!f->layer && disk_is_being_read(f->file)) {
+                        f->vfs->error = -EBUSY;
+                        return SQLITE_IOERR_WRITE;
+                }
+        }
         if (r == 0 && f->layer) {
                 r = layer_write(f, p, (size_t)n, (uint64_t)offset);
         } else if (r == 0) {
@@ -556,9 +564,32 @@ errint_t vfs_take_error(struct vfs *v) {
         return e;
 }
 
-struct disk_file *vfs_database_file(sqlite3 *db) {
+static struct vfs_file *unfrozen_database(sqlite3 *db) {
         sqlite3_file *base = NULL;
-        if (sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &base) != SQLITE_OK || !base || base->pMethods != &file_methods)
+        if (!db || sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &base) != SQLITE_OK || !base || base->pMethods != &file_methods)
                 return NULL;
-        return file_of(base)->vfs->frozen ? NULL : file_of(base)->file;
+        return file_of(base)->vfs->frozen ? NULL : file_of(base);
+}
+
+struct disk_file *vfs_database_file(sqlite3 *db) {
+        const struct vfs_file *f = unfrozen_database(db);
+        return f ? f->file : NULL;
+}
+
+void vfs_yield_to_readers(struct vfs *v, bool on) {
+        v->yields = on;
+}
+
+void vfs_raise_change_counter(sqlite3 *db) {
+        enum { AT_COUNTER = 24, AT_VALID_FOR = 92 };
+        struct vfs_file *f = unfrozen_database(db);
+        uint32_t words[((AT_VALID_FOR - AT_COUNTER) / 4) + 1];
+        size_t got = 0;
+        if (!f || !f->file || !disk_may_be_cached(f->file))
+                return;
+        if (disk_pread(f->file, words, sizeof(words), AT_COUNTER, &got) < 0 || got < sizeof(words))
+                return;
+        words[0] = words[ARRAY_LEN(words) - 1] = GUINT32_TO_BE(GUINT32_FROM_BE(words[0]) + 1);
+        (void)disk_pwrite(f->file, words, sizeof(words), AT_COUNTER); /* the commit stands all the same */
+        count_bytes(f, AT_COUNTER, sizeof(words));
 }

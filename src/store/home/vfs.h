@@ -36,5 +36,10 @@ uint64_t vfs_database_size(const struct vfs *v);
 uint64_t vfs_take_growth(struct vfs *v); /* of that file, as SQLite has last announced it since the last call */
 struct sqlite3;
 struct disk_file *vfs_database_file(struct sqlite3 *db); /* borrowed; NULL while it is frozen */
+/* While on, the next write to the database fails with -EBUSY if disk_is_being_read. */
+void vfs_yield_to_readers(struct vfs *v, bool on);
+/* Another connection trusts its cache while this counter stays, and an exclusive one raises it only with the first page. It costs a
+ * page, so it is done only if disk_may_be_cached. SQLite must not have that page in its own cache. */
+void vfs_raise_change_counter(struct sqlite3 *db);
 /* The first error that the disk answered since the last call; 0 for none. SQLite's own codes say less. */
 errint_t vfs_take_error(struct vfs *v);

@@ -15,6 +15,7 @@
  * old half is written before what follows). oplog_set_level, oplog_drop_pending and oplog_replay: while no other call runs. */
 #pragma once
 
+#include "files/identities.h"
 #include "files/pairing.h"
 #include "store/store.h"
 
@@ -25,7 +26,8 @@
 #define OPLOG_SIZE_DEFAULT (16 * MIB)
 #define OPLOG_ID_SIZE 16
 
-enum oplog_kind { OPLOG_OP = 1, OPLOG_OP_EXTENTS = 2, OPLOG_ADOPTED = 3, OPLOG_PROMISED = 4 };
+enum oplog_kind { OPLOG_OP = 1, OPLOG_OP_EXTENTS = 2, OPLOG_ADOPTED = 3, OPLOG_PROMISED = 4,
+                  OPLOG_REFRESHED = 6 /* the database with its tail has the operations up to a sequence on disk; its value is the low 32 bits */ };
 struct oplog_extent {
         uint64_t offset; /* in the content file; below feature level 2, a multiple of 4096 */
         uint32_t length; /* bytes used */
@@ -35,7 +37,7 @@ struct oplog_extent {
 bool oplog_extents_packed(const struct oplog_extent *e, size_t n);
 struct oplog_record {
         enum oplog_kind kind;
-        struct position pos;   /* of ADOPTED and PROMISED: epoch is the value, seq that of the last operation before it (set by append) */
+        struct position pos;   /* of the kinds that are no operation: epoch is the value, seq that of the last operation before it (set by append) */
         const void *head;
         size_t head_len;
         enum content_form form; /* of the payload */
@@ -73,8 +75,10 @@ struct oplog_config {
 errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog **ret);
 void oplog_close(struct oplog *l); /* drops what is pending; NULL is fine */
 struct pairing oplog_read_pairing(struct oplog *l); /* as the opening found it */
-/* Writes the header again, with that record. It is on disk after the next oplog_flush. An error is not remembered. */
-errint_t oplog_write_pairing(struct oplog *l, const struct pairing *p);
+struct identities oplog_read_identities(struct oplog *l); /* likewise */
+uint64_t oplog_identity(struct oplog *l);                 /* see disk_identity */
+/* Writes the header again, with those records. It is on disk after the next oplog_flush. An error is not remembered. */
+errint_t oplog_write_pairing(struct oplog *l, const struct pairing *p, const struct identities *files);
 /* Reads `half` with its salt, calling fn for each good record; ret_end: where the good part ends, ret_chain: the CRC there; ret_torn: the
  * reason in words when bytes follow that look like a damaged record of this chain, else empty. fn's error ends replay and is returned.
  * ADOPTED and PROMISED come in their place among the operations; operations come in unbroken sequence within a half. */

@@ -222,10 +222,19 @@ struct pairing oplog_read_pairing(struct oplog *l) {
         return pairing_decode(l->header + OPLOG_HEADER_SIZE, PAIRING_SIZE);
 }
 
-errint_t oplog_write_pairing(struct oplog *l, const struct pairing *p) {
+struct identities oplog_read_identities(struct oplog *l) {
+        return identities_decode(l->header + OPLOG_HEADER_SIZE + PAIRING_SIZE);
+}
+
+uint64_t oplog_identity(struct oplog *l) {
+        return disk_identity(l->reader);
+}
+
+errint_t oplog_write_pairing(struct oplog *l, const struct pairing *p, const struct identities *files) {
         cleanup_free uint8_t *page = page_alloc(OPLOG_PAGE);
         memcpy(page, l->header, OPLOG_HEADER_SIZE);
         pairing_encode(p, page + OPLOG_HEADER_SIZE);
+        identities_encode(files, page + OPLOG_HEADER_SIZE + PAIRING_SIZE);
         HOLD(&l->writing);
         errint_t r = disk_pwrite(l->writer, page, l->unit, 0);
         oplog_count(l, METRIC_LOG_BYTES, l->unit);

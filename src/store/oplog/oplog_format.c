@@ -73,6 +73,11 @@ errint_t oplog_encode_front(const struct oplog_walk *w, const struct oplog_recor
         bool op = is_op(r->kind), payload = r->payload_len > 0;
         bool absolute = !op || !w->has_epoch || r->pos.epoch != w->last.epoch;
         bool packed = r->kind == OPLOG_OP_EXTENTS && oplog_extents_packed(r->extents, r->n_extents);
+        if (r->kind == OPLOG_REFRESHED) {
+                oplog_encode_restart(w, OPLOG_REFRESHED_MAGIC << 32 | (uint32_t)r->pos.epoch, e);
+                *ret_body = e->len;
+                return e->err;
+        }
         enc_reset(e);
         if (op && w->has_seq && r->pos.seq != w->last.seq + 1)
                 return -EINVAL;
@@ -204,7 +209,11 @@ static errint_t decode_body(struct dec *d, const struct oplog_walk *w, struct op
                 return -EBADMSG;
         r->kind = (enum oplog_kind)kind;
         if (kind == OPLOG_RESTART) {
-                (void)dec_u64(d); /* any value; it has done its work in the CRC */
+                const uint64_t value = dec_u64(d); /* any other has done its work in the CRC */
+                if (value >> 32 == OPLOG_REFRESHED_MAGIC) {
+                        r->kind = OPLOG_REFRESHED;
+                        r->pos.epoch = (uint32_t)value;
+                }
                 return tag == OPLOG_RESTART && low == w->salt ? dec_finish(d) : -EBADMSG;
         }
         if (tag & TAG_ABSOLUTE) {

@@ -2,7 +2,7 @@
  *
  * File: one header page, then half 0, then half 1, each (size / 2) bytes.
  *   header   "CoterieO"  u32 version (1)  16 bytes id  u64 size of both halves  u32 CRC-32C of what is before it; the record of
- *            pairing.h, if any; zeros to 4096
+ *            pairing.h and that of identities.h, if any; zeros to 4096
  *
  * A half: records. After a record that ends at offset p of the half the next one lies at p, or, after a flush, a restart or padding, at
  * one of the multiples of 512 behind p up to the next multiple of 4096: at the first place where a record fits.
@@ -21,6 +21,7 @@
  *   ADOPTED     3   always absolute: the adopted epoch, the sequence of the last operation
  *   PROMISED    4   always absolute: the promised epoch, likewise
  *   RESTART     5   u64, random: a record behind it fits behind no other; sequence 0 in `low`
+ *                   If its upper half is OPLOG_REFRESHED_MAGIC, the record is a REFRESHED, and the lower half is its value
  * The padding of a write may end in a stamp: oplog_stamp.h.
  * A small operation costs 8 bytes besides head and payload (9 with 128 bytes or more, one more with a payload). */
 #pragma once
@@ -32,6 +33,7 @@
 #define OPLOG_HEADER_SIZE 40u
 #define OPLOG_SECTOR 512u
 #define OPLOG_RESTART 5
+#define OPLOG_REFRESHED_MAGIC UINT64_C(0x31666552) /* "Ref1" */
 #define OPLOG_FRAME_MAX 7u /* varint n and crc */
 
 /* Where a chain of records has come to. */

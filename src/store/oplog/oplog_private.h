@@ -33,7 +33,7 @@ struct oplog {
         char *path;
         bool read_only;
         uint64_t half_size, life;
-        uint8_t header[OPLOG_HEADER_SIZE + PAIRING_SIZE]; /* as it was read */
+        uint8_t header[OPLOG_HEADER_SIZE + PAIRING_SIZE + IDENTITIES_SIZE]; /* as it was read */
         struct disk_file *writer; /* as level and method want it */
         struct disk_file *reader; /* page cache, read only */
         struct oplog_lazy lazy;

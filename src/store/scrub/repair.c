@@ -130,7 +130,7 @@ static errint_t create_staged(struct sqlite_store *s, const uint64_t *erased,
         if (erased) {
                 le_put(n->meta.database_id + ID_TAG_AT, *erased, sizeof(*erased));
                 HOLD(&s->lock);
-                n->whole.wanted = s->whole.wanted; /* so that step 4 needs next to no room */
+                n->copy.wanted = s->copy.wanted; /* so that step 4 needs next to no room */
         }
         errint_t r = home_open(&config, &n->home, &n->meta, &fresh, reason, sizeof(reason));
         if (r == 0 && !fresh)

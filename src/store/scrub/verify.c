@@ -11,6 +11,7 @@
 #include "history/repair/history_probe.h"
 #include "history/repair/history_scan.h"
 #include "home/home_move.h"
+#include "home/home_spare.h"
 #include "oplog/oplog_move.h"
 #include "scrub_disk.h"
 #include "store/files.h"
@@ -135,6 +136,8 @@ struct verification {
         struct home_meta meta;
         bool meta_known;
         uint64_t written_seq, promised, adopted;
+        bool is_backup; /* a copy of the database alone should have this many frames: */
+        unsigned frames;
 };
 
 /* Under home_lock, this changes with every transaction. */
@@ -191,6 +194,10 @@ static void compare(struct verification *v, const struct sqlite_store *copy, uin
 
         if (v->meta_known && !home_meta_equal(&copy->meta, &v->meta))
                 found(v, "%s: was overwritten by another copy", s->path);
+        if (v->is_backup && !tail_has_frames(copy->home, &copy->meta, v->frames))
+                found(v, "%s: its newest changes are damaged or were overwritten", s->path);
+        if (v->is_backup && !home_spares_are_sound(copy->home))
+                found(v, "%s: its copy of a large file is damaged", s->path);
         if (content_was_truncated(s->content))
                 found(v, "%s: was truncated", s->content_path);
         if (seq < v->written_seq)
@@ -284,6 +291,8 @@ static void begin(struct verification *v) {
         v->meta_known = !s->home_doubtful;
         HOLD(&s->lock);
         v->written_seq = MIN_OF(MAX_OF(oplog_written_seq(s->log), s->opened_seq), s->pos.seq);
+        v->is_backup = s->copy.wanted && s->copy.phase == COPY_APPENDS && v->meta_known;
+        v->frames = s->tail.written.frames;
         v->promised = s->replacing ? 0 : s->promised;
         v->adopted = s->replacing ? 0 : s->adopted;
 }

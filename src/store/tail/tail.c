@@ -1,20 +1,26 @@
 /* tail.c: see tail.h, and store/whole.h for the refresh. */
 #include "tail.h"
 
+#include "base/env.h"
 #include "base/failpoint.h"
 #include "base/hold.h"
+#include "home/home_spare.h"
 #include "store/whole.h"
 #include "store_private.h"
 #include "swap.h"
-#include "tail_frames.h"
 #include "tail_rows.h"
 
-/* A frame is written once and erased once. Beyond this size, a checkpoint costs less. */
-#define BODY_MAX (68 * KIB)
+/* Beyond this size, a checkpoint costs less than the frame and its share of the next one. */
+#define BODY_MAX (264 * KIB)
+
+static void refresh_done(struct tail_refresh *refresh) {
+        enc_done(&refresh->rows);
+        *refresh = (struct tail_refresh){0};
+}
 
 void tail_done(struct tail *t) {
         enc_done(&t->prefix);
-        enc_done(&t->rows);
+        refresh_done(&t->refresh);
         *t = (struct tail){0};
 }
 
@@ -27,181 +33,264 @@ static errint_t reopen_if_failed(struct sqlite_store *s, errint_t r) {
         return r;
 }
 
-/* --- after a checkpoint */
-
-static errint_t erase(struct sqlite_store *s) {
-        const struct tail_base base = tail_base_of(&s->meta);
-        cleanup_free uint8_t *tail = NULL;
-        CLEANUP(enc_done) struct enc blanks;
-
-        enc_init(&blanks, HOME_TAIL_SIZE);
-        errint_t r = home_read_tail(s->home, &tail);
-        if (r < 0)
-                return r;
-        const size_t in_use = tail_bytes_in_use(tail, &base);
-        while (blanks.err == 0 && blanks.len < in_use)
-                tail_frame_encode(&base, &(struct tail_frame){0}, &blanks);
-        if (in_use == 0 || blanks.err < 0)
-                return blanks.err;
-        failpoint_kill("tail.erase");
-        return reopen_if_failed(s, home_write_tail(s->home, blanks.data, blanks.len, 0, true));
+static errint_t write_at(struct sqlite_store *s, const struct enc *e, size_t offset) {
+        if (e->err < 0)
+                return e->err;
+        return reopen_if_failed(s, home_write_tail(s->home, e->data, e->len, offset));
 }
 
-void tail_renew(struct sqlite_store *s, bool whole) {
-        struct tail fresh = {.next_ino = s->meta.next_ino};
-        const bool wanted = whole && !s->meta.clean;
+static errint_t write_head(struct sqlite_store *s, enum tail_status status, const uint8_t *key) {
+        const struct tail_base base = tail_base_of(&s->meta);
+        CLEANUP(enc_done) struct enc head;
+
+        enc_init(&head, TAIL_CELL);
+        tail_head_encode(&base, status, key, &head);
+        return write_at(s, &head, 0);
+}
+
+/* 1: it says so. -ENOENT: there is no tail. */
+static errint_t head_says(struct home *h, const struct home_meta *meta, enum tail_status status) {
+        const struct tail_base base = tail_base_of(meta);
+        uint8_t head[TAIL_CELL];
+        errint_t r = home_read_tail_head(h, head, sizeof(head));
+
+        return r < 0 ? r : tail_head_says(head, &base, status);
+}
+
+static errint_t mark_stale(struct sqlite_store *s) {
         errint_t r = store_fresh_home(s);
 
         if (r == 0)
-                r = erase(s);
-        if (r == -ENOENT && wanted && ballast_is_held(s->ballast))
-                r = reopen_if_failed(s, home_create_tail(s->home));
-        enc_init(&fresh.prefix, TAIL_RAW_MAX);
-        fresh.open = r == 0 && wanted && home_read_tail_prefix(s->home, &fresh.prefix) == 0;
+                r = head_says(s->home, &s->meta, TAIL_STALE);
+        if (r == 0)
+                r = write_head(s, TAIL_STALE, NULL);
+        return MIN_OF(r, 0);
+}
+
+/* Overwrites each run of unused cells that lack their marks. */
+static errint_t blank_unmarked(struct sqlite_store *s, const struct home_tail *tail) {
+        const size_t cells = tail->size / TAIL_CELL;
+        errint_t r = 0;
+
+        for (size_t at = 1 + s->tail.written.cells; r == 0 && at < cells; at++) {
+                CLEANUP(enc_done) struct enc blanks;
+                const size_t first = at;
+                enc_init(&blanks, HOME_TAIL_MAX);
+                for (; at < cells && !tail_cell_is_marked(tail->data + (at * TAIL_CELL)); at++)
+                        tail_blank_encode(&blanks);
+                if (at > first)
+                        r = write_at(s, &blanks, first * TAIL_CELL);
+        }
+        return r;
+}
+
+/* --- checkpoints */
+
+bool tail_yields_to_readers(struct sqlite_store *s) {
+        return s->capture.kind == CHECKPOINT_NORMAL && !store_needs_checkpoint(s, 0) &&
+               !store_must_wait(&s->base);
+}
+
+errint_t tail_empty(struct home *h, const struct home_meta *meta) {
+        const struct tail_base base = tail_base_of(meta);
+        CLEANUP(enc_done) struct enc head = {0};
+        errint_t r = head_says(h, meta, TAIL_EMPTY);
+
+        if (r != 0)
+                return r > 0 || r == -ENOENT ? 0 : r;
+        enc_init(&head, TAIL_CELL);
+        tail_head_encode(&base, TAIL_EMPTY, NULL, &head);
+        return head.err ?: home_put_tail(h, head.data, head.len, 0);
+}
+
+static errint_t extend(struct sqlite_store *s, size_t kept) {
+        const struct tail_base base = tail_base_of(&s->meta);
+        CLEANUP(enc_done) struct enc all;
+
+        enc_init(&all, HOME_TAIL_MAX + TAIL_CELL);
+        tail_head_encode(&base, TAIL_EMPTY, NULL, &all);
+        enc_raw(&all, (const uint8_t[TAIL_CELL]){0}, TAIL_CELL - all.len);
+        while (all.err == 0 && all.len < HOME_TAIL_MAX)
+                tail_blank_encode(&all);
+        return all.err ?: reopen_if_failed(s, home_extend_tail(s->home, all.data, kept));
+}
+
+static bool should_have_tail(struct sqlite_store *s) {
         HOLD(&s->lock);
+        return s->copy.phase == COPY_APPENDS && !s->meta.clean && ballast_is_held(s->ballast);
+}
+
+/* After an error, the next refresh finds no tail or a damaged one, and takes a checkpoint. */
+void tail_renew(struct sqlite_store *s) {
+        CLEANUP(home_tail_done) struct home_tail tail = {0};
+
         tail_done(&s->tail);
-        s->tail = fresh;
+        s->tail.next_ino = s->meta.next_ino;
+        failpoint_kill("tail.renew");
+        errint_t r = store_fresh_home(s);
+        if (r == 0)
+                r = home_read_tail(s->home, &tail);
+        if (r < 0 && r != -ENOENT)
+                return;
+        if (tail.size < HOME_TAIL_MAX && should_have_tail(s) && extend(s, tail.size) == 0) {
+                home_tail_done(&tail);
+                (void)home_read_tail(s->home, &tail);
+        }
+        (void)blank_unmarked(s, &tail);
+}
+
+static bool is_behind(struct sqlite_store *s) {
+        HOLD(&s->lock);
+        return s->copy.wanted && copy_is_behind(&s->copy);
+}
+
+void tail_mark_if_stale(struct sqlite_store *s) {
+        if (!is_behind(s))
+                return;
+        (void)mark_stale(s); /* the caller has reported why nothing can be written */
+        HOLD(&s->lock);
+        copy_move(&s->copy, COPY_FRAME_FAILED, 0);
 }
 
 /* --- a refresh */
 
-bool whole_prepare_refresh(struct store *store, const struct state *state) {
-        struct sqlite_store *s = STORE_OF(store);
-        struct tail *t = &s->tail;
-        struct tree_usage usage;
-
-        HOLD(&s->lock);
-        if (!t->open || s->capture.active || s->replacing || store_usable(s) < 0)
+static bool frame_can_help(const struct sqlite_store *s) {
+        if (s->copy.phase != COPY_APPENDS && s->copy.phase != COPY_BEGINS_ANEW)
                 return false;
         if (s->dirty.settings != 0 || s->dirty.log) /* frames do not have those tables */
                 return false;
-        t->open = false; /* until the frame is written */
-        const struct tail_changes changes = {.state = state,
-                                             .dirty = &s->dirty,
-                                             .first_new_ino = t->next_ino,
-                                             .promised = s->promised,
-                                             .adopted = s->adopted};
-        enc_init(&t->rows, TAIL_RAW_MAX);
-        if (tail_rows_encode(&changes, &t->rows) < 0)
-                return false;
-        dirty_clear_recent(&s->dirty);
-        tree_usage(state->tree, &usage);
-        t->next_ino = usage.next_ino;
-        t->tick = ++s->tick;
-        return true;
+        return !s->capture.active && !s->replacing && store_usable(s) == 0;
 }
 
-/* Under home_lock. */
-static errint_t encode_frame(const struct sqlite_store *s, struct enc *e) {
-        const struct tail *t = &s->tail;
-        const struct tail_base base = tail_base_of(&s->meta);
-        struct tail_frame frame = {.number = t->frames + 1, .raw_len = t->rows.len};
-        cleanup_free uint8_t *body = xmalloc(BODY_MAX);
+void whole_prepare_refresh(struct store *store, const struct state *state) {
+        struct sqlite_store *s = STORE_OF(store);
+        struct tail_refresh *refresh = &s->tail.refresh;
+        struct tree_usage usage;
+
+        HOLD(&s->lock);
+        refresh_done(refresh);
+        if (!frame_can_help(s))
+                return;
+        refresh->anew = s->copy.phase == COPY_BEGINS_ANEW;
+        if (refresh->anew)
+                dirty_mark_all_recent(&s->dirty);
+        /* A failed checkpoint may have committed rows of any inode. */
+        const struct tail_changes changes = {
+                .state = state,
+                .dirty = &s->dirty,
+                .first_new_ino = refresh->anew ? UINT64_MAX : s->tail.next_ino,
+                .promised = s->promised,
+                .adopted = s->adopted};
+        enc_init(&refresh->rows, TAIL_RAW_MAX);
+        refresh->captured = tail_rows_encode(&changes, &refresh->rows) == 0;
+        dirty_clear_recent(&s->dirty);
+        tree_usage(state->tree, &usage);
+        refresh->next_ino = usage.next_ino;
+        refresh->seq = state->pos.seq;
+        refresh->tick = ++s->tick;
+}
+
+/* -EMSGSIZE: it does not fit into `room`. */
+static errint_t encode_frame(const struct tail *t, size_t room, struct enc *e) {
+        const struct enc *rows = &t->refresh.rows;
+        const size_t body_max = t->refresh.anew ? room : BODY_MAX;
+        struct tail_frame frame = {.number = t->written.frames + 1, .raw_len = rows->len};
+        cleanup_free uint8_t *body = xmalloc(body_max);
         const struct zstd_prefix prefix = {t->prefix.data, t->prefix.len};
-        errint_t r =
-                compress_zstd_after(prefix, t->rows.data, t->rows.len, body, BODY_MAX, &frame.len);
+        errint_t r = compress_zstd_after(prefix, rows->data, rows->len, body, body_max, &frame.len);
 
         if (r < 0)
-                return r;
+                return r == -ENOMEM ? r : -EMSGSIZE;
         frame.body = body;
-        tail_frame_encode(&base, &frame, e);
+        enc_init(e, room);
+        tail_frame_encode(t->written.key, &frame, e);
         return e->err;
+}
+
+/* The file is stale until the head has the new key. */
+static errint_t begin_anew(struct sqlite_store *s) {
+        s->tail.written = (struct tail_written){0};
+        return home_lacks_spares(s->home) ? -ENOSPC : mark_stale(s);
+}
+
+/* Another program may have overwritten the file, or a failed checkpoint may have been committed. */
+static bool is_as_written(struct sqlite_store *s) {
+        const unsigned frames = s->tail.written.frames;
+
+        if (frames == 0)
+                return head_says(s->home, &s->meta, TAIL_EMPTY) > 0 &&
+                       s->meta.next_ino == s->tail.next_ino;
+        return tail_has_frames(s->home, &s->meta, frames);
+}
+
+static errint_t begin_frames(struct sqlite_store *s) {
+        struct tail *t = &s->tail;
+
+        env_random_bytes(t->written.key, sizeof(t->written.key));
+        enc_done(&t->prefix);
+        enc_init(&t->prefix, TAIL_RAW_MAX);
+        return home_read_tail_prefix(s->home, &t->prefix);
+}
+
+static errint_t append(struct sqlite_store *s) {
+        struct tail *t = &s->tail;
+        CLEANUP(home_tail_done) struct home_tail tail = {0};
+        CLEANUP(enc_done) struct enc frame = {0};
+
+        errint_t r = store_fresh_home(s) ?: home_read_tail(s->home, &tail);
+        if (r == 0 && t->refresh.anew)
+                r = begin_anew(s);
+        else if (r == 0 && !is_as_written(s))
+                r = -EBADMSG;
+        if (r == 0)
+                r = blank_unmarked(s, &tail);
+        if (r == 0 && t->written.frames == 0)
+                r = begin_frames(s);
+        const size_t offset = (1 + t->written.cells) * TAIL_CELL;
+        if (r == 0)
+                r = encode_frame(t, tail.size - offset, &frame);
+        if (r == 0)
+                r = write_at(s, &frame, offset);
+        if (r == 0 && t->written.frames == 0)
+                r = write_head(s, TAIL_HAS_FRAMES, t->written.key);
+        if (r < 0)
+                return r;
+        t->written.frames++;
+        t->written.cells += frame.len / TAIL_CELL;
+        t->next_ino = t->refresh.next_ino;
+        SWAP(t->prefix, t->refresh.rows);
+        return 0;
+}
+
+static enum copy_phase move(struct sqlite_store *s, enum copy_event event) {
+        HOLD(&s->lock);
+        copy_move(&s->copy, event, s->tail.refresh.tick);
+        return s->copy.phase;
+}
+
+static errint_t refresh(struct sqlite_store *s) {
+        const errint_t checked = store_check_files(s);
+
+        HOLD(&s->home_lock);
+        if (checked == 0 && s->tail.refresh.captured && append(s) == 0) {
+                (void)move(s, COPY_FRAME_WRITTEN);
+                return 0;
+        }
+        /* Nothing is added to another copy. */
+        if (move(s, COPY_FRAME_FAILED) != COPY_STUCK || checked < 0)
+                return -EAGAIN;
+        (void)mark_stale(s); /* else nothing at all can be written */
+        return store_hold_ballast(s) ? -EAGAIN : -ENOSPC;
 }
 
 errint_t whole_run_refresh(struct store *store) {
         struct sqlite_store *s = STORE_OF(store);
-        struct tail *t = &s->tail;
-        CLEANUP(enc_done) struct enc frame = {0};
-        errint_t r = store_check_files(s); /* nothing is added to another copy */
+        errint_t r = refresh(s);
 
-        HOLD(&s->home_lock);
-        enc_init(&frame, HOME_TAIL_SIZE - t->used);
-        if (r == 0)
-                r = s->home_doubtful ? -EAGAIN : encode_frame(s, &frame);
-        if (r == 0)
-                r = reopen_if_failed(
-                        s, home_write_tail(s->home, frame.data, frame.len, t->used, false));
-        if (r < 0)
-                return r;
-        metric_add(s->metrics, METRIC_REFRESHES, 1);
-        HOLD_AS(hold_lock, &s->lock);
-        enc_done(&t->prefix);
-        t->prefix = t->rows;
-        t->rows = (struct enc){0};
-        t->frames++;
-        t->used += frame.len;
-        t->open = true;
-        s->whole.covered = t->tick;
-        return 0;
-}
-
-/* --- reading */
-
-struct reader {
-        struct home *home;
-        struct home_meta *meta;
-        struct enc prefix; /* after a frame: its rows */
-};
-
-static errint_t unpack_frame(void *reader, const struct tail_frame *frame) {
-        struct reader *x = reader;
-        CLEANUP(enc_done) struct enc rows;
-        errint_t r = 0;
-
-        enc_init(&rows, TAIL_RAW_MAX);
-        if (frame->number == 1)
-                r = home_read_tail_prefix(x->home, &x->prefix);
-        uint8_t *raw = enc_space(&rows, frame->raw_len);
-        const struct zstd_prefix prefix = {x->prefix.data, x->prefix.len};
-        if (r == 0)
-                r = rows.err
-                            ?: decompress_zstd_after(prefix, frame->body, frame->len, raw,
-                                                     rows.len);
-        SWAP(x->prefix, rows);
+        if (r == 0) {
+                metric_add(s->metrics, METRIC_REFRESHES, 1);
+                (void)store_log_refresh(s, s->tail.refresh.seq); /* it remembers any trouble */
+        }
+        refresh_done(&s->tail.refresh);
         return r;
-}
-
-static errint_t apply_frame(void *reader, const struct tail_frame *frame) {
-        struct reader *x = reader;
-        errint_t r = unpack_frame(x, frame);
-
-        if (r == 0 && frame->number == 1) /* the transaction is never committed */
-                r = home_begin(x->home);
-        return r ?: tail_rows_put(x->home, x->meta, x->prefix.data, x->prefix.len);
-}
-
-static errint_t note_seq(void *reader, const struct tail_frame *frame) {
-        struct reader *x = reader;
-        errint_t r = unpack_frame(x, frame);
-
-        if (r == 0)
-                x->meta->pos.seq = tail_rows_seq(x->prefix.data, x->prefix.len);
-        return r;
-}
-
-static errint_t read_frames(struct home *h, struct home_meta *meta, tail_frame_fn fn) {
-        const struct tail_base base = tail_base_of(meta);
-        struct reader reader = {.home = h, .meta = meta};
-        cleanup_free uint8_t *tail = NULL;
-
-        if (meta->clean) /* the tables have everything */
-                return 0;
-        errint_t r = home_read_tail(h, &tail);
-        if (r < 0)
-                return r == -ENOENT ? 0 : r;
-        enc_init(&reader.prefix, TAIL_RAW_MAX);
-        r = tail_each_frame(tail, &base, fn, &reader);
-        enc_done(&reader.prefix);
-        return r == -EMSGSIZE ? -EBADMSG : r;
-}
-
-errint_t tail_apply(struct home *h, struct home_meta *meta) {
-        return read_frames(h, meta, apply_frame);
-}
-
-uint64_t tail_last_seq(struct home *h, const struct home_meta *meta) {
-        struct home_meta last = *meta;
-
-        last.pos.seq = 0;
-        return read_frames(h, &last, note_seq) == 0 ? last.pos.seq : 0;
 }

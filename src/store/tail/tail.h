@@ -1,37 +1,51 @@
 /* tail.h (private to store): keeps a copy of the database fresh between checkpoints
  * (docs/internals/decisions/0040-config-db-alone.md).
  *
- * A refresh appends one frame to a blob in the database, the tail. The frame has the rows that have
- * changed since the previous frame or checkpoint, and is compressed with what came before it as
- * the prefix. It needs neither journal nor flush, because the daemon has its log. The tail is
- * loaded only for a lone copy of the file, or if the log falls short of it (tail_ahead.h).
+ * A refresh appends one frame to the tail, which is a few blobs in the database. The frame has the
+ * rows that have changed since the previous frame or checkpoint, and is compressed with what came
+ * before it as the prefix. It needs no journal, because the daemon has its log. The tail is loaded
+ * only for a lone copy of the file, or if the log falls short of it (tail_ahead.h).
  *
- * Each checkpoint erases the tail after its commit, and opens it for appending if the file is whole
- * then. Whatever goes wrong leaves the tail closed, so that a refresh takes a checkpoint. */
+ * Each checkpoint empties the tail in its transaction. copy_state.h says what follows a failure. */
 #pragma once
 
-#include "home/home.h"
+#include "tail_frames.h"
 
 struct sqlite_store;
 
-/* Zeros are a closed tail. The fields are protected by the store's lock, and belong to whoever runs
- * a checkpoint or a refresh, of which there is one at a time. */
+/* Begins as zeros. It belongs to whoever runs a checkpoint or a refresh, of which there is one at a
+ * time. Only `written` is read by others, under home_lock. */
 struct tail {
-        bool open;         /* the file lacks only what the dirty set marks as recent */
+        struct tail_written written;
         uint64_t next_ino; /* as the file has it, with its tail */
-        unsigned frames;
-        size_t used;
-        struct enc prefix; /* for compressing the next frame */
-        /* Of the refresh that is under way: */
-        struct enc rows;
-        uint64_t tick;
+        struct enc prefix; /* for compressing the next frame, unless that is the first */
+        struct tail_refresh {
+                bool captured; /* else no frame can be written */
+                bool anew;
+                struct enc rows;
+                uint64_t tick, seq, next_ino;
+        } refresh; /* that is under way */
 };
 void tail_done(struct tail *t);
 
-/* After a checkpoint, under home_lock. `whole`: the file has every content. */
-void tail_renew(struct sqlite_store *s, bool whole);
-/* Adds the frames to a database that is open for reading, in memory, and moves `meta` on.
- * Errors are those of tail_each_frame and of the disk. */
+/* --- For checkpoints, under home_lock. */
+
+/* True: nothing waits for the running checkpoint, so it must not tear what sqlite3 reads. */
+bool tail_yields_to_readers(struct sqlite_store *s);
+/* In the transaction that commits `meta`. */
+errint_t tail_empty(struct home *h, const struct home_meta *meta);
+/* After that commit. Creates the tail if there is room, and clears what would pass for damage. */
+void tail_renew(struct sqlite_store *s);
+/* If the file is behind, a copy of it is refused from now on, until a refresh or a checkpoint. */
+void tail_mark_if_stale(struct sqlite_store *s);
+
+/* --- Reading (tail_read.c). Errors are those of tail_each_frame and of the disk. */
+
+/* Adds the frames to a database that is open for reading, in memory, and moves `meta` on. */
 errint_t tail_apply(struct home *h, struct home_meta *meta);
-/* The sequence number that tail_apply would reach; 0 without frames, or if they cannot be read. */
+/* The sequence number that tail_apply would reach. -ENOENT: there is no tail. */
+errint_t tail_position(struct home *h, const struct home_meta *meta, uint64_t *ret_seq);
+/* The same, but 0 after an error. */
 uint64_t tail_last_seq(struct home *h, const struct home_meta *meta);
+/* True: a reader would find exactly so many frames. */
+bool tail_has_frames(struct home *h, const struct home_meta *meta, unsigned n);

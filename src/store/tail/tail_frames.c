@@ -1,124 +1,241 @@
 /* tail_frames.c: see tail_frames.h. */
 #include "tail_frames.h"
 
-#define TAIL_VERSION 1u
-#define HEADER_SIZE  35u
-#define CHECKED_SIZE (HEADER_SIZE - 4)
+#include "tail_v1.h"
 
-static_assert(HOME_TAIL_SIZE % TAIL_CELL == 0, "the tail has whole cells");
-static_assert(HOME_TAIL_SIZE / TAIL_CELL <= UINT16_MAX, "a frame's number has 16 bits");
+#include <nettle/chacha.h>
 
-struct header {
-        unsigned version;
-        uint64_t generation, history;
-        struct tail_frame frame;
-        uint32_t body_crc;
-};
+#define TAIL_VERSION 2u
+#define MARK_SIZE    8u
+#define NUMBER_SIZE  2u
+#define CHECKED_SIZE (TAIL_CELL - (2 * MARK_SIZE) - 4)
+#define DATA_SIZE    (CHECKED_SIZE - NUMBER_SIZE)
+#define LENGTHS_SIZE 8u
 
-struct tail_base tail_base_of(const struct home_meta *meta) {
-        struct tail_base base = {.generation = meta->pairing.generation,
-                                 .history = meta->history.lo};
+static_assert(TAIL_CELL <= 512 - 4, "at most one sector ends in a cell, besides SQLite's pointer");
+static_assert(HOME_TAIL_MAX / TAIL_CELL <= UINT16_MAX, "a frame's number has 16 bits");
 
-        memcpy(base.database_id, meta->database_id, sizeof(base.database_id));
-        return base;
-}
-
-static uint32_t header_crc(const struct tail_base *base, const uint8_t *header) {
-        const uint32_t crc = crc32c(0, base->database_id, sizeof(base->database_id));
-
-        return crc32c(crc, header, CHECKED_SIZE);
-}
-
-static size_t padded_size(const struct tail_frame *frame) {
-        return (HEADER_SIZE + frame->len + TAIL_CELL - 1) / TAIL_CELL * TAIL_CELL;
-}
-
-void tail_frame_encode(const struct tail_base *base, const struct tail_frame *frame,
-                       struct enc *e) {
-        static const uint8_t zeros[TAIL_CELL];
-        const size_t start = e->len;
-
-        enc_u8(e, TAIL_VERSION);
-        enc_u64(e, base->generation);
-        enc_u64(e, base->history);
-        enc_u16(e, (uint16_t)frame->number);
-        enc_u32(e, (uint32_t)frame->len);
-        enc_u32(e, (uint32_t)frame->raw_len);
-        enc_u32(e, frame->len > 0 ? crc32c(0, frame->body, frame->len) : 0);
-        if (e->err < 0)
-                return;
-        enc_u32(e, header_crc(base, e->data + start));
-        enc_raw(e, frame->body, frame->len);
-        enc_raw(e, zeros, padded_size(frame) - HEADER_SIZE - frame->len);
-}
-
-/* False: the cell does not begin with a header. */
-static bool header_decode(const uint8_t *cell, const struct tail_base *base, struct header *ret) {
+static uint32_t u32_at(const uint8_t *p) {
         struct dec d;
 
-        dec_init(&d, cell, HEADER_SIZE);
-        ret->version = dec_u8(&d);
-        ret->generation = dec_u64(&d);
-        ret->history = dec_u64(&d);
-        ret->frame.number = dec_u16(&d);
-        ret->frame.len = dec_u32(&d);
-        ret->frame.raw_len = dec_u32(&d);
-        ret->frame.body = cell + HEADER_SIZE;
-        ret->body_crc = dec_u32(&d);
-        return ret->version != 0 && dec_u32(&d) == header_crc(base, cell);
+        dec_init(&d, p, 4);
+        return dec_u32(&d);
 }
 
-static bool is_later(const struct header *h, const struct tail_base *base) {
-        return base->generation != 0 && h->generation > base->generation;
+/* --- cells */
+
+static uint32_t tag_of(const uint8_t key[TAIL_KEY_SIZE]) {
+        return crc32c(0, key, TAIL_KEY_SIZE) | 1;
 }
 
-static bool cell_is_unused(const uint8_t *cell, const struct tail_base *base) {
-        static const uint8_t zeros[TAIL_CELL];
-        struct header h;
+static uint32_t tag_crc(uint32_t tag) {
+        uint8_t bytes[4];
 
-        if (!header_decode(cell, base, &h))
-                return memcmp(cell, zeros, TAIL_CELL) == 0;
-        return h.frame.number == 0 && !is_later(&h, base) &&
-               memcmp(cell + HEADER_SIZE, zeros, TAIL_CELL - HEADER_SIZE) == 0;
+        le_put(bytes, tag, sizeof(bytes));
+        return crc32c(0, bytes, sizeof(bytes));
 }
 
-size_t tail_bytes_in_use(const uint8_t *tail, const struct tail_base *base) {
-        size_t end = HOME_TAIL_SIZE;
+static void cell_encode(uint32_t tag, unsigned number, const uint8_t *data, struct enc *e) {
+        uint8_t checked[CHECKED_SIZE];
 
-        while (end > 0 && cell_is_unused(tail + end - TAIL_CELL, base))
-                end -= TAIL_CELL;
-        return end;
+        le_put(checked, number, NUMBER_SIZE);
+        memcpy(checked + NUMBER_SIZE, data, DATA_SIZE);
+        enc_u32(e, tag);
+        enc_u32(e, tag_crc(tag));
+        enc_raw(e, checked, sizeof(checked));
+        enc_u32(e, crc32c(tag_crc(tag), checked, sizeof(checked)));
+        enc_u32(e, tag);
+        enc_u32(e, tag_crc(tag));
 }
 
-/* `room` is what the tail has from the header on. */
-static bool is_complete(const struct header *h, size_t room) {
-        return h->frame.len <= room - HEADER_SIZE &&
-               crc32c(0, h->frame.body, h->frame.len) == h->body_crc;
+void tail_blank_encode(struct enc *e) {
+        cell_encode(0, 0, (const uint8_t[DATA_SIZE]){0}, e);
 }
 
-errint_t tail_each_frame(const uint8_t *tail, const struct tail_base *base, tail_frame_fn fn,
-                         void *ctx) {
-        unsigned expected = 1;
+static bool is_mark(const uint8_t *p) {
+        return u32_at(p + 4) == tag_crc(u32_at(p));
+}
 
-        for (size_t at = 0; at < HOME_TAIL_SIZE; at += TAIL_CELL) {
-                struct header h;
-                if (!header_decode(tail + at, base, &h))
-                        continue;
-                if (is_later(&h, base))
-                        return -EBADMSG;
-                if (h.frame.number == 0 || h.history != base->history)
-                        continue;
-                if (h.version != TAIL_VERSION)
-                        return -ENOTSUP;
-                if (h.frame.number != expected || h.frame.raw_len > TAIL_RAW_MAX)
-                        return -EBADMSG;
-                if (!is_complete(&h, HOME_TAIL_SIZE - at))
-                        continue;
-                errint_t r = fn(ctx, &h.frame);
-                if (r < 0)
-                        return r;
-                expected++;
-                at += padded_size(&h.frame) - TAIL_CELL;
-        }
+static const uint8_t *last_mark(const uint8_t *cell) {
+        return cell + TAIL_CELL - MARK_SIZE;
+}
+
+bool tail_cell_is_marked(const uint8_t *cell) {
+        return is_mark(cell) && is_mark(last_mark(cell));
+}
+
+static bool has_other_tag(const uint8_t *cell, uint32_t tag) {
+        return (is_mark(cell) && u32_at(cell) != tag) ||
+               (is_mark(last_mark(cell)) && u32_at(last_mark(cell)) != tag);
+}
+
+/* The number of the frame that the cell is a sound part of, or 0. */
+static unsigned number_in(const uint8_t *cell, uint32_t tag) {
+        const uint8_t *checked = cell + MARK_SIZE;
+
+        if (u32_at(checked + CHECKED_SIZE) != crc32c(tag_crc(tag), checked, CHECKED_SIZE))
+                return 0;
+        return u32_at(checked) & UINT16_MAX;
+}
+
+/* --- the head */
+
+void tail_head_encode(const struct tail_base *base, enum tail_status status, const uint8_t *key,
+                      struct enc *e) {
+        static const uint8_t no_key[TAIL_KEY_SIZE];
+        const struct tail_frame frame = {.number = status,
+                                         .body = status == TAIL_HAS_FRAMES ? key : no_key,
+                                         .len = TAIL_KEY_SIZE};
+
+        tail_header_encode(base, TAIL_VERSION, &frame, e);
+}
+
+bool tail_head_says(const uint8_t *head, const struct tail_base *base, enum tail_status status) {
+        struct tail_header h;
+
+        if (!tail_header_decode(head, base, &h) || tail_header_is_later(&h, base))
+                return false;
+        return h.version == TAIL_VERSION && h.frame.number == status &&
+               (status == TAIL_EMPTY || h.history == base->history);
+}
+
+/* --- frames */
+
+static void begin_cipher(struct chacha_ctx *cipher, const uint8_t key[TAIL_KEY_SIZE],
+                         unsigned number) {
+        uint8_t padded[CHACHA_KEY_SIZE] = {0};
+        uint8_t nonce[CHACHA_NONCE_SIZE];
+
+        memcpy(padded, key, TAIL_KEY_SIZE);
+        le_put(nonce, number, sizeof(nonce));
+        chacha_set_key(cipher, padded);
+        chacha_set_nonce(cipher, nonce);
+}
+
+/* In place. Decrypting is the same. */
+static void encrypt_frame(const uint8_t key[TAIL_KEY_SIZE], unsigned number, uint8_t *p, size_t n) {
+        struct chacha_ctx cipher;
+
+        begin_cipher(&cipher, key, number);
+        chacha_crypt(&cipher, n, p, p);
+}
+
+static size_t cells_for(size_t body_len) {
+        return (LENGTHS_SIZE + body_len + DATA_SIZE - 1) / DATA_SIZE;
+}
+
+void tail_frame_encode(const uint8_t key[TAIL_KEY_SIZE], const struct tail_frame *frame,
+                       struct enc *e) {
+        const size_t cells = cells_for(frame->len);
+        cleanup_free uint8_t *data = xcalloc(cells, DATA_SIZE);
+
+        le_put(data, frame->len, 4);
+        le_put(data + 4, frame->raw_len, 4);
+        memcpy(data + LENGTHS_SIZE, frame->body, frame->len);
+        encrypt_frame(key, frame->number, data, cells * DATA_SIZE);
+        for (size_t i = 0; i < cells; i++)
+                cell_encode(tag_of(key), frame->number, data + (i * DATA_SIZE), e);
+}
+
+struct walk {
+        const uint8_t *tail, *key;
+        uint32_t tag;
+        size_t at, end; /* in cells */
+        unsigned number;
+        struct enc data; /* of that frame, as far as it has been read */
+};
+
+/* -ENODATA: the cell was not written. */
+static errint_t take_cell(struct walk *w) {
+        if (w->at == w->end)
+                return -ENODATA;
+        const uint8_t *cell = w->tail + (w->at * TAIL_CELL);
+        if (number_in(cell, w->tag) != w->number)
+                return has_other_tag(cell, w->tag) ? -ENODATA : -EBADMSG;
+        enc_raw(&w->data, cell + MARK_SIZE + NUMBER_SIZE, DATA_SIZE);
+        w->at++;
+        return w->data.err;
+}
+
+static errint_t take_frame(struct walk *w, struct tail_frame *ret) {
+        uint8_t lengths[LENGTHS_SIZE];
+
+        enc_reset(&w->data);
+        errint_t r = take_cell(w);
+        if (r < 0)
+                return r;
+        memcpy(lengths, w->data.data, sizeof(lengths));
+        encrypt_frame(w->key, w->number, lengths, sizeof(lengths));
+        const size_t len = u32_at(lengths), raw_len = u32_at(lengths + 4);
+        if (len > HOME_TAIL_MAX || cells_for(len) - 1 > w->end - w->at || raw_len > TAIL_RAW_MAX)
+                return -EBADMSG;
+        for (size_t i = 1; r == 0 && i < cells_for(len); i++)
+                r = take_cell(w);
+        if (r < 0)
+                return r;
+        encrypt_frame(w->key, w->number, w->data.data, w->data.len);
+        *ret = (struct tail_frame){w->number, w->data.data + LENGTHS_SIZE, len, raw_len};
         return 0;
+}
+
+/* It looks only to the end of the row, since a slow dump reads the next one at a later time. */
+static bool later_frame_follows(const struct walk *w) {
+        const size_t row = w->at * TAIL_CELL / HOME_TAIL_ROW;
+        const size_t end = MIN_OF(w->end, (row + 1) * HOME_TAIL_ROW / TAIL_CELL);
+
+        for (size_t at = w->at; at < end; at++) {
+                const uint8_t *cell = w->tail + (at * TAIL_CELL);
+                if (u32_at(cell) == w->tag && number_in(cell, w->tag) > w->number)
+                        return true;
+        }
+        return false;
+}
+
+static errint_t walk_frames(const struct home_tail *tail, const uint8_t *key, tail_frame_fn fn,
+                            void *ctx) {
+        struct walk w = {.tail = tail->data,
+                         .key = key,
+                         .tag = tag_of(key),
+                         .at = 1,
+                         .end = tail->size / TAIL_CELL,
+                         .number = 1};
+        struct tail_frame frame;
+        errint_t r;
+
+        enc_init(&w.data, HOME_TAIL_MAX);
+        while ((r = take_frame(&w, &frame)) == 0 && (r = fn(ctx, &frame)) == 0)
+                w.number++;
+        enc_done(&w.data);
+        if (r != -ENODATA)
+                return r;
+        return later_frame_follows(&w) ? -EBADMSG : 0;
+}
+
+static bool has_any_mark(const struct home_tail *tail) {
+        for (size_t at = TAIL_CELL; at + TAIL_CELL <= tail->size; at += TAIL_CELL)
+                if (tail_cell_is_marked(tail->data + at))
+                        return true;
+        return false;
+}
+
+errint_t tail_each_frame(const struct home_tail *tail, const struct tail_base *base,
+                         tail_frame_fn fn, void *ctx) {
+        struct tail_header h;
+        const bool has_head = tail_header_decode(tail->data, base, &h);
+
+        if (!has_head && has_any_mark(tail))
+                return -EBADMSG;
+        if (!has_head || h.version == 1)
+                return tail_v1_each_frame(tail->data, base, fn, ctx);
+        if (tail_header_is_later(&h, base))
+                return -EBADMSG;
+        if (h.frame.number == TAIL_EMPTY || h.history != base->history)
+                return 0;
+        if (h.version != TAIL_VERSION)
+                return -ENOTSUP;
+        if (h.frame.number == TAIL_STALE)
+                return -ESTALE;
+        if (h.frame.len != TAIL_KEY_SIZE || !tail_header_has_body(&h, TAIL_CELL))
+                return -EBADMSG;
+        return walk_frames(tail, h.frame.body, fn, ctx);
 }

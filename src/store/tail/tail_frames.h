@@ -1,49 +1,57 @@
 /* tail_frames.h (private to store): the layout of the tail. Pure.
  *
- * The tail is a series of cells of 64 bytes. A frame is a header and a body, padded to whole cells.
- * A blank is a header without a body; it fills each cell that a checkpoint has erased.
+ * The tail is a series of cells. The first has the head, which is a header (tail_header.h) of
+ * version 2. Its number is an enum tail_status, and its body is a random key. The frames follow,
+ * each in whole cells. They are encrypted with that key, so replacing the head erases them all.
  *
- *   header  u8 version (1), u64 generation, u64 base, u16 number, u32 length of the body,
- *           u32 raw length, u32 CRC of the body, u32 CRC of the database's id and the header
+ *   cell    mark, u16 number of the frame, data, u32 CRC of the tag, number and data, mark
+ *   mark    u32 tag, u32 CRC of the tag. The tag is derived from the key; a blank cell has 0
+ *   frame   u32 length of the body, u32 raw length, the body, zeros; ChaCha20 with its number
  *
  * A program that copies the file reads its pages one after the other, and a power cut keeps any of
- * the sectors. So a reader can find these cases:
+ * the sectors. A cell is shorter than a sector, so one of its ends is then wholly old or wholly new.
+ * A reader can find these cases:
  *
- * - The last frame is incomplete. It was being appended, and the state before it counts.
- * - Frames have another base. They are left from an earlier checkpoint, and are ignored.
- * - A frame follows one that is missing, or a header has a later generation than the tables. The
+ * - The next cell has a mark with another tag. Its frame was not written, or not completely, and the
+ *   state before it counts.
+ * - The next cell has a wrong checksum, and no such mark. It is damaged, and the copy is refused.
+ * - A frame follows one that is missing, or the head has a later generation than the tables. The
  *   copy then lacks changes of unknown age, and is refused. */
 #pragma once
 
 #include "home/home_tail.h"
+#include "tail_header.h"
 
-#define TAIL_CELL    64u
-#define TAIL_RAW_MAX (512 * KIB) /* of a body, before compression */
+#define TAIL_CELL     384u
+#define TAIL_KEY_SIZE 16u
 
-/* The checkpoint that frames follow. */
-struct tail_base {
-        uint8_t database_id[16];
-        uint64_t generation; /* see files/pairing.h; 0: unknown */
-        uint64_t history;    /* the low half, which identifies the position */
-};
-struct tail_base tail_base_of(const struct home_meta *meta);
-
-struct tail_frame {
-        unsigned number; /* from 1 */
-        const uint8_t *body;
-        size_t len, raw_len;
+enum tail_status {
+        TAIL_EMPTY,
+        TAIL_HAS_FRAMES,
+        TAIL_STALE, /* the file lacks changes, and cannot get them */
 };
 
-/* Appends whole cells to `e`. A frame of all zeros gives a blank. */
-void tail_frame_encode(const struct tail_base *base, const struct tail_frame *frame, struct enc *e);
+/* The frames since the last checkpoint. Zeros: there are none. */
+struct tail_written {
+        uint8_t key[TAIL_KEY_SIZE];
+        unsigned frames;
+        size_t cells;
+};
 
-/* Of the functions below, `tail` has HOME_TAIL_SIZE bytes. */
+/* These append to `e`. The head belongs at offset 0, and only TAIL_HAS_FRAMES needs `key`. */
+void tail_head_encode(const struct tail_base *base, enum tail_status status, const uint8_t *key,
+                      struct enc *e);
+void tail_frame_encode(const uint8_t key[TAIL_KEY_SIZE], const struct tail_frame *frame,
+                       struct enc *e);
+void tail_blank_encode(struct enc *e);
 
-/* How many bytes at its beginning must be overwritten with blanks, so that it holds nothing. */
-size_t tail_bytes_in_use(const uint8_t *tail, const struct tail_base *base);
+/* `head` has TAIL_CELL bytes. */
+bool tail_head_says(const uint8_t *head, const struct tail_base *base, enum tail_status status);
+/* False: a frame that ends before this cell, or is torn in it, would be taken for a damaged one. */
+bool tail_cell_is_marked(const uint8_t *cell);
 
-/* Calls `fn` for the frames of `base`, in order, until it fails. -EBADMSG: the copy must be
- * refused, see above. -ENOTSUP: a frame of `base` has a newer version. */
-typedef errint_t (*tail_frame_fn)(void *ctx, const struct tail_frame *frame);
-errint_t tail_each_frame(const uint8_t *tail, const struct tail_base *base, tail_frame_fn fn,
-                         void *ctx);
+/* Calls `fn` for the frames of `base`, in order, until it fails. It reads version 1 too.
+ * -EBADMSG: the copy must be refused, see above. -ESTALE: its status is TAIL_STALE. -ENOTSUP: it has
+ * a newer version. */
+errint_t tail_each_frame(const struct home_tail *tail, const struct tail_base *base,
+                         tail_frame_fn fn, void *ctx);

@@ -1,5 +1,6 @@
 /* tail.c: a lone copy of the database has what was appended to its tail, and the store loses
  * nothing whatever happens to the tail. */
+#include "files/origin.h"
 #include "home/home_private.h"
 #include "store/whole.h"
 #include "store_helper.h"
@@ -32,7 +33,8 @@ static void begin(struct bed *b) {
 }
 
 static bool append(struct bed *b) {
-        return whole_prepare_refresh(b->r.store, &b->r.state) && whole_run_refresh(b->r.store) == 0;
+        whole_prepare_refresh(b->r.store, &b->r.state);
+        return whole_run_refresh(b->r.store) == 0;
 }
 
 static void edit(struct bed *b, const char *name, size_t size) {
@@ -111,6 +113,30 @@ static size_t offset_in(const GByteArray *copy, const void *p, size_t n) {
         return found ? (size_t)(found - copy->data) : SIZE_MAX;
 }
 
+static struct home *open_copy(struct simdisk *disk, const GByteArray *copy, struct home_meta *meta) {
+        static struct metrics metrics;
+        const struct store_config config = {
+                .path = DB, .read_only = true, .disk = simdisk_disk(disk), .metrics = &metrics};
+        CLEANUP(disk_closep) struct disk_file *f = NULL;
+        struct home *h = NULL;
+        char reason[256];
+
+        OK(disk_open(simdisk_disk(disk), DB, DISK_CREATE, &f));
+        OK(disk_pwrite(f, copy->data, copy->len, 0));
+        OK(home_open(&config, &h, meta, &(bool){false}, reason, sizeof(reason)));
+        return h;
+}
+
+static size_t head_offset(const GByteArray *copy) {
+        CLEANUP(simdisk_freep) struct simdisk *disk = simdisk_new(NULL);
+        struct home *h = open_copy(disk, copy, &(struct home_meta){0});
+        uint8_t head[TAIL_HEADER_SIZE];
+
+        OK(home_read_tail_head(h, head, sizeof(head)));
+        home_close(h);
+        return offset_in(copy, head, sizeof(head));
+}
+
 START_TEST(a_copy_has_any_changes) {
         unsigned appended = 0;
         struct bed b;
@@ -143,16 +169,19 @@ START_TEST(an_append_writes_only_its_pages) {
         for (b.r.epoch = 2; b.r.epoch < 200; b.r.epoch++) /* a lineage of 16 KiB */
                 bed_file(&b, "first", 10);
         checkpoint(&b);
+        edit(&b, "file", KIB); /* the first one writes the head too */
         for (int i = 0; i < 20; i++) {
-                const size_t used = store_of(&b)->tail.used;
+                const size_t cells = store_of(&b)->tail.written.cells;
                 bed_file(&b, "file", KIB);
-                const uint64_t written = simdisk_bytes_written(b.disk, NULL);
+                const uint64_t written = simdisk_bytes_written(b.disk, DB);
                 const uint64_t flushes = simdisk_calls(b.disk, SIMDISK_SYNC | SIMDISK_SYNC_DIR);
                 ck_assert(append(&b));
-                ck_assert_uint_le(store_of(&b)->tail.used - used, KIB + 512);
-                ck_assert_uint_le(simdisk_bytes_written(b.disk, NULL) - written,
+                ck_assert_uint_le((store_of(&b)->tail.written.cells - cells) * TAIL_CELL,
+                                  KIB + 512);
+                ck_assert_uint_le(simdisk_bytes_written(b.disk, DB) - written,
                                   UINT64_C(2) * HOME_PAGE_SIZE);
-                ck_assert_uint_eq(simdisk_calls(b.disk, SIMDISK_SYNC | SIMDISK_SYNC_DIR), flushes);
+                ck_assert_uint_eq(simdisk_calls(b.disk, SIMDISK_SYNC | SIMDISK_SYNC_DIR),
+                                  flushes + 1);
         }
         expect_fresh(&b);
         bed_end(&b);
@@ -171,7 +200,7 @@ START_TEST(what_does_not_fit_takes_a_checkpoint) {
         OK(rig_log(&b.r, 5, "an entry"));
         ck_assert(!append(&b));
         checkpoint(&b);
-        for (size_t size = 100 * KIB; size < MIB; size *= 8) {
+        for (size_t size = 300 * KIB; size < MIB; size *= 3) {
                 bed_file(&b, "large", size);
                 ck_assert(!append(&b));
                 bed_file(&b, "small", 10);
@@ -184,13 +213,20 @@ START_TEST(what_does_not_fit_takes_a_checkpoint) {
                 appended++;
                 expect_fresh(&b);
         }
-        ck_assert_uint_ge(appended, HOME_TAIL_SIZE / (31 * KIB));
+        ck_assert_uint_ge(appended, HOME_TAIL_MAX / (33 * KIB));
         checkpoint(&b);
         edit(&b, "file", 30 * KIB);
         expect_fresh(&b);
         bed_end(&b);
 }
 END_TEST
+
+/* The offset of the page that has the tail's head. */
+static guint head_page(const GByteArray *copy) {
+        const size_t at = head_offset(copy);
+
+        return (guint)(at / HOME_PAGE_SIZE * HOME_PAGE_SIZE);
+}
 
 /* Takes each sector from one of the two. */
 static GByteArray *mix(struct bed *b, const GByteArray *old, const GByteArray *new) {
@@ -203,52 +239,114 @@ static GByteArray *mix(struct bed *b, const GByteArray *old, const GByteArray *n
         return mixed;
 }
 
-START_TEST(a_copy_during_an_append_is_before_or_after_it) {
+static void expect_tolerated_tears(struct bed *b, int appends) {
         bool seen_before = false, seen_after = false;
+
+        for (int i = 0; i < appends; i++) {
+                const int64_t before = (int64_t)b->r.state.pos.seq;
+                g_autoptr(GByteArray) old = copy_of(b->disk);
+                edit(b, "file", 1 + rig_random(&b->r, 3000));
+                g_autoptr(GByteArray) new = copy_of(b->disk);
+                g_autoptr(GByteArray) mixed = mix(b, old, new);
+                const int64_t found = restored_by(b, mixed);
+                seen_before |= found == before;
+                seen_after |= found != before;
+                ck_assert(found == before || found == (int64_t)b->r.state.pos.seq);
+        }
+        ck_assert(seen_before && seen_after);
+}
+
+START_TEST(a_copy_during_an_append_is_before_or_after_it) {
         struct bed b;
 
         begin(&b);
-        for (int i = 0; i < 60; i++) {
-                const int64_t before = (int64_t)b.r.state.pos.seq;
-                g_autoptr(GByteArray) old = copy_of(b.disk);
-                edit(&b, "file", 1 + rig_random(&b.r, 3000));
-                g_autoptr(GByteArray) new = copy_of(b.disk);
-                g_autoptr(GByteArray) mixed = mix(&b, old, new);
-                const int64_t found = restored_by(&b, mixed);
-                seen_before |= found == before;
-                seen_after |= found != before;
-                ck_assert(found == before || found == (int64_t)b.r.state.pos.seq);
-        }
-        ck_assert(seen_before && seen_after);
+        expect_tolerated_tears(&b, 60);
         bed_end(&b);
 }
 END_TEST
 
+/* The offsets at which the two differ. */
+static GArray *differences(const GByteArray *old, const GByteArray *new) {
+        GArray *offsets = g_array_new(false, false, sizeof(guint));
+
+        ck_assert_uint_eq(old->len, new->len);
+        for (guint at = 0; at < old->len; at++)
+                if (old->data[at] != new->data[at])
+                        g_array_append_val(offsets, at);
+        ck_assert_uint_gt(offsets->len, 0);
+        return offsets;
+}
+
+static guint middle_of(const GArray *offsets, guint unit) {
+        return g_array_index(offsets, guint, offsets->len / 2) / unit * unit;
+}
+
 START_TEST(a_copy_that_lacks_earlier_frames_is_refused) {
-        uint8_t content[3000];
         struct bed b;
 
         begin(&b);
-        rig_bytes(&b.r, content, sizeof(content));
-        OK(rig_replace(&b.r, "first", content, sizeof(content)));
-        ck_assert(append(&b));
+        edit(&b, "first", 100);
+        g_autoptr(GByteArray) early = copy_of(b.disk);
+        edit(&b, "first", 3000);
+        g_autoptr(GByteArray) later = copy_of(b.disk);
+        g_autoptr(GArray) second = differences(early, later);
         edit(&b, "second", 100);
-        g_autoptr(GByteArray) old = copy_of(b.disk);
-        const size_t page = offset_in(old, content + 2500, 16) / HOME_PAGE_SIZE * HOME_PAGE_SIZE;
-        old->data[page + 100] ^= 1;
-        ck_assert_int_eq(restored_by(&b, old), -1);
-        old->data[page + 100] ^= 1;
+        g_autoptr(GByteArray) gap = copy_of(b.disk);
+        const guint sector = middle_of(second, SECTOR);
+        memcpy(gap->data + sector, early->data + sector, SECTOR);
+        ck_assert_int_eq(restored_by(&b, gap), -1);
 
-        checkpoint(&b); /* the copy gets to the last frames only after they have been erased */
+        checkpoint(&b); /* a copy gets to the tail only now */
         g_autoptr(GByteArray) new = copy_of(b.disk);
-        memcpy(old->data + page, new->data + page, (size_t)2 * HOME_PAGE_SIZE);
-        ck_assert_int_eq(restored_by(&b, old), -1);
+        const guint head = head_page(new);
+        memcpy(later->data + head, new->data + head, HOME_PAGE_SIZE);
+        ck_assert_int_eq(restored_by(&b, later), -1);
+        bed_end(&b);
+}
+END_TEST
+
+/* Also of the first frame, with its head. Damage to a mark or to padding may cost nothing. */
+START_TEST(damage_to_the_last_frame_is_never_taken_for_its_end) {
+        unsigned refused = 0;
+        struct bed b;
+
+        begin(&b);
+        if (_i == 1)
+                edit(&b, "first", 100);
+        g_autoptr(GByteArray) old = copy_of(b.disk);
+        edit(&b, "file", 700);
+        g_autoptr(GByteArray) new = copy_of(b.disk);
+        g_autoptr(GArray) offsets = differences(old, new);
+        for (guint i = 0; i < offsets->len; i += 1 + (guint)rig_random(&b.r, 12)) {
+                const guint at = g_array_index(offsets, guint, i);
+                g_autoptr(GByteArray) copy = copy_of(b.disk);
+                if (i % 4 == 0 && at / HOME_PAGE_SIZE != head_page(new) / HOME_PAGE_SIZE)
+                        memset(copy->data + ((size_t)at / SECTOR * SECTOR) + 4, 0, SECTOR - 4);
+                else
+                        copy->data[at] ^= (guint8)(1u << rig_random(&b.r, 8));
+                const int64_t found = restored_by(&b, copy);
+                ck_assert(found == -1 || found == (int64_t)b.r.state.pos.seq);
+                refused += found == -1;
+        }
+        ck_assert_uint_gt(refused, 100);
+        bed_end(&b);
+}
+END_TEST
+
+START_TEST(a_copy_during_an_append_over_old_frames_is_before_or_after_it) {
+        struct bed b;
+
+        begin(&b);
+        for (int i = 0; i < 10; i++)
+                edit(&b, "file", 9000);
+        checkpoint(&b);
+        expect_tolerated_tears(&b, 30);
         bed_end(&b);
 }
 END_TEST
 
 START_TEST(a_checkpoint_erases_it) {
-        uint8_t secret[200];
+        uint8_t secret[200], key[TAIL_KEY_SIZE];
         struct bed b;
 
         begin(&b);
@@ -256,8 +354,9 @@ START_TEST(a_checkpoint_erases_it) {
         OK(rig_replace(&b.r, "first", secret, sizeof(secret)));
         ck_assert(append(&b));
         edit(&b, "first", 10);
+        memcpy(key, store_of(&b)->tail.written.key, sizeof(key));
         g_autoptr(GByteArray) before = copy_of(b.disk);
-        ck_assert_uint_ne(offset_in(before, secret + 50, 16), SIZE_MAX);
+        ck_assert_uint_ne(offset_in(before, key, sizeof(key)), SIZE_MAX);
         if (_i == 1) /* as the ordinary daemon, which does not keep the file whole */
                 bed_reopen(&b);
         OK(rig_checkpoint(&b.r, _i == 2 ? CHECKPOINT_CLEAN_STOP : CHECKPOINT_NORMAL));
@@ -265,6 +364,7 @@ START_TEST(a_checkpoint_erases_it) {
         struct simdisk *cut = simdisk_crashed(b.disk, &(struct simdisk_crash){.at = SIMDISK_NOW});
         g_autoptr(GByteArray) after = copy_of(cut);
         ck_assert_uint_eq(offset_in(after, secret + 50, 16), SIZE_MAX);
+        ck_assert_uint_eq(offset_in(after, key, sizeof(key)), SIZE_MAX);
         bed_end(&b);
 }
 END_TEST
@@ -334,7 +434,7 @@ static bool fail_once(const struct simdisk_fault *fault, bool in_append) {
                 ck_assert_int_ge(restored_by(&b, copy), (int64_t)b.r.state.pos.seq - !appended);
         } else {
                 HOLD(&store_of(&b)->home_lock);
-                tail_renew(store_of(&b), false);
+                tail_mark_if_stale(store_of(&b));
         }
         const bool reached = simdisk_fault_hits(b.disk) > 0;
         simdisk_fail(b.disk, NULL);
@@ -348,13 +448,13 @@ static bool fail_once(const struct simdisk_fault *fault, bool in_append) {
 }
 
 START_TEST(a_failing_call_harms_nothing) {
-        const bool in_append = _i < 2; /* else in erasing, which first reads each page */
+        const bool in_append = _i < 2; /* else in marking the file as stale */
         struct simdisk_fault fault = {.kinds = _i == 0 ? SIMDISK_ALL : SIMDISK_CHANGES,
                                       .sticky = _i % 2 == 1,
                                       .error = _i % 2 == 0 ? -EIO : -ENOSPC};
 
         for (fault.nth = 1; fail_once(&fault, in_append);)
-                fault.nth++;
+                fault.nth += 1 + (fault.nth / 8); /* most calls read the pages of the tail */
         ck_assert_uint_gt(fault.nth, 1);
 }
 END_TEST
@@ -394,6 +494,117 @@ START_TEST(a_content_that_is_left_out_needs_another_refresh) {
         simdisk_set_capacity(b.disk, 0);
         checkpoint(&b);
         expect_fresh(&b);
+        bed_end(&b);
+}
+END_TEST
+
+static void fail_a_checkpoint(struct bed *b) {
+        (void)store_make_room(store_of(b)); /* and another program takes the reserve's room */
+        leave_free(b, 0);
+        (void)whole_maintain(b->r.store);
+        ck_assert_int_eq(rig_checkpoint(&b->r, CHECKPOINT_NORMAL), -ENOSPC);
+}
+
+static void make_many_files(struct bed *b) {
+        for (int i = 0; i < 200; i++) {
+                g_autofree char *name = g_strdup_printf("guest%d", i);
+                bed_file(b, name, 1500);
+        }
+}
+
+START_TEST(frames_go_on_while_checkpoints_fail) {
+        struct bed b;
+
+        begin(&b);
+        edit(&b, "earlier", 100);
+        make_many_files(&b);
+        if (_i == 0)
+                ck_assert(!append(&b)); /* too large for one frame among others */
+        if (_i == 1) {
+                OK(rig_barrier(&b.r));
+                bed_kill(&b);
+                OK(rig_open(&b.r));
+        }
+        fail_a_checkpoint(&b);
+        ck_assert(append(&b));
+        expect_fresh(&b);
+        bed_file(&b, "between", 100);
+        fail_a_checkpoint(&b);
+        edit(&b, "later", 100);
+        expect_fresh(&b);
+        bed_end(&b);
+}
+END_TEST
+
+START_TEST(a_copy_that_cannot_be_refreshed_is_refused_until_there_is_room) {
+        struct bed b;
+
+        begin(&b);
+        make_many_files(&b);
+        OK(rig_log(&b.r, 5, "no frame can have this"));
+        ck_assert(!append(&b));
+        fail_a_checkpoint(&b);
+        whole_prepare_refresh(b.r.store, &b.r.state);
+        ck_assert_int_eq(whole_run_refresh(b.r.store), -ENOSPC);
+        g_autoptr(GByteArray) copy = copy_of(b.disk);
+        ck_assert_int_eq(restored_by(&b, copy), -1);
+
+        simdisk_set_capacity(b.disk, 0);
+        whole_prepare_refresh(b.r.store, &b.r.state);
+        ck_assert_int_eq(whole_run_refresh(b.r.store), -EAGAIN);
+        checkpoint(&b);
+        expect_fresh(&b);
+        bed_end(&b);
+}
+END_TEST
+
+static enum origin_verdict verdict_on(struct simdisk *disk) {
+        const struct store_config config = {
+                .path = DB, .read_only = true, .for_scrub = true, .disk = simdisk_disk(disk)};
+        CLEANUP(sqlite_store_freep) struct sqlite_store *s = sqlite_store_new(&config);
+        struct store_loaded loaded = {0};
+        CLEANUP(state_done) struct state state;
+
+        state_init(&state);
+        OK(store_load_quietly(s, &config, &state, &loaded));
+        free(loaded.damaged);
+        return origin_judge(s, 0);
+}
+
+/* Whatever a power cut keeps, the files are not taken for a copy that was put in place. */
+START_TEST(the_log_never_claims_more_than_the_tail_has) {
+        struct bed b;
+
+        begin_with_journal(&b);
+        b.r.random = (uint64_t)_i;
+        checkpoint(&b);
+        const uint64_t from = simdisk_position(b.disk);
+        edit(&b, "file", 3000);
+        edit(&b, "file", 3000);
+        edit_and_checkpoint_twice(&b);
+        for (uint64_t at = from; at <= simdisk_position(b.disk); at++) {
+                const struct simdisk_crash how = {at, SIMDISK_TORN, rig_random(&b.r, UINT32_MAX)};
+                CLEANUP(simdisk_freep) struct simdisk *cut = simdisk_crashed(b.disk, &how);
+                ck_assert_int_eq(verdict_on(cut), ORIGIN_OWN);
+        }
+        bed_end(&b);
+}
+END_TEST
+
+START_TEST(a_file_that_lacks_a_flushed_frame_was_put_in_place) {
+        struct bed b;
+
+        begin(&b);
+        if (_i == 1)
+                edit(&b, "earlier", 100);
+        g_autoptr(GByteArray) copy = copy_of(b.disk);
+        edit(&b, "mistake", 100);
+        OK(rig_barrier(&b.r));
+        CLEANUP(simdisk_freep)
+        struct simdisk *cut = simdisk_crashed(b.disk, &(struct simdisk_crash){.at = SIMDISK_NOW});
+        ck_assert_int_eq(verdict_on(cut), ORIGIN_OWN);
+        OK(simdisk_poke(cut, DB, 0, copy->data, copy->len));
+        ck_assert_int_eq(verdict_on(cut), ORIGIN_PLACED);
         bed_end(&b);
 }
 END_TEST
@@ -476,36 +687,46 @@ static errint_t count_frame(void *n, const struct tail_frame *frame) {
 }
 
 START_TEST(only_frames_of_this_checkpoint_count) {
+        static const uint8_t key[TAIL_KEY_SIZE] = "key";
         const struct tail_base base = {.database_id = {1}, .generation = 5, .history = 7};
-        const struct tail_frame frame = {1, (const uint8_t *)"body", 4, 4};
         const struct {
                 struct tail_base written;
-                uint8_t version;
+                unsigned version, number;
                 errint_t result;
                 unsigned frames;
         } cases[] = {
-                {base, 1, 0, 1},
-                {{{1}, 4, 7}, 1, 0, 1}, /* a start has come since */
-                {{{1}, 4, 8}, 1, 0, 0},
-                {{{2}, 6, 7}, 1, 0, 0}, /* the content of a file may look like a frame */
-                {{{1}, 6, 8}, 1, -EBADMSG, 0},
-                {base, 2, -ENOTSUP, 0},
+                {base, 1, 1, 0, 1},
+                {{{1}, 4, 7}, 1, 1, 0, 1}, /* a start has come since */
+                {{{1}, 4, 8}, 1, 1, 0, 0},
+                {{{2}, 6, 7}, 1, 1, 0, 0}, /* the content of a file may look like a frame */
+                {{{1}, 6, 8}, 1, 1, -EBADMSG, 0},
+                {base, 2, TAIL_HAS_FRAMES, 0, 1},
+                {{{1}, 4, 7}, 2, TAIL_HAS_FRAMES, 0, 1},
+                {{{1}, 4, 8}, 2, TAIL_HAS_FRAMES, 0, 0},
+                {{{2}, 5, 7}, 2, TAIL_HAS_FRAMES, -EBADMSG, 0},
+                {{{1}, 6, 8}, 2, TAIL_EMPTY, -EBADMSG, 0},
+                {base, 2, TAIL_EMPTY, 0, 0},
+                {base, 2, TAIL_STALE, -ESTALE, 0},
+                {base, 3, 1, -ENOTSUP, 0},
         };
 
         for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-                cleanup_free uint8_t *tail = xcalloc(1, HOME_TAIL_SIZE);
+                const struct tail_frame frame = {cases[i].number, key, sizeof(key), 0};
+                CLEANUP(home_tail_done)
+                struct home_tail tail = {xcalloc(1, HOME_TAIL_ROW), HOME_TAIL_ROW};
                 CLEANUP(enc_done) struct enc e;
                 unsigned frames = 0;
-                enc_init(&e, TAIL_CELL);
-                tail_frame_encode(&cases[i].written, &frame, &e);
-                e.data[0] = cases[i].version;
-                enc_patch_u32(&e, 31,
-                              crc32c(crc32c(0, cases[i].written.database_id, 16), e.data, 31));
-                memcpy(tail, e.data, e.len);
-                ck_assert_int_eq(tail_each_frame(tail, &base, count_frame, &frames),
+                enc_init(&e, HOME_TAIL_ROW);
+                tail_header_encode(&cases[i].written, cases[i].version, &frame, &e);
+                enc_raw(&e, tail.data, TAIL_CELL - e.len);
+                if (cases[i].version > 1) {
+                        tail_frame_encode(key, &(struct tail_frame){1, key, 4, 4}, &e);
+                        tail_blank_encode(&e);
+                }
+                memcpy(tail.data, e.data, e.len);
+                ck_assert_int_eq(tail_each_frame(&tail, &base, count_frame, &frames),
                                  cases[i].result);
                 ck_assert_uint_eq(frames, cases[i].frames);
-                ck_assert_uint_eq(tail_bytes_in_use(tail, &base), TAIL_CELL);
         }
 }
 END_TEST
@@ -520,6 +741,12 @@ static Suite *suite(void) {
         tcase_add_test(c, what_does_not_fit_takes_a_checkpoint);
         tcase_add_test(c, a_copy_during_an_append_is_before_or_after_it);
         tcase_add_test(c, a_copy_that_lacks_earlier_frames_is_refused);
+        tcase_add_loop_test(c, damage_to_the_last_frame_is_never_taken_for_its_end, 0, 2);
+        tcase_add_test(c, a_copy_during_an_append_over_old_frames_is_before_or_after_it);
+        tcase_add_loop_test(c, frames_go_on_while_checkpoints_fail, 0, 2);
+        tcase_add_test(c, a_copy_that_cannot_be_refreshed_is_refused_until_there_is_room);
+        tcase_add_loop_test(c, the_log_never_claims_more_than_the_tail_has, 0, 2);
+        tcase_add_loop_test(c, a_file_that_lacks_a_flushed_frame_was_put_in_place, 0, 2);
         tcase_add_loop_test(c, a_checkpoint_erases_it, 0, 3);
         tcase_add_loop_test(c, a_power_cut_harms_nothing, 0, 2);
         tcase_add_loop_test(c, a_failing_call_harms_nothing, 0, 4);

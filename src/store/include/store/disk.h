@@ -58,6 +58,10 @@ struct disk_ops {
         errint_t (*allocated)(struct disk_file *f, uint64_t *ret); /* bytes that the file occupies on disk */
         errint_t (*lock)(struct disk_file *f); /* exclusive, whole file, not waiting; -EBUSY: another process has it; held until close */
         bool (*write_log)(struct disk_file *f, const void *p, size_t n, uint64_t offset, uint64_t unused_end); /* may be NULL */
+        /* These may be NULL too; use the functions of the same names below. */
+        uint64_t (*identity)(struct disk_file *f);
+        bool (*is_being_read)(struct disk_file *f);
+        bool (*may_be_cached)(struct disk_file *f);
 };
 /* Implementations embed these as their first member. */
 struct disk {
@@ -92,6 +96,11 @@ static inline errint_t disk_pwrite(struct disk_file *f, const void *p, size_t n,
 static inline errint_t disk_write_log(struct disk_file *f, const void *p, size_t n, uint64_t off, uint64_t unused_end) {
         return f->ops->write_log && f->ops->write_log(f, p, n, off, unused_end) ? 0 : disk_pwrite(f, p, n, off);
 }
+/* Stays the same for the life of a file, and differs for any copy of it. 0: unknown. */
+static inline uint64_t disk_identity(struct disk_file *f) { return f->ops->identity ? f->ops->identity(f) : 0; }
+/* Of a locked database that admits readers (store/whole.h): one of them is in a transaction; one may have it open. */
+static inline bool disk_is_being_read(struct disk_file *f) { return f->ops->is_being_read && f->ops->is_being_read(f); }
+static inline bool disk_may_be_cached(struct disk_file *f) { return f->ops->may_be_cached && f->ops->may_be_cached(f); }
 static inline errint_t disk_sync(struct disk_file *f, enum sync_method m) { return f->ops->sync(f, m); }
 /* For data that the caller writes and flushes again before relying on it: a full disk is no error yet. */
 static inline errint_t disk_sync_if_room(struct disk_file *f) {
