@@ -26,7 +26,7 @@ static errint_t checkpoint_job_run(struct engine *e, struct store_job *job) {
 
 void engine_checkpointed(struct engine *e, uint64_t seq) {
         e->checkpoints.seq = seq;
-        e->checkpoints.postponed = false;
+        e->checkpoints.postponed = e->checkpoints.reader_told = false;
         e->trouble.no_room_told = e->trouble.pauses = false;
         engine_lock(e);
         e->waits_for_room = false;
@@ -47,7 +47,10 @@ static void wait_again(struct engine *e, struct waiter *waiters) {
 
 static void postpone(struct engine *e, struct waiter *waiters) {
         wait_again(e, waiters);
-        e->checkpoints.postponed = true;
+        if (!e->checkpoints.reader_told)
+                log_notice("store: a checkpoint waits for another program that is reading the "
+                           "database");
+        e->checkpoints.postponed = e->checkpoints.reader_told = true;
         engine_retry_later(e);
 }
 

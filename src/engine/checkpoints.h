@@ -21,6 +21,7 @@ struct checkpoints {
         struct waiter *waiters; /* for a checkpoint that has not begun */
         enum refresh_wish refresh_wanted, last_refresh;
         bool postponed; /* for a reader of the database, until the engine's next retry */
+        bool reader_told;
 };
 
 /* Only if engine_may_checkpoint. The rescue of a damaged store becomes a repair. */

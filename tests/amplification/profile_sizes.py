@@ -40,18 +40,28 @@ PAUSE_SECONDS = 110  # for a refresh of config.db, and then two rounds of the ke
 
 # KiB per replace: the bounds for random bytes and for text, and what pmxcfs 9.1.6 writes.
 BOUNDS = {
-    ISOLATED: {128: (28, 28, 56), KIB: (30, 29, 70), 4 * KIB: (47, 33, 88), 8 * KIB: (67, 36, 103),
-               16 * KIB: (108, 49, 131), 32 * KIB: (163, 70, 189), 64 * KIB: (305, 116, 315),
-               128 * KIB: (460, 176, 612), 256 * KIB: (760, 345, 1623),
+    ISOLATED: {128: (28, 28, 56), KIB: (29, 28, 70), 4 * KIB: (42, 31, 88), 8 * KIB: (56, 34, 103),
+               16 * KIB: (84, 44, 131), 24 * KIB: (88, 50, 157), 32 * KIB: (109, 60, 189),
+               48 * KIB: (153, 76, 250), 64 * KIB: (200, 94, 315), 75000: (232, 101, 360),
+               96 * KIB: (305, 101, 457), 128 * KIB: (417, 117, 612), 256 * KIB: (760, 220, 1623),
                512 * KIB: (1330, 500, 4803), MIB: (2450, 810, 15944)},
     BURST: {128: (1.8, 1.7, 30), KIB: (4.6, 2.9, 39), 4 * KIB: (10.6, 5.0, 62),
             8 * KIB: (19.5, 6.9, 79), 16 * KIB: (37, 12, 112), 32 * KIB: (73, 22, 170),
             64 * KIB: (145, 42, 312), 128 * KIB: (290, 82, 565), 256 * KIB: (575, 168, 1632),
             512 * KIB: (1150, 325, 4666), MIB: (2280, 630, 15852)},
 }
-assert all(max(ours) < theirs for rows in BOUNDS.values() for *ours, theirs in rows.values())
-# Of an isolated edit up to 1 KiB: one for the log, two for ext4's commit, and those of checkpoints.
-SMALL_FLUSHES = 3.2
+# Of an isolated edit up to 1 KiB: one for the log, one for config.db, two for ext4's commit, and
+# those of checkpoints.
+SMALL_FLUSHES = 4.2
+
+
+def share_of_pmxcfs(size: int) -> float:
+    """The most that the profile may write."""
+    return 0.5 if size <= KIB else 0.75
+
+
+assert all(max(ours) <= theirs * share_of_pmxcfs(size)
+           for rows in BOUNDS.values() for size, (*ours, theirs) in rows.items())
 
 
 class Cell(NamedTuple):
@@ -153,7 +163,7 @@ def faults(costs: dict[Cell, Cost]) -> Iterator[str]:
         if cell.column not in KINDS:
             continue
         what = f'{cell.pattern}, {size_name(cell.size)}, {cell.kind}'
-        bound = theirs.get(cell[:2], math.inf)
+        bound = theirs.get(cell[:2], math.inf) * share_of_pmxcfs(cell.size)
         if cell.size in BOUNDS[cell.pattern]:
             bound = min(bound, BOUNDS[cell.pattern][cell.size][KINDS.index(cell.kind)])
         if cost.kib > bound:
@@ -187,8 +197,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument('--bin', type=Path, default=daemon.BIN, metavar='DIR')
     parser.add_argument('--baseline', type=Path, metavar='DIR', help='another build of Coterie')
     parser.add_argument('--pmxcfs', type=Path, metavar='PROGRAM')
-    parser.add_argument('--sizes', type=int, nargs='+', default=list(BOUNDS[BURST]),
-                        metavar='BYTES', help='others than these have only --pmxcfs as a bound')
+    parser.add_argument('--sizes', type=int, nargs='+', metavar='BYTES',
+                        help='others than these have only --pmxcfs as a bound')
     parser.add_argument('--edits', type=int, default=200,
                         help='the most isolated edits that share the last checkpoint; fewer than '
                              'a whole cycle overstate its cost (default: %(default)s)')
@@ -211,7 +221,7 @@ def cells(options: argparse.Namespace, pattern: str) -> list[Cell]:
     if options.pmxcfs:
         columns.append((PMXCFS, options.pmxcfs, 'random'))
     return [Cell(pattern, size, column, program.resolve(), kind)
-            for size in options.sizes for column, program, kind in columns]
+            for size in options.sizes or BOUNDS[pattern] for column, program, kind in columns]
 
 
 def run(options: argparse.Namespace) -> int:

@@ -8,7 +8,7 @@ import subprocess
 
 import faults
 from copies import HURRY, STATE, checkpoints, copy, files, is_fresh, put, start_with, text
-from daemon import wait_until
+from daemon import BIN, wait_until
 from filler import leave_free, release, runaway_writer
 from harness import at_most, eq, test
 from hosts import DATABASE, PATIENCE, Host
@@ -100,16 +100,47 @@ def a_slow_dump_that_succeeds_restores(t):
                           stdout=subprocess.PIPE) as reader:
         dump = reader.stdout.read(60000)
         host.write('299.conf', 'changed')
-        host.coterie('sync', '--checkpoint', check=False)  # it may wait for the reader, and fail
-        dump += reader.stdout.read()
-    if reader.returncode != 0:
-        return
+        before = checkpoints(host)
+        with host.spawn(BIN / 'coterie', 'sync', '--checkpoint') as checkpoint:
+            for name in '299.conf', '298.conf':  # other copies stay current meanwhile
+                edit(host, name, 'changed again')
+            eq((checkpoints(host), checkpoint.poll()), (before, None))
+            dump += reader.stdout.read()
+    eq((reader.returncode, checkpoint.returncode), (0, 0))
     host.path('/run/dump.sql').write_bytes(dump)
     host.run('sh', '-c', f'sqlite3 {SAVED} </run/dump.sql', check=False)
     host.stop()
     put(host, host.path(SAVED).read_bytes(), wipe=True)
     eq(host.start('-l', check=False).returncode, 0, 'the start from a dump that has succeeded')
     eq(len(files(host)), 300, 'restored files')
+
+
+@test(programs=('sqlite3',))
+def a_reader_that_never_ends_holds_up_neither_writes_nor_the_stop(t):
+    host = started_host(t)
+    with subprocess.Popen([*host.prefix, 'sqlite3', DATABASE], text=True, stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as shell:
+        print('BEGIN; SELECT count(*) FROM meta;', file=shell.stdin, flush=True)
+        eq(shell.stdout.readline(), '1\n')
+        for size, count in (MIB, 160), (2000, 4500):  # too much for the content file; for the log
+            before = checkpoints(host)
+            for number in range(count):
+                with open(host.tree / f'{number % 10}.conf', 'wb', 0) as file:
+                    file.write(random.randbytes(size))
+                    os.fsync(file.fileno())
+            wait_until(lambda: checkpoints(host) > before, PATIENCE, 'the checkpoint')
+        host.stop()
+
+
+@test
+def a_scrub_mends_a_damaged_copy_of_a_large_file(t):
+    host = started_host(t)
+    content = random.Random(0).randbytes(50000)
+    (host.tree / 'user.cfg').write_bytes(content)
+    host.coterie('sync', '--checkpoint')
+    put(host, copy(host).replace(content[20000:20008], bytes(8)))
+    host.coterie('scrub', check=False)
+    eq(is_fresh(host), True)
 
 
 @test

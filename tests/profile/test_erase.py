@@ -1,5 +1,6 @@
 """`history forget` erases a secret from config.db, which stays a backup by itself."""
 import shutil
+import subprocess
 
 from copies import HURRY, copy, files, is_fresh, put, serves, start_with
 from erasure import found, leak, new_secrets
@@ -17,8 +18,8 @@ def neither_spares_nor_tail_keep_a_secret(t):
     leak(host.tree / 'keys', stored)
     host.coterie('sync', '--checkpoint')
     leak(host.tree / 'keys/more', appended)
-    wait_until(lambda: all(secret[:24] in copy(host) for secret in stored + appended), PATIENCE,
-               'the refresh')
+    wait_until(lambda: is_fresh(host), PATIENCE, 'the refresh')
+    eq([secret[:24] in copy(host) for secret in stored], [True] * len(stored))
     shutil.rmtree(host.tree / 'keys')
     (state / 'backup').mkdir(exist_ok=True)
     said = host.coterie('history', 'forget', '/etc/pve/keys').stdout
@@ -30,3 +31,23 @@ def neither_spares_nor_tail_keep_a_secret(t):
     host.stop()
     put(host, data)
     serves(host, wanted)
+
+
+@test(programs=('sqlite3',))
+def a_connection_to_the_former_file_makes_no_backup(t):
+    host = Host(t.dir)
+    start_with(host, HURRY)
+    host.write('secret', 'a secret')
+    host.coterie('sync', '--checkpoint')
+    with subprocess.Popen([*host.prefix, 'sqlite3', '-bail', DATABASE], text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+        def backup_passes():
+            print('.backup /run/saved.db\n.print saved', file=shell.stdin, flush=True)
+            eq(shell.stdout.readline(), 'saved\n')
+            return host.coterie('check', '/run/saved.db', check=False).returncode == 0
+
+        eq(backup_passes(), True)
+        (host.tree / 'secret').unlink()
+        host.coterie('history', 'forget', '/etc/pve/secret')
+        eq(backup_passes(), False)
+    host.stop()

@@ -6,7 +6,8 @@ import signal
 import sqlite3
 
 import daemon
-from copies import STATE, checkpoints, copy, files, fill, put, start_with, stopped_host
+from copies import (STATE, checkpoints, copy, files, fill, is_fresh, put, refreshes, start_with,
+                    stopped_host)
 from harness import eq, test
 from hosts import DATABASE, PATIENCE, WWW_DATA, Host, corosync_conf, wait_until
 
@@ -80,7 +81,7 @@ def running_host(t):
     host.coterie('sync', '--checkpoint')
     before = checkpoints(host)
     host.write('last', 'the last change')
-    wait_until(lambda: b'the last change' in copy(host), PATIENCE, 'the refresh')
+    wait_until(lambda: is_fresh(host), PATIENCE, 'the refresh')
     eq(checkpoints(host), before)
     return host, files(host)
 
@@ -106,7 +107,11 @@ def after_a_crash_the_export_has_the_last_changes(t):
     host, _, _ = stopped_host(t)
     host.start()
     wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+    (host.tree / 'ha').mkdir()
+    before = refreshes(host)
     fill(host, 5)
+    # A refresh writes to the log, and takes the lazy changes along.
+    wait_until(lambda: refreshes(host) > before and is_fresh(host), PATIENCE, 'the refresh')
     for status in 'first', 'second':
         host.write('ha/manager_status', status)
     wanted = files(host)

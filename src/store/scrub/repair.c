@@ -223,6 +223,8 @@ static errint_t move_to_new_files(struct sqlite_store *s, const uint64_t *erased
                 exchange_discard(s->disk, s->path);
                 return r;
         }
+        if (erased) /* a damaged file is left as it is */
+                tail_retire(s);
         take_files(s, n);
         history_moved(s->history, &copied);
         *ret_lost += copied.lost;

@@ -11,7 +11,9 @@
 #include "tail_rows.h"
 
 /* Beyond this size, a checkpoint costs less than the frame and its share of the next one. */
-#define BODY_MAX (264 * KIB)
+#define BODY_MAX (152 * KIB)
+/* Of replaced contents, which only a checkpoint frees. A reader may not hold up more. */
+#define REPLACED_MAX (128 * MIB)
 
 static void refresh_done(struct tail_refresh *refresh) {
         enc_done(&refresh->rows);
@@ -87,8 +89,11 @@ static errint_t blank_unmarked(struct sqlite_store *s, const struct home_tail *t
 /* --- checkpoints */
 
 bool tail_yields_to_readers(struct sqlite_store *s) {
-        return s->capture.kind == CHECKPOINT_NORMAL && !store_needs_checkpoint(s, 0) &&
-               !store_must_wait(&s->base);
+        const uint64_t replaced = content_dead_bytes(s->content) + history_backlog(s->history).kept;
+
+        if (s->capture.kind != CHECKPOINT_NORMAL || replaced > REPLACED_MAX)
+                return false;
+        return !store_needs_checkpoint(s, 0) && !store_must_wait(&s->base);
 }
 
 errint_t tail_empty(struct home *h, const struct home_meta *meta) {
@@ -137,6 +142,10 @@ void tail_renew(struct sqlite_store *s) {
                 (void)home_read_tail(s->home, &tail);
         }
         (void)blank_unmarked(s, &tail);
+}
+
+void tail_retire(struct sqlite_store *s) {
+        (void)mark_stale(s); /* most databases have no tail */
 }
 
 static bool is_behind(struct sqlite_store *s) {
@@ -288,8 +297,8 @@ errint_t whole_run_refresh(struct store *store) {
         errint_t r = refresh(s);
 
         if (r == 0) {
-                metric_add(s->metrics, METRIC_REFRESHES, 1);
                 (void)store_log_refresh(s, s->tail.refresh.seq); /* it remembers any trouble */
+                metric_add(s->metrics, METRIC_REFRESHES, 1);
         }
         refresh_done(&s->tail.refresh);
         return r;

@@ -36,6 +36,8 @@ bool tail_yields_to_readers(struct sqlite_store *s);
 errint_t tail_empty(struct home *h, const struct home_meta *meta);
 /* After that commit. Creates the tail if there is room, and clears what would pass for damage. */
 void tail_renew(struct sqlite_store *s);
+/* Another file takes its place. A connection that stays open must not go on copying this one. */
+void tail_retire(struct sqlite_store *s);
 /* If the file is behind, a copy of it is refused from now on, until a refresh or a checkpoint. */
 void tail_mark_if_stale(struct sqlite_store *s);
 

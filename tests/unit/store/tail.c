@@ -2,6 +2,7 @@
  * nothing whatever happens to the tail. */
 #include "files/origin.h"
 #include "home/home_private.h"
+#include "oplog/oplog_format.h"
 #include "store/whole.h"
 #include "store_helper.h"
 #include "store_private.h"
@@ -162,6 +163,11 @@ START_TEST(a_copy_has_any_changes) {
 }
 END_TEST
 
+/* The log's page is the one that has the edit. */
+static uint64_t written_to_database(const struct bed *b) {
+        return simdisk_bytes_written(b->disk, NULL) - simdisk_bytes_written(b->disk, "-oplog");
+}
+
 START_TEST(an_append_writes_only_its_pages) {
         struct bed b;
 
@@ -173,12 +179,12 @@ START_TEST(an_append_writes_only_its_pages) {
         for (int i = 0; i < 20; i++) {
                 const size_t cells = store_of(&b)->tail.written.cells;
                 bed_file(&b, "file", KIB);
-                const uint64_t written = simdisk_bytes_written(b.disk, DB);
+                const uint64_t written = written_to_database(&b);
                 const uint64_t flushes = simdisk_calls(b.disk, SIMDISK_SYNC | SIMDISK_SYNC_DIR);
                 ck_assert(append(&b));
                 ck_assert_uint_le((store_of(&b)->tail.written.cells - cells) * TAIL_CELL,
                                   KIB + 512);
-                ck_assert_uint_le(simdisk_bytes_written(b.disk, DB) - written,
+                ck_assert_uint_le(written_to_database(&b) - written,
                                   UINT64_C(2) * HOME_PAGE_SIZE);
                 ck_assert_uint_eq(simdisk_calls(b.disk, SIMDISK_SYNC | SIMDISK_SYNC_DIR),
                                   flushes + 1);
@@ -731,6 +737,36 @@ START_TEST(only_frames_of_this_checkpoint_count) {
 }
 END_TEST
 
+static void expect_hex(const uint8_t *p, size_t n, const char *wanted) {
+        g_autoptr(GString) found = g_string_new("");
+
+        for (size_t i = 0; i < n; i++)
+                g_string_append_printf(found, "%02x", p[i]);
+        ck_assert_str_eq(found->str, wanted);
+}
+
+START_TEST(the_records_in_the_log_keep_their_bytes) {
+        const struct identities files = {0x0102030405060709, 0x1112131415161719};
+        const struct oplog_record refreshed = {.kind = OPLOG_REFRESHED, .pos.epoch = 0x0a0b0c0d};
+        uint8_t bytes[IDENTITIES_SIZE];
+        CLEANUP(enc_done) struct enc e;
+        struct oplog_walk walk;
+
+        identities_encode(&files, bytes);
+        expect_hex(bytes, sizeof(bytes), "01090706050403020119171615141312119b74b5df");
+        ck_assert_uint_eq(identities_decode(bytes).log, files.log);
+        for (size_t i = 0; i < sizeof(bytes); i++) {
+                bytes[i] ^= 4;
+                ck_assert_uint_eq(identities_decode(bytes).database, 0);
+                bytes[i] ^= 4;
+        }
+        enc_init(&e, KIB);
+        oplog_walk_init(&walk, 7);
+        OK(oplog_encode_front(&walk, &refreshed, &e, &(size_t){0}));
+        expect_hex(e.data, e.len, "0507000d0c0b0a52656631");
+}
+END_TEST
+
 static Suite *suite(void) {
         Suite *s = suite_create("tail");
         TCase *c = tcase_create("tail");
@@ -755,6 +791,7 @@ static Suite *suite(void) {
         tcase_add_loop_test(c, the_store_does_not_depend_on_it, 0, 6);
         tcase_add_loop_test(c, a_damaged_log_costs_nothing_that_the_tail_has, 0, LOG_HARMS);
         tcase_add_test(c, only_frames_of_this_checkpoint_count);
+        tcase_add_test(c, the_records_in_the_log_keep_their_bytes);
         suite_add_tcase(s, c);
         return s;
 }
