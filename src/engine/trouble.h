@@ -36,5 +36,5 @@ void engine_trouble(struct engine *e, errint_t error, const char *what); /* a ca
 void engine_end_trouble(struct engine *e);
 void engine_disk_full(struct engine *e); /* a checkpoint has found no room */
 void engine_retry_later(struct engine *e);
-void engine_retry(struct engine *e);     /* the engine's thread: retry_at is over */
+void engine_retry(struct engine *e); /* the engine's thread: retry_at is over */
 void engine_failed(struct engine *e, errint_t error);

@@ -186,7 +186,7 @@ def print_table(pattern: str, costs: dict[Cell, Cost]) -> None:
     columns = dict.fromkeys(cell.column for cell in costs)
     print(f'\n| {pattern}: KiB / flushes |', ' | '.join(columns), '|')
     print('|---:|' + '---:|' * len(columns))
-    for size in sorted({cell.size for cell in costs}):
+    for size in sorted({cell.size for cell in costs if cell.pattern == pattern}):
         row = (cost for cell, cost in costs.items() if cell[:2] == (pattern, size))
         print(f'| {size_name(size)} |',
               ' | '.join(f'{cost.kib:,.1f} / {cost.flushes:.2f}' for cost in row), '|')

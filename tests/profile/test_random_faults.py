@@ -20,12 +20,17 @@ from machine import need_loop, syncfs
 SHUTDOWN, WITHOUT_FLUSH = 0x8004587d, 2  # EXT4_IOC_SHUTDOWN
 
 
+def size(content):
+    return content and len(content)
+
+
 class Life:
     def __init__(self, t, seed):
         need_loop()
         self.rng, self.host = random.Random(seed), Host(t.dir)
         self.image, self.boot_id = t.dir / f'{seed}.img', t.dir / f'{seed}.boot'
         self.disk = self.host.path(STATE)
+        self.is_full = False
         self.possible = {}  # by name: the contents that it may have, the oldest first
         self.host.run('mkfs.ext4', '-q', '-b', '4096', '-m', '0', self.image, '96M')
         self.boot_id.write_text(f'{uuid.uuid4()}\n')
@@ -34,12 +39,15 @@ class Life:
         self.start()
         self.host.coterie('sync', '--checkpoint')
 
-    def start(self):
+    def start(self, after_kill=False):
+        """A start without room flushes nothing, so a power cut can still go further back."""
         eq(PLACED in start_with(self.host, HURRY).stderr, False, 'taken for a restore')
         for name, contents in self.possible.items():
             found = self.content(name)
-            eq(found in contents, True, f'{name} has a content that it may have')
-            contents[:] = [found]
+            eq(found in contents[-1 if after_kill else 0:], True,
+               f'{name} has {size(found)}, of {list(map(size, contents))}\n{self.host.log()}')
+            if not after_kill:
+                contents[:] = [found]
 
     def content(self, name):
         path = self.host.tree / name
@@ -55,7 +63,9 @@ class Life:
                 temporary.rename(self.host.tree / name)
                 self.possible.setdefault(name, [None]).append(content)
             except OSError as error:
-                eq(errno.errorcode[error.errno], 'ENOSPC')
+                # EACCES is the answer of a host that has started without room.
+                eq((self.is_full, error.errno in (errno.ENOSPC, errno.EACCES)), (True, True),
+                   str(error))
 
     def flush(self):
         if self.host.coterie('sync', check=False).returncode == 0:
@@ -66,6 +76,7 @@ class Life:
         self.host.coterie('sync', '--checkpoint', check=False)
 
     def fill(self):
+        self.is_full = True
         leave_free(self.disk)
         ballast = self.host.path(DATABASE + '-ballast')
         if ballast.exists() and self.rng.random() < 0.7:  # another program gets its room
@@ -76,12 +87,12 @@ class Life:
         for filler in self.disk.glob('filler*'):
             filler.unlink()
         syncfs(str(self.disk))
+        wait_until(lambda: self.host.status()['writable'], PATIENCE, 'writable again')
+        self.is_full = False
 
     def kill(self):
         self.host.stop(signal.SIGKILL)
-        for contents in self.possible.values():
-            del contents[:-1]
-        self.start()
+        self.start(after_kill=True)
 
     def cut_power(self):
         pid = self.host.pid()
@@ -102,11 +113,13 @@ class Life:
         steps = (self.edit,) * 6 + (self.flush, self.checkpoint, self.fill, self.fill, self.free,
                                     self.kill, self.cut_power)
         chosen = [self.rng.choice(steps) for _ in range(count)]
-        t.note(' '.join(step.__name__ for step in chosen))
-        for step in chosen:
-            step()
+        for number, step in enumerate(chosen):
+            try:
+                step()
+            except AssertionError:
+                t.note('after ' + ' '.join(step.__name__ for step in chosen[:number + 1][-20:]))
+                raise
         self.free()
-        wait_until(lambda: self.host.status()['writable'], PATIENCE, 'writable again')
         self.kill()
 
 

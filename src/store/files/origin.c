@@ -56,7 +56,8 @@ enum origin_verdict origin_judge(struct sqlite_store *s, uint64_t database) {
                 return ORIGIN_OWN_IF_SOUND;
         const struct log_end end = read_log(s);
         uint64_t seq = s->meta.pos.seq;
-        const bool known = tail_position(s->home, &s->meta, &seq) == 0 && !commit_was_interrupted(s);
+        const bool known =
+                tail_position(s->home, &s->meta, &seq) == 0 && !commit_was_interrupted(s);
         if (known && end.has_refresh && (int32_t)(end.refreshed - (uint32_t)seq) > 0)
                 return ORIGIN_PLACED;
         if (!differs(recorded.database, database))

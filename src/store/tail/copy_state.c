@@ -5,6 +5,7 @@
 
 static const enum copy_phase moves[COPY_EVENTS][COPY_PHASES] = {
         /* From: needs a checkpoint, appends, begins anew, stuck. */
+        [COPY_FOUND_CURRENT] = {COPY_NEEDS_CHECKPOINT, IMPOSSIBLE, IMPOSSIBLE, IMPOSSIBLE},
         [COPY_CHECKPOINTED] = {COPY_APPENDS, COPY_APPENDS, COPY_APPENDS, COPY_APPENDS},
         [COPY_CONTENTS_LEFT_OUT] = {COPY_STUCK, COPY_STUCK, COPY_STUCK, COPY_STUCK},
         [COPY_CHECKPOINT_FAILED] = {COPY_BEGINS_ANEW, COPY_APPENDS, COPY_BEGINS_ANEW,
@@ -17,7 +18,8 @@ static const enum copy_phase moves[COPY_EVENTS][COPY_PHASES] = {
 void copy_move(struct copy_state *c, enum copy_event event, uint64_t tick) {
         PRE(moves[event][c->phase] != IMPOSSIBLE);
         c->phase = moves[event][c->phase];
-        if (event == COPY_CHECKPOINTED || event == COPY_FRAME_WRITTEN)
+        if (event == COPY_FOUND_CURRENT || event == COPY_CHECKPOINTED ||
+            event == COPY_FRAME_WRITTEN)
                 c->covered = tick;
         if (event == COPY_CONTENTS_LEFT_OUT) /* even if a frame had them, since that is void now */
                 c->covered = 0;

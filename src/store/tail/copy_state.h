@@ -17,6 +17,7 @@ enum copy_phase {
 };
 
 enum copy_event {
+        COPY_FOUND_CURRENT, /* by a start that cannot write */
         COPY_CHECKPOINTED,
         COPY_CONTENTS_LEFT_OUT, /* by a checkpoint that has succeeded */
         COPY_CHECKPOINT_FAILED,

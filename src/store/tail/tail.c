@@ -184,12 +184,12 @@ void whole_prepare_refresh(struct store *store, const struct state *state) {
         if (refresh->anew)
                 dirty_mark_all_recent(&s->dirty);
         /* A failed checkpoint may have committed rows of any inode. */
-        const struct tail_changes changes = {
-                .state = state,
-                .dirty = &s->dirty,
-                .first_new_ino = refresh->anew ? UINT64_MAX : s->tail.next_ino,
-                .promised = s->promised,
-                .adopted = s->adopted};
+        const struct tail_changes changes = {.state = state,
+                                             .dirty = &s->dirty,
+                                             .first_new_ino =
+                                                     refresh->anew ? UINT64_MAX : s->tail.next_ino,
+                                             .promised = s->promised,
+                                             .adopted = s->adopted};
         enc_init(&refresh->rows, TAIL_RAW_MAX);
         refresh->captured = tail_rows_encode(&changes, &refresh->rows) == 0;
         dirty_clear_recent(&s->dirty);

@@ -9,11 +9,11 @@
  *   frame   u32 length of the body, u32 raw length, the body, zeros; ChaCha20 with its number
  *
  * A program that copies the file reads its pages one after the other, and a power cut keeps any of
- * the sectors. A cell is shorter than a sector, so one of its ends is then wholly old or wholly new.
- * A reader can find these cases:
+ * the sectors. A cell is shorter than a sector, so one of its ends is then wholly old or wholly
+ * new. A reader can find these cases:
  *
- * - The next cell has a mark with another tag. Its frame was not written, or not completely, and the
- *   state before it counts.
+ * - The next cell has a mark with another tag. Its frame was not written, or not completely, and
+ * the state before it counts.
  * - The next cell has a wrong checksum, and no such mark. It is damaged, and the copy is refused.
  * - A frame follows one that is missing, or the head has a later generation than the tables. The
  *   copy then lacks changes of unknown age, and is refused. */
@@ -51,7 +51,7 @@ bool tail_head_says(const uint8_t *head, const struct tail_base *base, enum tail
 bool tail_cell_is_marked(const uint8_t *cell);
 
 /* Calls `fn` for the frames of `base`, in order, until it fails. It reads version 1 too.
- * -EBADMSG: the copy must be refused, see above. -ESTALE: its status is TAIL_STALE. -ENOTSUP: it has
- * a newer version. */
+ * -EBADMSG: the copy must be refused, see above. -ESTALE: its status is TAIL_STALE. -ENOTSUP: it
+ * has a newer version. */
 errint_t tail_each_frame(const struct home_tail *tail, const struct tail_base *base,
                          tail_frame_fn fn, void *ctx);

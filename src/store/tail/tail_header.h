@@ -3,7 +3,8 @@
  *   u8 version, u64 generation, u64 base, u16 number, u32 length of the body, u32 raw length,
  *   u32 CRC of the body, u32 CRC of the database's id and the header; then the body
  *
- * A reader refuses a header of an unknown version, unless its number is 0 or its base is another. */
+ * A reader refuses a header of an unknown version, unless its number is 0 or its base is another.
+ */
 #pragma once
 
 #include "home/home.h"

@@ -114,7 +114,8 @@ static size_t offset_in(const GByteArray *copy, const void *p, size_t n) {
         return found ? (size_t)(found - copy->data) : SIZE_MAX;
 }
 
-static struct home *open_copy(struct simdisk *disk, const GByteArray *copy, struct home_meta *meta) {
+static struct home *open_copy(struct simdisk *disk, const GByteArray *copy,
+                              struct home_meta *meta) {
         static struct metrics metrics;
         const struct store_config config = {
                 .path = DB, .read_only = true, .disk = simdisk_disk(disk), .metrics = &metrics};
@@ -184,8 +185,7 @@ START_TEST(an_append_writes_only_its_pages) {
                 ck_assert(append(&b));
                 ck_assert_uint_le((store_of(&b)->tail.written.cells - cells) * TAIL_CELL,
                                   KIB + 512);
-                ck_assert_uint_le(written_to_database(&b) - written,
-                                  UINT64_C(2) * HOME_PAGE_SIZE);
+                ck_assert_uint_le(written_to_database(&b) - written, UINT64_C(2) * HOME_PAGE_SIZE);
                 ck_assert_uint_eq(simdisk_calls(b.disk, SIMDISK_SYNC | SIMDISK_SYNC_DIR),
                                   flushes + 1);
         }
@@ -454,13 +454,13 @@ static bool fail_once(const struct simdisk_fault *fault, bool in_append) {
 }
 
 START_TEST(a_failing_call_harms_nothing) {
-        const bool in_append = _i < 2; /* else in marking the file as stale */
+        const bool in_append = _i < 3; /* else in marking the file as stale */
         struct simdisk_fault fault = {.kinds = _i == 0 ? SIMDISK_ALL : SIMDISK_CHANGES,
                                       .sticky = _i % 2 == 1,
                                       .error = _i % 2 == 0 ? -EIO : -ENOSPC};
 
         for (fault.nth = 1; fail_once(&fault, in_append);)
-                fault.nth += 1 + (fault.nth / 8); /* most calls read the pages of the tail */
+                fault.nth += _i == 0 ? 1 + (fault.nth / 2) : 1; /* the tail takes 2,000 reads */
         ck_assert_uint_gt(fault.nth, 1);
 }
 END_TEST
@@ -687,6 +687,29 @@ START_TEST(a_damaged_log_costs_nothing_that_the_tail_has) {
 }
 END_TEST
 
+START_TEST(a_start_without_room_keeps_the_tail_that_it_goes_on_from) {
+        struct bed b;
+
+        begin(&b);
+        edit(&b, "later", 100);
+        const struct hash128 wanted = state_digest(&b.r.state);
+        bed_kill(&b);
+        harm_log(&b, LOG_ZEROED, "later");
+        b.r.config.may_wait = true;
+        simdisk_fail(b.disk, &(struct simdisk_fault){SIMDISK_WRITE, "-journal", 1, true, -ENOSPC});
+        for (int start = 0; start < 2; start++) {
+                OK(rig_open(&b.r));
+                ck_assert(b.r.loaded.from_tail && b.r.loaded.waits_for_room);
+                ck_assert(hash128_equal(state_digest(&b.r.state), wanted));
+                (void)whole_maintain(b.r.store);
+                ck_assert_int_eq(rig_checkpoint(&b.r, CHECKPOINT_RESCUE), -ENOSPC);
+                expect_fresh(&b);
+                bed_kill(&b);
+        }
+        bed_end(&b);
+}
+END_TEST
+
 static errint_t count_frame(void *n, const struct tail_frame *frame) {
         ck_assert_uint_eq(frame->number, ++*(unsigned *)n);
         return 0;
@@ -785,13 +808,14 @@ static Suite *suite(void) {
         tcase_add_loop_test(c, a_file_that_lacks_a_flushed_frame_was_put_in_place, 0, 2);
         tcase_add_loop_test(c, a_checkpoint_erases_it, 0, 3);
         tcase_add_loop_test(c, a_power_cut_harms_nothing, 0, 2);
-        tcase_add_loop_test(c, a_failing_call_harms_nothing, 0, 4);
+        tcase_add_loop_test(c, a_failing_call_harms_nothing, 0, 5);
         tcase_add_test(c, a_full_disk_gets_no_tail);
         tcase_add_test(c, a_content_that_is_left_out_needs_another_refresh);
         tcase_add_loop_test(c, the_store_does_not_depend_on_it, 0, 6);
         tcase_add_loop_test(c, a_damaged_log_costs_nothing_that_the_tail_has, 0, LOG_HARMS);
         tcase_add_test(c, only_frames_of_this_checkpoint_count);
         tcase_add_test(c, the_records_in_the_log_keep_their_bytes);
+        tcase_add_test(c, a_start_without_room_keeps_the_tail_that_it_goes_on_from);
         suite_add_tcase(s, c);
         return s;
 }
