@@ -76,7 +76,7 @@ static struct version_list *versions_of(const struct store_record *r) {
 
 void store_history_begin(struct sqlite_store *s, const struct store_record *r) {
         history_record_begin(s->history, r, &versions_of(r)->moved,
-                             s->no_space || s->waits_for_room);
+                             s->space.checkpoint_failed || s->space.rescue_failed);
 }
 
 void store_history_end(struct sqlite_store *s, const struct store_record *r) {
@@ -139,7 +139,7 @@ errint_t store_repair_history_locked(struct sqlite_store *s, bool suspect) {
 
 static bool is_healthy(struct sqlite_store *s) {
         HOLD(&s->lock);
-        return store_usable(s) == 0 && !s->deferred && !s->no_space;
+        return store_usable(s) == 0 && !s->deferred && !s->space.checkpoint_failed;
 }
 
 enum store_maintenance store_wants_maintenance(const struct store *base) {

@@ -13,8 +13,8 @@ static void check_position(const struct sqlite_store *s) {
 }
 
 static void check_space(const struct sqlite_store *s) {
-        INVARIANT(!s->waits_for_room && s->rescue_bytes == 0);
-        INVARIANT(!s->no_space && !s->deferred);
+        INVARIANT(!s->space.rescue_failed && s->space.rescue_bytes == 0);
+        INVARIANT(!s->space.checkpoint_failed && !s->deferred);
 }
 
 static void check_file(const struct sqlite_store *s, const struct file *f) {

@@ -179,10 +179,10 @@ static uint64_t bytes_to_rewrite(const struct capture *c) {
 /* Room to write a content anew is found before the home is touched: its extents are flushed with
  * the others. */
 errint_t store_make_rewrites(struct sqlite_store *s, struct capture *c) {
-        if (s->rescue_bytes > 0 &&
-            s->rescue_bytes >
+        if (s->space.rescue_bytes > 0 &&
+            s->space.rescue_bytes >
                     content_room_bytes(s->content)) { /* do not fill the disk again at each retry */
-                c->content_bytes = s->rescue_bytes;
+                c->content_bytes = s->space.rescue_bytes;
                 return -ENOSPC;
         }
         rewrite_lost(s, c);

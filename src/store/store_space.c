@@ -1,5 +1,4 @@
-/* store_space.c: who gets room on a full disk. docs/internals/decisions/0044-full-disk.md has the
- * reasons.
+/* store_space.c: gives out room on a full disk, and makes more, as far as space.h allows.
  *
  * - A small write needs only the log, which has its place from the start. It is refused when
  *   checkpoints fail and the log is nearly used up, or when the database itself has taken its part
@@ -41,18 +40,29 @@ static uint64_t headroom(struct disk_info info) {
         return info.extent_max > 0 || is_zfs(info) ? HEADROOM : 0;
 }
 
-/* Under lock. */
-static bool log_is_short(const struct sqlite_store *s) {
-        const uint64_t half = oplog_half_size(s->log);
-
-        return !s->other_free && oplog_used(s->log) + (2 * s->record_max) + (half / 8) > half;
+struct space_gauges store_gauges(const struct sqlite_store *s) {
+        if (s->read_only) /* it may have no log */
+                return (struct space_gauges){.other_half_free = true};
+        return (struct space_gauges){.has_ballast = ballast_is_held(s->ballast),
+                                     .other_half_free = s->other_free,
+                                     .log_used = oplog_used(s->log),
+                                     .half_size = oplog_half_size(s->log),
+                                     .record_max = s->record_max,
+                                     .dirty_entries = s->dirty.n_entries};
 }
 
-/* Only while the ballast is missing. */
+struct space_verdict store_verdict(const struct sqlite_store *s) {
+        const struct space_gauges gauges = store_gauges(s);
+
+        return space_judge(&s->space, &gauges);
+}
+
 static bool refuses(struct sqlite_store *s, struct disk_info info) {
         HOLD(&s->lock);
-        return s->space.crowded || (s->no_space && log_is_short(s)) ||
-               info.fs_free < headroom(info) / 2;
+        struct space_gauges gauges = store_gauges(s);
+
+        gauges.lacks_headroom = info.fs_free < headroom(info) / 2;
+        return space_judge(&s->space, &gauges).admits < ADMIT_WRITES;
 }
 
 bool store_is_full(struct store *store) {
@@ -95,17 +105,11 @@ bool store_hold_ballast(struct sqlite_store *s) {
         if (headroom(info) == 0)
                 extend_journal(s);
         HOLD(&s->lock);
-        s->no_space = false; /* a checkpoint may try again */
-        s->space = (struct space){0};
+        space_ballast_made(&s->space);
         return true;
 }
 
 /* --- checkpoints */
-
-bool store_outgrows_room(const struct sqlite_store *s) {
-        return !ballast_is_held(s->ballast) && !s->no_space &&
-               s->dirty.n_entries > s->log_size / 16 / HOME_PAGE_SIZE;
-}
 
 /* Free, or in the files that grow and shrink. Moving room between those does not change it. */
 static uint64_t own_room(const struct sqlite_store *s) {
@@ -124,12 +128,13 @@ static uint64_t own_room(const struct sqlite_store *s) {
         return sum;
 }
 
-/* Whoever took the room may have stopped, so there is one more try when the log runs short. */
 static bool room_has_appeared(struct sqlite_store *s) {
         const uint64_t room = own_room(s);
 
         HOLD(&s->lock);
-        return room >= s->space.expected || (log_is_short(s) && !s->space.log_was_short);
+        struct space_gauges gauges = store_gauges(s);
+        gauges.own_room = room;
+        return space_judge(&s->space, &gauges).may_prune;
 }
 
 /* The filesystem has got `bytes`, which were part of `room`. */
@@ -137,8 +142,8 @@ static bool expect(struct sqlite_store *s, uint64_t room, uint64_t bytes) {
         if (bytes == 0)
                 return false;
         HOLD(&s->lock);
-        s->space.expected = excess(room, bytes / 2);
-        s->space.log_was_short = log_is_short(s);
+        s->space.shortage.expected = excess(room, bytes / 2);
+        s->space.shortage.log_was_short = store_verdict(s).log_is_short;
         return true;
 }
 
@@ -161,7 +166,7 @@ static uint64_t database_share(const struct sqlite_store *s, struct disk_info in
  */
 static void expect_lastingly(struct sqlite_store *s, struct disk_info info, uint64_t room) {
         HOLD(&s->lock);
-        s->space.expected_min = is_zfs(info) ? excess(room, (s->log_size + HEADROOM) / 4 * 3) : 0;
+        s->space.shortage.expected_min = is_zfs(info) ? excess(room, (s->log_size + HEADROOM) / 4 * 3) : 0;
 }
 
 bool store_make_room(struct sqlite_store *s) {
@@ -170,7 +175,7 @@ bool store_make_room(struct sqlite_store *s) {
         if (!ballast_give_up(s->ballast))
                 return return_units(s);
         const struct disk_info info = disk_of(s);
-        atomic_store(&s->space.database_max, home_known_size(s->home) + database_share(s, info));
+        atomic_store(&s->space.shortage.database_max, home_known_size(s->home) + database_share(s, info));
         expect_lastingly(s, info, room);
         return expect(s, room, s->log_size);
 }
@@ -192,8 +197,8 @@ bool store_needs_checkpoint(struct sqlite_store *s, uint64_t cost) {
         HOLD(&s->lock);
         const uint64_t gain = content_dead_bytes(s->content) + history_backlog(s->history).kept;
 
-        return s->capture.kind == CHECKPOINT_RESCUE || log_is_short(s) ||
-               (s->want_dead_freed && gain > cost);
+        return s->capture.kind == CHECKPOINT_RESCUE || store_verdict(s).log_is_short ||
+               (s->space.refused && gain > cost);
 }
 
 /* That a checkpoint could use. Under home_lock. */
@@ -213,16 +218,16 @@ static uint64_t overdraft(struct sqlite_store *s) {
         const uint64_t spare = spare_room(s), size = home_known_size(s->home);
         const uint64_t used = excess(size, home_unused_bytes(s->home));
 
-        if (s->space.database_max == 0) { /* the ballast was missing at the start */
+        if (s->space.shortage.database_max == 0) { /* the ballast was missing at the start */
                 const uint64_t room = CLAMP(spare, s->log_size / 8, s->log_size);
-                s->space.database_max = size + room - room_for_deletions(s, room);
+                s->space.shortage.database_max = size + room - room_for_deletions(s, room);
         }
-        return MIN_OF(excess(used, s->space.database_max),
+        return MIN_OF(excess(used, s->space.shortage.database_max),
                       excess(room_for_deletions(s, s->log_size), spare));
 }
 
 bool store_commit_would_crowd(struct sqlite_store *s) {
-        const uint64_t max = s->space.database_max;
+        const uint64_t max = s->space.shortage.database_max;
 
         if (ballast_is_held(s->ballast) || max == 0)
                 return false;
@@ -234,7 +239,7 @@ bool store_commit_would_crowd(struct sqlite_store *s) {
 /* An old version takes no units that are reserved for others, and none of the room for deletions.
  */
 errint_t store_reserve_for_version(struct sqlite_store *s, uint64_t bytes) {
-        const uint64_t max = s->space.database_max;
+        const uint64_t max = s->space.shortage.database_max;
 
         if (ballast_is_held(s->ballast) || ballast_may_fit(s->ballast, disk_of(s).fs_free))
                 return content_reserve(s->content, bytes);
@@ -246,7 +251,7 @@ errint_t store_reserve_for_version(struct sqlite_store *s, uint64_t bytes) {
 /* New versions must not pile up meanwhile, or the next checkpoint takes the room for deletions. */
 static void begin_settling(struct sqlite_store *s) {
         HOLD(&s->lock);
-        s->space.settling = !ballast_is_held(s->ballast);
+        s->space.shortage.settling = !ballast_is_held(s->ballast);
 }
 
 void store_settle_space(struct sqlite_store *s) {
@@ -263,9 +268,9 @@ void store_settle_space(struct sqlite_store *s) {
                         break;
         }
         HOLD(&s->lock);
-        s->space.crowded = need.missing > 0 && !ballast_is_held(s->ballast);
-        s->space.expected = s->space.expected_min;
-        s->space.settling = false;
+        s->space.shortage.crowded = need.missing > 0 && !ballast_is_held(s->ballast);
+        s->space.shortage.expected = s->space.shortage.expected_min;
+        s->space.shortage.settling = false;
 }
 
 /* --- writes */
@@ -329,11 +334,11 @@ static bool admits_writes(struct sqlite_store *s) {
 
 static errint_t begin_reserving(struct sqlite_store *s, bool frees) {
         HOLD(&s->lock);
-        if (!frees && !s->want_dead_freed)
-                s->tight = false;
-        return s->failed[0] || s->read_only || s->stopped ? -EROFS
-               : s->waits_for_room                        ? -ENOSPC
-                                                          : 0;
+        if (!frees)
+                space_write_begins(&s->space);
+        if (s->failed[0] || s->read_only || s->stopped)
+                return -EROFS;
+        return store_verdict(s).admits == ADMIT_NOTHING ? -ENOSPC : 0;
 }
 
 bool store_try_reserve(struct store *base, uint64_t bytes, bool frees) {
@@ -353,8 +358,7 @@ errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
                 r = reserve_units(s, bytes, frees);
         if (disk_is_full(r)) {
                 (void)pthread_mutex_lock(&s->lock);
-                s->want_dead_freed = true;
-                s->tight = true;
+                space_reservation_refused(&s->space);
                 (void)pthread_mutex_unlock(&s->lock);
                 store_request_compaction(s);
                 return -ENOSPC;

@@ -187,7 +187,7 @@ static void take_files(struct sqlite_store *s, struct sqlite_store *n) {
         s->meta = n->meta;
         s->pairing = n->pairing;
         s->home_doubtful = n->home_doubtful;
-        s->rescue_bytes = 0;
+        s->space.rescue_bytes = 0;
         reuse_done(&s->reuse);
         (void)pthread_rwlock_wrlock(&s->log_use);
         (void)pthread_mutex_lock(&s->lock);
