@@ -94,7 +94,7 @@ bool exchange_healing_fits(struct disk *disk, const char *db, uint64_t log_size)
 
         if (disk->ops->info(disk, db, &info) < 0 || info.fs_size == 0)
                 return true;
-        uint64_t room = info.fs_free - info.fs_reserved + allocated(disk, db, "", BALLAST_SUFFIX) +
+        uint64_t room = info.fs_free + allocated(disk, db, "", BALLAST_SUFFIX) +
                         allocated(disk, db, NEW_SET, BALLAST_SUFFIX);
         for (size_t i = 0; i < ARRAY_LEN(exchanged); i++)
                 room += allocated(disk, db, NEW_SET, exchanged[i]) +
