@@ -1,5 +1,6 @@
 /* disk_info.c: what lies under a path: filesystem, free space, block device and its sectors. Reads /proc/self/mountinfo and /sys; what
  * cannot be found there is said to be not found, never guessed. */
+#include "disk_ext4.h"
 #include "disk_private.h"
 
 #include "base/io.h"
@@ -7,13 +8,11 @@
 #include <fcntl.h>
 #include <glib.h>
 #include <limits.h>
-#include <linux/capability.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -104,10 +103,9 @@ static const struct {
         {0x4D44, "vfat"},    {0x2011BAB0, "exfat"}, {0xCA451A4E, "bcachefs"}, {0x858458F6, "ramfs"}, {0x01021997, "9p"},
 };
 
-static void fs_type_of(const char *path, char *ret, size_t size) {
-        struct disk_mount mount;
-        if (disk_mount_of(path, &mount) == 0) { /* names ext2, ext3 and ext4 apart, which share a magic number */
-                (void)snprintf(ret, size, "%s", mount.fs_type);
+static void fs_type_of(const char *path, const struct disk_mount *mount, char *ret, size_t size) {
+        if (mount) { /* names ext2, ext3 and ext4 apart, which share a magic number */
+                (void)g_strlcpy(ret, mount->fs_type, size);
                 return;
         }
         struct statfs sf;
@@ -122,10 +120,8 @@ static void fs_type_of(const char *path, char *ret, size_t size) {
 
 /* ext4 can be made without one. True if that cannot be told. */
 static bool has_journal(const char *path) {
-        char device[DISK_SYS_PATH], queue[DISK_SYS_PATH], task[32];
-        cleanup_free char *resolved = disk_block_of(path, device, queue) == 0 ? realpath(device, NULL) : NULL;
-        g_autofree char *dir = resolved ? g_strconcat("/sys/fs/ext4", strrchr(resolved, '/'), NULL) : NULL;
-        return !dir || disk_sys_read(dir, "journal_task", task, sizeof task) < 0 || strcmp(task, "<none>") != 0;
+        char task[32];
+        return disk_ext4_read(path, "journal_task", task, sizeof task) < 0 || strcmp(task, "<none>") != 0;
 }
 
 bool disk_journals_times(const char *path) {
@@ -133,15 +129,6 @@ bool disk_journals_times(const char *path) {
         struct disk_mount m;
         return existing_path(path, at) == 0 && disk_mount_of(at, &m) == 0 && strcmp(m.fs_type, "ext4") == 0 &&
                !mounts_has_option(m.options, "lazytime") && !mounts_has_option(m.options, "data=journal") && has_journal(at);
-}
-
-/* May this process use the blocks that a filesystem keeps for the administrator? */
-static bool may_use_reserve(void) {
-        struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
-        struct __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3] = {0};
-        if (syscall(SYS_capget, &head, data) < 0)
-                return false;
-        return data[CAP_TO_INDEX(CAP_SYS_RESOURCE)].effective & CAP_TO_MASK(CAP_SYS_RESOURCE);
 }
 
 static uint32_t sys_sector(const char *queue, const char *name, uint32_t fallback) {
@@ -162,13 +149,16 @@ errint_t disk_info_of(const char *path, struct disk_info *ret) {
                 return -errno;
         uint64_t unit = vfs.f_frsize ? vfs.f_frsize : vfs.f_bsize;
         struct disk_info info = {
-                .fs_free = (may_use_reserve() ? vfs.f_bfree : vfs.f_bavail) * unit,
+                .fs_free = vfs.f_bavail * unit,
                 .fs_size = vfs.f_blocks * unit,
                 .logical_sector = 512,
                 .physical_sector = 4096,
         };
-        info.fs_reserved = info.fs_free - MIN_OF(info.fs_free, vfs.f_bavail * unit);
-        fs_type_of(at, info.fs_type, sizeof info.fs_type);
+        struct disk_mount mount;
+        const bool has_mount = disk_mount_of(at, &mount) == 0;
+        fs_type_of(at, has_mount ? &mount : NULL, info.fs_type, sizeof info.fs_type);
+        if (has_mount && disk_ext4_grants_reserve(&mount))
+                info.fs_free = disk_ext4_free_blocks(at, &vfs) * unit;
         info.extent_max = strcmp(info.fs_type, "btrfs") == 0 ? BTRFS_EXTENT_MAX : 0;
         if (disk_block_of(at, device, queue) == 0) {
                 info.block_device_found = true;

@@ -29,7 +29,6 @@ enum {
 };
 struct disk_info {
         uint64_t fs_free, fs_size; /* bytes; free: that this process may still use, with its privileges */
-        uint64_t fs_reserved;      /* the part of fs_free that needs privileges; ext4 withholds some of it even from root */
         uint32_t logical_sector, physical_sector; /* 512 and 4096 where they cannot be found */
         char fs_type[16];          /* "ext4" */
         bool block_device_found;
