@@ -33,7 +33,9 @@ static void backend_barrier(void *ctx, struct position upto, bool ordered,
 static void backend_echo(void *ctx, bool is_member, unsigned flags,
                          void (*done)(void *, const struct op_result *), void *done_ctx) {
         struct request *q = submit_new_request(ctx, REQUEST_ECHO, done, done_ctx);
-        errint_t error = submit_reserve(ctx, 0, true); /* the machine stands still on a full disk */
+        const struct engine *e = ctx;
+        /* The machine stands still on a full disk. */
+        errint_t error = e->waits_for_room ? -ENOSPC : submit_reserve(ctx, 0, true);
 
         q->is_member = is_member;
         q->flags = flags;

@@ -374,7 +374,11 @@ void engine_invalidated(struct engine *e, uint64_t seq) {
 }
 
 errint_t engine_writable(const struct engine *e) {
-        return e->accepts && !e->failed && !disk_watch_is_out(e->watch) ? 0 : -EROFS;
+        if (e->failed || disk_watch_is_out(e->watch))
+                return -EROFS;
+        if (e->accepts)
+                return 0;
+        return e->config.waits_for_room && e->waits_for_room ? -ENOSPC : -EROFS;
 }
 
 bool engine_can_write(const struct engine *e) {

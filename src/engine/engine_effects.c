@@ -125,7 +125,7 @@ static errint_t append(struct engine *e, const struct repl_effect *f, bool lazy,
 
 /* If its caller was told that it failed, the operation counts as another node's. */
 static bool is_from_kernel(struct engine *e, const struct repl_effect *f) {
-        return f->commit.from_kernel && (!e->watch || request_table_visit(e->requests, f->commit.token, NULL, NULL));
+        return f->commit.from_kernel && request_table_visit(e->requests, f->commit.token, NULL, NULL);
 }
 
 static void effect_commit(struct engine *e, const struct repl_effect *f) {

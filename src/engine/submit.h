@@ -63,3 +63,5 @@ void engine_take_waiting(struct engine *e, struct event_queue *ret);
 void submit_step(struct engine *e, struct request *q); /* one that was queued */
 void engine_answer_withdrawn(struct engine *e);        /* while everything waits for the disk */
 void engine_refuse_waiting(struct engine *e, errint_t error);
+/* Answers the requests that the machine has been given: all but barriers with -EIO. */
+void engine_end_begun(struct engine *e, errint_t barrier_error);

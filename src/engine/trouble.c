@@ -59,8 +59,20 @@ void engine_retry_later(struct engine *e) {
 
 /* --- a full disk */
 
+/* What has not begun is refused. What has begun can only be told that its outcome is unknown, so it
+ * first waits for room that is on its way, such as the ballast's on btrfs and ZFS. */
+static void end_calls(struct engine *e) {
+        const uint64_t now_ms = engine_now_ms(e);
+
+        if (!e->waits_for_room || e->trouble.stands_since_ms == 0)
+                e->trouble.stands_since_ms = now_ms;
+        engine_refuse_waiting(e, -ENOSPC);
+        if (now_ms - e->trouble.stands_since_ms >= ENGINE_ROOM_WAIT_MS)
+                engine_end_begun(e, -ENOSPC);
+}
+
 /* Rolled back for want of room. The log goes on while it can; after that, or when it is the log
- * that cannot be written, only time helps: what has begun waits for it, what has not is refused. */
+ * that cannot be written, the machine stands still until a checkpoint succeeds. */
 void engine_disk_full(struct engine *e) {
         struct store *store = e->config.store;
 
@@ -75,12 +87,12 @@ void engine_disk_full(struct engine *e) {
                           "automatically");
         e->trouble.no_room_told = e->trouble.pauses = true;
         e->trouble.no_room = atomic_load(&e->troubled);
-        if (e->trouble.no_room)
-                engine_refuse_waiting(e, -ENOSPC);
+        const bool waits = e->trouble.no_room || e->trouble.log_full;
+        if (waits)
+                end_calls(e);
         engine_answer_withdrawn(e);
         erase_abandon(e, -ENOSPC);
         engine_lock(e);
-        bool waits = e->trouble.no_room || e->trouble.log_full;
         bool overflows = waits && e->queue.n > ENGINE_WAITING_MAX;
         e->waits_for_room = waits;
         engine_unlock(e);

@@ -8,12 +8,16 @@
  * - If it fails otherwise, the store is damaged, and a repair follows (engine/scrub.h).
  * - A store that cannot be repaired has failed. The machine is told, and the node stays read-only.
  *
- * Stepping also stops while both halves of the log are full, and during an exclusive job.
+ * Stepping also stops while both halves of the log are full, and during an exclusive job. If it
+ * is a full disk that stops it, calls end: with ENOSPC if they have not begun, and otherwise after
+ * ENGINE_ROOM_WAIT_MS.
  *
  * The runner alone calls these functions, except for engine_retry. */
 #pragma once
 
 #include "engine/engine.h"
+
+#define ENGINE_ROOM_WAIT_MS 10000u /* two commits of ZFS, which frees space only with those */
 
 struct store_job;
 
@@ -23,6 +27,7 @@ struct trouble {
         bool log_full;                 /* both halves */
         bool no_room; /* a rescue found the disk full: the next one comes with retry_at */
         bool no_room_told;
+        uint64_t stands_since_ms; /* when engine.waits_for_room last rose */
         bool pauses;       /* a checkpoint found it full: until retry_at, only waiters begin one */
         uint64_t retry_at; /* in ms; 0: none; protected by the engine's lock */
 };

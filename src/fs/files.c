@@ -176,7 +176,7 @@ static void write_file(struct fs *fs, const struct fs_caller *c, struct handle *
         if (!writeback)
                 opening_end(h);
         errint_t error = !writeback && sequence_take_loss(h->sequence) ? -EIO : has_quorum && fs_is_patient(fs) ? 0 : write_check(fs, h, writeback);
-        const bool away = error == -EROFS && writeback && keeps_stores(h->node);
+        const bool away = (error == -EROFS || error == -ENOSPC) && writeback && keeps_stores(h->node);
         if (away || (error == 0 && writeback))
                 error = mapping_write_back(h);
         bool by_program = !writeback && h->sequence && n > 0;

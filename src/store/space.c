@@ -2,19 +2,32 @@
 #include "space.h"
 
 #include "home/home.h"
+#include "oplog/oplog.h"
 
-/* Whether the log has less than `bytes` left before it is full. */
-static bool log_lacks(const struct space_gauges *g, uint64_t bytes) {
-        return !g->other_half_free && g->log_used + (2 * g->record_max) + bytes > g->half_size;
+static bool log_has_less_than(const struct space_gauges *g, uint64_t bytes) {
+        return !g->other_half_free && g->log_used + bytes > g->half_size;
 }
 
 static bool log_is_short(const struct space_gauges *g) {
-        return log_lacks(g, g->half_size / 8);
+        return log_has_less_than(g, (2 * g->record_max) + (g->half_size / 8));
+}
+
+static bool log_is_spent(const struct space_gauges *g) {
+        return log_has_less_than(g, 2 * g->record_max);
+}
+
+/* The last record may follow a barrier, which begins a new page. */
+static bool log_is_full(const struct space *space, const struct space_gauges *g) {
+        if (!space->checkpoint_failed)
+                return log_is_spent(g);
+        return log_has_less_than(g, g->record_max + OPLOG_PAGE);
 }
 
 static enum space_admission admission(const struct space *space, const struct space_gauges *g) {
         if (space->rescue_failed)
                 return ADMIT_NOTHING;
+        if (space->checkpoint_failed && log_is_spent(g))
+                return ADMIT_BEGUN;
         if (g->has_ballast)
                 return ADMIT_WRITES;
         if (space->checkpoint_failed && log_is_short(g))
@@ -42,7 +55,7 @@ struct space_verdict space_judge(const struct space *space, const struct space_g
         return (struct space_verdict){
                 .admits = admission(space, g),
                 .log_is_short = log_is_short(g),
-                .log_is_full = log_lacks(g, 0),
+                .log_is_full = log_is_full(space, g),
                 .may_divert = works && !space->rescue_failed && !scarce,
                 .may_prune = may_prune(&space->shortage, g),
                 .checkpoints_work = works,
@@ -90,6 +103,11 @@ void space_checkpoint_succeeded(struct space *space) {
         forget_rescue(space);
         space->checkpoint_failed = false;
         space->refused = false;
+}
+
+void space_checkpoint_is_owed(struct space *space) {
+        space->checkpoint_failed = true;
+        space->retry_used = 0;
 }
 
 void space_ballast_made(struct space *space) {

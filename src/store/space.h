@@ -7,8 +7,11 @@
  *
  * While checkpoints fail, the current half of the log is all the room there is:
  *
- *      | all writes               | deletions: an eighth | two records |
- *                                 short                  full
+ *      | all writes         | deletions: an eighth | what has begun: a record | a record |
+ *                           short                  spent                      full
+ *
+ * A deletion is refused before the log is full, because the engine stands still from there on, and
+ * could not answer one that has begun. While checkpoints work, it is full where it would be spent.
  *
  * Pure. The store's `lock` guards struct space, except where a field says otherwise. */
 #pragma once
@@ -53,6 +56,7 @@ struct space_gauges {
 /* Each includes those before it. */
 enum space_admission {
         ADMIT_NOTHING,
+        ADMIT_BEGUN,     /* what only completes an earlier call, such as an unlock */
         ADMIT_DELETIONS, /* and other operations that help to make room */
         ADMIT_WRITES,
 };
@@ -84,4 +88,6 @@ void space_checkpoint_failed(struct space *space, const struct space_gauges *gau
 void space_rescue_failed(struct space *space, uint64_t content_bytes);
 void space_failed_otherwise(struct space *space);
 void space_checkpoint_succeeded(struct space *space);
+/* A start has found both halves of the log in use, and no room for the ballast. */
+void space_checkpoint_is_owed(struct space *space);
 void space_ballast_made(struct space *space);

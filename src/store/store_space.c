@@ -2,7 +2,8 @@
  *
  * - A small write needs only the log, which has its place from the start. It is refused when
  *   checkpoints fail and the log is nearly used up, or when the database itself has taken its part
- *   of the ballast's room. The rest of both is for deletions.
+ *   of the ballast's room. The rest of both is for deletions, which are refused in turn when the
+ *   log has no more room for them.
  * - A large write needs free units of the content file. Old versions go for those, and the units
  *   stay in the file, where no other program can take them.
  * - A checkpoint needs room for pages and for their journal. It gets the ballast, then the free
@@ -12,6 +13,7 @@
  * The ballast is made again when there is room for it. Nothing is pruned for that. */
 #include "base/hold.h"
 #include "home/home_move.h"
+#include "oplog/oplog_holes.h"
 #include "store/files.h"
 #include "store_private.h"
 
@@ -65,13 +67,23 @@ static bool refuses(struct sqlite_store *s, struct disk_info info) {
         return space_judge(&s->space, &gauges).admits < ADMIT_WRITES;
 }
 
-bool store_is_full(struct store *store) {
+/* Only a checkpoint helps then, so the ballast must not take its room. */
+static bool log_is_spent(struct sqlite_store *s) {
+        HOLD(&s->lock);
+        return store_verdict(s).admits == ADMIT_BEGUN;
+}
+
+enum store_room store_room(struct store *store) {
         struct sqlite_store *s = STORE_OF(store);
 
-        if (ballast_is_held(s->ballast))
-                return false;
+        if (s->read_only || ballast_is_held(s->ballast))
+                return STORE_HAS_ROOM;
+        if (log_is_spent(s))
+                return STORE_REFUSES_DELETIONS;
         const struct disk_info info = disk_of(s);
-        return refuses(s, info) && !ballast_may_fit(s->ballast, info.fs_free);
+        if (ballast_may_fit(s->ballast, info.fs_free))
+                return STORE_HAS_ROOM;
+        return refuses(s, info) ? STORE_REFUSES_WRITES : STORE_LACKS_RESERVE;
 }
 
 /* Pruning needs a journal, and so does a checkpoint whose ballast another program has taken. */
@@ -87,6 +99,14 @@ static void extend_journal(const struct sqlite_store *s) {
                 (void)f->ops->allocate(f, 0, wanted); /* else it grows when it must */
 }
 
+static void complete_log(struct sqlite_store *s) {
+        const struct disk_info info = disk_of(s);
+
+        (void)pthread_rwlock_rdlock(&s->log_use);
+        oplog_allocate_holes(s->log, &info);
+        (void)pthread_rwlock_unlock(&s->log_use);
+}
+
 uint64_t store_ballast_room(const struct sqlite_store *s) {
         return s->log_size + headroom(disk_of(s));
 }
@@ -94,6 +114,8 @@ uint64_t store_ballast_room(const struct sqlite_store *s) {
 bool store_hold_ballast(struct sqlite_store *s) {
         if (ballast_is_held(s->ballast))
                 return true;
+        if (log_is_spent(s))
+                return false;
         const struct disk_info info = disk_of(s);
         const uint64_t needed = store_ballast_room(s);
         if (info.fs_free < needed && info.fs_free + content_free_bytes(s->content, false) >= needed)
@@ -102,11 +124,21 @@ bool store_hold_ballast(struct sqlite_store *s) {
                 return false;
         if (!ballast_make(s->ballast))
                 return false;
-        if (headroom(info) == 0)
+        if (headroom(info) == 0) {
                 extend_journal(s);
+                complete_log(s);
+        }
         HOLD(&s->lock);
         space_ballast_made(&s->space);
         return true;
+}
+
+void store_start_space(struct sqlite_store *s) {
+        if (store_hold_ballast(s))
+                return;
+        HOLD(&s->lock);
+        if (!s->other_free)
+                space_checkpoint_is_owed(&s->space);
 }
 
 /* --- checkpoints */
@@ -332,24 +364,26 @@ static bool admits_writes(struct sqlite_store *s) {
         return store_hold_ballast(s) || !refuses(s, disk_of(s));
 }
 
-static errint_t begin_reserving(struct sqlite_store *s, bool frees) {
+static errint_t begin_reserving(struct sqlite_store *s, uint64_t bytes, bool frees) {
+        const enum space_admission needed = bytes == 0 ? ADMIT_BEGUN : ADMIT_DELETIONS;
+
         HOLD(&s->lock);
         if (!frees)
                 space_write_begins(&s->space);
         if (s->failed[0] || s->read_only || s->stopped)
                 return -EROFS;
-        return store_verdict(s).admits == ADMIT_NOTHING ? -ENOSPC : 0;
+        return store_verdict(s).admits < needed ? -ENOSPC : 0;
 }
 
 bool store_try_reserve(struct store *base, uint64_t bytes, bool frees) {
         struct sqlite_store *s = STORE_OF(base);
-        return begin_reserving(s, frees) == 0 && (frees || ballast_is_held(s->ballast)) &&
+        return begin_reserving(s, bytes, frees) == 0 && (frees || ballast_is_held(s->ballast)) &&
                (bytes < CONTENT_THRESHOLD || content_try_reserve(s->content, bytes));
 }
 
 errint_t store_reserve(struct store *base, uint64_t bytes, bool frees) {
         struct sqlite_store *s = STORE_OF(base);
-        errint_t r = begin_reserving(s, frees);
+        errint_t r = begin_reserving(s, bytes, frees);
         if (r < 0)
                 return r;
         if (!frees && !admits_writes(s))

@@ -63,6 +63,7 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
         struct net_cluster_info info = {0};
         bool empty = !s->repl.primary && !s->repl.founded && s->repl.n_members > 0 && s->repl.progress.donor == 0;
         const char *waits = s->repl.adopted > 0 ? "; this node waits for the cluster's tree" : "; this node is empty and waits for the cluster's tree";
+        const enum store_room room = s->repl.primary ? store_room(engine_store(cluster->engine)) : STORE_HAS_ROOM;
         const char *own = NULL;
         struct awaited awaited;
 
@@ -77,8 +78,9 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
         else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.weak && !info.quorate)) {
                 waiting_reason(cluster, &s->repl, &awaited, buf, size);
                 return false;
-        } else if (s->repl.primary && store_is_full(engine_store(cluster->engine)))
-                (void)snprintf(buf, size, "the disk that holds the database is full: free some space, or delete files in the tree");
+        } else if (room >= STORE_REFUSES_WRITES)
+                (void)snprintf(buf, size, "the disk that holds the database is full: free some space%s",
+                               room == STORE_REFUSES_WRITES ? ", or delete files in the tree" : " outside the tree");
         else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
                 (void)snprintf(buf, size, "no quorum%s", waits);
         else

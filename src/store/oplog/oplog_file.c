@@ -1,5 +1,6 @@
 /* oplog_file.c: the log's file: creation with zeros, opening, descriptors for each level and method. */
 #include "base/hold.h"
+#include "oplog_holes.h"
 #include "oplog_private.h"
 
 #include "base/env.h"
@@ -199,6 +200,8 @@ errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog
         r = disk_open(l->disk, l->path, DISK_READ_ONLY | DISK_NO_READAHEAD, &l->reader);
         if (r == 0)
                 r = check_header(l, config);
+        if (r == 0 && !l->read_only && !create)
+                r = oplog_fill_holes(l, &info);
         if (r == 0 && !l->read_only) {
                 struct oplog_writer w;
                 r = oplog_writer_open(l, config->level, config->method, config->direct, config->padding, &w);

@@ -1,8 +1,9 @@
 """A node whose disk is full joins the cluster when space returns, without a restart."""
+import errno
 import os
 
 from filler import leave_free, release
-from harness import eq, group_options, test
+from harness import eq, fails, group_options, test
 
 group_options(__name__, seconds=50)
 
@@ -110,3 +111,28 @@ def member_that_is_left_behind_says_so(c):
     os.unlink(filler)
     c.wait_primary(ALL, 60, synced=3)
     eq(c.status(2)['writable'], True)
+
+
+@test(timeout=120)
+def calls_end_on_a_member_whose_log_the_others_fill(c):
+    c.wait_primary(ALL, 30, synced=3)
+    c.write(1, 'old', 'content')
+    c.coterie(2, 'stop')
+    (disk(c, 2) / 'tree.db-ballast').unlink()
+    filler = leave_free(disk(c, 2))
+    c.script('start', 2, 'daemon')
+    c.wait_primary(ALL, 30, synced=3)
+
+    def stands_still():
+        for _ in range(20):
+            (c.mnt(1) / os.urandom(8).hex()).write_bytes(os.urandom(900))
+        return 'resumes automatically' in c.reason(2)
+    c.wait(stands_still, 90, 'the log of node 2 is full')
+    fails(errno.ENOSPC, os.unlink, c.mnt(2) / 'old')
+    with open(c.mnt(2) / 'old') as f:
+        eq(f.read(), 'content')
+    eq('old' in os.listdir(c.mnt(2)), True)
+    os.unlink(filler)
+    c.wait_primary(ALL, 60, synced=3)
+    os.unlink(c.mnt(2) / 'old')
+    c.wait_equal()

@@ -218,7 +218,7 @@ void fs_free(struct fs *fs); /* after fs_shutdown, when the backend has answered
 void fs_set_gather(struct fs *fs, uint64_t ms); /* also what is gathered already waits no longer than that */
 void fs_tick(struct fs *fs, uint64_t now_ms);  /* flushes what has been gathered for gather_ms */
 errint_t fs_limit(struct fs *fs, const char *setting, errint_t error); /* it refused a request: logs that soon, and returns error */
-errint_t fs_writable(struct fs *fs); /* 0, or -EROFS */
+errint_t fs_writable(struct fs *fs); /* 0, -EROFS, or -ENOSPC if a full disk keeps the node from starting */
 void fs_node_renamed(struct fs *fs); /* the symlinks `self` and `local` have new targets */
 void fs_flush_all(struct fs *fs, void (*done)(void *ctx), void *ctx); /* everything gathered, unless that waits for a quorum */
 void fs_shutdown(struct fs *fs, void (*done)(void *ctx), void *ctx);  /* the same, and whoever waits for a lock gets EINTR */

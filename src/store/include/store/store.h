@@ -132,7 +132,7 @@ struct store_ops {
         errint_t (*replace)(struct store *s, const struct state *state, uint64_t adopted, void (*captured)(void *ctx), void *ctx);
         /* Operations seq..., oldest first, while fn returns true; -ENOENT: older than the log holds. For catching up. */
         errint_t (*read_log)(struct store *s, uint64_t from_seq, bool (*fn)(void *ctx, struct position pos, const void *head, size_t head_len, const void *payload, size_t payload_len), void *ctx);
-        errint_t (*reserve)(struct store *s, uint64_t bytes, bool frees); /* room for an operation of so many stored bytes; -ENOSPC. `frees`: unlinks, truncations, locks: may use the ballast */
+        errint_t (*reserve)(struct store *s, uint64_t bytes, bool frees); /* room for an operation of so many stored bytes; -ENOSPC. `frees`: unlinks, truncations, locks: may use the ballast; with 0 bytes, it is refused only after a failed rescue */
         bool (*try_reserve)(struct store *s, uint64_t bytes, bool frees); /* without the disk; false: only reserve can tell. NULL: that never needs it */
         void (*release)(struct store *s, uint64_t bytes);                 /* the reservation was used or is not needed */
         errint_t (*set_level)(struct store *s, enum sync_level level, enum sync_method method, bool direct, uint32_t padding); /* barrier, then a fresh page */
@@ -149,8 +149,16 @@ struct store {
  * -ENOSPC, -EACCES, -EROFS, -EIO. A damaged database is no error: it loads what it can, read_only is set. */
 errint_t store_open_sqlite(const struct store_config *config, struct state *state, struct store_loaded *ret_loaded, struct store **ret);
 
-/* Whether `reserve` refuses all operations but those that free something. Any thread; it asks the filesystem only if so. */
-bool store_is_full(struct store *store);
+/* How full the disk is. Each state includes those before it, except for the first. */
+enum store_room {
+        STORE_HAS_ROOM,
+        STORE_LACKS_RESERVE,     /* small writes go on for a while, and large ones cost old versions */
+        STORE_REFUSES_WRITES,    /* all operations but those that free something */
+        STORE_REFUSES_DELETIONS, /* until a checkpoint succeeds */
+};
+/* Any thread; it asks the filesystem only while the reserve is missing. */
+enum store_room store_room(struct store *store);
+static inline bool store_is_full(struct store *store) { return store_room(store) >= STORE_REFUSES_WRITES; }
 
 /* What store_open_sqlite has logged about damage, each line as by enc_text; `err` is set if there was more. Valid until the store is closed. */
 #define STORE_FAULTS_BYTES (2 * MIB)
