@@ -154,6 +154,7 @@ static json_t *store_object(const struct report_sources *src, const struct engin
         set(o, "waiting", json_boolean(s->stalled));
         set(o, "disk_wait_ms", number(disk_wait_oldest_ms()));
         set(o, "failed", json_boolean(report_store_failed(src, s)));
+        set(o, "reserve_missing", json_boolean(store_room(engine_store(src->cluster->engine)) >= STORE_LACKS_RESERVE));
         set(o, "unrepaired", json_boolean(s->unrepaired));
         set(o, "damaged", json_boolean(s->store_damaged && !src->looks));
         set(o, "healing", json_boolean(s->repl.damaged));

@@ -4,6 +4,7 @@
 #include "base/io.h"
 #include "base/mounts.h"
 #include "core/limits.h"
+#include "observe/overview.h"
 #include "store/disk.h"
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,8 +12,6 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
-
-#define SPACE_LOW (64 * MIB)
 
 /* False: it is told that nothing is known. */
 static bool directory_of(struct doctor *d, const char *check, char directory[PATH_MAX]) {
@@ -43,8 +42,10 @@ void check_space(struct doctor *d) {
         }
         uint64_t avail = (uint64_t)fs.f_bavail * fs.f_frsize;
         cli_bytes(avail, space, sizeof(space));
-        if (avail < SPACE_LOW)
+        if (avail < DISK_SPACE_LOW)
                 found(d, LEVEL_FAULT, "disk", "free some space; checkpoints need it", "%s free for the database", space);
+        else if (overview_lacks_reserve(d->status)) /* under a quota, or with a large log */
+                found(d, LEVEL_FAULT, "disk", NO_RESERVE_REMEDY, NO_RESERVE_FINDING);
         else
                 found(d, LEVEL_OK, "disk", "", "%s free for the database", space);
         if (fs.f_files > 0 && fs.f_favail == 0)

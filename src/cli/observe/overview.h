@@ -1,6 +1,6 @@
 /* overview.h: the first lines of `coterie status`: whether this node can write, which nodes are
- * missing, and what to do. They are derived from the daemon's status report and the table of
- * mounts; `coterie doctor` has the checks that ask corosync, the disk and the other nodes. */
+ * missing, and what to do. They are derived from the daemon's status report, the table of
+ * mounts and the free space; `coterie doctor` has the checks that ask corosync and other nodes. */
 #pragma once
 
 #include "cli.h"
@@ -10,6 +10,11 @@ void overview_print(const struct cli *cli, const json_t *status);
 const char *overview_member_state(const json_t *member, bool quorate);
 /* If so, what the report says about the members may be out of date. */
 bool overview_disk_hangs(const json_t *status);
+
+#define DISK_SPACE_LOW     (64 * MIB) /* as df(1) counts it */
+#define NO_RESERVE_FINDING "the disk that holds the database is full, and its reserve is used up"
+#define NO_RESERVE_REMEDY  "free some space there: writes can fail or cost old versions"
+bool overview_lacks_reserve(const json_t *status);
 
 #define HIDDEN_MOUNT_FINDING "the daemon runs, but its mount at %s is not visible to this process"
 #define HIDDEN_MOUNT_REMEDY                                                                        \
