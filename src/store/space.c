@@ -4,6 +4,8 @@
 #include "home/home.h"
 #include "oplog/oplog.h"
 
+#define ROOM_NOTICED (1 * MIB) /* free space moves by less all the time */
+
 static bool log_has_less_than(const struct space_gauges *g, uint64_t bytes) {
         return !g->other_half_free && g->log_used + bytes > g->half_size;
 }
@@ -23,6 +25,11 @@ static bool log_is_full(const struct space *space, const struct space_gauges *g)
         return log_has_less_than(g, g->record_max + OPLOG_PAGE);
 }
 
+/* Another program may have had the disk just when pruning was tried. */
+static bool may_settle_again(const struct shortage *shortage, const struct space_gauges *g) {
+        return shortage->crowded && g->fs_free >= shortage->crowded_free + ROOM_NOTICED;
+}
+
 static enum space_admission admission(const struct space *space, const struct space_gauges *g) {
         if (space->rescue_failed)
                 return ADMIT_NOTHING;
@@ -32,7 +39,9 @@ static enum space_admission admission(const struct space *space, const struct sp
                 return ADMIT_WRITES;
         if (space->checkpoint_failed && log_is_short(g))
                 return ADMIT_DELETIONS;
-        if (space->shortage.crowded || g->lacks_headroom)
+        if (space->shortage.crowded && !may_settle_again(&space->shortage, g))
+                return ADMIT_DELETIONS;
+        if (g->fs_free < g->headroom / 2)
                 return ADMIT_DELETIONS;
         return ADMIT_WRITES;
 }
@@ -58,6 +67,7 @@ struct space_verdict space_judge(const struct space *space, const struct space_g
                 .log_is_full = log_is_full(space, g),
                 .may_divert = works && !space->rescue_failed && !scarce,
                 .may_prune = may_prune(&space->shortage, g),
+                .may_settle_again = may_settle_again(&space->shortage, g),
                 .checkpoints_work = works,
                 .may_checkpoint = works || g->log_used >= space->retry_used,
                 .frees_extents = space->refused || (works && scarce),

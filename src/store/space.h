@@ -27,8 +27,9 @@ struct shortage {
         uint64_t expected_min; /* what a checkpoint that succeeds leaves of `expected` */
         /* In bytes of used pages; the room beyond is for deletions. 0: not known yet. */
         _Atomic uint64_t database_max;
-        bool crowded;  /* the last checkpoint went beyond it, and pruning did not help */
-        bool settling; /* a checkpoint has ended, and its thread is still making room */
+        bool crowded;          /* the last checkpoint went beyond it, and pruning did not help */
+        uint64_t crowded_free; /* what the filesystem had free then */
+        bool settling;         /* a checkpoint has ended, and its thread is still making room */
 };
 
 /* Begins as zeros. */
@@ -49,8 +50,10 @@ struct space_gauges {
         uint64_t dirty_entries;                   /* that the next checkpoint has to write */
 
         /* These cost I/O. A caller may leave them out if it ignores the verdicts named. */
-        bool lacks_headroom; /* the filesystem copies on write, and is nearly full: `admits` */
-        uint64_t own_room;   /* its free bytes and the store's blocks: `may_prune` */
+        uint64_t fs_free;  /* `admits`, `may_settle_again` */
+        uint64_t headroom; /* what even the log needs where the filesystem copies on write: `admits`
+                            */
+        uint64_t own_room; /* its free bytes and the store's blocks: `may_prune` */
 };
 
 /* Each includes those before it. */
@@ -70,6 +73,7 @@ struct space_verdict {
 
         /* What may be pruned: old versions and free units, to give the filesystem room. */
         bool may_prune;
+        bool may_settle_again; /* the database was crowded, but room has come back since */
 
         /* What may be tried: */
         bool checkpoints_work;  /* else nothing waits for one, and maintenance rests */

@@ -59,12 +59,17 @@ struct space_verdict store_verdict(const struct sqlite_store *s) {
         return space_judge(&s->space, &gauges);
 }
 
-static bool refuses(struct sqlite_store *s, struct disk_info info) {
+static struct space_verdict verdict_on(struct sqlite_store *s, struct disk_info info) {
         HOLD(&s->lock);
         struct space_gauges gauges = store_gauges(s);
 
-        gauges.lacks_headroom = info.fs_free < headroom(info) / 2;
-        return space_judge(&s->space, &gauges).admits < ADMIT_WRITES;
+        gauges.fs_free = info.fs_free;
+        gauges.headroom = headroom(info);
+        return space_judge(&s->space, &gauges);
+}
+
+static bool refuses(struct sqlite_store *s, struct disk_info info) {
+        return verdict_on(s, info).admits < ADMIT_WRITES;
 }
 
 /* Only a checkpoint helps then, so the ballast must not take its room. */
@@ -286,21 +291,32 @@ static void begin_settling(struct sqlite_store *s) {
         s->space.shortage.settling = !ballast_is_held(s->ballast);
 }
 
-void store_settle_space(struct sqlite_store *s) {
+/* Prunes until the database has left the room for deletions, or else it is crowded. */
+static void repay_overdraft(struct sqlite_store *s) {
         struct history_need need = {.pages = true};
+        uint64_t least_free = UINT64_MAX;
 
+        while (!store_hold_ballast(s) && store_fresh_home(s) == 0) {
+                least_free = disk_of(s).fs_free;
+                need.missing = overdraft(s);
+                if (need.missing == 0 || !store_shed_history(s, &need))
+                        break;
+        }
+        const bool crowded = need.missing > 0 && !ballast_is_held(s->ballast);
+        const uint64_t free_now = crowded ? disk_of(s).fs_free : 0;
+        HOLD(&s->lock);
+        s->space.shortage.crowded = crowded;
+        s->space.shortage.crowded_free = MIN_OF(least_free, free_now);
+}
+
+void store_settle_space(struct sqlite_store *s) {
         begin_settling(s);
         if (!ballast_is_held(s->ballast) && store_fresh_home(s) == 0) {
                 const uint64_t wanted = excess(s->log_size, content_free_bytes(s->content, false));
                 s->home_doubtful = home_shrink(s->home, wanted) < 0;
         }
-        while (!store_hold_ballast(s) && store_fresh_home(s) == 0) {
-                need.missing = overdraft(s);
-                if (need.missing == 0 || !store_shed_history(s, &need))
-                        break;
-        }
+        repay_overdraft(s);
         HOLD(&s->lock);
-        s->space.shortage.crowded = need.missing > 0 && !ballast_is_held(s->ballast);
         s->space.shortage.expected = s->space.shortage.expected_min;
         s->space.shortage.settling = false;
 }
@@ -357,10 +373,14 @@ static bool admits_writes(struct sqlite_store *s) {
         if (ballast_is_held(s->ballast))
                 return true;
         const struct disk_info info = disk_of(s);
-        if (!refuses(s, info) && !ballast_may_fit(s->ballast, info.fs_free))
+        const struct space_verdict verdict = verdict_on(s, info);
+        if (verdict.admits == ADMIT_WRITES && !verdict.may_settle_again &&
+            !ballast_may_fit(s->ballast, info.fs_free))
                 return true;
         HOLD(&s->home_lock); /* a running checkpoint may need the ballast's room */
         keep_headroom(s);
+        if (verdict_on(s, disk_of(s)).may_settle_again)
+                repay_overdraft(s);
         return store_hold_ballast(s) || !refuses(s, disk_of(s));
 }
 

@@ -79,6 +79,31 @@ START_TEST(the_history_goes_if_the_store_has_the_room) {
 }
 END_TEST
 
+/* The database has outgrown its share, and another program has the disk while pruning is tried.
+ * What that program frees afterwards is too little for the ballast. */
+START_TEST(writes_resume_when_some_room_returns) {
+        struct bed b;
+
+        begin_without_ballast(&b);
+        struct sqlite_store *s = STORE_OF(b.r.store);
+        s->space.shortage.database_max = home_used_bytes(s->home) - 1;
+        leave_free(&b, 0);
+        simdisk_fail(b.disk,
+                     &(struct simdisk_fault){
+                             .kinds = SIMDISK_WRITE, .nth = 1, .sticky = true, .error = -ENOSPC});
+        store_settle_space(s);
+        simdisk_fail(b.disk, NULL);
+        ck_assert(s->space.shortage.crowded);
+
+        leave_free(&b, LOG_SIZE / 2);
+        ck_assert(!store_is_full(b.r.store));
+        OK(reserve_small(&b));
+        ck_assert(!s->space.shortage.crowded);
+        ck_assert_uint_eq(pruned(&b), 0);
+        bed_end(&b);
+}
+END_TEST
+
 static Suite *suite(void) {
         Suite *s = suite_create("full_zfs");
         TCase *t = tcase_create("all");
@@ -86,6 +111,7 @@ static Suite *suite(void) {
         tcase_set_timeout(t, 120);
         tcase_add_loop_test(t, the_history_stays_if_others_have_the_room, 0, 3);
         tcase_add_loop_test(t, the_history_goes_if_the_store_has_the_room, 0, 2);
+        tcase_add_test(t, writes_resume_when_some_room_returns);
         suite_add_tcase(s, t);
         return s;
 }
