@@ -205,7 +205,7 @@ errint_t store_make_rewrites(struct sqlite_store *s, struct capture *c) {
 }
 
 static errint_t put_whole(struct sqlite_store *s, const struct capture *c, size_t at) {
-        struct oplog_record rec = {0};
+        struct oplog_record rec = {.kind = OPLOG_OP};
         cleanup_free void *buffer = NULL;
         errint_t r = read_whole(s, c, at, &rec, &buffer);
         if (r < 0)
@@ -228,7 +228,7 @@ static errint_t put_content(struct sqlite_store *s, const struct capture *c,
                                : store_put_file_piece(s, ino, &k->made, k->inlined);
         for (size_t i = 0; i < k->n; i++) {
                 const struct file_piece *p = &k->pieces[i];
-                struct oplog_record rec = {0};
+                struct oplog_record rec = {.kind = OPLOG_OP};
                 cleanup_free void *buffer = NULL;
                 errint_t r = 0;
                 if (p->n_extents == 0 && p->stored_len > 0)
