@@ -10,7 +10,7 @@
 #include "fuse/replay.h"
 #include "inotify/missed.h"
 #include "service.h"
-#include "store/history.h"
+#include "store/replaced.h"
 #include <string.h>
 
 /* --- hooks of the engine */
@@ -69,7 +69,8 @@ static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         struct daemon *d = ctx;
 
         daemon_record_lost_ino(d, lost_ino);
-        history_replaced(store_history(engine_store(d->engine)), old, engine_state(d->engine));
+        store_replaced(engine_store(d->engine),
+                       &(struct replacement){REPLACED_BY_TAKEOVER, old, engine_state(d->engine)});
         fs_replaced(d->fs, old, lost_ino);
         images_replaced(d->admin.images);
         extension_replaced(&d->extension);

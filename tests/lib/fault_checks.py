@@ -28,8 +28,6 @@ class Record:
 
     def __init__(self):
         self.observations, self.facts = [], []
-        self.temporary = set()  # names of temporary files
-        self.lost = []  # pairs of positions; the tree has lost the changes between them
         self.active = None  # the status of the last daemon that has had an epoch on it
         self.awaited = None  # the node whose last fault has not been checked yet
 
@@ -119,21 +117,23 @@ class FaultChecks:
             record.forget_all()
             return observe(probe)
         now = observe(probe, earlier.since or (0, 0))
-        found = history_checks.compare_versions(probe, earlier, now)
+        vanished = history_checks.vanished_versions(probe, earlier, now)
         self.counts['versions'] += len(earlier.history['versions'])
-        if found.vanished:
-            self.add_problem(probe.node, history_checks.vanished_text(found.vanished, earlier, now))
-        if found.lost_after:
-            record.lost.append((found.lost_after, history_checks.at(earlier.history)))
-        record.temporary |= found.temporary
+        if vanished:
+            self.add_problem(probe.node, history_checks.vanished_text(vanished, earlier, now))
         return now
 
     def check_answers(self, probe, record, now):
         facts = record.facts + [fact for seen in record.observations
                                 for fact in history_checks.facts_of_tree(seen, now)]
         questions = history_checks.choose_questions(facts, now)
-        for problem in history_checks.wrong_answers(probe, questions, record, self.counts):
+        for problem in history_checks.wrong_answers(probe, questions, self.counts):
             self.add_problem(probe.node, problem)
+
+    def forget_versions(self):
+        self.unchecked.add('the history was off')
+        for record in self.records.values():
+            record.forget_all()
 
     def add_problem(self, node, problem):
         if problem and f'{node.name}: {problem}' not in self.problems:

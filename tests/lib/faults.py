@@ -112,6 +112,11 @@ def copied(node, path):
     _session.call('after_copy', node, path)
 
 
+def history_was_off():
+    """The tree has been at a feature level without a history, so no earlier version is left."""
+    _session.call('forget_versions')
+
+
 def lasted():
     """A fault is about to end. What has to hold during a fault is checked now."""
     if is_active():

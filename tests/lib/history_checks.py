@@ -1,6 +1,5 @@
 """The two shared checks of the history. Each compares a daemon with what was observed earlier."""
 import collections
-import dataclasses
 import os
 import random
 from pathlib import PurePosixPath
@@ -11,6 +10,12 @@ WRONG_ANSWER = 'the history is wrong'
 VANISHED = 'a version has vanished'
 EARLIER_STATES = 2  # each costs a process
 STARTS_ANEW = 'the history is damaged and starts anew'
+
+
+def is_faulty_release(status):
+    """0.9.0 drops its history when it loses a split, and can answer wrongly about a lost position
+    or a temporary file. Tests of upgrades run it."""
+    return status['version'] == '0.9.0'
 
 
 def at(entry):
@@ -52,40 +57,15 @@ def choose_questions(facts, now):
     return past[-2:] + older[:1] + (absent[-1:] or present[-1:])
 
 
-def is_lost(when, record, history):
-    """A later epoch that uses the same sequence numbers shows it too."""
-    if any(after < when <= last for after, last in record.lost):
-        return True
-    later = [at(entry) for entry in (history, *history['versions']) if at(entry)[0] > when[0]]
-    return any(sequence <= when[1] for _, sequence in later)
-
-
-def may_be_temporary(path, record, history):
-    """Its versions may have become a save of another file there, which has been pruned since."""
-    pruned = history['pruned'] + [v for v in history['versions'] if v.get('after_pruned')]
-    return path in record.temporary or any(
-        entry['path'] != path and os.path.dirname(entry['path']) == os.path.dirname(path)
-        for entry in pruned)
-
-
-def kind_of_wrong_answer(probe, fact, answer, record):
-    """Lets tests/known-failures.toml tell the faults apart."""
-    history = probe.history()
-    if is_lost(fact.at, record, history):
-        return ' about a lost position'
-    if answer == ABSENT and may_be_temporary(fact.path, record, history):
-        return ' about a temporary file'
-    return ''
-
-
-def wrong_answers(probe, facts, record, counts):
+def wrong_answers(probe, facts, counts):
+    if is_faulty_release(probe.status):
+        return
     for fact in facts:
         answer = probe.show(fact.path, fact.at)
         counts['answers' if answer else 'refusals'] += 1
         if answer in (None, fact.content):
             continue
-        kind = kind_of_wrong_answer(probe, fact, answer, record)
-        yield (f'{WRONG_ANSWER}{kind}: show {fact.path!r} --at {position_text(fact.at)} gives '
+        yield (f'{WRONG_ANSWER}: show {fact.path!r} --at {position_text(fact.at)} gives '
                f'{answer}, but it had {fact.content}')
 
 
@@ -127,7 +107,9 @@ def may_begin_later(probe, earlier, now):
     return (any(earlier.limits.values()) or any(now.limits.values())
             or any(seen.status['counters']['history_pruned_by_size'] for seen in (earlier, now))
             or probe.ask('get', 'history_forget')[0]['value']
-            or STARTS_ANEW in probe.log())
+            or STARTS_ANEW in probe.log()
+            or any(is_faulty_release(seen.status) and seen.status['mode'] == 'cluster'
+                   for seen in (earlier, now)))
 
 
 def is_in_tree(version, earlier, now):
@@ -158,14 +140,7 @@ def temporary_versions(listing, earlier, now):
     return found
 
 
-@dataclasses.dataclass
-class Comparison:
-    vanished: list  # of versions
-    temporary: set  # of paths
-    lost_after: tuple | None  # the tree itself has lost its changes after this position
-
-
-def compare_versions(probe, earlier, now):
+def vanished_versions(probe, earlier, now):
     """A power cut may take the newest changes together with their versions. So versions at the
     end are missed only if the tree still has one of their changes, or a later one."""
     listing, begin = Listing(now.history), at(now.history['begin'])
@@ -177,11 +152,9 @@ def compare_versions(probe, earlier, now):
         cut_off = []
     kept = max([begin] + [at(version) for version in versions
                           if listing.has(version) or is_in_tree(version, earlier, now)])
-    lost = [version for version in missing if at(version) > kept]
     temporary = temporary_versions(listing, earlier, now)
     vanished = [version for version in missing if at(version) <= kept and version not in temporary]
-    return Comparison(cut_off + vanished, {version['path'] for version in temporary},
-                      kept if lost else None)
+    return cut_off + vanished
 
 
 def versions_text(history, path):

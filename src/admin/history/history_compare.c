@@ -48,15 +48,16 @@ static void put_side(struct query *q, bool known, const struct path_state *state
 }
 
 static void put_present(struct query *q, const char *path) {
+        const struct position end = history_view_span(q->view)->end.pos;
         struct path_state now;
 
         if (strcmp(path, q->top) == 0) {
-                put_side(q, true, &q->live, q->live_pos);
+                put_side(q, true, &q->live, history_position(end, q->live_pos));
                 return;
         }
         const struct state *state = shared_state_read(q->sources->state);
         tree_path_state(state->tree, path, &now);
-        put_side(q, true, &now, state->pos);
+        put_side(q, true, &now, history_position(end, state->pos));
         shared_state_done_read(q->sources->state);
 }
 
@@ -108,17 +109,36 @@ static bool was_renamed_to(const struct history_path *p) {
         return false;
 }
 
+/* A version says exactly what its path was just before it. */
+static bool may_have_been_temporary(const struct query *q, const struct history_path *p) {
+        const struct position at = q->from.at.pos;
+
+        if (strcmp(p->path, q->top) != 0 || !history_view_may_lack_temporary(q->view, at))
+                return false;
+        if (p->n == 0)
+                return q->live.mode == 0;
+        return p->versions[0].was.mode == 0 && p->versions[0].at.pos.seq != at.seq + 1;
+}
+
+static void add_side_flag(struct query *q, size_t offset, unsigned flag) {
+        if (q->page.err == 0 && q->page.data[offset] != 0) /* the side is known */
+                q->page.data[offset] |= (uint8_t)flag;
+}
+
 static void put_states(struct query *q, const struct history_path *p) {
         if (p->n == 0 && !query_is_pruned(p, &q->from) && strcmp(p->path, q->top) != 0)
                 return;
         put_damage(q, p, &q->from);
         put_damage(q, p, &q->to);
         query_begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
+        const size_t from_flags = q->page.len;
         put_state(q, p, &q->from);
+        if (may_have_been_temporary(q, p))
+                add_side_flag(q, from_flags, HISTORY_SIDE_MAYBE_TEMPORARY);
         const size_t to_flags = q->page.len;
         put_state(q, p, &q->to);
-        if (q->page.err == 0 && q->page.data[to_flags] != 0 && was_renamed_to(p))
-                q->page.data[to_flags] |= HISTORY_SIDE_RENAMED;
+        if (was_renamed_to(p))
+                add_side_flag(q, to_flags, HISTORY_SIDE_RENAMED);
         for (size_t i = 0; q->with_temporaries && i < p->n; i++) {
                 const struct history_version *v = &p->versions[i];
                 struct path_state from = {0}, to = {0};

@@ -73,7 +73,7 @@ static bool resolve_position(struct query *q, struct position pos, bool clamp, s
         if (position_cmp(pos, span->begin.pos) < 0 && !clamp)
                 return refuse_before(q);
         /* The position in `coterie status` may have a later epoch than the last operation. */
-        if (pos.seq > end.seq || (pos.epoch > end.epoch && pos.seq != end.seq))
+        if (position_cmp(pos, end) > 0 && pos.seq != end.seq)
                 return refuse_future(q);
         errint_t r = position_cmp(pos, span->begin.pos) < 0 ? 0 : history_view_check(q->view, pos);
         if (r != -ENOENT)

@@ -91,10 +91,18 @@ static enum changed_since ask_lineage(const struct later *l, const char *path,
                                                                     : SINCE_UNKNOWN;
 }
 
+/* The history may know the state that the node has taken over by a later epoch. */
+static struct position in_history(const struct later *l, struct position of_survivor) {
+        for (const struct history_gap *g = l->span.gaps; g < l->span.gaps + l->span.n_gaps; g++)
+                if (!g->patterns[0] && history_ends_at(g->to.pos, of_survivor))
+                        return g->to.pos;
+        return of_survivor;
+}
+
 static const struct comparison *compare_with(struct later *l, struct position since) {
         char text[POSITION_TEXT];
 
-        position_text(since, text);
+        position_text(in_history(l, since), text);
         struct comparison *c = g_hash_table_lookup(l->comparisons, text);
         if (c)
                 return c;

@@ -29,8 +29,8 @@
  * - Tables that end at another position are dropped by the next checkpoint.
  * - Damaged tables are replaced by what repair/history_scan.c can save. A start, a checkpoint and
  *   a reader may each find the damage. If that fails, the next checkpoint drops the tables.
- * - A node that catches up by state transfer records a gap, with one version per path that differs.
- *   If its position does not advance, or it has missed a request to forget, it starts anew.
+ * - A takeover, or a start from the tail, records a gap, with one version per path that differs
+ *   (store/replaced.h). If the node has missed a request to forget, the history starts anew.
  * - A content whose chain of patches has lost a step fails its digest, and counts as pruned,
  *   or as damaged if a step was. */
 #include "history_private.h"
@@ -174,7 +174,7 @@ void history_capture(struct history *h, struct position pos) {
                 return;
         HOLD(&h->lock);
         history_observe_clock(h);
-        h->end = timeline_advance(h->timeline, h->end, pos);
+        h->end = timeline_advance(h->timeline, h->end, history_position(h->end.pos, pos));
         if (h->batches->len > 1 && batch_current(h)->versions->len == 0 && !batch_current(h)->reset)
                 ((struct batch *)h->batches->pdata[h->batches->len - 2])->end =
                         h->end; /* a retry */

@@ -22,7 +22,7 @@ static errint_t load_damaged(struct history *h, struct position pos, struct hist
         if (r < 0 || !h->salvage)
                 return r < 0 ? r : -EBADMSG;
         *meta = h->salvage->meta;
-        if (position_cmp(meta->span.end.pos, pos) != 0) {
+        if (!history_ends_at(meta->span.end.pos, pos)) {
                 g_clear_pointer(&h->salvage, history_scan_free);
                 return -ESTALE;
         }
@@ -34,7 +34,7 @@ static errint_t load(struct history *h, struct position pos, struct history_meta
         g_autoptr(GArray) extents = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         errint_t r = history_db_get_meta(h->config.home, meta);
 
-        if (r == 0 && position_cmp(meta->span.end.pos, pos) != 0)
+        if (r == 0 && !history_ends_at(meta->span.end.pos, pos))
                 return -ESTALE;
         if (r == 0)
                 r = history_db_extents(h->config.home, extents);

@@ -6,6 +6,7 @@
 #include "home/home.h"
 
 #include "base/metrics.h"
+#include "store/replaced.h"
 #include "store/store.h"
 
 struct history_config {
@@ -36,6 +37,8 @@ void history_record_begin(struct history *h, const struct store_record *r,
 /* The inode's old content is superseded. True: the history has taken place->extents. */
 bool history_offer(struct history *h, uint64_t ino, const struct history_place *place);
 void history_record_end(struct history *h, const struct store_record *r);
+/* In place of an operation. `promised` is the latest epoch that the node has agreed to. */
+void history_replaced(struct history *h, const struct replacement *what, uint64_t promised);
 
 /* --- any thread */
 struct history_backlog {

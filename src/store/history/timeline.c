@@ -1,7 +1,7 @@
 /* timeline.c: recording and storing the timeline; see store/timeline.h. */
 #include "timeline_private.h"
 
-#define FORMAT_VERSION 1u
+#define FORMAT_VERSION 2u              /* version 1 has no epochs */
 #define STEP_NS        (SECOND_NS / 2) /* the least that counts as a step of the clock */
 /* A writer's time that is at most so old is taken as the stamp. Nodes with synchronized clocks then
  * show the same times, and replay gives the same stamps again. */
@@ -23,6 +23,7 @@ struct timeline *timeline_new(void) {
 
         t->eras = g_array_new(FALSE, FALSE, sizeof(struct era));
         t->skews = g_array_new(FALSE, FALSE, sizeof(struct skew));
+        t->epochs = g_array_new(FALSE, FALSE, sizeof(struct position));
         return t;
 }
 
@@ -32,6 +33,7 @@ struct timeline *timeline_copy(const struct timeline *t) {
         *copy = *t;
         copy->eras = g_array_copy(t->eras);
         copy->skews = g_array_copy(t->skews);
+        copy->epochs = g_array_copy(t->epochs);
         return copy;
 }
 
@@ -40,7 +42,27 @@ void timeline_free(struct timeline *t) {
                 return;
         g_array_unref(t->eras);
         g_array_unref(t->skews);
+        g_array_unref(t->epochs);
         free(t);
+}
+
+/* --- epochs */
+
+void timeline_begin_epoch(struct timeline *t, struct position start) {
+        if (t->epochs->len == TIMELINE_EPOCHS_MAX)
+                g_array_remove_index(t->epochs, 0);
+        g_array_append_val(t->epochs, start);
+}
+
+const struct position *timeline_epochs(const struct timeline *t, size_t *ret_n) {
+        *ret_n = t->epochs->len;
+        return (const void *)t->epochs->data;
+}
+
+static void forget_epochs_before(struct timeline *t, struct position pos) {
+        while (t->epochs->len > 0 &&
+               position_cmp(g_array_index(t->epochs, struct position, 0), pos) < 0)
+                g_array_remove_index(t->epochs, 0);
 }
 
 /* --- eras */
@@ -140,11 +162,14 @@ void timeline_restart(struct timeline *t, struct history_mark begin) {
         }
         for (guint i = 0; i < t->skews->len; i++) /* the positions may have gone back */
                 g_array_index(t->skews, struct skew, i).after = (struct position){0};
+        g_array_set_size(t->epochs, 0);
 }
 
 void timeline_trim(struct timeline *t, uint64_t age_s) {
-        while (t->eras->len > 1 && (t->running - era_at(t, 1)->running) / 2 > seconds_ns(age_s))
+        while (t->eras->len > 1 && (t->running - era_at(t, 1)->running) / 2 > seconds_ns(age_s)) {
                 g_array_remove_index(t->eras, 0);
+                forget_epochs_before(t, era_at(t, 0)->after);
+        }
 }
 
 /* --- other nodes' clocks */
@@ -385,12 +410,16 @@ void timeline_encode(const struct timeline *t, struct enc *e) {
                 enc_position(e, x->after);
                 enc_svarint(e, x->ahead);
         }
+        enc_varint(e, t->epochs->len);
+        for (guint i = 0; i < t->epochs->len; i++)
+                enc_position(e, g_array_index(t->epochs, struct position, i));
 }
 
 errint_t timeline_decode(struct dec *d, struct timeline **ret) {
         CLEANUP(timeline_freep) struct timeline *t = timeline_new();
+        const uint8_t version = dec_u8(d);
 
-        if (dec_u8(d) != FORMAT_VERSION)
+        if (version < 1 || version > FORMAT_VERSION)
                 return d->err < 0 ? d->err : -ENOTSUP;
         t->last.boot = dec_u64(d);
         t->last.wall = dec_ns(d, INT64_MAX);
@@ -414,6 +443,9 @@ errint_t timeline_decode(struct dec *d, struct timeline **ret) {
                 x.ahead = dec_difference(d);
                 g_array_append_val(t->skews, x);
         }
+        if (version > 1)
+                for (uint64_t n = dec_at_most(d, TIMELINE_EPOCHS_MAX); n > 0; n--)
+                        timeline_begin_epoch(t, dec_position(d));
         if (dec_finish(d) < 0)
                 return -EBADMSG;
         *ret = steal_pointer(&t);

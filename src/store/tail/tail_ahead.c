@@ -1,6 +1,7 @@
 /* tail_ahead.c: see tail_ahead.h. */
 #include "tail_ahead.h"
 
+#include "store/replaced.h"
 #include "store_private.h"
 
 /* Leaves the database as it was. */
@@ -28,11 +29,10 @@ bool tail_take_if_ahead(struct sqlite_store *s, struct state *state) {
         if (tail_last_seq(s->home, &meta) <= state->pos.seq ||
             !load_with_tail(s->home, &meta, tree_hash_seed_of(state->tree), &later))
                 return false;
-        state_done(state);
-        *state = later;
-        s->pos = state->pos;
         s->promised = MAX_OF(s->promised, meta.promised);
         s->adopted = MAX_OF(s->adopted, meta.adopted);
-        s->replacing = true;
+        store_replaced(&s->base, &(struct replacement){REPLACED_BY_TAIL, state, &later});
+        state_done(state);
+        *state = later;
         return true;
 }

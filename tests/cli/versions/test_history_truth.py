@@ -1,5 +1,5 @@
-"""`coterie show` gives what a file had, or refuses. The shared checks meet these two cases
-only by chance."""
+"""`coterie show` gives what a file had, or refuses. The shared checks meet these cases only
+by chance."""
 from harness import eq, test
 from history_queries import now
 
@@ -29,6 +29,33 @@ def a_position_that_the_tree_has_lost_gets_no_other_content(t):
 
 
 @test
+def the_end_of_an_epoch_is_known_without_versions_around_it(t):
+    d = t.daemon(options=['--log-size', '1M'])
+    d.coterie('set', 'history_exclude=*.log')
+    path, log = d.mnt / 'file', d.db.with_name('tree.db-oplog')
+    path.write_text('old')
+    (d.mnt / 'busy.log').write_text('leaves no version')
+    kept = now(d)
+    d.sync()
+    flushed = log.read_bytes()
+    path.write_text('lost')
+    lost = now(d)
+    d.kill()
+    log.write_bytes(flushed)
+    d.start()
+    for number in range(10):
+        (d.mnt / 'busy.log').write_text(str(number))
+    path.write_text('new')
+    for end in None, d.kill, d.stop:  # in memory, from the log, from the database
+        if end:
+            end()
+            d.start()
+        eq(d.coterie('show', path, '--at', kept).stdout, 'old')
+        refusal = d.coterie('show', path, '--at', lost, check=False).stderr
+        eq(f'position {lost} does not exist' in refusal, True, refusal)
+
+
+@test
 def a_temporary_file_whose_save_was_pruned_is_not_denied(t):
     d = t.daemon()
     d.coterie('set', 'history_versions_max=4')  # too few for thinning, which uses the clock
@@ -45,3 +72,23 @@ def a_temporary_file_whose_save_was_pruned_is_not_denied(t):
         path.write_text(str(number))
     d.sync(checkpoint=True)
     check_answer(d, temporary, at, 'saved')
+
+
+@test
+def a_name_is_denied_only_where_no_pruned_save_can_have_used_it(t):
+    d = t.daemon()
+    d.coterie('set', 'history_versions_max=4')
+    temporary, path = d.mnt / 'tmp', d.mnt / 'file'
+    path.write_text('first')
+    temporary.write_text('saved')
+    in_use = now(d)
+    temporary.rename(path)
+    for number in range(10):
+        path.write_text(str(number))
+    free = now(d)
+    path.write_text('last')
+    d.sync(checkpoint=True)
+    temporary.write_text('the name gets versions only after the pruning')
+    check_answer(d, temporary, in_use, 'saved')
+    refusal = d.coterie('show', temporary, '--at', free, check=False).stderr
+    eq('did not exist at that time' in refusal, True, refusal)

@@ -5,6 +5,7 @@ only while that node runs the last release."""
 import json
 
 import damage
+import faults
 import releases
 from harness import eq, test
 from released_files import as_archived
@@ -83,6 +84,8 @@ def lose_a_rise(c, level):
     eq(levels(c), [level, 4, level])
     c.script('heal')
     has_the_winning_tree()
+    if level == 1:
+        faults.history_was_off()
 
     damage.kill(c, 2)
     c.coterie(2, 'check', DB)

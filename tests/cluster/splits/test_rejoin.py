@@ -9,6 +9,10 @@ OPTIONS = [f'--forgetful-wait={FORGETFUL_SECONDS}s']
 RECORDS = 300
 
 
+def now(c, node):
+    return '{epoch}.{sequence}'.format(**c.status(node))
+
+
 def deploy(c, node, content):
     source = c.mnt(node).parent / 'run/site'
     source.mkdir(exist_ok=True)
@@ -64,16 +68,28 @@ def an_empty_node_does_not_help_to_outvote_flushed_writes(c):
 @test
 @on(TWO_NODE)
 def the_loser_of_a_split_keeps_its_history(c):
-    """The shared checks miss the versions from before the split."""
+    """The shared checks would also miss the versions from before the split."""
+    had = {}
     for workers in range(5):
         c.write(1, 'app.conf', f'workers = {workers}')
+        had['app.conf', now(c, 1)] = f'workers = {workers}'
     c.script('partition', 1, 2)
     c.wait_primary([1, 2], 40, synced=1)
     c.coterie(2, 'restart')  # which gives it the higher epoch
     c.wait_primary([2], 40, synced=1)
     c.write(2, 'of-node-2', 'two')
+    had['of-node-2', now(c, 2)] = 'two'
     for number in range(20):
         c.write(1, f'of-node-1.{number}', 'one')
     c.script('heal')
     c.wait_primary([1, 2], 60, synced=2)
     c.wait_equal()
+    for _ in 'before a restart', 'after it':
+        for (name, at), content in had.items():
+            eq(c.coterie(2, 'show', f'/mnt/{name}', '--at', at).stdout, content)
+        eq('changed since' in c.coterie(2, 'conflicts').stdout, False, 'the mark of the record')
+        c.coterie(2, 'restart')
+        c.wait_primary([1, 2], 60, synced=2)
+    c.write(1, 'app.conf', 'workers = 9')
+    c.coterie(2, 'undo', '/mnt/app.conf', '--yes')
+    eq(c.read(1, 'app.conf'), 'workers = 4')

@@ -271,12 +271,14 @@ START_TEST(the_bytes_are_those_of_the_golden_file) {
         reboot(&n, DAY, 0);
         fetch(&n, 1);
         pass(&n, MINUTE);
+        timeline_begin_epoch(n.timeline, (struct position){1, 0});
+        timeline_begin_epoch(n.timeline, (struct position){3, 300});
         enc_init(&e, MIB);
         timeline_encode(n.timeline, &e);
         timeline_free(n.timeline);
         for (size_t i = 0; i < e.len; i++)
                 g_string_append_printf(hex, "%02x", e.data[i]);
-        ck_assert(g_file_get_contents(unit_data("history/timeline-1.hex"), &golden, NULL, NULL));
+        ck_assert(g_file_get_contents(unit_data("history/timeline-2.hex"), &golden, NULL, NULL));
         ck_assert_str_eq(hex->str, g_strstrip(golden));
         for (size_t len = 0; len <= e.len; len++) {
                 dec_init(&d, e.data, len);
@@ -284,6 +286,29 @@ START_TEST(the_bytes_are_those_of_the_golden_file) {
         }
         n.timeline = decoded;
         means(&n, n.made[0], false, 1, 1);
+        size_t n_epochs = 0;
+        ck_assert_uint_eq(timeline_epochs(decoded, &n_epochs)[1].seq, 300);
+        ck_assert_uint_eq(n_epochs, 2);
+}
+END_TEST
+
+START_TEST(version_1_is_read_whole) {
+        CLEANUP(timeline_freep) struct timeline *t = NULL;
+        g_autofree char *hex = NULL;
+        CLEANUP(enc_done) struct enc old, again;
+        struct dec d;
+
+        enc_init(&old, MIB);
+        enc_init(&again, MIB);
+        ck_assert(g_file_get_contents(unit_data("history/timeline-1.hex"), &hex, NULL, NULL));
+        for (const char *p = g_strstrip(hex); *p; p += 2)
+                enc_u8(&old,
+                       (uint8_t)(g_ascii_xdigit_value(p[0]) * 16 + g_ascii_xdigit_value(p[1])));
+        dec_init(&d, old.data, old.len);
+        ck_assert_int_eq(timeline_decode(&d, &t), 0);
+        timeline_encode(t, &again);
+        ck_assert_uint_eq(again.len, old.len + 1); /* the count of epochs */
+        ck_assert_mem_eq(again.data + 1, old.data + 1, old.len - 1);
 }
 END_TEST
 
@@ -296,7 +321,8 @@ static Suite *timeline_suite(void) {
                                       a_time_before_a_crash_is_never_taken_for_another,
                                       catching_up_with_a_wrong_clock_leaves_later_times_exact,
                                       endless_steps_cost_times_but_no_versions,
-                                      the_bytes_are_those_of_the_golden_file};
+                                      the_bytes_are_those_of_the_golden_file,
+                                      version_1_is_read_whole};
 
         return suite_of("timeline", tests, ARRAY_LEN(tests));
 }

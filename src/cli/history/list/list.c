@@ -66,7 +66,8 @@ static void print_notes(const struct listing *l) {
                         (void)printf("Not recorded until %s: %s.\n", mark_text(g->to, mark),
                                      g->patterns);
                 else if (gap_is_listed(s, g))
-                        (void)printf("Gap: %s; other nodes have the individual changes.\n", away);
+                        (void)printf("Gap: %s; other nodes may have the individual changes.\n",
+                                     away);
         }
         if (s->exclude[0])
                 (void)printf("Not recorded: %s.\n", s->exclude);

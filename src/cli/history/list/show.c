@@ -62,6 +62,11 @@ static int cli_show(struct cli *cli) {
 
         const uint32_t mode = change.from.state.mode;
         cleanup_free char *shown = session_shown(&s, s.path);
+        if (change.from.maybe_temporary)
+                return cli_fail(cli, CTL_FAILED,
+                                "%s has no version from that time; if it existed, it was the "
+                                "temporary file of a save that has been pruned",
+                                shown);
         if (!S_ISREG(mode) && !S_ISLNK(mode))
                 return cli_fail(cli, CTL_FAILED, "%s %s", shown,
                                 mode == 0       ? "did not exist at that time"

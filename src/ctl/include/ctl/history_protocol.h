@@ -33,7 +33,9 @@
 #define HISTORY_CONTENT_BYTES (7u << 20) /* of one answer */
 #define HISTORY_SIDE_RENAMED                                                                       \
         2u /* in `known` of TO: since FROM, something was renamed to the path */
-#define HISTORY_DAMAGED_TEXT "damaged"
+/* In `known` of FROM, for an absent top: it may have been a temporary file in a pruned save. */
+#define HISTORY_SIDE_MAYBE_TEMPORARY 4u
+#define HISTORY_DAMAGED_TEXT         "damaged"
 /* Ends a time that an earlier answer gave for a duration. It is counted back from now, too. */
 #define HISTORY_COUNTED_ZONE " UTC"
 

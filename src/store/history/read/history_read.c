@@ -43,6 +43,7 @@ struct history_view {
         GArray *forgets;
         GPtrArray *unfolded; /* struct pending: the top's versions as a temporary file */
         struct history_mark unfolded_floor; /* of the files that it replaced */
+        struct position neighbors_pruned;   /* up to here, folded versions may be gone */
         GHashTable *gap_ends; /* while unfolding: a neighbor -> the mark of its last gap */
         /* The latest stored version that was read only to find it too old. */
         uint64_t passed_id;
@@ -259,9 +260,24 @@ void history_view_verify_contents(struct history_view *v) {
         v->verifies = true;
 }
 
+static void note_pruned_neighbor(struct history_view *v, struct position up_to) {
+        if (position_cmp(up_to, v->neighbors_pruned) > 0)
+                v->neighbors_pruned = up_to;
+}
+
+static bool see_neighbor(void *view, const char *path, const struct history_entry *x) {
+        struct history_view *v = view;
+
+        if (strcmp(path, v->top) != 0)
+                note_pruned_neighbor(v, x->floor.pos);
+        return true;
+}
+
 static void unfold_row(void *view, const char *path, const struct history_row *row) {
         struct history_view *v = view;
 
+        if (row->version.what == VERSION_LOST && strcmp(path, v->top) != 0)
+                note_pruned_neighbor(v, row->version.at.pos);
         if (gaps_is_placeholder(&row->version))
                 g_hash_table_insert(v->gap_ends, g_strdup(path),
                                     g_memdup2(&row->version.at, sizeof(row->version.at)));
@@ -287,12 +303,15 @@ errint_t history_view_unfold(struct history_view *v) {
         HOLD(v->history->config.home_lock);
         const bool is_known =
                 v->pending->len > 0 || history_db_get_entry(v->stored.home, v->top, &v->entry) == 0;
-        struct history_selection neighbors = {.directory = directory, .end_id = v->end_id};
+        struct history_selection neighbors = {
+                .directory = directory, .wants = see_neighbor, .end_id = v->end_id};
         if (is_known && !v->is_small)
                 neighbors.most = NEIGHBORS_MAX;
         errint_t r = history_rows_each(&v->stored, &neighbors, unfold_row, v);
         g_ptr_array_sort(v->unfolded, pending_by_position);
         v->unfolds_by_position = r == -E2BIG;
+        if (v->unfolds_by_position) /* not all of them were seen */
+                note_pruned_neighbor(v, v->span.end.pos);
         return r == -E2BIG ? 0 : noting_damage(v->history, r);
 }
 
@@ -324,6 +343,10 @@ errint_t history_view_unfold_at(struct history_view *v, struct position pos) {
         }
         g_ptr_array_sort(v->unfolded, pending_by_position);
         return r == -ENOENT ? 0 : noting_damage(v->history, r);
+}
+
+bool history_view_may_lack_temporary(const struct history_view *v, struct position pos) {
+        return position_cmp(pos, v->neighbors_pruned) < 0;
 }
 
 const struct timeline *history_view_timeline(const struct history_view *v) {
@@ -412,13 +435,18 @@ static void narrow(struct position known, struct position pos, struct position *
                 *after = known;
 }
 
-/* Sequences ascend over all epochs, so that of `pos` lies between those of its neighbors. */
+/* Sequences ascend over all epochs, so that of `pos` lies between those of its neighbors. The
+ * beginning of the next epoch is one of these, so a position beyond the end of its own fails. */
 errint_t history_view_check(struct history_view *v, struct position pos) {
         struct position before = {0}, after = {UINT64_MAX, UINT64_MAX};
+        size_t n_epochs = 0;
+        const struct position *epochs = timeline_epochs(v->timeline, &n_epochs);
         errint_t r = stored_neighbors(v, pos, &before, &after);
 
         if (r < 0)
                 return r;
+        for (size_t i = 0; i < n_epochs; i++)
+                narrow(epochs[i], pos, &before, &after);
         narrow(v->span.begin.pos, pos, &before, &after);
         narrow(v->span.end.pos, pos, &before, &after);
         for (guint i = 0; i < v->marks->len; i++)
@@ -432,6 +460,10 @@ errint_t history_view_check(struct history_view *v, struct position pos) {
                 narrow(g->from.pos, pos, &before, &after);
                 narrow(g->to.pos, pos, &before, &after);
         }
+        /* If the end of its epoch was forgotten, only a neighbor can vouch for it. */
+        if (n_epochs == TIMELINE_EPOCHS_MAX && pos.epoch < epochs[0].epoch &&
+            after.epoch > pos.epoch && pos.seq > before.seq)
+                return -ENOENT;
         return before.seq <= pos.seq && pos.seq <= after.seq ? 0 : -ENOENT;
 }
 

@@ -56,6 +56,7 @@ static errint_t chain_find(struct chain *c) {
                 return r;
         {
                 HOLD(&h->lock);
+                c->live_pos = history_position(h->end.pos, c->live_pos);
                 guint first = history_first_pending(h, meta.serial, &tables_count);
                 for (guint i = h->batches->len; i-- > first;) {
                         const struct batch *b = h->batches->pdata[i];

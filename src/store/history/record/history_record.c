@@ -294,11 +294,14 @@ void history_record_begin(struct history *h, const struct store_record *r,
                 return;
         HOLD(&h->lock);
         h->stamp = history_stamp(h, r);
+        const struct position pos = history_position(h->end.pos, r->pos);
+        if (pos.epoch > h->end.pos.epoch)
+                timeline_begin_epoch(h->timeline, (struct position){pos.epoch, pos.seq - 1});
         struct history_version v = {
-                .at = {r->pos, h->stamp}, .node = r->op->origin.node, .caller = r->op->caller};
+                .at = {pos, h->stamp}, .node = r->op->origin.node, .caller = r->op->caller};
         struct batch *b = batch_current(h);
         const char *continued = NULL;
-        v.step_back = saves_step(h->saves, r->op, r->pos, &r->changes->versions, &continued);
+        v.step_back = saves_step(h->saves, r->op, pos, &r->changes->versions, &continued);
         if (r->changes->versions.n == 0)
                 return;
         if (checkpoints_fail && history_backlog_locked(h).full) {
@@ -325,8 +328,9 @@ void history_record_end(struct history *h, const struct store_record *r) {
         if (!h)
                 return;
         HOLD(&h->lock);
-        finish_contents(h, &r->changes->versions, r->pos);
-        h->end = (struct history_mark){r->pos, h->stamp};
+        const struct position pos = history_position(h->end.pos, r->pos);
+        finish_contents(h, &r->changes->versions, pos);
+        h->end = (struct history_mark){pos, h->stamp};
         if (batch_current(h)->move)
                 (void)batch_close(h);
         if (r->op->kind == OP_SETTING && r->changes->n > 0) {
@@ -337,22 +341,46 @@ void history_record_end(struct history *h, const struct store_record *r) {
         }
 }
 
-void history_replaced(struct history *h, const struct state *old, const struct state *now) {
-        CLEANUP(version_list_done) struct version_list l = {0};
-        const struct settings *next = tree_settings(now->tree);
+/* --- another state */
 
-        if (!h || old == now) /* only the sequence has been raised, so nothing was missed */
+static bool is_same_state(const struct state *a, const struct state *b) {
+        return position_cmp(a->pos, b->pos) == 0 &&
+               hash128_equal(tree_digest(a->tree), tree_digest(b->tree));
+}
+
+/* Whether the versions so far can stay, with a gap after them. */
+static bool can_go_on(const struct history *h, const struct replacement *what) {
+        const struct settings *next = tree_settings(what->now->tree);
+
+        /* A new member would get a version of every file, and has none to keep. */
+        if (what->reason == REPLACED_BY_TAKEOVER && h->end.pos.seq == 0)
+                return false;
+        /* A missed request to forget names no path that is known here, so everything goes. */
+        return versions_enabled(&h->settings) && versions_enabled(next) &&
+               strcmp(h->settings.history_forget, next->history_forget) == 0;
+}
+
+/* Where a gap ends that leads to a state at `pos`; see history_position. */
+static struct position end_of_gap(const struct history *h, struct position pos, uint64_t promised) {
+        if (position_cmp(pos, h->end.pos) <= 0)
+                pos.epoch = MAX_OF(promised, h->end.pos.epoch + 1);
+        return pos;
+}
+
+void history_replaced(struct history *h, const struct replacement *what, uint64_t promised) {
+        CLEANUP(version_list_done) struct version_list l = {0};
+        const struct state *old = what->old, *now = what->now;
+        const struct settings *next = tree_settings(now->tree);
+        const bool is_copy = what->reason == REPLACED_BY_COPY;
+
+        if (!h || (!is_copy && is_same_state(old, now))) /* nothing was missed */
                 return;
         HOLD(&h->lock);
-        const struct history_mark from = h->end, to = {now->pos, history_stamp_now(h)};
-        bool same = position_cmp(now->pos, from.pos) == 0 &&
-                    hash128_equal(tree_digest(old->tree), tree_digest(now->tree));
-        if (same)
-                return;
-        /* A missed request to forget names no path that is known here, so everything goes. */
-        bool goes_on = versions_enabled(&h->settings) && versions_enabled(next) &&
-                       from.pos.seq > 0 && position_cmp(now->pos, from.pos) > 0 &&
-                       strcmp(h->settings.history_forget, next->history_forget) == 0;
+        const struct history_mark from = h->end;
+        struct history_mark to = {now->pos, history_stamp_now(h)};
+        const bool goes_on = !is_copy && can_go_on(h, what);
+        if (goes_on)
+                to.pos = end_of_gap(h, now->pos, promised);
         h->end = to;
         h->fresh = false;
         saves_end_all(h->saves);

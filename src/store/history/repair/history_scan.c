@@ -453,7 +453,7 @@ errint_t history_verify(struct home *home, struct content *content, struct posit
         errint_t r = history_db_get_meta(home, &meta);
 
         *ret = (struct history_faults){0};
-        if (r == -ENOENT || (r == 0 && position_cmp(meta.span.end.pos, pos) != 0))
+        if (r == -ENOENT || (r == 0 && !history_ends_at(meta.span.end.pos, pos)))
                 return 0;
         if (r == -ENOTSUP)
                 return r;

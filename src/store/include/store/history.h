@@ -71,6 +71,16 @@ struct history_span {
         size_t n_gaps;
 };
 
+/* A history's positions ascend, but a takeover can move the tree to an earlier one. The history
+ * then calls that state by the epoch in which the node took it over, as `coterie status` does. This
+ * is its name for a position that the tree has, or gets next, while the history ends at `end`. */
+static inline struct position history_position(struct position end, struct position in_tree) {
+        return (struct position){MAX_OF(end.epoch, in_tree.epoch), in_tree.seq};
+}
+static inline bool history_ends_at(struct position end, struct position in_tree) {
+        return position_cmp(end, history_position(end, in_tree)) == 0;
+}
+
 struct history_path {
         const char *path;
         struct history_mark floor; /* of the newest version that was removed; zeros: none */
@@ -109,8 +119,6 @@ errint_t history_merged_above(struct history *h, const char *path, struct histor
 
 /* Of a store from store_open_sqlite; NULL unless store_config.history was set. */
 struct history *store_history(struct store *s);
-/* Another state was taken over. Call it under the state's lock, before the store's `replace`. */
-void history_replaced(struct history *h, const struct state *old, const struct state *now);
 
 /* Suspends pruning, except on a full disk, while a revert of `path` is unfinished; or ends that.
  * See history/history_holds.h. False: it changed nothing. */
@@ -147,7 +155,10 @@ errint_t history_view_position(struct history_view *v, const struct history_mome
 errint_t history_view_unfold(struct history_view *v);
 /* Makes up for that exception, as far as the state of `top` at this position goes. */
 errint_t history_view_unfold_at(struct history_view *v, struct position pos);
-/* -ENOENT: the versions around this position show that its epoch never had this sequence. */
+/* After history_view_unfold: whether `top` may have been a temporary file at this position, in a
+ * save of a neighbor that has been pruned. Such a save leaves no trace of that name. */
+bool history_view_may_lack_temporary(const struct history_view *v, struct position pos);
+/* -ENOENT: in this node's history, the epoch does not have this sequence. */
 errint_t history_view_check(struct history_view *v, struct position pos);
 /* The first path above `cursor` ("" to begin) in byte order, with its versions after `after`.
  * The result is valid until the next call, and its path may be the cursor. -ENOENT at the end. */

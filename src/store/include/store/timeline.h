@@ -9,13 +9,17 @@
  *
  * Operations that are replayed from the log or fetched from another member arrive late, and only
  * their writer's time says when they were made. It is used, less the writer's known skew, if it
- * lies between the stamp before it and the present. Otherwise they form an era without times. */
+ * lies between the stamp before it and the present. Otherwise they form an era without times.
+ *
+ * The timeline also knows where each epoch began. A crash can take the last operations of an epoch,
+ * and nothing else tells their positions from those of operations that have left no version. */
 #pragma once
 
 #include "store/history.h"
 
-#define TIMELINE_ERAS_MAX  1024u /* beyond it, the oldest lose their times */
-#define TIMELINE_SKEWS_MAX 256u
+#define TIMELINE_ERAS_MAX   1024u /* beyond it, the oldest lose their times */
+#define TIMELINE_SKEWS_MAX  256u
+#define TIMELINE_EPOCHS_MAX 1024u /* beyond it, the oldest are forgotten */
 
 struct timeline;
 
@@ -59,6 +63,8 @@ void timeline_copy_skews(struct timeline *t, const struct timeline *newer);
 struct timeline *timeline_split_skews(struct timeline *t, struct position end);
 void timeline_replay_skews(struct timeline *t, struct timeline *later, struct position end,
                            int64_t written, struct clock_reading now);
+/* The first operation of that epoch follows that sequence. */
+void timeline_begin_epoch(struct timeline *t, struct position start);
 void timeline_lose_times(struct timeline *t, struct position end); /* of what follows, until now */
 /* The mark of a position that was reached from `end` without an operation. */
 struct history_mark timeline_advance(const struct timeline *t, struct history_mark end,
@@ -69,6 +75,8 @@ void timeline_trim(struct timeline *t, uint64_t age_s); /* drops eras that expir
 /* --- reading, after timeline_observe */
 
 struct timestamp timeline_now(const struct timeline *t);
+/* What timeline_begin_epoch was told, oldest first. Valid until the timeline changes. */
+const struct position *timeline_epochs(const struct timeline *t, size_t *ret_n);
 /* How far the clock of that node was ahead at that position; 0 for a few seconds or less. */
 int64_t timeline_skew(const struct timeline *t, uint32_t node, struct position pos);
 
