@@ -12,6 +12,7 @@
 #include "repl/vouch.h"
 #include "site.h"
 #include "store/exchange.h"
+#include "store/replaced.h"
 #include "store/whole.h"
 #include "stored.h"
 
@@ -97,8 +98,10 @@ static errint_t stage_copy(const struct state *state, const struct store_loaded 
                 r = s->ops->set_promised(s, loaded->promised);
         if (r == 0 && member)
                 r = s->ops->set_cluster_id(s, loaded->cluster_id);
-        if (r == 0)
+        if (r == 0) {
+                store_replaced(s, &(struct replacement){.reason = REPLACED_BY_COPY, .now = state});
                 r = s->ops->replace(s, state, loaded->adopted, NULL, NULL);
+        }
         if (r == 0)
                 r = s->ops->checkpoint_prepare(s, state, CHECKPOINT_CLEAN_STOP);
         if (r == 0)
