@@ -22,6 +22,14 @@ bool path_is_below(const char *path, const char *directory) {
         return directory[0] && strncmp(path, directory, n) == 0 && path[n] == '/' && path[n + 1];
 }
 
+GPtrArray *path_directories_above(const char *path) {
+        GPtrArray *all = g_ptr_array_new_with_free_func(g_free);
+
+        for (const char *slash = path; slash && path[1]; slash = strchr(slash + 1, '/'))
+                g_ptr_array_add(all, g_strndup(path, (size_t)MAX_OF(slash - path, 1)));
+        return all;
+}
+
 int path_compare(const void *a, const void *b, void *unused) {
         (void)unused;
         return txn_path_cmp(a, b);

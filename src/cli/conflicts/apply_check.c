@@ -44,11 +44,10 @@ static void add_record(struct survey *v, const struct stored_conflict *s) {
 
         if (s->record.item.kind != DISCARDED_ENTRY || !read_record(v, s, &item))
                 return;
-        for (const char *slash = path; slash && path[1]; slash = strchr(slash + 1, '/')) {
-                char *directory = g_strndup(path, (size_t)MAX_OF(slash - path, 1));
-                if (g_hash_table_add(v->directories, directory))
-                        add_directory(v, directory);
-        }
+        g_autoptr(GPtrArray) above = path_directories_above(path);
+        for (guint i = 0; i < above->len; i++)
+                if (g_hash_table_add(v->directories, g_strdup(above->pdata[i])))
+                        add_directory(v, above->pdata[i]);
         const bool has_content = item_read(v->target->root, path, &now) == 0 &&
                                  blob_equal(now.content, item.content);
         exposure_add(v->exposure,

@@ -4,6 +4,7 @@
 #include "common/consent.h"
 #include "gain.h"
 #include "gain_text.h"
+#include "mounted/mounted.h"
 #include "present.h"
 #include "repo/inode_writer.h"
 #include "txn/submit.h"
@@ -232,15 +233,6 @@ static struct acl_file rights_before(struct exposure *x, const char *path) {
         return now;
 }
 
-/* "/", "/a" and "/a/b" for "/a/b/c". */
-static GPtrArray *directories_above(const char *path) {
-        GPtrArray *all = g_ptr_array_new_with_free_func(g_free);
-
-        for (const char *slash = path; slash && path[1]; slash = strchr(slash + 1, '/'))
-                g_ptr_array_add(all, g_strndup(path, (size_t)MAX_OF(slash - path, 1)));
-        return all;
-}
-
 static GArray *new_chain(struct exposure *x) {
         const GArray *above = present_above(x->present);
         GArray *chain = g_array_new(FALSE, FALSE, sizeof(struct acl_file));
@@ -267,8 +259,8 @@ static bool is_free_to_take(struct exposure *x, const char *path, const struct a
 static bool judge(struct exposure *x, const char *path, bool origin_entitles,
                   struct gain_report *ret) {
         const struct planned *p = g_hash_table_lookup(x->planned, path);
-        g_autoptr(GPtrArray) above = directories_above(path);
-        g_autoptr(GPtrArray) above_now = directories_above(p->present_path);
+        g_autoptr(GPtrArray) above = path_directories_above(path);
+        g_autoptr(GPtrArray) above_now = path_directories_above(p->present_path);
         g_autoptr(GArray) before = new_chain(x), after = new_chain(x);
         g_autoptr(GArray) origin = g_array_new(FALSE, FALSE, sizeof(struct acl_file));
         g_autoptr(GPtrArray) origin_paths = g_ptr_array_new();

@@ -48,8 +48,10 @@ static int read_state(const struct restoration *r, const char *path, const char 
 }
 
 static int add_origins(struct survey *v, const char *path, const char *when) {
-        for (const char *slash = path; slash && path[1]; slash = strchr(slash + 1, '/')) {
-                g_autofree char *directory = g_strndup(path, (size_t)MAX_OF(slash - path, 1));
+        g_autoptr(GPtrArray) above = path_directories_above(path);
+
+        for (guint i = 0; i < above->len; i++) {
+                const char *directory = above->pdata[i];
                 const struct path_change *c = g_tree_lookup(v->r->changes, directory);
                 struct path_change read;
                 if (!g_hash_table_add(v->origins, g_strconcat(when, directory, NULL)))

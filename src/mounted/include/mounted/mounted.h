@@ -12,6 +12,8 @@
 
 /* Whether `path` lies strictly below `directory`. */
 bool path_is_below(const char *path, const char *directory);
+/* "/", "/a" and "/a/b" for "/a/b/c"; none for "/". The array owns them. */
+GPtrArray *path_directories_above(const char *path);
 int path_compare(const void *a, const void *b, void *unused); /* txn_path_cmp for a GTree */
 
 /* Opens the parent with O_PATH; *ret_name points into path, or is "." for the root.
