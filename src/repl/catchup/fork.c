@@ -263,6 +263,11 @@ bool fork_they_left_name(const struct fork *f, uint64_t key, const struct attr *
                 (S_ISDIR(attr->mode) && attr->ino < f->shared_ino));
 }
 
+bool fork_they_touched(const struct fork *f, uint64_t key) {
+        return fork_is_exact(f) &&
+               touches_after(&f->theirs.state->lineage.touches, key, f->shared_seq);
+}
+
 bool fork_touched(const struct fork *f, uint64_t key) {
         return touches_after(&f->ours.state->lineage.touches, key, last_shared_seq(f));
 }

@@ -58,6 +58,8 @@ const struct fork_span *fork_changed(const struct fork_side *side, const struct 
 bool fork_is_exact(const struct fork *f);
 /* Whether this time is that of a change of ours, and cannot be that of a shared one. */
 bool fork_stamped(const struct fork *f, struct timestamp time);
+/* Whether they are known to have changed this inode or name since the fork. */
+bool fork_they_touched(const struct fork *f, uint64_t key);
 /* Whether they surely have neither given this name to the inode nor taken it away. */
 bool fork_they_left_name(const struct fork *f, uint64_t key, const struct attr *attr);
 /* Whether we touched this name or inode since the fork (core/touches.h). */

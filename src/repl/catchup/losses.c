@@ -197,6 +197,14 @@ static enum certainty certainty_of(const struct fork_span *span, bool proven) {
 
 /* --- the list */
 
+/* They have removed the file, or moved it away. Our inode cannot tell, as a save may replace it. */
+static bool they_took_name(const struct walk *w, const struct path_pair *p) {
+        const uint64_t dir = w->dirs[p->parent].theirs.ino;
+
+        return p->theirs.ino == 0 && !S_ISDIR(p->ours.mode) &&
+               fork_they_touched(w->fork, touch_key_name(dir, p->name, p->name_len));
+}
+
 /* Without a span, the item is a precaution. */
 static struct discarded_item *add_item(struct walk *w, enum discarded_kind kind, char *path,
                                        enum op_kind operation, const struct fork_span *span) {
@@ -222,8 +230,9 @@ static void add_entry(struct walk *w, struct path_pair *p, enum op_kind operatio
         struct enc xattrs = xattrs_of(w->ours, &p->ours);
 
         p->item = w->list->n;
-        item->contested = is_contested(w, p) || (p->ours.ino < w->fork->shared_ino &&
-                                                 !attr_of(w->theirs, p->ours.ino).ino);
+        item->contested =
+                is_contested(w, p) || they_took_name(w, p) ||
+                (p->ours.ino < w->fork->shared_ino && !attr_of(w->theirs, p->ours.ino).ino);
         item->attr = p->ours;
         item->content = blob_ref(content_of(w->ours, &p->ours));
         item->xattrs = xattrs.data;
