@@ -184,7 +184,7 @@ def applying_all_conflicts_keeps_a_moved_guest_and_restores_no_lock(t):
         wait_writable(forced, returning)
         eq(owners(returning, 101), [forced.name], 'the owner before the command')
         apply_all_conflicts(returning)
-        eq(len(owners(forced, 101)), 1, 'hosts that have the moved guest')
+        eq(owners(forced, 101), [returning.name], 'hosts that have the moved guest')
         eq((forced.tree / MANAGER_LOCK).exists(), False, 'a lock that nobody holds')
 
 

@@ -257,10 +257,10 @@ struct later_look later_look(struct later *l, const struct stored_conflict *s) {
         /* In this order, a change in between fails the condition on the state. A path that cannot
          * be read counts as absent, and applying it meets the error again. */
         (void)apply_read_current(l->target, &s->record.item, &now);
-        struct later_look look = {of_path(l, &s->record, s->record.item.path), later_state(&now)};
-        if (look.change != LATER_NONE && conflict_dir_read(l->dir, s, &saved) == 0 &&
-            is_in_tree(l, &saved, &now))
-                look.change = LATER_NONE;
+        struct later_look look = {.state = later_state(&now)};
+        look.is_in_tree = conflict_dir_read(l->dir, s, &saved) == 0 && is_in_tree(l, &saved, &now);
+        if (!look.is_in_tree)
+                look.change = of_path(l, &s->record, s->record.item.path);
         return look;
 }
 

@@ -19,6 +19,7 @@ DEFINE_FREEP(later_free, struct later)
 
 struct later_look {
         enum later_change change;
+        bool is_in_tree;      /* the path has the saved state already */
         struct hash128 state; /* later_state of what the answer is about */
 };
 struct hash128 later_state(const struct discarded_item *x);

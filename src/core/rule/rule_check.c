@@ -61,11 +61,9 @@ static void report(struct rule_check *c, const struct entry *e, const char *prob
 
 static void add_unique_name(struct rule_check *c, const struct rule_place *p, uint32_t mode,
                             struct unique_name what) {
-        for (what.line = 0; what.line < c->set->n_lines; what.line++) {
-                uint32_t type = c->set->lines[what.line].type;
-                if (rule_bit(&p->unique, what.line) && (type == 0 || type == (mode & S_IFMT)))
+        for (what.line = 0; what.line < c->set->n_lines; what.line++)
+                if (place_is_unique(c->set, p, what.line, mode))
                         append(&c->unique_names, &what, sizeof(what));
-        }
 }
 
 static bool has_forbidden_acl(const struct rule_place *p, uint32_t mode, const struct xattrs *x) {

@@ -98,6 +98,13 @@ static inline bool place_forbids_type(const struct rule_place *p, uint32_t mode)
         return p->plain && !S_ISREG(mode) && !S_ISDIR(mode);
 }
 
+static inline bool place_is_unique(const struct rule_set *set, const struct rule_place *p,
+                                   unsigned line, uint32_t mode) {
+        const uint32_t type = set->lines[line].type;
+
+        return rule_bit(&p->unique, line) && (type == 0 || type == (mode & S_IFMT));
+}
+
 static inline bool place_is_lock(const struct rule_place *p, uint32_t mode) {
         return p->lock_after_ms > 0 && S_ISDIR(mode);
 }

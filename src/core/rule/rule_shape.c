@@ -61,6 +61,22 @@ bool rule_shaper_allows_type(const struct rule_shaper *s, const char *path, uint
         return !place_forbids_type(&place, mode);
 }
 
+bool rule_shaper_share_unique(const struct rule_shaper *s, const char *path, uint32_t mode,
+                              const char *other, uint32_t other_mode) {
+        if (!s->set)
+                return false;
+        const struct rule_place a = place_of_path(s->set, path), b = place_of_path(s->set, other);
+        for (unsigned line = 0; line < s->set->n_lines; line++)
+                if (place_is_unique(s->set, &a, line, mode) &&
+                    place_is_unique(s->set, &b, line, other_mode))
+                        return true;
+        return false;
+}
+
+bool rule_shaper_is_unique(const struct rule_shaper *s, const char *path, uint32_t mode) {
+        return rule_shaper_share_unique(s, path, mode, path, mode);
+}
+
 bool rule_shaper_has_locks(const struct rule_shaper *s) {
         for (unsigned i = 0; s->set && i < s->set->n_lines; i++)
                 if (s->set->lines[i].kind == RULE_LOCK)

@@ -35,7 +35,7 @@ class Writer:
         if command == 'apply':
             save(d, *({**x, 'path': '/target/' + x['path'], 'link': x['link'] and
                        '/target/' + x['link']} for x in items))
-            self.argv += ['conflicts', 'apply', '--all']
+            self.argv += ['conflicts', 'apply', '/target']  # --all would use a transaction
         else:
             for x in items:
                 make(self.target, x)

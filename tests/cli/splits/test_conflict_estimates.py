@@ -19,14 +19,15 @@ def estimates_are_applied_only_by_path(t):
     held = ['estimate', 'flipped', 'released', 'removal']
     for name in *held, 'known':
         (d.mnt / name).write_text('winner')
-    save(d, item('/known', b'loser', status=b'w', flags=CONTESTED),
+    save(d, item('/known', b'loser', status=b'w'),
          item('/estimate', b'loser', status=b'i'), item('/flipped', b'loser', status=b'h'),
          item('/released', b'loser', flags=CONTESTED), item('/removal', kind=REMOVAL, status=b'i'))
-    refused(d, 'by its path', 'apply', '--all')
-    eq(contents(d), {'known': 'loser', **dict.fromkeys(held, 'winner')})
     eq([r['path'][1:] for r in listed(d) if r['estimate']], held)
-    eq((d.status()['conflicts']['records'], paths(d, '--kept')), (4, ['/known']))
-    d.coterie('conflicts', 'apply', *held)
+    d.coterie('conflicts', 'apply', 'released')  # which both sides have changed
+    refused(d, 'by its path', 'apply', '--all')
+    eq(contents(d), {**dict.fromkeys(held, 'winner'), 'known': 'loser', 'released': 'loser'})
+    eq((d.status()['conflicts']['records'], paths(d, '--kept')), (3, ['/known', '/released']))
+    d.coterie('conflicts', 'apply', *paths(d))
     eq(contents(d), dict.fromkeys(('known', *held[:3]), 'loser'))
     assert_quiet(d)
 
@@ -70,6 +71,7 @@ def records_obey_path_rules(t):
     save(d, item('/app/acl', xattrs={'system.posix_acl_access': ACL, 'user.note': b'x'}),
          item('/app/dir', mode=DIRECTORY), item('/app/old.key', b'loser'), item('/app/new.key'),
          item('/locks/one', mode=DIRECTORY), item('/plain/link', b'x', mode=stat.S_IFLNK | 0o777))
+    d.coterie('conflicts', 'apply', '/locks/one')  # --all would skip it
     eq('mode 0600, owner 0:8' in d.coterie('conflicts', 'diff', '/app/new.key').stdout, True)
     refused(d, 'not permitted', 'apply', '--all')
     eq((paths(d), paths(d, '--kept')), (['/plain/link'], ['/app/old.key']))

@@ -95,6 +95,15 @@ def conflicts(c, node):
     return json.loads(c.coterie(node, 'conflicts', '--json').stdout)
 
 
+def apply_contested(c, node):
+    """`apply --all` refuses until the paths that both sides have changed are decided."""
+    done = c.coterie(node, 'conflicts', 'apply', '--all', check=False)
+    eq((done.returncode, 'nothing was changed, because both sides' in done.stderr), (1, True))
+    paths = [record['path'] for record in conflicts(c, node) if record['contested']]
+    c.coterie(node, 'conflicts', 'apply', *paths)
+    return paths
+
+
 def faults(c, node):
     """Those of doctor, as one text."""
     lines = c.coterie(node, 'doctor', check=False).stdout.splitlines()

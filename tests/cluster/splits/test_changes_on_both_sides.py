@@ -1,7 +1,8 @@
 """Both sides of a split change the same directories. Applying the conflict records restores the
 loser's changes and undoes nothing that only the winner changed."""
 from cluster import TWO_NODE, on
-from harness import test
+from damage import apply_contested
+from harness import eq, test
 
 TOKEN_MS = 1000
 BEFORE = ('mkdir d next; for f in f h d/f; do echo old >$f; done; echo next >next/f; ln h h2; '
@@ -19,6 +20,8 @@ CASES = [
     ('true', 'cp -p h t; mv t h', 'test ! h -ef h2'),
     ('true', 'ln d/f g; ln f d/g', 'test g -ef d/f -a d/g -ef f'),
     ('true', 'mv next moved', 'test moved/f -ef link'),
+    ('rm f', 'sed -i s/old/L/ f', 'grep L f'),
+    ('mv f g', 'echo L >f', 'grep L f; grep old g'),
 ]
 
 
@@ -41,5 +44,8 @@ def apply_keeps_what_only_the_winner_changed(c):
         c.write(1, 'filler', str(c.status(1)['sequence']))
     c.script('heal')
     c.wait_primary([1, 2], 60, 2)
+    # Inode numbers repeat on both sides, so a new file can look like the new name of a removed one.
+    c.coterie(2, 'conflicts', 'apply', '/0', '/1', '/2')
+    eq(apply_contested(c, 2), ['/11/f', '/12/f', '/3/d', '/4/h2', '/5/f', '/6/f'])
     c.coterie(2, 'conflicts', 'apply', '--all')
     run(c, 1, wanted)

@@ -3,6 +3,7 @@ import json
 import re
 
 from cluster import TWO_NODE, on
+from damage import apply_contested
 from harness import eq, test
 from machine import run
 from path_states import CONFLICT_DATA, assert_states, states
@@ -62,6 +63,7 @@ def the_losing_side_is_restored(c):
         out = c.coterie(1, command, check=False).stdout
         eq(bool(re.search('node 2 .*`coterie conflicts`', out)), True, out)
 
+    eq(apply_contested(c, 2), ['/conf'])
     c.coterie(2, 'conflicts', 'apply', '--all')
     for n in BOTH:
         assert_states(c.mnt(n), {**losing, b'/winner': winning[b'/winner']})

@@ -15,6 +15,19 @@ def shell(c, node, script):
     c.inside(node, 'sh', '-ec', 'PATH=$0:$PATH; cd /mnt; ' + script, c.bin)
 
 
+def decide_contested(c, node):
+    """Of the paths that both sides have changed, drops and returns the estimates, and applies the
+    others. Until then, `apply --all` refuses."""
+    records = conflicts(c, node)
+    eq(c.coterie(node, 'conflicts', 'apply', '--all', check=False).returncode, 1)
+    eq(len(conflicts(c, node)), len(records))
+    estimates = [r['path'] for r in records if r['contested'] and r['estimate']]
+    c.coterie(node, 'conflicts', 'drop', *estimates)
+    c.coterie(node, 'conflicts', 'apply',
+              *(r['path'] for r in records if r['contested'] and not r['estimate']))
+    return estimates
+
+
 @test(timeout=180)
 @on(TWO_NODE)
 def too_many_touched_paths_overwrite_nothing(c):
@@ -30,10 +43,11 @@ def too_many_touched_paths_overwrite_nothing(c):
         c.write(1, 'winner', str(i))
     c.script('heal')
     c.wait_primary(BOTH, 60, 2)
-    eq(c.coterie(2, 'conflicts', 'apply', '--all', check=False).returncode, 1)
+    eq({r['path']: r['estimate'] for r in conflicts(c, 2)}['/app/conf'], True)
+    decide_contested(c, 2)
+    c.coterie(2, 'conflicts', 'apply', '--all', check=False)  # other estimates may remain
     eq([c.read(1, p).strip() for p in ('app/conf', 'app.old/conf', 'both', 'note', 'app/note')],
        ['new', 'old', 'loser', 'loser', 'loser'])
-    eq({r['path']: r['estimate'] for r in conflicts(c, 2)}['/app/conf'], True)
     c.coterie(2, 'conflicts', 'drop', '--all')
 
 
@@ -51,11 +65,10 @@ def a_change_of_attributes_brings_no_old_content_back(c):
         c.write(1, 'winner', str(i))
     c.script('heal')
     c.wait_primary(BOTH, 60, 2)
-    eq(c.coterie(2, 'conflicts', 'apply', '--all', check=False).returncode, 1)
+    eq(decide_contested(c, 2), ['/mode', '/moved', '/private', '/touched'])
     eq([c.read(1, p).strip() for p in ('touched', 'mode', 'moved', 'private', 'edited')],
        ['new', 'new', 'new', 'old', 'loser'])
-    eq(sorted(r['path'] for r in conflicts(c, 2)), ['/mode', '/moved', '/private', '/touched'])
-    c.coterie(2, 'conflicts', 'drop', '--all')
+    eq(conflicts(c, 2), [])
 
 
 def spoil(c, content):

@@ -108,6 +108,7 @@ def changes_after_a_split_stay(c):
     with_base = marks(c, 2)
     remove_bases(c, 2)
     eq(marks(c, 2), with_base)
+    c.coterie(2, 'conflicts', 'apply', '/both-sides/f')  # until then, --all does nothing
     check_held_back(c, 2, held)
     for path in ('untouched/f', 'both-sides/f', 'other-entries/d/new', 'linked/f'):
         eq(c.read(1, path), 'lost\n', path)
@@ -126,7 +127,8 @@ def without_a_history_the_lineage_decides(c):
     remove_bases(c, 2)
     unsure = marks(c, 2)['/both-sides/f']  # it depends on the winner's epoch during the split
     eq(unsure in ('', 'unknown'), True, unsure)
-    check_held_back(c, 2, held | ({'/both-sides/f': unsure} if unsure else {}))
+    c.coterie(2, 'conflicts', 'drop', '/both-sides/f')
+    check_held_back(c, 2, held)
 
 
 def start_save(c, name, script):

@@ -13,6 +13,10 @@ errint_t rule_shaper_add(struct rule_shaper *s, const char *name, const char *te
  * the shaper, until the next call. */
 errint_t rule_shape(struct rule_shaper *s, const char *path, struct txn_node *node);
 bool rule_shaper_allows_type(const struct rule_shaper *s, const char *path, uint32_t mode);
+/* Whether a `unique` line covers an entry of that type there; whether one line covers both. */
+bool rule_shaper_is_unique(const struct rule_shaper *s, const char *path, uint32_t mode);
+bool rule_shaper_share_unique(const struct rule_shaper *s, const char *path, uint32_t mode,
+                              const char *other, uint32_t other_mode);
 bool rule_shaper_has_locks(const struct rule_shaper *s);
 /* Whether a directory at that path is a lock. */
 bool rule_shaper_is_lock(const struct rule_shaper *s, const char *path);

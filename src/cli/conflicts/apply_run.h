@@ -1,0 +1,61 @@
+/* apply_run.h: one run of `conflicts apply`, which the files apply*.c share. Main thread only.
+ *
+ * apply_gate.c decides what may be applied, before any change. apply_keep.c saves what will be
+ * replaced. apply.c then goes through the records in order, and hands them to apply_txn.c. */
+#pragma once
+
+#include "apply.h"
+
+struct run {
+        const struct apply_target *target;
+        const struct conflict_dir *dir;
+        struct conflict_dir *kept; /* a later snapshot, with the versions kept in advance */
+        GPtrArray *records;        /* chosen, in path order */
+        GHashTable *chosen;        /* the same as a set */
+        GHashTable *tried, *done;  /* sets of records */
+        GHashTable *deferred;      /* entries that wait for a directory to be emptied */
+        GHashTable *entries;       /* inode key or name key -> array of open entries */
+        GHashTable *links;         /* inode key -> the path where this run restored it */
+        GHashTable *replaced;      /* path -> later_state of its previous version, which is kept */
+        GHashTable *looks;         /* in bulk: record -> struct later_look, before any change */
+        struct unique_names *unique;
+        const struct stored_conflict *putting;
+        bool keep_failed;
+        int exit;
+};
+
+/* --- apply_gate.c */
+
+/* Looks at the tree, and refuses or asks. In bulk, it takes locks out of the chosen records, and
+ * adds them to `locks`. Returns 0 if the run may go on, and else an exit status. */
+int gate_check(struct run *run, GPtrArray *locks);
+bool gate_holds_back(const struct run *run, const struct stored_conflict *s);
+void gate_report(struct run *run, const struct stored_conflict *s); /* why it is held back */
+/* In bulk, only the state that was found to be unchanged may be replaced. Otherwise -EEXIST. */
+errint_t gate_check_replaceable(const struct run *run, const struct stored_conflict *s,
+                                const struct discarded_item *old);
+/* The open record that removes the path, or NULL. */
+struct stored_conflict *gate_removal_of(const struct run *run, const char *path);
+bool gate_is_due(const struct run *run, const struct stored_conflict *s); /* this run applies it */
+
+/* --- apply_keep.c */
+
+/* Keeps all versions in a few files, which spares keep_one two flushes per path. Errors are left
+ * for keep_one to meet again and report. */
+void keep_in_advance(const struct run *run);
+errint_t keep_one(struct run *run, const struct discarded_item *old);
+
+/* --- apply_txn.c */
+
+/* The record's state as the path rules shape it, and the tree's. Errors include that of
+ * gate_check_replaceable. The caller frees both items in any case. */
+errint_t txn_read_states(const struct run *run, const struct stored_conflict *s,
+                         struct discarded_item *ret_wanted, struct discarded_item *ret_old);
+bool txn_can_put(const struct discarded_item *x); /* a transaction makes no hard links */
+/* One transaction for the record. If its unique name is at another path, that is removed in the
+ * same transaction. -ECANCELED: the daemon's refusal was printed. */
+errint_t txn_put(struct run *run, struct stored_conflict *s, const struct discarded_item *wanted,
+                 const struct discarded_item *old);
+/* Applies as many of the records as it can, in large transactions and in this order, and marks
+ * those as done. It prints nothing: applying the others one by one tells why they have failed. */
+void txn_put_many(struct run *run, const GPtrArray *records);
