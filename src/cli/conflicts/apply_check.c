@@ -10,8 +10,7 @@
 #include <unistd.h>
 
 struct survey {
-        const struct apply_target *target;
-        const struct conflict_dir *dir;
+        const struct run *run;
         struct exposure *exposure;
         GHashTable *directories; /* set of those that were added */
 };
@@ -19,14 +18,14 @@ struct survey {
 /* False: it cannot be applied either, and that will be reported. */
 static bool read_record(const struct survey *v, const struct stored_conflict *s,
                         struct discarded_item *ret) {
-        return conflict_dir_read(v->dir, s, ret) == 0 && apply_shape(v->target, ret) == 0;
+        return apply_read_wanted(v->run, s, ret) == 0;
 }
 
 /* Only an open record tells what a directory was like where the file was written. One that is
  * missing here comes back with the file. */
 static void add_directory(struct survey *v, const char *path) {
         CLEANUP(conflict_item_done) struct discarded_item item = {0};
-        const struct stored_conflict *s = apply_directory_record(v->dir, path);
+        const struct stored_conflict *s = apply_directory_record(v->run->dir, path);
         struct txn_node node = {.mode = S_IFDIR | S_IRWXU, .uid = geteuid()};
 
         if (s && read_record(v, s, &item)) {
@@ -34,7 +33,7 @@ static void add_directory(struct survey *v, const char *path) {
                 if (s->record.status == CONFLICT_OPEN)
                         exposure_add_origin(v->exposure, NULL, path, &node);
         }
-        if (mounted_type(v->target->root, path) == 0)
+        if (mounted_type(v->run->target->root, path) == 0)
                 exposure_add(v->exposure, (struct exposure_change){.path = path, .node = node});
 }
 
@@ -48,8 +47,8 @@ static void add_record(struct survey *v, const struct stored_conflict *s) {
         for (guint i = 0; i < above->len; i++)
                 if (g_hash_table_add(v->directories, g_strdup(above->pdata[i])))
                         add_directory(v, above->pdata[i]);
-        const bool has_content = item_read(v->target->root, path, &now) == 0 &&
-                                 blob_equal(now.content, item.content);
+        const bool has_content =
+                gate_read_seen(v->run, s, &now) == 0 && blob_equal(now.content, item.content);
         exposure_add(v->exposure,
                      (struct exposure_change){.path = path,
                                               .node = item_to_node(&item),
@@ -57,8 +56,8 @@ static void add_record(struct survey *v, const struct stored_conflict *s) {
                                                       !has_content && blob_size(item.content) > 0});
 }
 
-int apply_check(const struct apply_target *target, const struct conflict_dir *dir,
-                const GPtrArray *records) {
+int apply_check(const struct run *run, const GPtrArray *records) {
+        const struct apply_target *target = run->target;
         g_autofree char *mountpoint = tree_mount_path(target->root);
         const struct exposure_options options = {
                 .shown_top = mountpoint,
@@ -70,7 +69,7 @@ int apply_check(const struct apply_target *target, const struct conflict_dir *di
         struct read_only *mounts = read_only_new(target->cli, target->root, NULL);
         g_autoptr(GHashTable) directories =
                 g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-        struct survey v = {target, dir, exposure, directories};
+        struct survey v = {run, exposure, directories};
 
         for (guint i = 0; i < records->len; i++) {
                 const struct stored_conflict *s = records->pdata[i];

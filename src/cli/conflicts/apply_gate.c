@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #define UNDECIDED_SHOWN 20u
+#define SEEN_BYTES_MAX  (64 * MIB)
 
 /* --- locks. Nobody would hold one that came back, and somebody may hold one that would go. */
 
@@ -47,6 +48,7 @@ static void take_out_locks(struct run *run, GPtrArray *locks) {
 
 static void look_at_all(struct run *run) {
         CLEANUP(later_freep) struct later *later = later_new(run->target, run->dir);
+        uint64_t bytes = 0;
 
         progress_step(run->target->cli, "looking for changes", run->records->len, PROGRESS_SHARE);
         for (size_t i = 0; i < run->records->len && !interrupted(); i++) {
@@ -54,9 +56,26 @@ static void look_at_all(struct run *run) {
                 progress_done(i);
                 if (s->record.incomplete)
                         continue;
-                const struct later_look look = later_look(later, s);
+                CLEANUP(conflict_item_done) struct discarded_item seen = {0};
+                const struct later_look look = later_look(later, s, &seen);
+                const uint64_t size = blob_allocated(seen.content) + seen.xattrs_len;
                 g_hash_table_insert(run->looks, s, g_memdup2(&look, sizeof(look)));
+                if (seen.kind == DISCARDED_NONE || bytes + size > SEEN_BYTES_MAX)
+                        continue;
+                bytes += size;
+                g_hash_table_insert(run->seen, s, g_memdup2(&seen, sizeof(seen)));
+                seen = (struct discarded_item){0};
         }
+}
+
+errint_t gate_read_seen(const struct run *run, const struct stored_conflict *s,
+                        struct discarded_item *ret) {
+        const struct discarded_item *seen = g_hash_table_lookup(run->seen, s);
+
+        if (!seen)
+                return apply_read_current(run->target, &s->record.item, ret);
+        *ret = conflict_item_copy(seen);
+        return 0;
 }
 
 bool gate_holds_back(const struct run *run, const struct stored_conflict *s) {
@@ -193,5 +212,5 @@ int gate_check(struct run *run, GPtrArray *locks) {
                 if (s->record.item.kind != DISCARDED_SETTING && gate_is_due(run, s))
                         g_ptr_array_add(due, s);
         }
-        return due->len > 0 ? apply_check(run->target, run->dir, due) : 0;
+        return due->len > 0 ? apply_check(run, due) : 0;
 }

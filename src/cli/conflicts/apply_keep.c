@@ -43,10 +43,9 @@ void keep_in_advance(const struct run *run) {
                 const struct stored_conflict *s = run->records->pdata[i];
 
                 progress_done(i);
-                if (gate_is_due(run, s) &&
-                    apply_read_current(run->target, &s->record.item, &old) == 0 &&
-                    old.kind != DISCARDED_REMOVAL && conflict_dir_read(run->dir, s, &wanted) == 0 &&
-                    apply_shape(run->target, &wanted) == 0 && !conflict_item_same(&old, &wanted) &&
+                if (gate_is_due(run, s) && gate_read_seen(run, s, &old) == 0 &&
+                    old.kind != DISCARDED_REMOVAL && apply_read_wanted(run, s, &wanted) == 0 &&
+                    !conflict_item_same(&old, &wanted) &&
                     !conflict_dir_holds(run->dir, &old, CONFLICT_REPLACED)) {
                         struct conflict_record record = replaced_record(run, &old);
                         bytes += blob_allocated(old.content) + old.xattrs_len;

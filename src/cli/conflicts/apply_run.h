@@ -18,11 +18,16 @@ struct run {
         GHashTable *links;         /* inode key -> the path where this run restored it */
         GHashTable *replaced;      /* path -> later_state of its previous version, which is kept */
         GHashTable *looks;         /* in bulk: record -> struct later_look, before any change */
+        GHashTable *seen;          /* likewise -> struct discarded_item, as far as memory allows */
         struct unique_names *unique;
         const struct stored_conflict *putting;
         bool keep_failed;
         int exit;
 };
+
+/* The record's state with its content, as the path rules shape it. Free it also after an error. */
+errint_t apply_read_wanted(const struct run *run, const struct stored_conflict *s,
+                           struct discarded_item *ret);
 
 /* --- apply_gate.c */
 
@@ -34,6 +39,10 @@ void gate_report(struct run *run, const struct stored_conflict *s); /* why it is
 /* In bulk, only the state that was found to be unchanged may be replaced. Otherwise -EEXIST. */
 errint_t gate_check_replaceable(const struct run *run, const struct stored_conflict *s,
                                 const struct discarded_item *old);
+/* The record's path as the look found it, if that is still in memory, and else as it is now. Reads
+ * of the mount are most of what a record costs. */
+errint_t gate_read_seen(const struct run *run, const struct stored_conflict *s,
+                        struct discarded_item *ret);
 /* The open record that removes the path, or NULL. */
 struct stored_conflict *gate_removal_of(const struct run *run, const char *path);
 bool gate_is_due(const struct run *run, const struct stored_conflict *s); /* this run applies it */
@@ -47,10 +56,6 @@ errint_t keep_one(struct run *run, const struct discarded_item *old);
 
 /* --- apply_txn.c */
 
-/* The record's state as the path rules shape it, and the tree's. Errors include that of
- * gate_check_replaceable. The caller frees both items in any case. */
-errint_t txn_read_states(const struct run *run, const struct stored_conflict *s,
-                         struct discarded_item *ret_wanted, struct discarded_item *ret_old);
 bool txn_can_put(const struct discarded_item *x); /* a transaction makes no hard links */
 /* One transaction for the record. If its unique name is at another path, that is removed in the
  * same transaction. -ECANCELED: the daemon's refusal was printed. */

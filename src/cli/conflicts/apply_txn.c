@@ -35,19 +35,6 @@ static GArray *steps_new(void) {
         return steps;
 }
 
-errint_t txn_read_states(const struct run *run, const struct stored_conflict *s,
-                         struct discarded_item *ret_wanted, struct discarded_item *ret_old) {
-        errint_t r = conflict_dir_read(run->dir, s, ret_wanted);
-
-        if (r == 0)
-                r = apply_shape(run->target, ret_wanted);
-        if (r == 0)
-                r = item_read(run->target->root, ret_wanted->path, ret_old);
-        if (r == 0 && !conflict_item_same(ret_old, ret_wanted))
-                r = gate_check_replaceable(run, s, ret_old);
-        return r;
-}
-
 bool txn_can_put(const struct discarded_item *x) {
         const bool has_links = x->kind == DISCARDED_ENTRY && !S_ISDIR(x->attr.mode) &&
                                (x->attr.nlink > 1 || x->hard_link);
@@ -243,9 +230,12 @@ static uint64_t queue(struct run *run, struct stored_conflict *s, GArray *steps)
         CLEANUP(conflict_item_done) struct discarded_item x = {0}, old = {0};
         const guint first = steps->len;
 
-        if (txn_read_states(run, s, &x, &old) < 0 || !txn_can_put(&x))
+        if (apply_read_wanted(run, s, &x) < 0 || !txn_can_put(&x) ||
+            gate_read_seen(run, s, &old) < 0)
                 return 0;
         const bool same = conflict_item_same(&old, &x);
+        if (!same && gate_check_replaceable(run, s, &old) < 0)
+                return 0;
         if (same && (x.kind == DISCARDED_REMOVAL || S_ISDIR(x.attr.mode) || old.attr.nlink > 1))
                 return 0; /* nothing to do, or not for a transaction */
         if (add_record(run, s, &x, &old, steps) < 0) {
@@ -263,7 +253,8 @@ void txn_put_many(struct run *run, const GPtrArray *records) {
         uint64_t bytes = 0;
 
         for (guint i = 0; i < records->len && !interrupted(); i++) {
-                const struct stored_conflict *next = records->pdata[MIN_OF(i + 1, records->len - 1)];
+                const struct stored_conflict *next =
+                        records->pdata[MIN_OF(i + 1, records->len - 1)];
                 bytes += queue(run, records->pdata[i], steps);
                 /* A move has two steps. If a larger one exceeds the limit, halves are tried. */
                 if (i + 1 < records->len && steps->len + 2 <= LIMIT_TXN_PATHS &&

@@ -251,8 +251,10 @@ struct hash128 later_state(const struct discarded_item *x) {
         return txn_node_state(&node);
 }
 
-struct later_look later_look(struct later *l, const struct stored_conflict *s) {
-        CLEANUP(conflict_item_done) struct discarded_item now = {0}, saved = {0};
+struct later_look later_look(struct later *l, const struct stored_conflict *s,
+                             struct discarded_item *ret_seen) {
+        CLEANUP(conflict_item_done) struct discarded_item saved = {0};
+        struct discarded_item now = {0};
 
         /* In this order, a change in between fails the condition on the state. A path that cannot
          * be read counts as absent, and applying it meets the error again. */
@@ -261,7 +263,14 @@ struct later_look later_look(struct later *l, const struct stored_conflict *s) {
         look.is_in_tree = conflict_dir_read(l->dir, s, &saved) == 0 && is_in_tree(l, &saved, &now);
         if (!look.is_in_tree)
                 look.change = of_path(l, &s->record, s->record.item.path);
+        *ret_seen = now;
         return look;
+}
+
+static enum later_change of_stored(struct later *l, const struct stored_conflict *s) {
+        CLEANUP(conflict_item_done) struct discarded_item seen = {0};
+
+        return later_look(l, s, &seen).change;
 }
 
 static bool folded_is_in_tree(const struct later *l, const struct folded_path *p) {
@@ -285,7 +294,7 @@ static enum later_change of_folded(struct later *l, const struct folded_path *p)
                 /* The operations would be applied to the state in this record. */
                 const struct stored_conflict *s = g_hash_table_lookup(l->dir->open, paths[i]);
                 const enum later_change own = of_path(l, &p->summary, paths[i]);
-                const enum later_change other = s ? later_look(l, s).change : LATER_NONE;
+                const enum later_change other = s ? of_stored(l, s) : LATER_NONE;
                 worst = MAX_OF(worst, own);
                 worst = MAX_OF(worst, other);
         }
@@ -293,5 +302,5 @@ static enum later_change of_folded(struct later *l, const struct folded_path *p)
 }
 
 enum later_change later_of_row(struct later *l, const struct row *row) {
-        return row->folded ? of_folded(l, row->folded) : later_look(l, row->stored).change;
+        return row->folded ? of_folded(l, row->folded) : of_stored(l, row->stored);
 }

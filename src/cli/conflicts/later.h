@@ -24,6 +24,8 @@ struct later_look {
 };
 struct hash128 later_state(const struct discarded_item *x);
 
-/* A path that has the saved state already counts as unchanged: applying it replaces nothing. */
-struct later_look later_look(struct later *l, const struct stored_conflict *s);
+/* A path that has the saved state already counts as unchanged: applying it replaces nothing.
+ * *ret_seen is the state that the answer is about, for conflict_item_done; zeros if unreadable. */
+struct later_look later_look(struct later *l, const struct stored_conflict *s,
+                             struct discarded_item *ret_seen);
 enum later_change later_of_row(struct later *l, const struct row *row);

@@ -285,6 +285,19 @@ void conflict_item_done(struct discarded_item *item) {
         memset(item, 0, sizeof(*item));
 }
 
+struct discarded_item conflict_item_copy(const struct discarded_item *x) {
+        struct discarded_item copy = *x;
+
+        copy.path = xstrdup(x->path);
+        if (x->hard_link)
+                copy.hard_link = xstrdup(x->hard_link);
+        copy.xattrs = NULL;
+        if (x->xattrs_len > 0)
+                copy.xattrs = memcpy(xmalloc(x->xattrs_len), x->xattrs, x->xattrs_len);
+        copy.content = blob_ref(x->content);
+        return copy;
+}
+
 bool conflict_item_same(const struct discarded_item *a, const struct discarded_item *b) {
         if (a->kind != b->kind)
                 return false;

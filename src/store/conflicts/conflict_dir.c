@@ -192,7 +192,8 @@ errint_t conflict_dir_read(const struct conflict_dir *dir, const struct stored_c
                            struct discarded_item *ret) {
         cleanup_fd int fd = openat(dir->fd, s->file->name, READ_FLAGS);
         CLEANUP(enc_done) struct enc bytes = {0};
-        struct discarded_item x = s->record.item;
+        const struct discarded_item *x = &s->record.item;
+        struct blob *content = NULL;
 
         if (fd < 0)
                 return -errno;
@@ -201,12 +202,10 @@ errint_t conflict_dir_read(const struct conflict_dir *dir, const struct stored_c
                 return r;
         if (crc32c(0, bytes.data, bytes.len) != s->record.content_crc)
                 return -EBADMSG;
-        if ((r = conflict_content_decode(bytes.data, bytes.len, x.attr.size, &x.content)) < 0)
+        if ((r = conflict_content_decode(bytes.data, bytes.len, x->attr.size, &content)) < 0)
                 return r;
-        x.path = g_strdup(x.path);
-        x.hard_link = g_strdup(x.hard_link);
-        x.xattrs = g_memdup2(x.xattrs, x.xattrs_len);
-        *ret = x;
+        *ret = conflict_item_copy(x);
+        ret->content = content;
         return 0;
 }
 

@@ -66,6 +66,7 @@ struct discarded_base conflict_base_of_name(const char *name); /* zeros if it ha
 errint_t conflict_content_encode(const struct blob *content, struct enc *e);
 errint_t conflict_content_decode(const void *p, size_t n, uint64_t size, struct blob **ret);
 
+struct discarded_item conflict_item_copy(const struct discarded_item *x); /* shares the content */
 /* Frees what the item owns and zeroes it. */
 void conflict_item_done(struct discarded_item *item);
 /* Compares type, mode, owner, xattrs and content; not paths, times or links. */
