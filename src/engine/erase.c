@@ -49,8 +49,8 @@ bool erase_continue(struct engine *e) {
                                   .place = JOB_ALONE,
                                   .exclusive = true,
                                   .is_database_work = true,
-                                  .seq = e->shared->pos.seq,
-                                  .waiters = steal_pointer(&e->erase.waiters)};
+                                  .seq = e->shared->pos.seq};
+        job->waiters = steal_pointer(&e->erase.waiters);
         engine_job_start(e, job);
         return true;
 }

@@ -63,9 +63,7 @@ class Life:
                 temporary.rename(self.host.tree / name)
                 self.possible.setdefault(name, [None]).append(content)
             except OSError as error:
-                # EACCES is the answer of a host that has started without room.
-                eq((self.is_full, error.errno in (errno.ENOSPC, errno.EACCES)), (True, True),
-                   str(error))
+                eq((self.is_full, error.errno), (True, errno.ENOSPC), str(error))
 
     def flush(self):
         if self.host.coterie('sync', check=False).returncode == 0:
