@@ -16,13 +16,13 @@ static bool is_present(const struct repl_status *s, uint32_t node) {
         return false;
 }
 
-static bool needs_no_daemon(const struct net_node *node) {
-        return node->in_ring && node->witness == NET_WITNESS_TREELESS && !node->foreign;
+static bool needs_no_daemon(const struct listed_node *node) {
+        return node->in_ring && node->witness == WITNESS_TREELESS && !node->foreign;
 }
 
 static void append_missing(GString *line, const struct cluster *cluster,
                            const struct repl_status *s) {
-        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+        cleanup_free struct nodelist *nodes = NEW(struct nodelist);
         const char *separator = "; missing: ";
         char label[CLUSTER_LABEL_SIZE];
 

@@ -187,7 +187,7 @@ static void effect_role(struct engine *e, const struct repl_effect *f) {
                 log_debug("requests are waiting: %s", f->role.reason);
         else if (f->role.stalled)
                 log_error("read-only: %s", f->role.reason);
-        else if (strcmp(f->role.reason, REPL_DISK_HUNG_REASON) != 0) /* the disk watch has logged that */
+        else if (!f->role.disk_hangs) /* the disk watch has logged that */
                 log_notice("read-only: %s", e->config.read_only_reason ? e->config.read_only_reason : f->role.reason);
         if (e->hooks.role)
                 e->hooks.role(e->hooks.ctx, f->role.primary, f->role.reason);
@@ -357,7 +357,7 @@ static void net_view(void *ctx, struct net_ring ring, const struct net_member *m
         engine_post(e, ev, false);
 }
 
-static void net_quorum(void *ctx, const struct net_quorum *q) {
+static void net_quorum(void *ctx, const struct quorum_verdict *q) {
         struct engine *e = ctx;
         struct event *ev = event_new(EVENT_REPL, q->n_nodes * sizeof(uint32_t));
 
@@ -367,19 +367,8 @@ static void net_quorum(void *ctx, const struct net_quorum *q) {
         if (q->n_nodes > 0)
                 memcpy(ev->data, q->nodes, q->n_nodes * sizeof(uint32_t));
         ev->repl.kind = REPL_QUORUM;
-        ev->repl.quorum.ring = (struct repl_ring){.node = q->ring.node, .seq = q->ring.seq};
-        ev->repl.quorum.quorate = q->quorate;
+        ev->repl.quorum = *q;
         ev->repl.quorum.nodes = (const uint32_t *)(const void *)ev->data;
-        ev->repl.quorum.n_nodes = q->n_nodes;
-        ev->repl.quorum.expected_votes = q->expected_votes;
-        ev->repl.quorum.total_votes = q->total_votes;
-        ev->repl.quorum.weak = q->weak;
-        ev->repl.quorum.node_votes = q->node_votes;
-        ev->repl.quorum.quorum_votes = q->quorum_votes;
-        ev->repl.quorum.device_votes = q->device_votes;
-        ev->repl.quorum.forced = q->lowered;
-        ev->repl.quorum.has_witnesses = q->has_witnesses;
-        ev->repl.quorum.partner = q->partner;
         disk_watch_observe(e->watch, &ev->repl);
         engine_post(e, ev, false);
 }

@@ -34,7 +34,7 @@ static void on_view(void *ctx, struct net_ring ring, const struct net_member *me
         atomic_store(&gate->state, GATE_OPEN);
 }
 
-static void on_quorum(void *ctx, const struct net_quorum *q) {
+static void on_quorum(void *ctx, const struct quorum_verdict *q) {
         struct callback_gate *gate = ctx;
 
         if (!change_if_open(gate, GATE_IN_USE))

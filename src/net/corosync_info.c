@@ -7,22 +7,12 @@
 #include <string.h>
 
 void corosync_refresh_info(struct net_corosync *c) {
-        const struct net_quorum *q = &c->link.votes.verdict;
-        struct net_cluster_info info = {.connected = true,
-                                        .quorate = q->quorate,
-                                        .node_votes = q->node_votes,
-                                        .total_votes = q->total_votes,
-                                        .quorum_votes = q->quorum_votes,
-                                        .expected_votes = q->expected_votes,
-                                        .weak = q->weak_reason && q->weak_reason[0],
-                                        .has_witnesses = q->has_witnesses,
-                                        .partner = q->partner,
-                                        .all_witness = c->link.votes.all_witness,
-                                        .overridden = votes_are_overridden(&c->link.votes),
-                                        .lowered = q->lowered,
-                                        .two_node = q->two_node,
-                                        .weak_reason = q->weak_reason};
+        const struct quorum_verdict *q = &c->link.votes.verdict;
+        struct net_cluster_info info = {
+                .connected = true, .votes = *q, .all_witness = c->link.votes.quorum.all_witness};
 
+        info.votes.nodes = NULL;
+        info.votes.n_nodes = 0;
         c->link.info_new = false;
         c->votes_as_witness = q->partner != 0 ? q->node_votes : 0;
         c->datagrams_stale = true;
@@ -30,7 +20,7 @@ void corosync_refresh_info(struct net_corosync *c) {
         lock(c);
         c->known.info = info;
         c->known.nodelist = c->link.nodelist;
-        for (struct net_node *n = c->known.nodelist.node;
+        for (struct listed_node *n = c->known.nodelist.node;
              n < c->known.nodelist.node + c->known.nodelist.n; n++) {
                 n->in_ring = false;
                 for (size_t i = 0; i < q->n_nodes; i++)
@@ -43,7 +33,7 @@ void corosync_refresh_info(struct net_corosync *c) {
 
 void corosync_follow_witnesses(struct net_corosync *c) {
         lock(c);
-        c->link.votes.witnesses = c->known.witnesses;
+        c->link.votes.quorum.witnesses = c->known.witnesses;
         unlock(c);
         c->link.votes.settled = false; /* so they are counted again */
 }
@@ -75,14 +65,15 @@ errint_t corosync_node_name(struct net *n, uint32_t node, char *buf, size_t size
         return e;
 }
 
-errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret) {
+errint_t corosync_nodelist(struct net *n, struct nodelist *ret) {
         struct net_corosync *c = corosync_of(n);
 
         lock(c);
         bool connected = c->connected;
         if (connected) {
                 *ret = c->known.nodelist;
-                witnesses_describe(&c->known.witnesses, &c->known.info, c->known.node, ret);
+                witnesses_describe(&c->known.witnesses, &c->known.info.votes,
+                                   c->known.info.all_witness, c->known.node, ret);
         }
         unlock(c);
         return connected ? 0 : -ENOTCONN;

@@ -6,7 +6,6 @@
 #pragma once
 
 #include "net/net.h"
-#include "net/witnesses.h"
 
 struct net_corosync;
 
@@ -14,7 +13,7 @@ struct net_corosync;
 struct known_cluster {
         uint32_t node; /* this node's id; 0 until the first connection */
         struct net_cluster_info info;
-        struct net_nodelist nodelist;
+        struct nodelist nodelist;
         struct witnesses witnesses;
 };
 
@@ -25,4 +24,4 @@ void corosync_follow_witnesses(struct net_corosync *c);
 /* Any thread: the net_ops of these names. */
 uint32_t corosync_node_id(struct net *n);
 errint_t corosync_node_name(struct net *n, uint32_t node, char *buf, size_t size);
-errint_t corosync_nodelist(struct net *n, struct net_nodelist *ret);
+errint_t corosync_nodelist(struct net *n, struct nodelist *ret);

@@ -136,9 +136,9 @@ static void read_text(cmap_handle_t cmap, const char *key, char *buf, size_t siz
 }
 
 /* If the key is nodelist.node.N.nodeid, reads that node. */
-static bool read_node(cmap_handle_t cmap, const char *key, struct net_node *ret) {
+static bool read_node(cmap_handle_t cmap, const char *key, struct listed_node *ret) {
         const char *dot = strrchr(key, '.');
-        struct net_node node = {.votes = 1};
+        struct listed_node node = {.votes = 1};
         char other[CMAP_KEYNAME_MAXLEN + 16];
 
         if (!dot || strcmp(dot, ".nodeid") != 0 || cmap_get_uint32(cmap, key, &node.id) != CS_OK)
@@ -152,7 +152,7 @@ static bool read_node(cmap_handle_t cmap, const char *key, struct net_node *ret)
 }
 
 static int node_cmp(const void *a, const void *b) {
-        const struct net_node *x = a, *y = b;
+        const struct listed_node *x = a, *y = b;
 
         return x->id < y->id ? -1 : x->id > y->id;
 }
@@ -166,7 +166,7 @@ static void read_totem(cmap_handle_t cmap, struct net_cluster_info *info) {
 }
 
 static errint_t read_config(struct corosync_link *l) {
-        struct net_nodelist *list = &l->nodelist;
+        struct nodelist *list = &l->nodelist;
         char key[CMAP_KEYNAME_MAXLEN + 1], model[16] = "";
         cmap_iter_handle_t iter;
         cs_error_t code = cmap_iter_init(l->cmap, "nodelist.node.", &iter);
@@ -207,7 +207,7 @@ static void on_quorum(quorum_handle_t handle, uint32_t quorate, struct quorum_ri
         if (quorum_context_get(handle, &context) != CS_OK || !context)
                 return;
         l = (struct corosync_link *)(uintptr_t)context;
-        if (votes_notice(&l->votes, (struct net_ring){.node = ring.nodeid, .seq = ring.seq}, quorate != 0, nodes, n_nodes))
+        if (votes_notice(&l->votes, (struct repl_ring){.node = ring.nodeid, .seq = ring.seq}, quorate != 0, nodes, n_nodes))
                 tell_verdict(l);
         check_device_votes(l); /* a new node's daemon can be synced before the next recount */
 }
@@ -247,7 +247,7 @@ static errint_t open_quorum(struct corosync_link *l) {
         if (e < 0)
                 return e;
         l->has_votequorum = true;
-        l->votes = (struct votes){.handle = l->votequorum, .self = l->node, .nodelist = &l->nodelist};
+        l->votes = (struct votes){.handle = l->votequorum, .quorum = {.self = l->node, .nodelist = &l->nodelist}};
         e = error_of_connecting(
                 quorum_model_initialize(&l->quorum, QUORUM_MODEL_V1, (quorum_model_data_t *)(uintptr_t)&model /* only read */, &type, l));
         if (e < 0)

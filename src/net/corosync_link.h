@@ -44,7 +44,7 @@ struct corosync_link {
 
         struct votes votes;
         struct knet_links knet;
-        struct net_nodelist nodelist;
+        struct nodelist nodelist;
         struct net_cluster_info config; /* only the fields that come from cmap */
         bool delivered; /* a message, in the last link_dispatch */
         bool config_stale; /* cmap has changed since the nodelist was read */

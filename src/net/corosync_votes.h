@@ -1,4 +1,5 @@
-/* corosync_votes.h (private to net): turns corosync's quorum notices into verdicts with figures.
+/* corosync_votes.h (private to net): reads votequorum's figures for repl/quorum.h, and sets its
+ * expected votes.
  *
  * Corosync sends a notice only when the ring or the quorate flag changes. Votes also change without
  * one: on a reload, through corosync-quorumtool, and when a quorum device casts or withdraws its
@@ -7,30 +8,24 @@
  * Only the transport's thread calls these functions. All make blocking calls to corosync. */
 #pragma once
 
-#include "net/witnesses.h"
+#include "net/net.h"
 #include <corosync/votequorum.h>
 
 struct votes {
         /* Set and kept current by the owner. */
         votequorum_handle_t handle;
-        uint32_t self;
-        const struct net_nodelist *nodelist;
         bool device_configured;
-        struct witnesses witnesses;
+        struct quorum quorum;
 
-        struct net_quorum verdict; /* read-only for the owner */
+        struct quorum_verdict verdict; /* read-only for the owner */
 
-        bool notice_quorate;
-        bool withheld;    /* a quorate notice whose votes could not be read yet */
-        bool settled;     /* the last count agreed with votequorum's own */
-        bool forced;      /* for this daemon alone, until the ring changes or corosync is quorate */
-        bool all_witness; /* by an administrator's order; see votes_force */
-        struct net_ids ring, daemons; /* the nodes of the last notice, and of the group */
+        bool withheld; /* a quorate notice whose votes could not be read yet */
+        bool settled;  /* the last count agreed with votequorum's own */
 };
 
 /* Replaces the verdict, and returns whether to pass it on. A loss of quorum always is. A quorate
  * notice is withheld until its votes can be read: a busy corosync must not look like a minority. */
-bool votes_notice(struct votes *v, struct net_ring ring, bool quorate, const uint32_t *nodes,
+bool votes_notice(struct votes *v, struct repl_ring ring, bool quorate, const uint32_t *nodes,
                   size_t n_nodes);
 /* Returns 1 if there is a new verdict, 0 if not, and -ENOTCONN if the connection is unusable. */
 int votes_recount(struct votes *v);
@@ -39,13 +34,10 @@ bool votes_are_steady(const struct votes *v);
 /* While the votes are steady: whether a recount could change the verdict. One call to corosync. */
 bool votes_have_changed(const struct votes *v);
 /* Updates the node's lacks_device_vote, and returns whether that has changed. */
-bool votes_check_device(const struct votes *v, struct net_node *node);
-/* Whether an administrator has lowered the votes needed, rather than an option of corosync. */
-bool votes_are_overridden(const struct votes *v);
+bool votes_check_device(const struct votes *v, struct listed_node *node);
 /* If corosync is quorate, makes all other nodes of the ring witnesses. Corosync is not told. */
 void votes_force_witnesses(struct votes *v);
-/* Makes the present votes a quorum. Logs the outcome. If it makes the other nodes witnesses, that
- * lasts until a node or daemon leaves, or the synced members have an ordinary quorum. */
+/* Makes the present votes a quorum. Logs the outcome. */
 void votes_force(struct votes *v);
 /* A daemon has joined or left. Unlike the others, this function makes no call to corosync. */
 void votes_group_changed(struct votes *v, const struct net_member *members, size_t n);

@@ -19,7 +19,7 @@ struct group_watch {
         int wake, stop, tried, ended; /* wakers */
         pthread_t thread;
         pthread_mutex_t lock; /* guards the next two */
-        struct net_ids nodes;
+        struct node_ids nodes;
         bool known;
         /* The thread's own: */
         cpg_handle_t cpg;
@@ -39,7 +39,7 @@ static void set_connected(struct group_watch *w, bool wanted) {
 static void ask(struct group_watch *w) {
         struct cpg_address members[CPG_MEMBERS_MAX];
         int n = CPG_MEMBERS_MAX;
-        struct net_ids nodes = {0};
+        struct node_ids nodes = {0};
         cs_error_t code = cpg_membership_get(w->cpg, &w->group, members, &n);
 
         if (code != CS_OK) {
@@ -104,7 +104,7 @@ errint_t group_watch_start(const char *name, size_t len, int wake, struct group_
         return 0;
 }
 
-bool group_watch_nodes(struct group_watch *w, struct net_ids *ret) {
+bool group_watch_nodes(struct group_watch *w, struct node_ids *ret) {
         HOLD(&w->lock);
         *ret = w->nodes;
         return w->known;

@@ -54,7 +54,7 @@ static bool may_ask(struct knet_links *k, bool delivered, uint64_t now_ms) {
 }
 
 bool knet_links_poll(struct knet_links *k, bool delivered, uint32_t self,
-                     const struct net_quorum *ring) {
+                     const struct quorum_verdict *ring) {
         const uint64_t now_ms = env_monotonic_ms(env_system());
         const uint32_t before = k->down;
         uint64_t tokens = 0;

@@ -23,6 +23,6 @@ void knet_links_configure(struct knet_links *k, cmap_handle_t config);
 /* Counts if that is due. It prefers a moment at which a message has just been `delivered`, because
  * no membership is forming then (see corosync_link.h). Returns whether `down` has changed. */
 bool knet_links_poll(struct knet_links *k, bool delivered, uint32_t self,
-                     const struct net_quorum *ring);
+                     const struct quorum_verdict *ring);
 /* The caller holds link_handles_lock. */
 void knet_links_close(struct knet_links *k);

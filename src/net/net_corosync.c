@@ -67,7 +67,7 @@ static void mark_disconnected(struct net_corosync *c, const char *reason) {
         lock(c);
         c->connected = false;
         c->known.info.connected = false;
-        c->known.info.total_votes = 0;
+        c->known.info.votes.total_votes = 0;
         (void)snprintf(c->known.info.problem, sizeof c->known.info.problem, "%s", reason);
         corosync_drop_queue(c);
         c->queue.want_writable = false;

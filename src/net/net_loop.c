@@ -19,15 +19,14 @@ static struct net_loop *loop_of(struct net *n) {
 static errint_t loop_start(struct net *n) {
         struct net_loop *l = loop_of(n);
         struct net_ring ring = {.node = l->self.node, .seq = 1};
-        struct net_quorum q = {.ring = ring,
-                               .quorate = true,
-                               .nodes = &l->self.node,
-                               .n_nodes = 1,
-                               .expected_votes = 1,
-                               .total_votes = 1,
-                               .node_votes = 1,
-                               .quorum_votes = 1,
-                               .weak_reason = ""};
+        struct quorum_verdict q = {.ring = {ring.node, ring.seq},
+                                   .quorate = true,
+                                   .nodes = &l->self.node,
+                                   .n_nodes = 1,
+                                   .expected_votes = 1,
+                                   .total_votes = 1,
+                                   .node_votes = 1,
+                                   .quorum_votes = 1};
 
         PRE(!l->started);
         l->started = true;
@@ -84,8 +83,8 @@ static errint_t loop_node_name(struct net *n, uint32_t node, char *buf, size_t s
         return 0;
 }
 
-static errint_t loop_nodelist(struct net *n, struct net_nodelist *ret) {
-        struct net_node self = {.id = loop_node_id(n), .votes = 1};
+static errint_t loop_nodelist(struct net *n, struct nodelist *ret) {
+        struct listed_node self = {.id = loop_node_id(n), .votes = 1};
         errint_t e = loop_node_name(n, self.id, self.name, sizeof self.name);
 
         if (e < 0)

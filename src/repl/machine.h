@@ -14,7 +14,7 @@
  *   early.c     answers that do not wait for the other members    founding.c  one founder among many
  *   echo.c      finding out that this node is up to date      direct.c  acknowledgements as datagrams
  *   synced.c    how far all synced members have come    quorum_wait.c  checks of what may wait for a quorum
- *   needed.c    whether the others can go on without a member
+ *   needed.c    whether the others can go on without a member    round.c  whether the members of a round have a quorum
  *   donor.c     the donor's side                capture.c  a frozen position; freeze.c taking one; transfer.c messages */
 #pragma once
 
@@ -139,9 +139,8 @@ struct member {
 };
 
 struct quorum_notice {
-        struct repl_ring ring;
-        bool known, quorate, weak, forced, has_witnesses;
-        uint32_t expected, votes, needed, extra, partner;
+        struct quorum_verdict verdict; /* without its nodes */
+        bool known;
         uint64_t stamp;
 };
 
@@ -150,7 +149,7 @@ enum choice_kind { CHOICE_READY, CHOICE_MINORITY, CHOICE_HOLD };
 struct choice {
         enum choice_kind kind;
         const char *why; /* not READY */
-        bool few_votes; /* that is why */
+        enum repl_obstacle obstacle; /* the same, for programs */
         enum aside aside[REPL_MEMBERS_MAX];
         uint8_t cluster_id[16];
         uint8_t version;
@@ -209,6 +208,7 @@ struct repl {
         struct founding founding;
         struct state_cell phase;
         const char *reason; /* why not primary */
+        enum repl_obstacle obstacle;
         char reason_text[256];
         uint64_t now, quiet; /* quiet: ms that passed while the transport took messages and this node ran */
         bool busy, stopping, forgetful;
@@ -352,6 +352,7 @@ static inline struct member *repl_me(struct repl *r) {
 
 /* repl.c */
 void repl_move(struct repl *r, enum phase to, const char *reason);
+void repl_move_for(struct repl *r, enum phase to, enum repl_obstacle obstacle, const char *reason);
 void repl_move_text(struct repl *r, enum phase to, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 void repl_set_reason(struct repl *r, const char *fmt, ...) __attribute__((format(printf, 2, 3))); /* within the phase */
 static inline bool member_has_history(const struct member *m) { return m->has_state && (m->state.adopted > 0 || m->state.seq > 0); }
@@ -373,8 +374,8 @@ void view_closed(struct repl *r);
 void view_round(struct repl *r, uint64_t members, const char *why); /* the next round, with these */
 void view_ask_round(struct repl *r, unsigned why);                  /* multicasts ROUND, once a round */
 uint64_t view_round_bits(const struct repl *r);
-const struct quorum_notice *view_notice(const struct repl *r);
-uint32_t view_expected_without_partner(const struct quorum_notice *q); /* what a STATE announces then */
+const struct quorum_verdict *view_notice(const struct repl *r);
+uint32_t view_expected_without_partner(const struct quorum_verdict *q); /* what a STATE announces then */
 
 /* join.c */
 void join_chosen(struct repl *r); /* all STATEs are in */

@@ -35,7 +35,7 @@ static void on_view(void *ctx, struct net_ring ring, const struct net_member *me
         pthread_mutex_unlock(&member.lock);
 }
 
-static void on_quorum(void *ctx, const struct net_quorum *q) {
+static void on_quorum(void *ctx, const struct quorum_verdict *q) {
         (void)ctx;
         pthread_mutex_lock(&member.lock);
         member.seen.quorate = q->quorate;

@@ -11,7 +11,7 @@ endif()
 execute_process(COMMAND git -C ${CMAKE_SOURCE_DIR} describe --always --dirty OUTPUT_VARIABLE revision OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(coterie-sim ${sources})
-target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store coterie_net coterie_fs coterie_memstore coterie_simdisk coterie_reftree PkgConfig::GLIB)
+target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store coterie_fs coterie_memstore coterie_simdisk coterie_reftree PkgConfig::GLIB)
 target_link_options(coterie-sim PRIVATE -Wl,--wrap=getrandom) # sim.c
 foreach(function IN ITEMS catchup_begin choose election_encode_info expel_delivered fork_add_overlays join_persisted order_part
     repl_step request_adopted request_applied state_apply synced_min_acked synced_min_medium view_begin view_deliver view_quorum

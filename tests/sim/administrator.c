@@ -33,26 +33,22 @@ static bool is_member(const struct node *x) {
 static bool shut_down(struct sim *s, struct node *x) {
         if (!x->powered || x->paused || x->local_mode.on)
                 return false;
-        cluster_end_forced_witnesses(s, simnet_ring_nodes(s, x->i));
         node_shut_down(x, sim_chance(s, 50));
         return true;
 }
 
 static bool cut_power(struct sim *s, struct node *x) {
-        const uint32_t ring = simnet_ring_nodes(s, x->i);
-
         if (x->local_mode.on || !nemesis_cut_power(s, x))
                 return false;
         x->paused = false;
-        cluster_end_forced_witnesses(s, ring);
         return true;
 }
 
 static bool stop_daemon(struct sim *s, struct node *x) {
+        (void)s;
         if (!is_member(x))
                 return false;
         node_daemon_stop(x);
-        cluster_end_forced_witnesses(s, simnet_ring_nodes(s, x->i));
         return true;
 }
 
@@ -77,7 +73,6 @@ static bool enter_local_mode(struct sim *s, struct node *x) {
                 return false;
         sim_probe(s, PROBE_LOCAL_MODE);
         local_mode_enter(x);
-        cluster_end_forced_witnesses(s, simnet_ring_nodes(s, x->i));
         return true;
 }
 
@@ -95,24 +90,6 @@ static bool bring_back(struct sim *s, struct node *x) {
         else
                 node_daemon_pause(x, false);
         return true;
-}
-
-/* One attempt of `coterie cluster force-quorum`, as in src/admin/cluster/absent.c. */
-static void force_once(struct sim *s, struct node *x) {
-        const uint32_t ring = simnet_ring_nodes(s, x->i);
-        struct repl_status status;
-
-        repl_status(x->repl, &status);
-        if (!cluster_notice(s, x->i).quorum.quorate) {
-                sim_probe(s, PROBE_FORCED_VOTES);
-                cluster_lower_expected(s, ring);
-        } else if (status.few_votes && s->cluster->has_witnesses) {
-                cluster_force_witnesses(s, x->i);
-        } else if (status.holding) {
-                sim_probe(s, PROBE_FORCED_HOLD);
-                driver_post(x, driver_event(REPL_FORGIVE, 0));
-                driver_run(x);
-        }
 }
 
 /* Such a node has to wait for its own disk. */
@@ -164,7 +141,6 @@ static bool split_network(struct sim *s, struct node *x) {
         sim_trace(s, "node %u is cut off", x->i + 1);
         for (unsigned i = 0; i < s->n; i++)
                 c->side[i] = i == x->i || (s->n > 2 && sim_chance(s, 20));
-        cluster_end_forced_witnesses(s, UINT32_MAX);
         simnet_partition(s, c->side);
         cluster_set_device(s, !c->device_down);
         return true;
@@ -180,7 +156,6 @@ static bool switch_voter(struct sim *s, struct node *x) {
         if (s->cluster->device_votes == 0 || (!s->cluster->device_down && sim_chance(s, 70)))
                 return false;
         sim_trace(s, "the voter is switched %s", s->cluster->device_down ? "on" : "off");
-        cluster_end_forced_witnesses(s, UINT32_MAX);
         cluster_set_device(s, s->cluster->device_down);
         return true;
 }
@@ -282,7 +257,7 @@ static void settle(struct sim *s, void *object, uint64_t began) {
         if (s->quiet_phase)
                 return;
         if (a->forcing && !a->forcing->primary)
-                force_once(s, a->forcing);
+                cluster_force_quorum(a->forcing);
         if (s->now - began < SETTLE_US || !manual_is_settled(a->manual)) {
                 sim_after(s, POLL_US, settle, object, began);
                 return;
@@ -291,16 +266,22 @@ static void settle(struct sim *s, void *object, uint64_t began) {
         begin_work(s);
 }
 
+static bool is_miscounted(const struct node *x) {
+        const struct quorum_verdict now = cluster_votes_now(x->sim, x->i);
+
+        return now.has_witnesses && now.n_nodes == x->verdict.n_nodes &&
+               !quorum_same_votes(&now, &x->verdict);
+}
+
 /* The profile counts its witnesses again when the tree or the group has changed. */
 static void recount(struct sim *s, void *object, uint64_t value) {
         bool outdated = false;
 
         for (const struct node *x = s->nodes; x < s->nodes + s->n; x++)
-                if (is_member(x) && x->voter_was_host != cluster_voter_is_host(x))
+                if (is_member(x) && is_miscounted(x))
                         outdated = true;
         if (outdated)
                 simnet_tell_votes(s);
-        cluster_review_forced_witnesses(s);
         sim_after(s, POLL_US, recount, object, value);
 }
 

@@ -103,10 +103,9 @@ void manual_move_made(struct manual *m, struct node *forced) {
 /* --- who can write */
 
 static bool has_quorum(const struct sim *s, uint32_t daemons, unsigned counted_by) {
-        const struct repl_event notice = cluster_notice(s, counted_by);
+        const struct quorum_verdict votes = cluster_votes_now(s, counted_by);
 
-        return cluster_votes_of(s, daemons) + notice.quorum.device_votes >=
-               notice.quorum.quorum_votes;
+        return cluster_votes_of(s, daemons) + votes.device_votes >= votes.quorum_votes;
 }
 
 /* Those who could write go on while they have the votes, whoever has come or gone. */
@@ -143,7 +142,7 @@ static const char *why_writable(const struct manual *m, uint32_t ring) {
         if (force_applies(m, ring))
                 return "its quorum was forced";
         FOR_NODES (i, daemons) {
-                if (!cluster_notice(s, i).quorum.quorate)
+                if (!cluster_votes_now(s, i).quorate)
                         return NULL;
                 have_votes = have_votes && has_quorum(s, daemons, i);
                 remember = remember && !s->nodes[i].repl_config.forgetful;

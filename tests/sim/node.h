@@ -87,7 +87,8 @@ struct node {
         struct fs *fs;
         struct repl *repl;
         struct repl_config repl_config;
-        bool voter_was_host; /* by its tree, at the last quorum notice */
+        struct quorum quorum; /* of its connection to corosync */
+        struct quorum_verdict verdict; /* the last one */
         struct pending_event *events, **events_tail;
         bool running, stalled;
         uint64_t pending_written, pending_flushed, pending_invalidated;

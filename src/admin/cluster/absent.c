@@ -1,5 +1,5 @@
 /* absent.c: `coterie cluster force-quorum`, which goes on without the absent nodes. */
-#include "admin/cluster.h"
+#include "admin/awaited.h"
 
 #include <glib.h>
 #include <jansson.h>
@@ -21,7 +21,7 @@ static void append_node(const struct cluster *cluster, uint32_t node, GString *l
 /* Lists the nodes that a forced quorum goes on without, such as "node 1 (one), node 3 (three)". */
 static void absent_nodes(const struct cluster *cluster, const struct repl_status *s, char *buf,
                          size_t size) {
-        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+        cleanup_free struct nodelist *nodes = NEW(struct nodelist);
         g_autoptr(GString) list = g_string_new("");
 
         for (size_t i = 0; i < s->n_awaited; i++)
@@ -41,6 +41,7 @@ static json_t *text(const char *s) {
 void absent_force_command(const struct cluster *cluster, struct ctl_call *c, bool if_quorate) {
         struct net_cluster_info info;
         struct engine_status s;
+        struct awaited awaited;
         char absent[512], reason[512];
 
         engine_status(cluster->engine, &s);
@@ -48,37 +49,34 @@ void absent_force_command(const struct cluster *cluster, struct ctl_call *c, boo
                 ctl_call_fail(c, CTL_FAILED, "this node is standalone and needs no quorum");
                 return;
         }
-        bool waits = s.repl.holding || s.repl.withholds;
-        if (!s.repl.founded || (s.store_failed && !s.repl.damaged)) {
+        awaited_find(cluster, &s, &awaited);
+        if (awaited.step == FORCE_STEP_NO_TREE) {
                 cluster_fail_call(cluster, c, -EROFS, "forcing a quorum would not help");
                 return;
         }
-        if (if_quorate && !(info.connected && info.quorate)) {
+        if (if_quorate && !(info.connected && info.votes.quorate)) {
                 ctl_call_fail(c, CTL_NO_QUORUM, "corosync has no quorum, so none is forced");
                 return;
         }
-        /* Until corosync has reported its votes, there is nothing to decide. */
-        bool inquorate = info.connected && info.expected_votes > 0 && !info.quorate;
-        if (inquorate && info.total_votes == 0) {
+        if (awaited.step == FORCE_STEP_NO_VOTES) {
                 ctl_call_fail(c, CTL_NO_QUORUM,
                               "the remaining nodes have no votes; set quorum_votes in "
                               "corosync.conf and restart corosync");
                 return;
         }
-        bool lacks_daemons = info.connected && info.has_witnesses && s.repl.few_votes;
-        if (if_quorate && lacks_daemons) /* corosync may have lost its quorum since `info` */
-                net_corosync_force_witnesses(cluster->net);
-        else if (inquorate || lacks_daemons)
-                net_corosync_force_quorum(cluster->net);
-        else if (waits)
+        if (awaited.step == FORCE_STEP_FORGIVE)
                 engine_force(cluster->engine);
+        else if (awaited.step != FORCE_STEP_NONE && if_quorate) /* the quorum may be gone by now */
+                net_corosync_force_witnesses(cluster->net);
+        else if (awaited.step != FORCE_STEP_NONE)
+                net_corosync_force_quorum(cluster->net);
         absent_nodes(cluster, &s.repl, absent, sizeof(absent));
         bool few_votes = cluster_reason(cluster, &s, REASON_FULL, reason, sizeof(reason)) &&
-                         s.repl.few_votes;
+                         s.repl.obstacle == OBSTACLE_FEW_VOTES;
         json_t *o = json_pack("{s:b, s:b, s:b, s:b, s:o, s:o}", "primary", s.repl.primary, "forced",
-                              inquorate || lacks_daemons || waits, "quorate",
-                              info.connected && info.quorate, "few_votes", few_votes, "absent",
-                              text(absent), "reason", text(reason));
+                              awaited.step != FORCE_STEP_NONE, "quorate",
+                              info.connected && info.votes.quorate, "few_votes", few_votes,
+                              "absent", text(absent), "reason", text(reason));
         cleanup_free char *body = json_dumps(o, 0);
         json_decref(o);
         POST(body != NULL);

@@ -35,11 +35,13 @@ static void waiting_reason(const struct cluster *cluster, const struct repl_stat
                        awaited_names(cluster, awaited, nodes), awaited_remedy(&unconditional));
 }
 
-static void append_awaited(const struct cluster *cluster, const struct repl_status *s, const struct awaited *awaited, char *buf, size_t size) {
+/* announced: buf ends with the words that the node waits for the others. */
+static void append_awaited(const struct cluster *cluster, const struct repl_status *s, const struct awaited *awaited, bool announced,
+                           char *buf, size_t size) {
         char nodes[AWAITED_NAMES_SIZE];
 
         if (awaited->nodes.n > 0) {
-                (void)g_strlcat(buf, g_str_has_suffix(buf, "waiting for the other nodes") ? ": " : "; waiting for ", size);
+                (void)g_strlcat(buf, announced ? ": " : "; waiting for ", size);
                 (void)g_strlcat(buf, awaited_names(cluster, awaited, nodes), size);
         }
         if (!s->withholds) /* that reason has the remedy */
@@ -75,13 +77,13 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
                 (void)snprintf(buf, size, "%s", s->store_reason);
         else if (cluster_info(cluster, &info) && !info.connected && info.problem[0])
                 (void)snprintf(buf, size, "not connected to the cluster: %s", info.problem);
-        else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.weak && !info.quorate)) {
+        else if (s->repl.stale || (!s->repl.primary && s->repl.founded && info.votes.weakness != WEAKNESS_NONE && !info.votes.quorate)) {
                 waiting_reason(cluster, &s->repl, &awaited, buf, size);
                 return false;
         } else if (room >= STORE_REFUSES_WRITES)
                 (void)snprintf(buf, size, "the disk that holds the database is full: free some space%s",
                                room == STORE_REFUSES_WRITES ? ", or delete files in the tree" : " outside the tree");
-        else if (empty && info.connected && !info.quorate) /* the cluster may well exist, out of reach */
+        else if (empty && info.connected && !info.votes.quorate) /* the cluster may well exist, out of reach */
                 (void)snprintf(buf, size, "no quorum%s", waits);
         else
                 own = s->repl.reason;
@@ -90,10 +92,11 @@ bool cluster_reason(const struct cluster *cluster, const struct engine_status *s
         else if (own)
                 (void)snprintf(buf, size, "%s%s%s", own, empty ? waits : "",
                                empty && !s->repl.any_founded ? "; to create a cluster, run `coterie cluster init` on one node" : "");
-        if (own && s->repl.few_votes)
+        if (own && s->repl.obstacle == OBSTACLE_FEW_VOTES)
                 other_trees_reason(cluster, &s->repl, buf + strlen(buf), size - strlen(buf));
+        const bool ends_with_own = s->repl.damaged || (own && !empty);
         if (form == REASON_FULL)
-                append_awaited(cluster, &s->repl, &awaited, buf, size);
+                append_awaited(cluster, &s->repl, &awaited, ends_with_own && s->repl.obstacle == OBSTACLE_FORGETFUL, buf, size);
         return own != NULL;
 }
 

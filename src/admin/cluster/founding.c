@@ -21,7 +21,7 @@ static bool is_member(const struct repl_status *s, uint32_t node) {
 
 /* NULL if nothing is known to stand in the way. */
 static char *obstacle(const struct cluster *cluster, const struct engine_status *s,
-                      const struct net_nodelist *nodes) {
+                      const struct nodelist *nodes) {
         g_autoptr(GString) absent = g_string_new(NULL);
         struct net_cluster_info info;
         char text[512];
@@ -44,12 +44,12 @@ static char *obstacle(const struct cluster *cluster, const struct engine_status 
                                 "%s has files but no cluster, as after a restore; to give them to "
                                 "all nodes, run `coterie cluster init` there",
                                 cluster_label(cluster, s->repl.members[i].node, text));
-        return info.quorate ? NULL : g_strdup("corosync has no quorum");
+        return info.votes.quorate ? NULL : g_strdup("corosync has no quorum");
 }
 
 static void propose(const struct cluster *cluster, const uint8_t *id,
-                    const struct net_nodelist *nodes) {
-        uint32_t ids[NET_NODES_MAX];
+                    const struct nodelist *nodes) {
+        uint32_t ids[NODELIST_MAX];
 
         for (size_t i = 0; i < nodes->n; i++)
                 ids[i] = nodes->node[i].id;
@@ -57,7 +57,7 @@ static void propose(const struct cluster *cluster, const uint8_t *id,
 }
 
 void founding_command(const struct cluster *cluster, struct ctl_call *c, const char *token) {
-        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+        cleanup_free struct nodelist *nodes = NEW(struct nodelist);
         g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
         uint8_t id[32];
         size_t len = sizeof(id);

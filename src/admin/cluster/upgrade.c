@@ -35,7 +35,7 @@ static const char *upgrade_blocker(const struct repl_status *s, uint32_t node) {
 /* Fails the call unless every configured node is in sync and knows the newest level. */
 static bool all_can_follow(const struct cluster *cluster, const struct repl_status *s,
                            struct ctl_call *c) {
-        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+        cleanup_free struct nodelist *nodes = NEW(struct nodelist);
         g_autoptr(GString) names = g_string_new("");
 
         if (cluster->net->ops->nodelist(cluster->net, nodes) < 0 || nodes->n == 0) {

@@ -23,7 +23,7 @@ static json_t *tree_id(const struct repl_status *r) {
 
 static json_t *members(const struct report_sources *src, const struct repl_status *r) {
         json_t *list = json_array();
-        cleanup_free struct net_nodelist *nodes = xmalloc(sizeof(*nodes));
+        cleanup_free struct nodelist *nodes = xmalloc(sizeof(*nodes));
 
         if (src->cluster->standalone || src->cluster->net->ops->nodelist(src->cluster->net, nodes) < 0)
                 nodes->n = 0;
@@ -63,8 +63,8 @@ static bool has_stepped_out(const struct repl_status *r, uint32_t node) {
         return false;
 }
 
-static void add_vote(const struct net_node *node, json_t *o) {
-        static const char *const kinds[] = {[NET_WITNESS_NONE] = "none", [NET_WITNESS_TREELESS] = "voter", [NET_WITNESS_PARTNER] = "partner"};
+static void add_vote(const struct listed_node *node, json_t *o) {
+        static const char *const kinds[] = {[WITNESS_NONE] = "none", [WITNESS_TREELESS] = "voter", [WITNESS_PARTNER] = "partner"};
 
         set(o, "votes", number(node->votes));
         set(o, "vote_counts", json_boolean(node->counts_without_daemon));
@@ -73,7 +73,7 @@ static void add_vote(const struct net_node *node, json_t *o) {
 }
 
 static json_t *offline(const struct report_sources *src, const struct repl_status *r) {
-        cleanup_free struct net_nodelist *nodes = xmalloc(sizeof(*nodes));
+        cleanup_free struct nodelist *nodes = xmalloc(sizeof(*nodes));
         json_t *list = json_array();
 
         if (src->cluster->standalone || src->cluster->net->ops->nodelist(src->cluster->net, nodes) < 0)
@@ -238,14 +238,15 @@ static void add_cluster(const struct report_sources *src, const struct repl_stat
         set(ring, "node", number(r->ring.node));
         set(ring, "sequence", number(r->ring.seq));
         set(c, "ring", ring);
-        set(c, "quorate", json_boolean(info.connected && info.quorate));
-        set(c, "votes", number(info.total_votes));
-        set(c, "votes_own", number(info.node_votes));
-        set(c, "votes_needed", number(info.quorum_votes));
-        set(c, "votes_expected", number(info.expected_votes));
-        set(c, "weak_quorum", report_text(info.weak_reason ? info.weak_reason : ""));
-        set(c, "quorum_lowered", json_boolean(info.lowered));
-        set(c, "two_node", json_boolean(info.two_node));
+        set(c, "quorate", json_boolean(info.connected && info.votes.quorate));
+        set(c, "votes", number(info.votes.total_votes));
+        set(c, "votes_own", number(info.votes.node_votes));
+        set(c, "votes_needed", number(info.votes.quorum_votes));
+        set(c, "votes_expected", number(info.votes.expected_votes));
+        set(c, "weak_quorum", report_text(quorum_weakness_text(info.votes.weakness)));
+        set(c, "weak_quorum_kind", json_string(quorum_weakness_name(info.votes.weakness)));
+        set(c, "quorum_lowered", json_boolean(info.votes.forced));
+        set(c, "two_node", json_boolean(info.votes.two_node));
         set(c, "token_ms", number(info.token_ms));
         set(c, "consensus_ms", number(info.consensus_ms));
         set(c, "stall_timeout_ms", number(r->stall_timeout_ms));

@@ -228,13 +228,13 @@ static void print_cluster(const struct report_sources *src, FILE *f) {
                 return;
         const struct gauge gauges[] = {
                 {"cluster_connected", "1 if connected to corosync", info.connected},
-                {"cluster_quorate", "1 if corosync reports a quorum", info.connected && info.quorate},
-                {"cluster_votes", "votes present", info.total_votes},
-                {"cluster_votes_expected", "votes of all nodes", info.expected_votes},
-                {"cluster_votes_needed", "votes needed for a quorum", info.quorum_votes},
+                {"cluster_quorate", "1 if corosync reports a quorum", info.connected && info.votes.quorate},
+                {"cluster_votes", "votes present", info.votes.total_votes},
+                {"cluster_votes_expected", "votes of all nodes", info.votes.expected_votes},
+                {"cluster_votes_needed", "votes needed for a quorum", info.votes.quorum_votes},
                 {"cluster_links_down", "links that are down to nodes that another link still reaches", info.connected ? info.links_down : 0},
-                {"cluster_quorum_weak", "1 if two partitions can both have a quorum", info.weak},
-                {"cluster_quorum_lowered", "1 if the quorum was lowered to half of all votes or less", info.lowered},
+                {"cluster_quorum_weak", "1 if two partitions can both have a quorum", info.votes.weakness != WEAKNESS_NONE},
+                {"cluster_quorum_lowered", "1 if the quorum was lowered to half of all votes or less", info.votes.forced},
         };
         print_gauges(f, gauges, ARRAY_LEN(gauges));
 }

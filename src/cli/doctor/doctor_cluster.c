@@ -154,7 +154,7 @@ void check_quorum(struct doctor *d) {
                       "in effect: %s; two halves may both be allowed to write", cli_text(c, "weak_quorum"));
                 return;
         }
-        if (g_str_has_prefix(cli_text(c, "weak_quorum"), "new node")) /* the check "members" has the remedy */
+        if (g_str_equal(cli_text(c, "weak_quorum_kind"), "new_node")) /* the check "members" has the remedy */
                 return;
         if (cli_text(c, "weak_quorum")[0])
                 found(d, LEVEL_ADVICE, "quorum", key_of(d, "quorum.device.model")[0] ? DEVICE_ALTERNATIVE : "use an odd number of votes and no special quorum modes; add a third node",

@@ -77,7 +77,7 @@ static void on_view(void *ctx, struct net_ring ring, const struct net_member *me
         leave(i);
 }
 
-static void on_quorum(void *ctx, const struct net_quorum *q) {
+static void on_quorum(void *ctx, const struct quorum_verdict *q) {
         struct intake *i = ctx;
 
         if (enter(i, false))

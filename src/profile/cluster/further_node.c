@@ -52,7 +52,7 @@ static struct blob *next_content(const struct tree *t, const struct op *op) {
         return NULL;
 }
 
-static const struct net_node *find_node(const struct net_nodelist *nodes, uint32_t id) {
+static const struct listed_node *find_node(const struct nodelist *nodes, uint32_t id) {
         for (size_t i = 0; i < nodes->n; i++)
                 if (nodes->node[i].id == id)
                         return &nodes->node[i];
@@ -60,14 +60,14 @@ static const struct net_node *find_node(const struct net_nodelist *nodes, uint32
 }
 
 static errint_t check_nodes(const struct cluster *cluster, const struct conf *next) {
-        cleanup_free struct net_nodelist *present = NEW(struct net_nodelist);
+        cleanup_free struct nodelist *present = NEW(struct nodelist);
         char label[CLUSTER_LABEL_SIZE];
         uint32_t added = 0, with_pmxcfs = 0;
 
         if (cluster->net->ops->nodelist(cluster->net, present) < 0)
                 return 0;
         for (size_t i = 0; i < next->n; i++) {
-                const struct net_node *node = find_node(present, next->nodes[i].id);
+                const struct listed_node *node = find_node(present, next->nodes[i].id);
                 if (!node)
                         added = next->nodes[i].id;
                 else if (node->foreign)

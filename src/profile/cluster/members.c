@@ -12,7 +12,7 @@ struct members {
         pthread_mutex_t lock; /* before those of the parts above */
         /* All below is protected by lock. The configuration is kept while corosync is away. */
         struct net_cluster_info info;
-        struct net_nodelist nodes;
+        struct nodelist nodes;
         struct enc details; /* what follows the version */
         uint64_t version;
 };
@@ -35,7 +35,7 @@ void members_free(struct members *m) {
         free(m);
 }
 
-static void node_json(const struct members *m, const struct net_node *node, struct enc *out) {
+static void node_json(const struct members *m, const struct listed_node *node, struct enc *out) {
         char address[NAME_SIZE];
 
         json_raw(out, "  ");

@@ -18,7 +18,7 @@ struct peers {
         bool complained;      /* the transport's thread only */
         pthread_mutex_t lock; /* before those of status and logbook */
         /* All below is protected by lock. */
-        uint32_t online[NET_NODES_MAX];
+        uint32_t online[NODELIST_MAX];
         size_t n_online; /* 0: not in the group */
         bool sending;
 };
@@ -129,7 +129,7 @@ static void on_view(void *ctx, struct net_ring ring, const struct net_member *me
         peers_flush(p);
 }
 
-static void on_quorum(void *ctx, const struct net_quorum *quorum) {
+static void on_quorum(void *ctx, const struct quorum_verdict *quorum) {
         (void)ctx, (void)quorum;
 }
 

@@ -5,7 +5,6 @@
 #include "config/corosync_conf.h"
 #include "engine/note.h"
 #include "net/group_watch.h"
-#include "net/witnesses.h"
 #include "repl/vouch.h"
 #include "site.h"
 #include "stored.h"
@@ -20,12 +19,12 @@
 struct pmxcfs_nodes {
         const struct extension_host *host;
         struct group_watch *watch;
-        struct net_ids new_nodes; /* of those that run pmxcfs */
-        struct net_ids receiving; /* members that may be getting the tree */
+        struct node_ids new_nodes; /* of those that run pmxcfs */
+        struct node_ids receiving; /* members that may be getting the tree */
         _Atomic int64_t obstacle;
         _Atomic bool submitted, any_is_new;
         /* Protected by the state's lock; the main thread may change them under the read lock: */
-        struct net_ids unmarked; /* the new nodes that had no directory at the last tick */
+        struct node_ids unmarked; /* the new nodes that had no directory at the last tick */
         struct attr conf_attr;
         uint64_t nodes_seq; /* the last change of /nodes */
         char *conf_text;
@@ -107,7 +106,7 @@ static bool is_new_id(const struct pmxcfs_nodes *p, const struct tree *t, uint32
         name[0] = '\0';
         return net->ops->node_name(net, node, name, NAME_SIZE) == 0
                        ? is_new(p, t, name)
-                       : net_ids_has(&p->new_nodes, node);
+                       : node_ids_has(&p->new_nodes, node);
 }
 
 static void note_old(struct pmxcfs_nodes *p, const struct tree *t, uint32_t node) {
@@ -121,15 +120,15 @@ static void note_old(struct pmxcfs_nodes *p, const struct tree *t, uint32_t node
 
 /* A directory that appears while its node runs pmxcfs was made by somebody else. */
 static void note_directories(struct pmxcfs_nodes *p, const struct tree *t,
-                             const struct net_ids *running) {
-        const struct net_ids before = p->unmarked;
+                             const struct node_ids *running) {
+        const struct node_ids before = p->unmarked;
         char name[NAME_SIZE];
 
         p->unmarked.n = 0;
         for (size_t i = 0; i < running->n; i++)
                 if (is_new_id(p, t, running->id[i], name) && directory_of(t, name) == 0)
                         p->unmarked.id[p->unmarked.n++] = running->id[i];
-                else if (net_ids_has(&before, running->id[i]) &&
+                else if (node_ids_has(&before, running->id[i]) &&
                          !g_hash_table_contains(p->news, name))
                         (void)g_hash_table_insert(p->news, g_strdup(name), GINT_TO_POINTER(true));
 }
@@ -189,8 +188,8 @@ static void on_recorded(void *ctx, const struct op_result *result) {
                 waker_wake(p->host->wake);
 }
 
-static struct net_ids synced_members(const struct repl_status *s) {
-        struct net_ids synced = {0};
+static struct node_ids synced_members(const struct repl_status *s) {
+        struct node_ids synced = {0};
 
         for (size_t i = 0; i < s->n_members; i++)
                 if (s->members[i].synced && s->members[i].acked_seq > 0)
@@ -200,27 +199,27 @@ static struct net_ids synced_members(const struct repl_status *s) {
 
 /* foreign: the new nodes that run pmxcfs. */
 static void publish_witnesses(const struct pmxcfs_nodes *p, const struct tree *t,
-                              const struct net_ids *foreign, struct net_ids synced) {
+                              const struct node_ids *foreign, struct node_ids synced) {
         struct witnesses w = {
                 .enabled = true, .treeless = *foreign, .foreign = *foreign, .synced = synced};
         struct tree_usage usage;
 
         tree_usage(t, &usage);
         w.empty = usage.next_ino == INO_ROOT + 1;
-        for (size_t i = 0; i < p->conf.n && w.treeless.n < NET_NODES_MAX; i++) {
+        for (size_t i = 0; i < p->conf.n && w.treeless.n < NODELIST_MAX; i++) {
                 const struct conf_node *node = &p->conf.nodes[i];
                 cleanup_free char *name = conf_span_text(&p->conf, node->name);
-                if (!name[0] || net_ids_has(foreign, node->id))
+                if (!name[0] || node_ids_has(foreign, node->id))
                         continue;
                 if (is_new(p, t, name))
                         w.treeless.id[w.treeless.n++] = node->id;
-                else if (directory_of(t, name) != 0 && w.with_directory.n < NET_NODES_MAX)
+                else if (directory_of(t, name) != 0 && w.with_directory.n < NODELIST_MAX)
                         w.with_directory.id[w.with_directory.n++] = node->id;
         }
         net_corosync_set_witnesses(p->host->cluster->net, &w);
 }
 
-static void publish(struct pmxcfs_nodes *p, uint32_t obstacle, const struct net_ids *new_nodes) {
+static void publish(struct pmxcfs_nodes *p, uint32_t obstacle, const struct node_ids *new_nodes) {
         const int64_t before = atomic_exchange(&p->obstacle, obstacle);
 
         if (obstacle > 0 && obstacle != before)
@@ -230,7 +229,7 @@ static void publish(struct pmxcfs_nodes *p, uint32_t obstacle, const struct net_
         else if (obstacle == 0 && before > 0 && new_nodes->n == 0)
                 log_notice("pmxcfs has left the cluster");
         for (size_t i = 0; i < new_nodes->n; i++)
-                if (!net_ids_has(&p->new_nodes, new_nodes->id[i]))
+                if (!node_ids_has(&p->new_nodes, new_nodes->id[i]))
                         log_warning("node %u is new and still runs pmxcfs; switch it to Coterie",
                                     new_nodes->id[i]);
         p->new_nodes = *new_nodes;
@@ -238,8 +237,8 @@ static void publish(struct pmxcfs_nodes *p, uint32_t obstacle, const struct net_
 }
 
 /* The watch may still list a node that has just been switched. */
-static void omit_members(struct net_ids *running, const struct repl_status *s) {
-        const struct net_ids listed = *running;
+static void omit_members(struct node_ids *running, const struct repl_status *s) {
+        const struct node_ids listed = *running;
 
         running->n = 0;
         for (size_t i = 0; i < listed.n; i++)
@@ -251,7 +250,7 @@ static void omit_members(struct net_ids *running, const struct repl_status *s) {
  * node is absent, the epoch that gives a new member the tree may need that member as a witness. */
 static void note_members(struct pmxcfs_nodes *p, const struct tree *t,
                          const struct repl_status *s) {
-        const struct net_ids before = p->receiving;
+        const struct node_ids before = p->receiving;
 
         p->receiving.n = 0;
         for (size_t i = 0; i < before.n; i++)
@@ -261,13 +260,13 @@ static void note_members(struct pmxcfs_nodes *p, const struct tree *t,
                 const uint32_t node = s->members[i].node;
                 if (s->chosen && (s->members[i].synced || s->n_members >= p->conf.n))
                         note_old(p, t, node);
-                else if (s->chosen || net_ids_has(&before, node))
+                else if (s->chosen || node_ids_has(&before, node))
                         p->receiving.id[p->receiving.n++] = node;
         }
 }
 
 void pmxcfs_nodes_tick(struct pmxcfs_nodes *p) {
-        struct net_ids running, new_nodes = {0};
+        struct node_ids running, new_nodes = {0};
         struct net_cluster_info info;
         struct engine_status s;
         char name[NAME_SIZE];
@@ -332,7 +331,7 @@ void pmxcfs_nodes_load(struct pmxcfs_nodes *p, const struct tree *t) {
                 if (vouch_note_has_peer(note, p->conf.nodes[i].id) && directory_of(t, name) == 0)
                         (void)g_hash_table_insert(p->news, g_strdup(name), NULL);
         }
-        publish_witnesses(p, t, &p->new_nodes, (struct net_ids){0});
+        publish_witnesses(p, t, &p->new_nodes, (struct node_ids){0});
 }
 
 errint_t pmxcfs_nodes_start(struct pmxcfs_nodes *p) {

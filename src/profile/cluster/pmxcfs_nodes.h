@@ -2,7 +2,7 @@
  * nodes that run pmxcfs.
  *
  * A *new* node has never had the tree: it has just joined, which empties its database, or it runs
- * only corosync. Its votes count without a daemon (net/witnesses.h). pmxcfs shares the quorum but
+ * only corosync. Its votes count without a daemon (repl/quorum.h). pmxcfs shares the quorum but
  * not the tree. On a node that is not new, it holds an old copy, and each side's HA manager would
  * take the other's guests. A node is new if the tree says so in one of two ways:
  *

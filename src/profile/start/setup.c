@@ -258,7 +258,7 @@ static void on_founded(void *setup, errint_t error) {
 /* An empty node waits for the tree of the others. If corosync knows no others, none can come. */
 static void found_if_alone(struct setup *s) {
         const struct cluster *cluster = s->host->cluster;
-        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+        cleanup_free struct nodelist *nodes = NEW(struct nodelist);
         struct engine_status status;
         uint8_t id[CLUSTER_ID_SIZE];
 

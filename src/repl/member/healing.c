@@ -142,8 +142,12 @@ bool healing_stands_back(struct repl *r) {
         h->newcomer = h->verdict == SOURCE_SOUND && !h->obstacle[0];
         if (h->newcomer && !observed)
                 return false;
-        repl_move_text(r, PHASE_MINORITY, "%s",
-                       h->obstacle[0] ? h->obstacle : verdict_texts[h->verdict]);
+        if (h->obstacle[0])
+                repl_move_text(r, PHASE_MINORITY, "%s", h->obstacle);
+        else if (h->verdict == SOURCE_NONE)
+                repl_move_for(r, PHASE_MINORITY, OBSTACLE_NO_SOURCE, verdict_texts[h->verdict]);
+        else
+                repl_move(r, PHASE_MINORITY, verdict_texts[h->verdict]);
         if (h->newcomer == observed)
                 view_ask_round(r, ROUND_QUORUM);
         return true;

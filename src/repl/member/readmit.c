@@ -1,7 +1,7 @@
 /* readmit.c: see readmit.h. */
 #include "readmit.h"
 
-#include "needed.h"
+#include "quorum/needed.h"
 #include "stall.h"
 
 #define BACKOFF_MIN_MS UINT64_C(1000)

@@ -37,15 +37,15 @@ cs_error_t __wrap_cpg_model_initialize(const cpg_handle_t *handle, cpg_model_t m
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
-static const struct net_nodelist nodelist = {
+static const struct nodelist nodelist = {
         .n = 3, .node = {{.id = 1, .votes = 1}, {.id = 2, .votes = 1}, {.id = 3, .votes = 1}}};
 
 static bool notice(struct votes *v, bool quorate, cs_error_t result) {
         static const uint32_t nodes[] = {1, 2, 3};
 
-        *v = (struct votes){.self = 1, .nodelist = &nodelist};
+        *v = (struct votes){.quorum = {.self = 1, .nodelist = &nodelist}};
         getinfo_result = result;
-        return votes_notice(v, (struct net_ring){.node = 1, .seq = 4}, quorate, nodes,
+        return votes_notice(v, (struct repl_ring){.node = 1, .seq = 4}, quorate, nodes,
                             ARRAY_LEN(nodes));
 }
 
@@ -89,10 +89,10 @@ static void set_group(struct votes *v, size_t n) {
 /* Node 1 is the only daemon of three hosts. */
 static void force_witnesses(struct votes *v) {
         ck_assert(notice(v, true, CS_OK));
-        v->witnesses = (struct witnesses){.enabled = true};
+        v->quorum.witnesses = (struct witnesses){.enabled = true};
         set_group(v, 1);
         votes_force(v);
-        v->witnesses.synced = (struct net_ids){1, {1}};
+        v->quorum.witnesses.synced = (struct node_ids){1, {1}};
         ck_assert_int_eq(votes_recount(v), 1);
         ck_assert_uint_eq(v->verdict.device_votes, 2);
 }
@@ -103,10 +103,10 @@ START_TEST(a_forced_quorum_lasts_until_enough_members_are_synced) {
 
         force_witnesses(&v);
         set_group(&v, 2);
-        ck_assert(v.verdict.lowered);
-        v.witnesses.synced = (struct net_ids){2, {1, 2}};
+        ck_assert(v.verdict.forced);
+        v.quorum.witnesses.synced = (struct node_ids){2, {1, 2}};
         ck_assert_int_eq(votes_recount(&v), 1);
-        ck_assert(!v.verdict.lowered);
+        ck_assert(!v.verdict.forced);
         ck_assert_uint_eq(v.verdict.device_votes, 0);
 }
 END_TEST
@@ -120,8 +120,9 @@ START_TEST(a_forced_quorum_ends_when_a_daemon_or_node_leaves) {
         if (_i == 0)
                 set_group(&v, 1);
         else
-                ck_assert(votes_notice(&v, (struct net_ring){.node = 1, .seq = 8}, true, fewer, 2));
-        ck_assert(!v.verdict.lowered);
+                ck_assert(
+                        votes_notice(&v, (struct repl_ring){.node = 1, .seq = 8}, true, fewer, 2));
+        ck_assert(!v.verdict.forced);
         ck_assert_uint_eq(v.verdict.device_votes, 0);
 }
 END_TEST

@@ -28,7 +28,7 @@ static void on_view(void *ctx, struct net_ring ring, const struct net_member *me
         s->ring = ring;
         s->member = members[0];
 }
-static void on_quorum(void *ctx, const struct net_quorum *q) {
+static void on_quorum(void *ctx, const struct quorum_verdict *q) {
         struct seen *s = ctx;
         s->quorums++;
         s->quorate = q->quorate;
@@ -54,7 +54,7 @@ START_TEST(one_quorate_view) {
         ck_assert(seen.view_first && seen.quorate);
         ck_assert_uint_eq(seen.member.node, 7);
         ck_assert_uint_eq(n->ops->node_id(n), 7);
-        cleanup_free struct net_nodelist *list = NEW(struct net_nodelist);
+        cleanup_free struct nodelist *list = NEW(struct nodelist);
         ck_assert_int_eq(n->ops->nodelist(n, list), 0);
         ck_assert_uint_eq(list->n, 1);
         ck_assert_uint_eq(list->node[0].id, 7);

@@ -12,6 +12,7 @@ int main(void) {
         srunner_add_suite(r, suite_split());
         srunner_add_suite(r, suite_rise());
         srunner_add_suite(r, suite_sides());
+        srunner_add_suite(r, suite_witnesses());
         srunner_add_suite(r, suite_stall());
         srunner_add_suite(r, suite_absence());
         srunner_add_suite(r, suite_early());

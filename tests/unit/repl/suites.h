@@ -25,6 +25,7 @@ Suite *suite_rise(void);
 Suite *suite_share(void);
 Suite *suite_split(void);
 Suite *suite_sides(void);
+Suite *suite_witnesses(void);
 Suite *suite_stall(void);
 Suite *suite_vouch(void);
 Suite *suite_wire(void);

@@ -12,6 +12,6 @@ struct group_watch;
  * second for the first attempt. */
 errint_t group_watch_start(const char *name, size_t len, int wake, struct group_watch **ret);
 /* The nodes with a member. Returns false until corosync has answered. Never waits. */
-bool group_watch_nodes(struct group_watch *w, struct net_ids *ret);
+bool group_watch_nodes(struct group_watch *w, struct node_ids *ret);
 /* Ends the thread and frees w, which may be NULL. Does not wait for a corosync that hangs. */
 void group_watch_stop(struct group_watch *w);

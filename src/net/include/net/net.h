@@ -10,7 +10,7 @@
  * the event over and return. Except in `deliver`, corosync's thread avoids the disk (base/disk_wait.h). net_send never blocks and never sleeps. */
 #pragma once
 
-#include "base/base.h"
+#include "repl/quorum.h"
 #include <sys/uio.h>
 
 struct net_member {
@@ -20,53 +20,13 @@ struct net_ring {
         uint32_t node;
         uint64_t seq;
 };
-/* A verdict. It is delivered again for the same ring whenever one of its fields changes. */
-struct net_quorum {
-        struct net_ring ring;
-        bool quorate;
-        const uint32_t *nodes;
-        size_t n_nodes;
-        uint32_t expected_votes, total_votes;
-        bool weak; /* two_node, qdevice, tie-breaker …: quorums need not intersect */
-        const char *weak_reason; /* in words, or ""; static */
-        uint32_t node_votes, quorum_votes, device_votes; /* this node's own; how many make a quorum; a quorum device's in total_votes. 0 means 0 */
-        bool lowered; /* weak because quorum_votes has fallen to half of all votes or less; never with two_node */
-        bool two_node;
-        bool has_witnesses; /* device_votes includes theirs (net/witnesses.h), if there are any; they give no weak_reason */
-        uint32_t partner;   /* the witness that has the tree, also while it is outside the ring; 0: none */
-};
-#define NET_NODES_MAX 384u /* corosync's limit */
-struct net_ids {
-        size_t n;
-        uint32_t id[NET_NODES_MAX];
-};
-static inline bool net_ids_has(const struct net_ids *ids, uint32_t node) {
-        for (size_t i = 0; i < ids->n; i++)
-                if (ids->id[i] == node)
-                        return true;
-        return false;
-}
-enum net_witness { NET_WITNESS_NONE, NET_WITNESS_TREELESS, NET_WITNESS_PARTNER }; /* net/witnesses.h */
-/* The configured nodes, running or not. About 100 KB: allocate it on the heap. */
-struct net_nodelist {
-        size_t n;
-        struct net_node {
-                uint32_t id, votes;
-                bool in_ring;
-                bool foreign, has_directory; /* as in struct witnesses */
-                enum net_witness witness;    /* also while it is outside the ring */
-                bool counts_without_daemon;  /* now, for this node's quorum: as a witness, or because that was forced */
-                bool lacks_device_vote; /* it is in the ring, and a configured quorum device does not vote for it */
-                char name[256]; /* "" if it has none */
-        } node[NET_NODES_MAX];
-};
 #define NET_LINKS_MAX     8u /* corosync's limit */
 #define NET_DATAGRAM_SIZE 76u
 #define NET_DATAGRAM_PID  0u /* marks a datagram in `deliver`; of those, only the sender's node is promised */
 struct net_handler {
         void (*deliver)(void *ctx, struct net_member sender, const void *data, size_t len);
         void (*view)(void *ctx, struct net_ring ring, const struct net_member *members, size_t n);
-        void (*quorum)(void *ctx, const struct net_quorum *q);
+        void (*quorum)(void *ctx, const struct quorum_verdict *q); /* again for the same ring whenever a field changes */
         void (*writable)(void *ctx); /* after -EAGAIN: send again */
         void (*closed)(void *ctx, const char *reason); /* connection lost; the transport tries again by itself */
         void *ctx;
@@ -95,7 +55,7 @@ struct net_ops {
         void (*close)(struct net *n);
         uint32_t (*node_id)(struct net *n); /* 0 while unknown */
         errint_t (*node_name)(struct net *n, uint32_t node, char *buf, size_t size);
-        errint_t (*nodelist)(struct net *n, struct net_nodelist *ret); /* any thread; sorted by id; follows reloads; -ENOTCONN */
+        errint_t (*nodelist)(struct net *n, struct nodelist *ret); /* any thread; sorted by id; follows reloads; -ENOTCONN */
 };
 struct net {
         const struct net_ops *ops;
@@ -130,13 +90,7 @@ struct net_cluster_info {
         char direct_problem[512]; /* why direct_port is not open, or "" */
         uint32_t token_ms, consensus_ms; /* effective; 0 while unknown */
         uint32_t links_down; /* redundant links to nodes of the ring */
-        bool quorate; /* what votequorum said last, of whatever ring */
-        uint32_t node_votes, total_votes, quorum_votes, expected_votes;
-        bool overridden; /* an administrator has lowered it */
-        const char *weak_reason; /* static; "" or NULL: quorums intersect */
-        bool weak; /* there is such a reason */
-        bool lowered, two_node, has_witnesses; /* as in struct net_quorum */
-        uint32_t partner;                      /* likewise */
+        struct quorum_verdict votes; /* the last one, of whatever ring, without its nodes */
         bool all_witness; /* net_corosync_force_quorum has made all other nodes of the ring witnesses */
 };
 struct net *net_corosync_new(const struct net_corosync_config *config, const struct net_handler *handler);
@@ -145,6 +99,7 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
 void net_corosync_force_quorum(struct net *n);
 /* The same, but does nothing if corosync has no quorum by then. */
 void net_corosync_force_witnesses(struct net *n);
+void net_corosync_set_witnesses(struct net *n, const struct witnesses *w); /* any thread */
 void net_corosync_info(struct net *n, struct net_cluster_info *ret);
 /* The sockets of direct_port, for a successor: the caller owns a copy, or gets -1. Adopting takes it, before `start`. */
 int net_corosync_copy_socket(struct net *n, unsigned link);

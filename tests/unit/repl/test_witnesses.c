@@ -1,6 +1,6 @@
-/* witnesses.c: whose votes node 1 counts without a daemon. */
-#include "net/witnesses.h"
-#include "unit.h"
+/* test_witnesses.c: whose votes node 1 counts without a daemon. */
+#include "quorum/witnesses.h"
+#include "suites.h"
 
 #define NODES 4u
 
@@ -26,14 +26,14 @@ static const struct {
 };
 
 /* ret_reported: the votes that the description for reports says to count. */
-static struct net_quorum count(size_t c, bool enabled, uint32_t *ret_reported) {
-        cleanup_free struct net_nodelist *nodes = NEW(struct net_nodelist);
+static struct quorum_verdict count(size_t c, bool enabled, uint32_t *ret_reported) {
+        cleanup_free struct nodelist *nodes = NEW(struct nodelist);
         struct witnesses w = {.enabled = enabled};
         uint32_t ring[NODES];
-        struct net_quorum q = {.nodes = ring, .node_votes = cases[c].votes[0]};
+        struct quorum_verdict q = {.nodes = ring, .node_votes = cases[c].votes[0]};
 
         for (uint32_t i = 0; i < NODES && cases[c].votes[i] > 0; i++) {
-                nodes->node[nodes->n++] = (struct net_node){i + 1, cases[c].votes[i]};
+                nodes->node[nodes->n++] = (struct listed_node){i + 1, cases[c].votes[i]};
                 q.expected_votes += cases[c].votes[i];
                 if (cases[c].treeless >> i & 1)
                         w.treeless.id[w.treeless.n++] = i + 1;
@@ -42,7 +42,7 @@ static struct net_quorum count(size_t c, bool enabled, uint32_t *ret_reported) {
                         ring[q.n_nodes++] = i + 1;
         }
         witnesses_count(&w, nodes, 1, &q);
-        witnesses_describe(&w, &(struct net_cluster_info){.partner = q.partner}, 1, nodes);
+        witnesses_describe(&w, &q, false, 1, nodes);
         *ret_reported = 0;
         for (size_t i = 0; i < nodes->n; i++)
                 if (nodes->node[i].counts_without_daemon)
@@ -54,7 +54,7 @@ static struct net_quorum count(size_t c, bool enabled, uint32_t *ret_reported) {
 START_TEST(each_layout) {
         for (size_t c = 0; c < ARRAY_LEN(cases); c++) {
                 uint32_t reported;
-                const struct net_quorum q = count(c, true, &reported);
+                const struct quorum_verdict q = count(c, true, &reported);
                 ck_assert_msg(reported == cases[c].lent, "%s: %u votes", cases[c].what, reported);
                 ck_assert_msg(q.device_votes == cases[c].lent && q.partner == cases[c].partner &&
                                       q.weak == (cases[c].lent > 0 || cases[c].partner != 0) &&
@@ -67,7 +67,7 @@ END_TEST
 START_TEST(the_plain_daemon_has_none) {
         for (size_t c = 0; c < ARRAY_LEN(cases); c++) {
                 uint32_t reported;
-                const struct net_quorum q = count(c, false, &reported);
+                const struct quorum_verdict q = count(c, false, &reported);
                 ck_assert_msg(reported == 0, "%s", cases[c].what);
                 ck_assert_msg(q.device_votes == 0 && q.partner == 0 && !q.weak && !q.has_witnesses,
                               "%s", cases[c].what);
@@ -75,9 +75,12 @@ START_TEST(the_plain_daemon_has_none) {
 }
 END_TEST
 
-static Suite *suite(void) {
-        const TTest *tests[] = {each_layout, the_plain_daemon_has_none};
+Suite *suite_witnesses(void) {
+        Suite *s = suite_create("witnesses");
+        TCase *t = tcase_create("witnesses");
 
-        return suite_of("net.witnesses", tests, ARRAY_LEN(tests));
+        tcase_add_test(t, each_layout);
+        tcase_add_test(t, the_plain_daemon_has_none);
+        suite_add_tcase(s, t);
+        return s;
 }
-UNIT_SUITE(suite)

@@ -29,7 +29,7 @@ static void update_state(const struct repl *r, struct member *m, struct election
 }
 
 bool needed_by_round(const struct repl *r, uint64_t late) {
-        const struct quorum_notice *q = view_notice(r);
+        const struct quorum_verdict *q = view_notice(r);
         cleanup_free struct member *members = xcalloc(r->n_members, sizeof(*members));
         cleanup_free struct election_info *infos = xcalloc(r->n_members, sizeof(*infos));
 
