@@ -55,6 +55,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                 .store = d->store,
                 .repl = {.node = o->standalone.number ? (uint32_t)o->node.number : 0 /* corosync knows */,
                          .incarnation = d->incarnation,
+                         .boot = d->boot_id[0] ? hash128_of(d->boot_id, strlen(d->boot_id)).lo : 0,
                          .continuation = continuation,
                          .promised = d->loaded.promised,
                          .adopted = d->loaded.adopted,

@@ -57,6 +57,7 @@
         X(DIRECT_HASTY_ECHO, "direct-hasty-echo", "an echo ends before this node has what the datagrams acknowledge")                      \
         X(DIRECT_OLD_ANSWERS, "direct-old-answers", "answers from before an echo count for it")                                            \
         X(EPOCH_DECIDES_SPLIT, "epoch-decides-split", "of two sides that have both written, the higher epoch wins")                        \
+        X(RUNNING_IGNORED, "running-ignored", "sides are weighed as in version 0.9.0, whichever of them is running")                       \
         X(LOCAL_MODE_COUNTS, "local-mode-counts", "a tree from local mode can win against a cluster that has written")                     \
         X(ABSENCE_UNNOTICED, "absence-unnoticed", "only a round shows a daemon that it was cut off, and a paused one has none")            \
         X(FEWEST_EXTRA_VOTES, "fewest-extra-votes", "the fewest extra votes count, even if a returning node's old tree names them")        \

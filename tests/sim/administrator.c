@@ -14,10 +14,21 @@
 #define MOVE_TRIES 200u
 #define ALL_IDLE   UINT32_MAX
 
+enum work { WORK_DRAWN, WORK_NONE, WORK_HEARTBEAT, WORK_LONG };
+
+/* One move of a story, and what the nodes that can write do after it. */
+struct scene {
+        bool (*make)(struct sim *s, struct node *hero); /* NULL: the end */
+        enum work work;
+};
+
 struct administrator {
         struct manual *manual;
-        uint32_t allowed;     /* bits of `moves` */
-        struct node *forcing; /* `force-quorum` runs there; NULL: nowhere */
+        uint32_t allowed;          /* bits of `moves` */
+        struct node *forcing;      /* `force-quorum` runs there; NULL: nowhere */
+        const struct scene *scene; /* the next one of a story; NULL: moves are drawn */
+        struct node *hero;         /* of that story */
+        enum work work;            /* after this move */
 };
 
 /* --- moves; each returns false if it does not apply */
@@ -60,6 +71,24 @@ static bool restart_daemon(struct sim *s, struct node *x) {
         return true;
 }
 
+static bool restart_corosync(struct sim *s, struct node *x) {
+        if (!is_member(x))
+                return false;
+        sim_trace(s, "node %u: corosync is restarted", x->i + 1);
+        sim_probe(s, PROBE_COROSYNC_RESTARTED);
+        simnet_corosync(s, x->i, false);
+        simnet_corosync(s, x->i, true);
+        simnet_join(s, x->i, (uint32_t)++x->pids);
+        return true;
+}
+
+static bool reboot(struct sim *s, struct node *x) {
+        if (!shut_down(s, x))
+                return false;
+        node_boot(x);
+        return true;
+}
+
 static bool pause_daemon(struct sim *s, struct node *x) {
         (void)s;
         if (!is_member(x))
@@ -90,6 +119,18 @@ static bool bring_back(struct sim *s, struct node *x) {
         else
                 node_daemon_pause(x, false);
         return true;
+}
+
+/* Without its quorum device, corosync may refuse to expect fewer votes. The command then forces
+ * only its own daemon, and has to be run on the others too. */
+static void force_once(struct sim *s, struct node *x) {
+        const uint32_t ring = simnet_ring_nodes(s, x->i);
+
+        cluster_force_quorum(x);
+        for (struct node *other = s->nodes; other < s->nodes + s->n; other++)
+                if (x->quorum.forced_alone && other != x && ring >> other->i & 1 &&
+                    is_member(other))
+                        cluster_force_quorum(other);
 }
 
 /* Such a node has to wait for its own disk. */
@@ -132,17 +173,21 @@ static bool join_network(struct sim *s, struct node *x) {
         return true;
 }
 
-/* Cuts x off, and now and then others with it. The voter stays with the rest. */
-static bool split_network(struct sim *s, struct node *x) {
+/* Each of the others goes with x by that chance. The voter stays with the rest. */
+static void cut_off_with(struct sim *s, struct node *x, unsigned percent) {
         struct cluster *c = s->cluster;
 
         if (c->two_node)
                 cluster_weaken(s, PROMISE_RECOVERABLE);
         sim_trace(s, "node %u is cut off", x->i + 1);
         for (unsigned i = 0; i < s->n; i++)
-                c->side[i] = i == x->i || (s->n > 2 && sim_chance(s, 20));
+                c->side[i] = i == x->i || (s->n > 2 && sim_chance(s, percent));
         simnet_partition(s, c->side);
         cluster_set_device(s, !c->device_down);
+}
+
+static bool split_network(struct sim *s, struct node *x) {
+        cut_off_with(s, x, 20);
         return true;
 }
 
@@ -203,23 +248,104 @@ static const struct {
         {shut_down, 40, 60},        {cut_power, 20, 30},     {stop_daemon, 20, 50},
         {restart_daemon, 20, 50},   {pause_daemon, 30, 50},  {pause_and_cut_off, 30, 40},
         {enter_local_mode, 20, 40}, {force_quorum, 80, 100}, {switch_voter, 20, 40},
-        {edit_voter, 40, 100},      {change_disk, 20, 40},
+        {edit_voter, 40, 100},      {change_disk, 20, 40},   {restart_corosync, 20, 40},
+        {reboot, 20, 40},
 };
+
+/* --- stories: sequences that drawn moves would rarely make */
+
+static bool cut_off(struct sim *s, struct node *x) {
+        cut_off_with(s, x, 0);
+        return true;
+}
+
+static bool shut_down_others(struct sim *s, struct node *x) {
+        for (struct node *other = s->nodes; other < s->nodes + s->n; other++)
+                if (other != x)
+                        (void)shut_down(s, other); /* it may be off */
+        return true;
+}
+
+static bool bring_back_others(struct sim *s, struct node *x) {
+        for (struct node *other = s->nodes; other < s->nodes + s->n; other++)
+                if (other != x)
+                        (void)bring_back(s, other); /* it may be a member */
+        return true;
+}
+
+static bool restart_either(struct sim *s, struct node *x) {
+        return sim_chance(s, 50) ? restart_daemon(s, x) : restart_corosync(s, x);
+}
+
+static const struct scene stories[][10] = {
+        /* The others have worked longer, and boot beside the forced host. */
+        {{shut_down, WORK_LONG},
+         {shut_down_others, WORK_NONE},
+         {bring_back, WORK_NONE},
+         {force_quorum, WORK_HEARTBEAT},
+         {bring_back_others}},
+        /* They find each other first. */
+        {{shut_down, WORK_LONG},
+         {shut_down_others, WORK_NONE},
+         {cut_off, WORK_NONE},
+         {bring_back, WORK_NONE},
+         {force_quorum, WORK_HEARTBEAT},
+         {restart_either, WORK_NONE},
+         {bring_back_others, WORK_NONE},
+         {join_network}},
+        /* A host that is cut off is forced, restarts, and writes last. */
+        {{cut_off},
+         {force_quorum},
+         {restart_either},
+         {force_quorum, WORK_HEARTBEAT},
+         {join_network}},
+};
+
+static void play_scene(struct sim *s) {
+        struct administrator *a = s->administrator;
+
+        (void)a->scene->make(s, a->hero); /* the story goes on even if this does not apply */
+        a->work = a->scene->work;
+        a->scene++;
+        if (!a->scene->make)
+                a->scene = NULL;
+}
 
 /* --- the cycle: a move, the verdict, work, and the end of that work */
 
 static void settle(struct sim *s, void *object, uint64_t began);
 
-static void make_move(struct sim *s) {
+static void draw_move(struct sim *s) {
         struct administrator *a = s->administrator;
 
-        manual_move_begins(a->manual);
+        a->work = WORK_DRAWN;
         for (unsigned tries = 0; tries < MOVE_TRIES; tries++) {
                 struct node *x = &s->nodes[sim_below(s, s->n)];
                 const uint64_t k = sim_below(s, ARRAY_LEN(moves));
                 if (a->allowed >> k & 1 && sim_chance(s, moves[k].weight) && moves[k].make(s, x))
                         break;
         }
+}
+
+static bool is_whole(const struct sim *s) {
+        for (unsigned i = 0; i < s->n; i++)
+                if (!is_member(&s->nodes[i]))
+                        return false;
+        return !is_split(s);
+}
+
+static void make_move(struct sim *s) {
+        struct administrator *a = s->administrator;
+
+        if (!a->scene && s->cluster->forces && is_whole(s) && sim_chance(s, 10)) {
+                a->scene = stories[sim_below(s, ARRAY_LEN(stories))];
+                a->hero = &s->nodes[sim_below(s, s->n)];
+        }
+        manual_move_begins(a->manual);
+        if (a->scene)
+                play_scene(s);
+        else
+                draw_move(s);
         manual_move_made(a->manual, a->forcing);
         sim_after(s, POLL_US, settle, NULL, s->now);
 }
@@ -245,10 +371,21 @@ static void end_work(struct sim *s, void *object, uint64_t quiet_polls) {
 
 static void begin_work(struct sim *s) {
         static const uint64_t lengths_us[] = {0, 400 * SIM_MS, 400 * SIM_MS, 6 * SIM_S};
+        const enum work work = s->administrator->work;
+        uint64_t length_us = 0;
 
-        s->cluster->idle = sim_chance(s, 70) ? 0 : (uint32_t)sim_below(s, 1u << s->n);
-        sim_after(s, sim_below(s, lengths_us[sim_below(s, ARRAY_LEN(lengths_us))]), end_work, NULL,
-                  0);
+        manual_set_locks(s->administrator->manual, true);
+        s->cluster->idle = work == WORK_NONE ? ALL_IDLE : 0;
+        if (work == WORK_HEARTBEAT) {
+                length_us = SIM_S;
+        } else if (work == WORK_LONG) {
+                length_us = 6 * SIM_S;
+        } else if (work == WORK_DRAWN) {
+                if (!sim_chance(s, 70))
+                        s->cluster->idle = (uint32_t)sim_below(s, 1u << s->n);
+                length_us = sim_below(s, lengths_us[sim_below(s, ARRAY_LEN(lengths_us))]);
+        }
+        sim_after(s, length_us, end_work, NULL, 0);
 }
 
 static void settle(struct sim *s, void *object, uint64_t began) {
@@ -257,7 +394,7 @@ static void settle(struct sim *s, void *object, uint64_t began) {
         if (s->quiet_phase)
                 return;
         if (a->forcing && !a->forcing->primary)
-                cluster_force_quorum(a->forcing);
+                force_once(s, a->forcing);
         if (s->now - began < SETTLE_US || !manual_is_settled(a->manual)) {
                 sim_after(s, POLL_US, settle, object, began);
                 return;
@@ -282,6 +419,8 @@ static void recount(struct sim *s, void *object, uint64_t value) {
                         outdated = true;
         if (outdated)
                 simnet_tell_votes(s);
+        if (s->quiet_phase)
+                manual_set_locks(s->administrator->manual, false);
         sim_after(s, POLL_US, recount, object, value);
 }
 

@@ -2,8 +2,9 @@
  * time.
  *
  * A move shuts a host down, cuts its power or boots it; stops, starts, pauses or resumes a daemon;
- * enters or leaves local mode; forces a quorum; splits or joins the network; switches the voter;
- * gives the voter a directory in the tree, or removes it; or makes a disk slow or fast again.
+ * restarts corosync; enters or leaves local mode; forces a quorum; splits or joins the network;
+ * switches the voter; gives the voter a directory in the tree, or removes it; or makes a disk slow
+ * or fast again. Most moves are drawn, and some follow a story of a host that returns.
  *
  * The cluster then has time to settle, and manual.h judges the result. Before the next move, some
  * of the nodes that can write do so for a while. So each tree is known when a move begins. */

@@ -3,6 +3,7 @@
 
 #include "cluster.h"
 #include "history.h"
+#include "takeovers.h"
 
 #define LOCAL_CLUSTER_ID "a lone host 0123"
 
@@ -92,4 +93,5 @@ void local_mode_leave(struct node *x) {
         store->ops->close(store);
         x->state = NULL;
         m->on = m->has_membership = false;
+        takeovers_begin_run(x);
 }

@@ -9,6 +9,8 @@
 #include <inttypes.h>
 
 #define WRITABLE_WITHIN (90 * SIM_S)
+#define LOCK_INO        (UINT64_C(1) << 40) /* no file has it */
+#define LOCK_OWNER      1u
 #define SLACK_OPS       4u /* that a side can make between a move and the meeting */
 
 /* A node's tree when the move was made. After a restart, it may not know all that was acknowledged.
@@ -18,6 +20,8 @@ struct side {
         struct record *acknowledged, *known; /* the newest change of each kind; NULL: none */
         struct record *by_cluster;           /* the newest acknowledged one outside local mode */
         bool is_local;
+        bool surely_runs, may_run;
+        uint64_t takeovers;
 };
 
 struct probe_write {
@@ -30,6 +34,7 @@ struct manual {
         struct node *forced;
         uint32_t writers; /* the nodes that were primary when the move began, as bits */
         uint32_t paused;  /* likewise */
+        uint32_t holders; /* of the writers, those that held their lock */
         uint64_t lives[SIM_NODES_MAX];
         struct side sides[SIM_NODES_MAX];
         struct probe_write probes[SIM_NODES_MAX];
@@ -56,16 +61,48 @@ static uint32_t daemons_in(const struct sim *s, uint32_t ring) {
         return daemons;
 }
 
+/* --- each node holds a lock of its own, which no other node wants */
+
+static struct lock_owner owner_of(const struct node *x) {
+        return (struct lock_owner){x->i + 1, x->repl_config.incarnation, LOCK_OWNER};
+}
+
+static bool holds_lock(const struct node *x) {
+        const struct lock_owner owner = owner_of(x);
+
+        return locks_held(x->state->locks, LOCK_INO + x->i, &owner, true);
+}
+
+static void ignore_result(void *ctx, const struct op_result *result) {
+        (void)ctx;
+        (void)result;
+}
+
+void manual_set_locks(struct manual *m, bool held) {
+        FOR_NODES (i, daemons_in(m->sim, cluster_all_nodes(m->sim))) {
+                struct node *x = &m->sim->nodes[i];
+                const struct op op = {.kind = held ? OP_LOCK : OP_UNLOCK,
+                                      .lock = {.ino = LOCK_INO + i,
+                                               .owner = LOCK_OWNER,
+                                               .end = UINT64_MAX,
+                                               .flags = LOCK_WHOLE}};
+                if (x->primary && holds_lock(x) != held)
+                        driver_submit(x, &op, ignore_result, NULL, NULL);
+        }
+}
+
 void manual_move_begins(struct manual *m) {
         const struct sim *s = m->sim;
 
-        m->writers = m->paused = 0;
+        m->writers = m->paused = m->holders = 0;
         FOR_NODES (i, cluster_all_nodes(s))
                 if (s->nodes[i].paused)
                         m->paused |= 1u << i;
         FOR_NODES (i, daemons_in(s, cluster_all_nodes(s))) {
                 if (s->nodes[i].primary)
                         m->writers |= 1u << i;
+                if (s->nodes[i].primary && holds_lock(&s->nodes[i]))
+                        m->holders |= 1u << i;
                 m->lives[i] = s->nodes[i].life;
         }
 }
@@ -91,11 +128,14 @@ void manual_move_made(struct manual *m, struct node *forced) {
                 m->sides[i] = (struct side){.last = x->record,
                                             .acknowledged = newest_acknowledged(x->record),
                                             .known = takeovers_known(x),
-                                            .is_local = x->local_mode.has_changed_tree};
+                                            .is_local = x->local_mode.has_changed_tree,
+                                            .surely_runs = takeovers_surely_runs(x),
+                                            .may_run = takeovers_may_run(x),
+                                            .takeovers = x->takeovers};
                 m->sides[i].by_cluster = newest_acknowledged(
                         m->sides[i].is_local ? x->local_mode.before : x->record);
                 m->probes[i].succeeded = false;
-                if (x->life != m->lives[i])
+                if (x->life != m->lives[i] || !x->primary)
                         m->writers &= ~(1u << i);
         }
 }
@@ -108,11 +148,15 @@ static bool has_quorum(const struct sim *s, uint32_t daemons, unsigned counted_b
         return cluster_votes_of(s, daemons) + votes.device_votes >= votes.quorum_votes;
 }
 
+static bool has_version_0_8(const struct cluster *c) {
+        return c->earlier_choice && c->earlier_release == RELEASE_0_8;
+}
+
 /* Those who could write go on while they have the votes, whoever has come or gone. */
 static bool writers_go_on(const struct manual *m, uint32_t daemons) {
         const uint32_t writers = m->writers & daemons;
 
-        if (m->sim->cluster->earlier_choice && writers != daemons)
+        if (has_version_0_8(m->sim->cluster) && writers != daemons)
                 return false;
         FOR_NODES (i, writers)
                 if (!has_quorum(m->sim, writers, i))
@@ -130,7 +174,7 @@ static bool force_applies(const struct manual *m, uint32_t ring) {
                 return false;
         if (daemons == ring && !c->edits_voter)
                 return true;
-        return c->has_witnesses && (!c->earlier_choice || daemons == 1u << m->forced->i);
+        return c->has_witnesses && (!has_version_0_8(c) || daemons == 1u << m->forced->i);
 }
 
 /* Why the daemons of this ring must become writable; NULL if the manual lets them wait. */
@@ -219,70 +263,104 @@ static bool all_know(const struct manual *m, uint32_t nodes) {
         return true;
 }
 
-/* The nodes that hold the same acknowledged changes as node i. */
-static uint32_t side_of(const struct manual *m, uint32_t nodes, unsigned i) {
-        uint32_t side = 0;
-
-        FOR_NODES (k, nodes)
-                if (covered_by(m, nodes, k) == covered_by(m, nodes, i))
-                        side |= 1u << k;
-        return side;
-}
-
-static uint32_t without_those_behind(const struct manual *m, uint32_t nodes) {
-        uint32_t rest = nodes;
-
-        FOR_NODES (i, nodes) {
-                const uint32_t own = covered_by(m, nodes, i);
-                FOR_NODES (k, nodes & ~side_of(m, nodes, i))
-                        if ((own & ~covered_by(m, nodes, k)) == 0)
-                                rest &= ~(1u << i);
-        }
-        return rest;
-}
-
 /* Whether the tree of node k has all that a cluster has written in that of node i, and more. */
 static bool has_written_meanwhile(const struct manual *m, unsigned k, unsigned i) {
         return contains(m->sides[k].last, m->sides[i].by_cluster) &&
                !contains(m->sides[i].last, m->sides[k].by_cluster);
 }
 
-static uint32_t without_local_mode(const struct manual *m, uint32_t nodes, uint32_t candidates) {
-        uint32_t rest = candidates;
-
-        FOR_NODES (i, candidates)
-                FOR_NODES (k, candidates)
-                        if (m->sides[i].is_local && has_written_meanwhile(m, k, i))
-                                rest &= ~side_of(m, nodes, i);
-        return rest;
-}
-
 static uint64_t seq_of(const struct record *r) {
         return r ? r->seq : 0;
 }
 
-static uint32_t without_fewer_operations(const struct manual *m, uint32_t candidates) {
-        uint32_t rest = candidates;
+static unsigned count_running(const struct manual *m, uint32_t nodes, bool surely) {
+        unsigned count = 0;
 
-        FOR_NODES (i, candidates)
-                if (m->sides[i].is_local) /* not all of its operations count */
-                        return candidates;
-        FOR_NODES (i, candidates)
-                FOR_NODES (k, candidates)
-                        if (seq_of(m->sides[i].last) + SLACK_OPS < seq_of(m->sides[k].acknowledged))
-                                rest &= ~(1u << i);
-        return rest;
+        FOR_NODES (i, nodes)
+                if (surely ? m->sides[i].surely_runs : m->sides[i].may_run)
+                        count++;
+        return count;
 }
 
-/* The rule of docs/reference/faults.md, "Split clusters". More than one node may be right. */
-static uint32_t expected_winners(const struct manual *m, uint32_t nodes, bool weak) {
-        uint32_t winners = without_those_behind(m, nodes);
+/* The trees of `nodes` have met, and the acknowledged changes of `losers` are not in the result. */
+struct meeting {
+        uint32_t nodes, losers;
+};
 
-        if (weak && !m->sim->cluster->earlier_choice)
-                return without_fewer_operations(m, without_local_mode(m, nodes, winners));
-        if (!weak && !m->sim->cluster->forces && !m->sim->cluster->earlier_choice)
-                return without_local_mode(m, nodes, winners);
-        return winners;
+/* The operations of the longest tree that may be the one that has stayed. UINT64_MAX if one of them
+ * comes from local mode, so that not all of its operations count. */
+static uint64_t surviving_work(const struct manual *m, struct meeting met) {
+        uint64_t most = 0;
+
+        FOR_NODES (i, met.nodes & ~met.losers)
+                most = MAX_OF(most, m->sides[i].is_local ? UINT64_MAX
+                                                         : seq_of(m->sides[i].last) + SLACK_OPS);
+        return most;
+}
+
+static bool has_lost_to_local_mode(const struct manual *m, struct meeting met, unsigned loser) {
+        FOR_NODES (i, met.nodes & ~met.losers)
+                if (m->sides[i].is_local && has_written_meanwhile(m, loser, i))
+                        return true;
+        return false;
+}
+
+/* What harm the tree of this loser would have spared; NULL: none. */
+static const char *needless_harm(const struct manual *m, struct meeting met, unsigned loser) {
+        const uint32_t instead = met.nodes & ~covered_by(m, met.nodes, loser);
+        const unsigned hit = count_running(m, met.losers & ~instead, true);
+        const unsigned spared = count_running(m, instead & ~met.losers, false);
+
+        if ((instead & ~met.losers) == 0)
+                return "nobody else would have lost anything";
+        if (m->sim->cluster->earlier_choice)
+                return NULL;
+        if (hit > spared)
+                return "fewer running nodes would have lost their changes";
+        if (hit < spared)
+                return NULL;
+        if (has_lost_to_local_mode(m, met, loser))
+                return "the other one was only edited in local mode";
+        if (!m->sides[loser].is_local &&
+            seq_of(m->sides[loser].acknowledged) > surviving_work(m, met))
+                return "less work would have been lost";
+        return NULL;
+}
+
+/* Whether the writers are one side that has changes of its own, and nobody else is running. */
+static bool run_alone(const struct manual *m, uint32_t writers, uint32_t others) {
+        if (count_running(m, others, false) > 0)
+                return false;
+        FOR_NODES (i, writers) {
+                if (!m->sides[i].surely_runs || m->sim->nodes[i].slow_disk_us > 0 ||
+                    m->sides[i].last != m->sides[__builtin_ctz(writers)].last)
+                        return false;
+                FOR_NODES (k, others)
+                        if (contains(m->sides[k].last, m->sides[i].acknowledged))
+                                return false;
+        }
+        return true;
+}
+
+static void check_undisturbed(const struct manual *m, struct meeting met) {
+        struct sim *s = m->sim;
+        const uint32_t writers = m->writers & met.nodes;
+
+        if (s->cluster->earlier_choice || !run_alone(m, writers, met.nodes & ~writers))
+                return;
+        FOR_NODES (i, writers) {
+                if (s->nodes[i].takeovers != m->sides[i].takeovers)
+                        sim_violation(
+                                s, VERDICT_SAFETY, "running",
+                                "node %u takes another tree over, although only its side is running",
+                                i + 1);
+                if (m->holders >> i & 1 && !holds_lock(&s->nodes[i]))
+                        sim_violation(s, VERDICT_SAFETY, "running",
+                                      "node %u loses its lock, although only its side is running",
+                                      i + 1);
+                if (met.losers != 0 && m->holders >> i & 1)
+                        sim_probe(s, PROBE_RUNNING_STAYED);
+        }
 }
 
 /* A slow node may be expelled, so that the trees do not all meet in one round. */
@@ -302,15 +380,21 @@ static void check_tree(struct manual *m, uint32_t daemons) {
                 return;
         if (!met_at_once(s, daemons) || !all_know(m, daemons))
                 return;
-        const uint32_t winners = expected_winners(m, daemons, cluster_is_weak(s, daemons));
-        if (covered_by(m, daemons, (unsigned)__builtin_ctz(winners)) != daemons)
+        struct meeting met = {.nodes = daemons};
+        FOR_NODES (i, daemons)
+                if (!contains(x->record, m->sides[i].acknowledged))
+                        met.losers |= 1u << i;
+        if (met.losers != 0)
                 sim_probe(s, PROBE_SIDES_MET);
-        FOR_NODES (i, winners)
-                if (contains(x->record, m->sides[i].acknowledged))
-                        return;
-        sim_violation(s, VERDICT_SAFETY, "surviving-tree",
-                      "the nodes %x have met, and the tree of none of the nodes %x has survived",
-                      daemons, winners);
+        check_undisturbed(m, met);
+        FOR_NODES (i, met.losers) {
+                const char *harm = needless_harm(m, met, i);
+                if (harm)
+                        sim_violation(
+                                s, VERDICT_SAFETY, "surviving-tree",
+                                "the nodes %x have met, and the tree of node %u is gone, although %s",
+                                daemons, i + 1, harm);
+        }
 }
 
 /* The daemons of the ring whose lowest node is i; 0 if that is another. */

@@ -15,6 +15,12 @@ void takeovers_stepped(const struct node *x);
 void takeovers_restarted(const struct node *x, bool note_intact);
 struct record *takeovers_known(const struct node *x); /* the newest such change, or NULL */
 
+/* Whether a node is running, as the manual says. A write that began while the node joined, or
+ * whose answer it has not seen, may count or not. */
+void takeovers_begin_run(const struct node *x); /* it boots, or leaves local mode */
+bool takeovers_surely_runs(const struct node *x);
+bool takeovers_may_run(const struct node *x);
+
 void takeovers_moved(const struct node *x); /* to another phase, which abandons a takeover */
 void takeovers_saving(const struct node *x, uint64_t tag, struct discarded *list); /* takes it */
 void takeovers_saved(const struct node *x, uint64_t tag);

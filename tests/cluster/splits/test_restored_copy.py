@@ -25,6 +25,7 @@ def the_newer_tree_of_an_absent_node_stays(c):
            'the quorum is forced')
     c.write(1, 'older', 'one change')
     alone = token(c, 1)
-    c.boot(2)
+    c.shutdown(1)  # so that neither node is running, and the operations decide
+    c.boot(1, 2)
     c.wait_primary((1, 2), 60, synced=2)
     eq((c.read(1, 'newer19'), token(c, 1) > alone), ('kept', True))

@@ -2,6 +2,7 @@
 #include "harness.h"
 #include "suites.h"
 
+#include "core/origin.h"
 #include "repl/vouch.h"
 
 #define BOTH HC_SET(0, 1)
@@ -17,16 +18,40 @@ static void view(struct hcluster *c, const size_t *members, size_t n) {
         hc_settle(c);
 }
 
-/* earlier: the nodes that choose as version 0.8.0 does, as bits. */
-static void start_pair(struct hcluster *c, unsigned earlier) {
+/* earlier: the nodes that choose as that release does, as bits. */
+static void start_mixed_pair(struct hcluster *c, unsigned earlier, enum repl_release release) {
         hc_init(c, 2);
         c->votes = two_node;
         for (size_t i = 0; i < 2; i++) {
-                c->nodes[i].earlier_choice = earlier >> i & 1;
+                if (earlier >> i & 1)
+                        c->nodes[i].chooses_as = release;
                 hc_boot(c, i);
         }
         view(c, BOTH);
         hc_work(c, 0, 2, "shared");
+}
+
+static void start_pair(struct hcluster *c) {
+        start_mixed_pair(c, 0, RELEASE_THIS);
+}
+
+static void start_three(struct hcluster *c) {
+        hc_init(c, 3);
+        c->votes = two_node;
+        for (size_t i = 0; i < 3; i++)
+                hc_boot(c, i);
+        view(c, ALL3);
+        hc_work(c, 0, 2, "shared");
+}
+
+static void restart(struct hcluster *c, size_t i) {
+        hc_crash(c, i);
+        hc_boot(c, i);
+}
+
+static void reboot(struct hcluster *c, size_t i) {
+        c->nodes[i].reboots++;
+        restart(c, i);
 }
 
 static void work_alone(struct hcluster *c, size_t i, unsigned operations, const char *prefix) {
@@ -73,27 +98,151 @@ static void work_apart(struct hcluster *c, size_t busy) {
 START_TEST(more_operations_beat_a_higher_epoch) {
         struct hcluster c;
 
-        start_pair(&c, 0);
+        start_pair(&c);
         work_apart(&c, (size_t)_i);
         meet_and_keep(&c, "many0");
 }
 END_TEST
 
-START_TEST(beside_an_earlier_release_all_go_by_the_epoch) {
+START_TEST(beside_version_0_8_all_go_by_the_epoch) {
         struct hcluster c;
 
-        start_pair(&c, (unsigned)_i);
+        start_mixed_pair(&c, (unsigned)_i, RELEASE_0_8);
         work_apart(&c, 0);
         meet_and_keep(&c, "few0");
 }
 END_TEST
 
-START_TEST(a_plain_majority_goes_by_the_epoch) {
+START_TEST(a_plain_majority_goes_by_operations_too) {
         struct hcluster c;
 
-        start_pair(&c, 0);
+        start_pair(&c);
         work_apart(&c, 0);
         c.votes = NULL;
+        meet_and_keep(&c, "many0");
+}
+END_TEST
+
+START_TEST(beside_version_0_9_a_plain_majority_goes_by_the_epoch) {
+        struct hcluster c;
+
+        start_mixed_pair(&c, (unsigned)_i, RELEASE_0_9);
+        work_apart(&c, 0);
+        c.votes = NULL;
+        meet_and_keep(&c, "few0");
+}
+END_TEST
+
+START_TEST(beside_version_0_9_nobody_counts_the_running) {
+        struct hcluster c;
+
+        start_mixed_pair(&c, (unsigned)_i, RELEASE_0_9);
+        work_apart(&c, 0);
+        reboot(&c, 0);
+        meet_and_keep(&c, "many0");
+}
+END_TEST
+
+START_TEST(the_running_node_keeps_its_tree) {
+        const size_t running = (size_t)_i % 2;
+        struct hcluster c;
+
+        start_pair(&c);
+        work_apart(&c, 1 - running);
+        reboot(&c, 1 - running);
+        if (_i / 2 == 1)
+                restart(&c, running);
+        if (_i / 2 == 2) /* corosync restarts */
+                hc_step(&c, running, &(struct repl_event){.kind = REPL_CLOSED});
+        meet_and_keep(&c, "few0");
+}
+END_TEST
+
+START_TEST(a_running_node_that_is_only_behind_catches_up) {
+        struct hcluster c;
+
+        start_pair(&c);
+        view(&c, HC_SET(1));
+        work_alone(&c, 0, 1, "newer");
+        reboot(&c, 0);
+        meet_and_keep(&c, "newer0");
+}
+END_TEST
+
+START_TEST(without_a_running_node_more_operations_stay) {
+        struct hcluster c;
+
+        start_pair(&c);
+        work_apart(&c, 1);
+        reboot(&c, 0);
+        reboot(&c, 1);
+        meet_and_keep(&c, "many0");
+}
+END_TEST
+
+static void all_meet_and_keep(struct hcluster *c, const char *name) {
+        c->votes = NULL;
+        view(c, ALL3);
+        hc_alike(c, ALL3);
+        ck_assert_msg(hc_has(c, 0, name), "%s has not survived", name);
+        hc_done(c);
+}
+
+/* The single node has more operations, and the higher epoch. */
+START_TEST(two_running_nodes_beat_one) {
+        struct hcluster c;
+
+        start_three(&c);
+        view(&c, HC_SET(1, 2));
+        hc_work(&c, 1, 1, "pair");
+        if (_i == 1) { /* one of the two falls behind */
+                view(&c, HC_SET(2));
+                work_alone(&c, 1, 1, "later");
+        }
+        for (int k = 0; k < 4; k++)
+                view(&c, HC_SET(0));
+        hc_work(&c, 0, 9, "alone");
+        all_meet_and_keep(&c, "pair0");
+}
+END_TEST
+
+/* One of them catches up with the other. Once they have written, they are the larger side. */
+START_TEST(booting_nodes_that_meet_first_are_not_running) {
+        struct hcluster c;
+
+        start_three(&c);
+        view(&c, HC_SET(1, 2));
+        work_alone(&c, 0, 1, "alone");
+        view(&c, HC_SET(2));
+        work_alone(&c, 1, 9, "pair");
+        reboot(&c, 1);
+        reboot(&c, 2);
+        view(&c, HC_SET(1, 2));
+        ck_assert(c.nodes[2].primary && hc_has(&c, 2, "pair8"));
+        if (_i == 1)
+                hc_work(&c, 1, 1, "heartbeat");
+        all_meet_and_keep(&c, _i == 1 ? "pair0" : "alone0");
+}
+END_TEST
+
+START_TEST(local_mode_ends_the_running) {
+        struct hcluster c;
+
+        start_pair(&c);
+        work_apart(&c, 0);
+        work_in_local_mode(&c, 0, 1, "repair");
+        meet_and_keep(&c, "few0");
+}
+END_TEST
+
+/* As after a restore (overtake.h). */
+START_TEST(a_raised_sequence_does_not_beat_the_running) {
+        struct hcluster c;
+
+        start_pair(&c);
+        work_apart(&c, 0);
+        origin_overtake(&c.nodes[0].state, UINT64_C(1) << 50);
+        reboot(&c, 0);
         meet_and_keep(&c, "few0");
 }
 END_TEST
@@ -101,9 +250,10 @@ END_TEST
 START_TEST(local_mode_loses_to_a_cluster_that_has_written) {
         struct hcluster c;
 
-        start_pair(&c, 0);
+        start_pair(&c);
         work_alone(&c, 1 - (size_t)_i, 1, "cluster");
         work_in_local_mode(&c, (size_t)_i, 9, "local");
+        reboot(&c, 1 - (size_t)_i);
         meet_and_keep(&c, "cluster0");
 }
 END_TEST
@@ -111,7 +261,7 @@ END_TEST
 START_TEST(local_mode_wins_if_the_cluster_has_changed_nothing) {
         struct hcluster c;
 
-        start_pair(&c, 0);
+        start_pair(&c);
         view(&c, HC_SET(0));
         work_in_local_mode(&c, 1, 1, "local");
         meet_and_keep(&c, "local0");
@@ -121,7 +271,7 @@ END_TEST
 START_TEST(what_the_cluster_has_written_stays_if_both_were_in_local_mode) {
         struct hcluster c;
 
-        start_pair(&c, 0);
+        start_pair(&c);
         work_alone(&c, 1, 1, "cluster");
         work_in_local_mode(&c, 1, 1, "repair");
         work_in_local_mode(&c, 0, 9, "local");
@@ -132,9 +282,10 @@ END_TEST
 START_TEST(local_mode_does_not_cost_a_side_its_earlier_work) {
         struct hcluster c;
 
-        start_pair(&c, 0);
+        start_pair(&c);
         work_apart(&c, 1);
         work_in_local_mode(&c, 1, 1, "repair");
+        reboot(&c, 0);
         meet_and_keep(&c, "many0");
 }
 END_TEST
@@ -142,9 +293,10 @@ END_TEST
 START_TEST(operations_of_local_mode_do_not_add_to_that_work) {
         struct hcluster c;
 
-        start_pair(&c, 0);
+        start_pair(&c);
         work_apart(&c, 0);
         work_in_local_mode(&c, 1, 9, "local");
+        reboot(&c, 0);
         meet_and_keep(&c, "many0");
 }
 END_TEST
@@ -153,12 +305,7 @@ END_TEST
 START_TEST(local_mode_does_not_cost_another_member_its_work) {
         struct hcluster c;
 
-        hc_init(&c, 3);
-        c.votes = two_node;
-        for (size_t i = 0; i < 3; i++)
-                hc_boot(&c, i);
-        view(&c, HC_SET(0, 1, 2));
-        hc_work(&c, 0, 2, "shared");
+        start_three(&c);
         work_alone(&c, 2, _i ? 9 : 1, "alone");
         view(&c, BOTH);
         hc_work(&c, 0, 5, "pair");
@@ -175,12 +322,7 @@ END_TEST
 START_TEST(being_alone_without_a_change_is_no_work) {
         struct hcluster c;
 
-        hc_init(&c, 3);
-        c.votes = two_node;
-        for (size_t i = 0; i < 3; i++)
-                hc_boot(&c, i);
-        view(&c, HC_SET(0, 1, 2));
-        hc_work(&c, 0, 2, "shared");
+        start_three(&c);
         view(&c, HC_SET(2));
         view(&c, BOTH);
         hc_work(&c, 0, 5, "pair");
@@ -201,8 +343,17 @@ Suite *suite_sides(void) {
         TCase *t = tcase_create("sides");
 
         tcase_add_loop_test(t, more_operations_beat_a_higher_epoch, 0, 2);
-        tcase_add_loop_test(t, beside_an_earlier_release_all_go_by_the_epoch, 1, 3);
-        tcase_add_test(t, a_plain_majority_goes_by_the_epoch);
+        tcase_add_loop_test(t, beside_version_0_8_all_go_by_the_epoch, 1, 3);
+        tcase_add_test(t, a_plain_majority_goes_by_operations_too);
+        tcase_add_loop_test(t, beside_version_0_9_a_plain_majority_goes_by_the_epoch, 1, 3);
+        tcase_add_loop_test(t, beside_version_0_9_nobody_counts_the_running, 1, 3);
+        tcase_add_loop_test(t, the_running_node_keeps_its_tree, 0, 6);
+        tcase_add_test(t, a_running_node_that_is_only_behind_catches_up);
+        tcase_add_test(t, without_a_running_node_more_operations_stay);
+        tcase_add_loop_test(t, two_running_nodes_beat_one, 0, 2);
+        tcase_add_loop_test(t, booting_nodes_that_meet_first_are_not_running, 0, 2);
+        tcase_add_test(t, local_mode_ends_the_running);
+        tcase_add_test(t, a_raised_sequence_does_not_beat_the_running);
         tcase_add_loop_test(t, local_mode_loses_to_a_cluster_that_has_written, 0, 2);
         tcase_add_test(t, local_mode_wins_if_the_cluster_has_changed_nothing);
         tcase_add_test(t, what_the_cluster_has_written_stays_if_both_were_in_local_mode);
