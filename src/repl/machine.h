@@ -160,6 +160,7 @@ struct choice {
         bool complete;          /* every vote is present, by figures that nobody has forced */
         bool beginning;         /* of the cluster: the founder has promised nothing yet, so nobody has anything to forget */
         bool stale;             /* an absent node may have written after all of these */
+        bool needs_treeless;    /* HOLD: only the votes of members without a tree would let it go on */
         struct peers awaited;   /* which, where that is known */
 };
 /* Whether member i belongs to a cluster that is still empty while another one here has data. */
@@ -383,6 +384,7 @@ void join_ready(struct repl *r);  /* we hold the best state: promise */
 void join_step(struct repl *r);   /* goes on where a wait may be over */
 void join_joined(struct repl *r, size_t from, const void *body, size_t len);
 void join_forgive(struct repl *r);
+uint64_t join_hold_end(const struct repl *r); /* when this node stops waiting for absent ones by itself; 0: never */
 void join_persisted(struct repl *r, const struct repl_event *ev);
 void join_persist(struct repl *r); /* starts the next persist if one is wanted and none is under way */
 bool join_holds_best(const struct repl *r, const struct wire_state *s); /* after the choice */

@@ -13,6 +13,8 @@ void election_free(struct election *s);
 void election_moved(struct repl *r, enum phase from, enum phase to);
 void election_quorum(struct repl *r, const struct repl_event *ev); /* each notice, of any ring */
 void election_promise(struct repl *r); /* the epoch of this round is about to be promised */
+/* Whether this node has brought its tree into a new cluster, and has promised nothing there. */
+bool election_is_founder(const struct repl *r);
 
 /* The newest change that is older than the machine's recent operations. */
 void election_set_settled(struct election *s, struct change_id id);

@@ -1,6 +1,7 @@
 /* test_founding.c: members that may have forgotten, and the beginning of a cluster. */
 #include "harness.h"
 
+#include "repl/vouch.h"
 #include "suites.h"
 
 START_TEST(forgetful_members_do_not_choose) {
@@ -54,6 +55,71 @@ START_TEST(forgetful_wait_ends) {
         hc_settle(&c);
         hc_step(&c, 1, &(struct repl_event){.kind = REPL_FORGIVE});
         hc_settle(&c);
+        ck_assert(c.nodes[0].primary && c.nodes[1].primary);
+        hc_done(&c);
+}
+END_TEST
+
+/* Five nodes, of which any three are a quorum, as with four and a device. */
+static void with_a_device(size_t i, struct repl_event *notice) {
+        (void)i;
+        notice->quorum.device_votes = 1;
+        notice->quorum.total_votes++;
+        notice->quorum.expected_votes = 5;
+        notice->quorum.quorate = notice->quorum.total_votes >= 3;
+        notice->quorum.weak = true;
+}
+
+static void replace_disk(struct hcluster *c, size_t i) {
+        hc_crash(c, i);
+        hc_wipe(c, i);
+        memset(c->nodes[i].note, 0, sizeof(c->nodes[i].note));
+        hc_boot(c, i);
+}
+
+/* Nodes 0 and 1 write without the others. Then node 0 is away, and node 1 is emptied. */
+START_TEST(no_time_out_lets_an_empty_node_outvote_writes) {
+        static const size_t all[] = {0, 1, 2, 3};
+        const size_t n = _i == 0 ? 3 : 4;
+        struct hcluster c;
+        hc_init(&c, n);
+        c.votes = _i == 0 ? NULL : with_a_device;
+        for (size_t i = 0; i < n; i++)
+                hc_boot(&c, i);
+        hc_view(&c, all, n);
+        hc_work(&c, 0, 1, "shared");
+        for (size_t i = 2; i < n; i++)
+                hc_crash(&c, i);
+        hc_view(&c, HC_SET(0, 1));
+        hc_work(&c, 0, 1, "precious");
+        hc_crash(&c, 0);
+        replace_disk(&c, 1);
+        for (size_t i = 2; i < n; i++)
+                hc_boot(&c, i);
+        hc_view(&c, all + 1, n - 1);
+        hc_tick(&c, 200000);
+        ck_assert_int_eq(repl_phase(c.nodes[2].r), PHASE_HOLD);
+        hc_boot(&c, 0);
+        hc_view(&c, all, n);
+        hc_settle(&c);
+        ck_assert(c.nodes[2].primary && hc_has(&c, 2, "precious0"));
+        hc_done(&c);
+}
+END_TEST
+
+/* Its tree was standalone before, so no absent node can have anything. */
+START_TEST(the_time_out_ends_the_wait_of_a_founder_with_a_tree) {
+        struct hcluster c;
+        hc_init(&c, 3);
+        c.nodes[0].promised = c.nodes[0].adopted = 5;
+        vouch_first_note(5, c.nodes[0].note);
+        hc_boot(&c, 0);
+        hc_wipe(&c, 1);
+        hc_boot(&c, 1);
+        hc_view(&c, HC_SET(0, 1));
+        hc_tick(&c, 59000);
+        ck_assert(!c.nodes[0].primary);
+        hc_tick(&c, 2000);
         ck_assert(c.nodes[0].primary && c.nodes[1].primary);
         hc_done(&c);
 }
@@ -257,6 +323,8 @@ Suite *suite_founding(void) {
         tcase_add_test(t, nothing_is_founded_without_every_node);
         tcase_add_loop_test(t, one_tree_is_founded_in_any_order, 0, 200);
         tcase_add_test(t, forgetful_wait_ends);
+        tcase_add_loop_test(t, no_time_out_lets_an_empty_node_outvote_writes, 0, 2);
+        tcase_add_test(t, the_time_out_ends_the_wait_of_a_founder_with_a_tree);
         tcase_add_test(t, founder_does_not_wait);
         tcase_add_test(t, founder_promises_first);
         tcase_add_test(t, foreign_cluster_is_set_aside);
