@@ -3,7 +3,7 @@
 
 #include "cli.h"
 #include "store/store.h"
-#include "repl/image.h"
+#include "repl/backup.h"
 
 struct image_told { /* by whoever gives the image */
         struct position pos;
@@ -35,8 +35,7 @@ int restore_database_with_cause(struct cli *cli, const char *db, struct state *s
 /* --- backup files (docs/internals/format.md) */
 struct backup_writer {
         int fd; /* of an empty file; the rest starts zeroed */
-        uint64_t total;
-        struct hash128 hash;
+        struct backup_blocks blocks;
 };
 errint_t backup_head(void *writer, const struct image_told *told);
 errint_t backup_add(void *writer, const void *p, size_t n);
