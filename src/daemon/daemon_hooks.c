@@ -3,6 +3,7 @@
  * threads of who asks. */
 #include "wiring.h"
 
+#include "engine/discarded_tree.h"
 #include "admin/caller.h"
 #include "admin/holders.h"
 #include "admin/process.h"
@@ -50,10 +51,22 @@ static void hook_conflict(void *ctx, const struct engine_conflict *lost) {
 static void hook_keep_conflicts(void *ctx) {
         conflicts_write(((struct daemon *)ctx)->conflicts);
 }
-static errint_t hook_save_discarded(void *ctx, const struct discarded *list) {
-        struct daemon *d = ctx;
-        errint_t r = conflict_dir_save(d->options->db.text, list);
+static errint_t back_up_tree(struct daemon *d, struct position pos, enum save_backup backup) {
+        const char *db = d->options->db.text;
 
+        if (backup == SAVE_NO_BACKUP)
+                return 0;
+        errint_t r = discarded_tree_save(db, d->state, pos);
+        if (r < 0) /* the status has the error, but not this path */
+                log_warning("cannot back up this node's tree in %s" DISCARDED_SUFFIX ": %s", db, strerror(-r));
+        return backup == SAVE_BACKUP_REQUIRED ? r : 0;
+}
+static errint_t hook_save_discarded(void *ctx, const struct discarded *list, enum save_backup backup) {
+        struct daemon *d = ctx;
+        errint_t r = back_up_tree(d, list->pos, backup);
+
+        if (r == 0)
+                r = conflict_dir_save(d->options->db.text, list);
         conflict_alarm_set_unsaved(d->admin.alarm, r < 0 ? list->n : 0);
         waker_wake(d->wake);
         return r;

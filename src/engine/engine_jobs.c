@@ -2,6 +2,7 @@
  * back. */
 #include "engine_internal.h"
 
+#include "expendable.h"
 #include "engine/note.h"
 #include <stdio.h>
 #include <string.h>
@@ -135,7 +136,10 @@ void engine_keep_lost(void *engine, const struct op *op) {
 }
 
 static errint_t save_run(struct engine *e, struct store_job *job) {
-        return e->hooks.save_discarded ? e->hooks.save_discarded(e->hooks.ctx, job->discarded) : -ENOSYS;
+        if (!e->hooks.save_discarded)
+                return -ENOSYS;
+        const bool alarms = expendable_keep_quietly(e->config.state, e->lazy.paths, job->discarded);
+        return e->hooks.save_discarded(e->hooks.ctx, job->discarded, alarms ? job->backup : SAVE_NO_BACKUP);
 }
 
 static void save_done(struct engine *e, struct store_job *job, errint_t error) {
@@ -155,7 +159,7 @@ static void save_done(struct engine *e, struct store_job *job, errint_t error) {
 void engine_save(struct engine *e, const struct repl_effect *f) {
         struct store_job *job = NEW(struct store_job);
 
-        *job = (struct store_job){.run = save_run, .done = save_done, .tag = f->save.tag, .discarded = f->save.list};
+        *job = (struct store_job){.run = save_run, .done = save_done, .tag = f->save.tag, .discarded = f->save.list, .backup = f->save.backup};
         engine_job_start(e, job);
 }
 

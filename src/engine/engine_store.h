@@ -36,6 +36,7 @@ struct store_job {
         uint64_t tag; /* replace: the serial of its invalidation; save: the machine's */
         struct store *rebuilt;
         struct discarded *discarded;  /* save */
+        enum save_backup backup;      /* save */
         uint8_t note[REPL_NOTE_SIZE]; /* note */
         bool flush;                   /* note */
         struct waiter *waiters;       /* checkpoint, set_level, found */

@@ -80,6 +80,28 @@ static bool is_temporary(const struct tree *t, const char *name) {
 }
 
 /* Also true for a temporary name of a lazy file, such as NAME.tmp.123 or .NAME.tmp. */
+static bool path_is_lazy(const char *patterns, const struct tree *t, const char *whole) {
+        const char *name = strrchr(whole, '/') + 1;
+        char path[LIMIT_PATH + LIMIT_NAME + 2];
+
+        if (g_strlcpy(path, whole, sizeof(path)) >= sizeof(path))
+                return false;
+        char *last = path + (name - whole);
+        if (history_excludes(patterns, path))
+                return true;
+        if (!is_temporary(t, name))
+                return false;
+        for (int skip = 0; skip <= (name[0] == '.'); skip++) {
+                (void)g_strlcpy(last, name + skip, strlen(name) + 1);
+                for (char *dot; (dot = strrchr(last, '.')) && dot > last;) {
+                        *dot = '\0';
+                        if (history_excludes(patterns, path))
+                                return true;
+                }
+        }
+        return false;
+}
+
 static bool entry_is_lazy(const char *patterns, const struct tree *t, uint64_t dir,
                           const char *name) {
         char path[LIMIT_PATH + LIMIT_NAME + 2];
@@ -89,19 +111,7 @@ static bool entry_is_lazy(const char *patterns, const struct tree *t, uint64_t d
         char *last = path + (path[1] ? strlen(path) : 0);
         *last++ = '/';
         (void)g_strlcpy(last, name, LIMIT_NAME + 1);
-        if (history_excludes(patterns, path))
-                return true;
-        if (!is_temporary(t, name))
-                return false;
-        for (int skip = 0; skip <= (name[0] == '.'); skip++) {
-                (void)g_strlcpy(last, name + skip, LIMIT_NAME + 1);
-                for (char *dot; (dot = strrchr(last, '.')) && dot > last;) {
-                        *dot = '\0';
-                        if (history_excludes(patterns, path))
-                                return true;
-                }
-        }
-        return false;
+        return path_is_lazy(patterns, t, path);
 }
 
 static bool inode_is_lazy(const char *patterns, const struct tree *t, uint64_t ino) {
@@ -149,6 +159,13 @@ static bool operation_is_lazy(const char *patterns, const struct tree *t, const 
                                 return false;
         }
         return true;
+}
+
+bool lazy_paths_match(struct lazy_paths *z, const struct tree *t, const char *path) {
+        if (!z->any)
+                return false;
+        HOLD(&z->lock);
+        return path_is_lazy(patterns_for(z, t), t, path);
 }
 
 bool lazy_paths_cover(struct lazy_paths *z, struct shared_state *state,

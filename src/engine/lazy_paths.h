@@ -17,6 +17,8 @@ struct lazy_paths *lazy_paths_new(void); /* without patterns, nothing is lazy */
 void lazy_paths_free(struct lazy_paths *z);
 /* Copies both. Returns whether the patterns have changed. */
 bool lazy_paths_set(struct lazy_paths *z, const char *patterns, const char *mountpoint);
+/* `path` begins with a slash, and need not exist. The caller holds the state's lock. */
+bool lazy_paths_match(struct lazy_paths *z, const struct tree *t, const char *path);
 /* `f` is an EFFECT_COMMIT. Takes the state's lock. */
 bool lazy_paths_cover(struct lazy_paths *z, struct shared_state *state,
                       const struct repl_effect *f);

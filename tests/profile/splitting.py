@@ -42,8 +42,9 @@ def force(host, reason):
     wait_writable(host)
 
 
-def records_on(host):
-    return {record['path'][1:] for record in json.loads(host.coterie('conflicts', '--json').stdout)}
+def records_on(host, *options):
+    listed = host.coterie('conflicts', '--json', *options).stdout
+    return {record['path'][1:] for record in json.loads(listed)}
 
 
 def restart(cluster, host):

@@ -9,6 +9,7 @@
 #include "report_locks.h"
 #include "report_metrics.h"
 #include "report_refused.h"
+#include "engine/discarded_tree.h"
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -350,6 +351,8 @@ char *report_status(const struct report_sources *src, bool public) {
         set(root, "conflicts", conflicts_object(src));
         set(root, "conflicts_save_failed", json_boolean(conflict_alarm_save_failed(src->alarm)));
         set(root, "conflicts_elsewhere", other_holders(src));
+        cleanup_free char *backup = discarded_tree_newest(src->cluster->db);
+        set(root, "discarded_tree", report_text(backup ? backup : ""));
         set(root, "notify", notify_object(src));
         if (atomic_load(src->edge)) {
                 struct fuse_kernel_features has = fuse_edge_features(atomic_load(src->edge));

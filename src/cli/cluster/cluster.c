@@ -106,7 +106,7 @@ const struct cli_command command_cluster = COMMAND(
                 {.name = "conf", .summary = "distribute corosync.conf", .subcommands = conf_subcommands},
                 COMMAND("upgrade", NULL, cluster_upgrade, "raise the feature level once all nodes support it; this cannot be undone"),
                 COMMAND("force-quorum", NULL, cluster_force_quorum,
-                           "make this node writable without the nodes that it waits for; switch those off first",
+                           "make this node writable without the nodes that it waits for; switch those off first; their newer changes become conflict records",
                            .options = OPTIONS(OPTION("--if-quorate", "only while corosync has a quorum; never lower its expected votes"),
                                               YES_OPTION)),
                 COMMAND("init", "[NAME]", cluster_init,

@@ -70,12 +70,21 @@ static void mark_built(struct repl *r) {
         catchup_step(r);
 }
 
+static enum save_backup backup_for(const struct repl *r, const struct fork *f) {
+        const struct change_id acked = election_acked(r);
+
+        if (r->healing || only_recent_differ(r, f))
+                return SAVE_NO_BACKUP;
+        return fork_lookup(f, &acked) == LINEAGE_LACKS ? SAVE_BACKUP_REQUIRED : SAVE_BACKUP_WANTED;
+}
+
 void takeover_begin(struct repl *r) {
         struct catchup *c = r->catchup;
         CLEANUP(fork_done) struct fork f;
 
         fork_find(r->state, &c->built, healing_is_incomplete(r), &f);
         healing_adjust_fork(r, &f);
+        const enum save_backup backup = backup_for(r, &f);
         c->lost_ino = conflict_first_ino(r, &c->built);
         if (only_recent_differ(r, &f)) {
                 narrow_to_recent(r, &f);
@@ -97,6 +106,7 @@ void takeover_begin(struct repl *r) {
         c->stage = CATCHUP_SAVING;
         struct repl_effect *e = repl_effect(r, EFFECT_SAVE);
         e->save.tag = c->save_tag = ++r->next_tag;
+        e->save.backup = backup;
         e->save.list = steal_pointer(&list);
 }
 
