@@ -59,6 +59,7 @@ mended() {
 }
 pair="HOSTS=2 VOTERS=1" four="HOSTS=4 VOTERS=1"
 mended forced-host "$pair MOVES=6 FORCE" EPOCH_WINS
+mended returning-host "$pair MOVES=4 FORCE" NO_RUNNING_COUNT
 mended local-mode "$pair MOVES=4 LOCAL CUTS" EPOCH_WINS
 mended local-mode-four "$four MOVES=3 LOCAL" EPOCH_WINS
 mended old-voters "$four MOVES=3 WRITES=1 RELIST LISTED POWER_CUTS" FEWEST_EXTRA
@@ -84,9 +85,7 @@ if [ "${FULL:-0}" = 1 ]; then # up to a minute each
     moves mixed-three holds "HOSTS=3 MOVES=4 FORCE LOCAL CUTS"
     moves mixed-four holds "$four MOVES=4 WRITES=1 FORCE RELIST"
     mended confirmed-work "HOSTS=3 VOTERS=1 MOVES=5 WRITES=3 LOCAL FORCE" NO_CONFIRMED_WORK
-    # A limit: a plain majority chooses by epoch and sequence. So a host that was forced and then
-    # wrote in local mode can win over a cluster that has written meanwhile.
-    moves forced-then-local fails "HOSTS=3 MOVES=5 LOCAL FORCE"
+    moves forced-then-local holds "HOSTS=3 MOVES=5 LOCAL FORCE"
 fi
 
 model=$models/coterie.pml

@@ -22,7 +22,7 @@
  *   CUTS        the next move can come before all members have joined
  *
  * check_tree() and check_writable() have the manual's promises. They read the trees and the record
- * of what happened, and nothing that the members announce except whether the quorum is weak.
+ * of what happened, and nothing that the members announce.
  *
  * Each of these selects a fault of version 0.8.0:
  *
@@ -34,6 +34,7 @@
  *
  * Each of these omits a part of a rule, to show that the promises depend on it:
  *
+ *   NO_RUNNING_COUNT  running hosts count for nothing, as in version 0.9.0
  *   NO_EARLIER_WORK   a side from local mode counts none of its operations before that
  *   NO_CONFIRMED_WORK it counts them only if that member was alone
  *   NO_FORCED_COUNT   only survivors keep a quorum that they have by their own count
@@ -93,6 +94,7 @@ byte survivors = ALL_HOSTS;
 byte old_note; /* its note is older than its promise, as after local mode */
 byte forced;   /* counts all other nodes of the ring as witnesses */
 byte synced = ALL_HOSTS;
+byte at_work = ALL_HOSTS; /* the running nodes of rule 29 */
 
 /* corosync */
 byte ring = ALL_NODES, expected_votes = ALL;
@@ -122,7 +124,7 @@ bool ready, weak, lacks_votes, needed;
 hidden byte ones[32], lacks[HOSTS], named[HOSTS];
 hidden byte i, j, witnesses, lent, partner, remember, expected, newest, awaited, side;
 hidden byte eligible, from_local, local_member, epoch_i, epoch_best, wins;
-hidden byte cluster_seq[HOSTS], own_work[HOSTS];
+hidden byte cluster_seq[HOSTS], own_work[HOSTS], spared[HOSTS], hit, hit_instead;
 hidden byte lists, known, knows_peers, last_peers, unsure, stale, holders, saved_survivors;
 
 #define ME          host[i]
@@ -290,7 +292,11 @@ inline reduce_sides() {
  * a lone member's earlier changes even if the other side has them. */
 inline weigh_side() {
         local_member = NOBODY;
+        spared[i] = 0;
         EACH(j) {
+#ifndef NO_RUNNING_COUNT
+                spared[i] = spared[i] + (IN(j, members & at_work) && SUBSET(lacks[i], lacks[j]));
+#endif
                 local_member = (IN(j, members & from_local) && lacks[j] == lacks[i]
                                 -> j : local_member)
         }
@@ -324,7 +330,8 @@ inline compare_sides() {
         :: own_work[i] == own_work[best] && cluster_seq[i] != cluster_seq[best] ->
                 wins = cluster_seq[i] > cluster_seq[best]
         :: else -> wins = (SEQ(ME.writes) == SEQ(CHOSEN) -> wins : SEQ(ME.writes) > SEQ(CHOSEN))
-        fi
+        fi;
+        wins = (spared[i] == spared[best] -> wins : spared[i] > spared[best])
 }
 
 /* Rules 4 and 16 */
@@ -354,10 +361,7 @@ inline choose() {
                 :: IN(i, eligible) && best != NOBODY ->
                         compare_epochs(best);
 #ifndef EPOCH_WINS
-                        if
-                        :: weak -> compare_sides()
-                        :: else
-                        fi;
+                        compare_sides();
 #endif
                         best = (wins -> i : best)
                 :: else
@@ -496,6 +500,17 @@ inline join() {
 #define OWN        (confirmed[i] & ME.writes)
 #define CLUSTER(w) ((w) & ~local_writes)
 
+/* The running members that lose changes by the chosen tree, and that would by the tree of host i. */
+inline count_hit() {
+        hit = 0;
+        hit_instead = 0;
+        EACH(j) {
+                side = (IN(j, members & at_work) -> confirmed[j] & host[j].writes : 0);
+                hit = hit + !SUBSET(side, CHOSEN);
+                hit_instead = hit_instead + !SUBSET(side, ME.writes)
+        }
+}
+
 inline check_tree() {
         /* Unless somebody forces a quorum, what the cluster has acknowledged stays. */
         assert(was_forced || SUBSET(safe_writes, CHOSEN));
@@ -506,8 +521,11 @@ inline check_tree() {
                         assert(!LESS(CHOSEN, OWN));
                         /* A tree from local mode loses to a cluster that has written meanwhile. */
                         assert(!LESS(CLUSTER(CHOSEN), CLUSTER(OWN)));
-                        /* Otherwise more operations win, except under a plain majority. */
-                        assert(!weak || OWN != CLUSTER(OWN) || SEQ(OWN) <= SEQ(CHOSEN))
+                        /* No other tree would cost fewer running hosts their changes. */
+                        count_hit();
+                        assert(hit <= hit_instead);
+                        /* Otherwise more operations win. */
+                        assert(hit < hit_instead || OWN != CLUSTER(OWN) || SEQ(OWN) <= SEQ(CHOSEN))
                 :: else
                 fi
         }
@@ -568,6 +586,7 @@ inline change_ring() {
 #ifndef ONLY_NETWORK
         :: printf("shutting down and booting leaves ring %d\n", ring);
            stop(ring_before & ~ring);
+           at_work = at_work & ~(ring_before & ~ring);
            start(ring & ~ring_before & ALL_HOSTS)
 #endif
         fi
@@ -595,6 +614,7 @@ inline write() {
                         :: else
                         fi
                 }
+                at_work = at_work | synced;
                 /* A frozen host can make the others lose what only a minority has. */
                 if
                 :: FROZEN == 0 || 2 * COUNT(synced) > ALL ->
@@ -609,6 +629,7 @@ inline write() {
 inline write_locally() {
         printf("host %d writes in local mode ", who);
         stop(BIT(who));
+        at_work = at_work & ~BIT(who);
         host[who].promised++;
         record_write(host[who].promised);
         host[who].writes = host[who].writes | NEWEST_WRITE;
