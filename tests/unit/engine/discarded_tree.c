@@ -5,6 +5,7 @@
 #include "unit.h"
 
 #include <glib.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
