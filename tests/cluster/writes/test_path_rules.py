@@ -233,5 +233,6 @@ def a_discarded_rule_is_a_conflict_record(c):
     eq(c.coterie(2, 'rule', 'list').stdout, 'split  lock /split/* after=3600s\n')
     os.symlink('x', c.mnt(2) / 'loser')
     records = {r['path']: r for r in json.loads(c.coterie(2, 'conflicts', '--json').stdout)}
-    eq(sorted(records), ['/', '/split/lock'])
+    kept = json.loads(c.coterie(2, 'conflicts', '--kept', '--json').stdout)
+    eq((sorted(records), [r['path'] for r in kept]), (['/'], ['/split/lock']))
     eq('plain /loser' in c.coterie(2, 'conflicts', 'show', records['/']['id']).stdout, True)
