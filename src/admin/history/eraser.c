@@ -9,6 +9,7 @@
 #include "core/history_settings.h"
 #include "ctl/history_protocol.h"
 #include "ctl/service_report.h"
+#include "engine/discarded_tree.h"
 #include "engine/scrub.h"
 #include "store/files.h"
 
@@ -160,12 +161,12 @@ static void add_matches(json_t *paths, const char *pattern) {
 
 /* They may hold what no other file has, so only the administrator removes them. */
 static json_t *old_copies(const struct eraser *x) {
+        static const char *const suffixes[] = {ASIDE_SUFFIX "/oldest", ASIDE_SUFFIX "/latest",
+                                               DISCARDED_SUFFIX};
         json_t *paths = json_array();
 
-        for (const char *const *set = (const char *const[]){"/oldest", "/latest", NULL}; *set;
-             set++) {
-                g_autofree char *path =
-                        g_strconcat(x->config.cluster->db, ASIDE_SUFFIX, *set, NULL);
+        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
+                g_autofree char *path = g_strconcat(x->config.cluster->db, suffixes[i], NULL);
                 if (access(path, F_OK) == 0)
                         (void)json_array_append_new(paths, report_text(path));
         }

@@ -122,8 +122,8 @@ void catchup_saved(struct repl *r, const struct repl_event *ev) {
         }
         c->save_failed = true;
         repl_set_reason(r,
-                        "cannot save the changes that the cluster lacks: %s; free space in, or "
-                        "repair, the conflicts directory beside the database",
+                        "cannot save the changes that the cluster lacks, with a backup of this "
+                        "node's tree: %s; free space on, or repair, the database's disk",
                         ev->saved.error);
         request_refuse(r, REFUSE_ALL, r->reason);
         c->faults++;
