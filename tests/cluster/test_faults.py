@@ -8,10 +8,12 @@ import time
 from pathlib import Path
 
 from harness import at_least, at_most, eq, group_options, test, volume
+from open_files import log_of
 
 group_options(__name__, tier='standard', seconds=140)
 
 ALL = (1, 2, 3)
+NO_ROOM = 'no disk space for a checkpoint'
 
 
 class Writer:
@@ -242,10 +244,12 @@ def interrupted_while_the_disk_is_full(c):
         c.wait(lambda: os.listdir(c.mnt(1) / place), 30, 'who makes directories has begun')
     c.inside(2, 'sh', '-c', 'fallocate -l $(df --output=avail -B1 /var/lib/coterie | tail -1) /var/lib/coterie/filler; '
              'dd if=/dev/zero of=/var/lib/coterie/filler2 bs=4k 2>/dev/null; true')
+    failures = log_of(c, 2).count(NO_ROOM)
     filler = subprocess.Popen([sys.executable, '-c', fill], stdin=subprocess.DEVNULL)
     began = []
     try:
-        c.wait(lambda: c.status(2)['store']['waiting'], 60, 'operations of node 2 wait for the disk')
+        # They also wait briefly for each checkpoint that still finds room.
+        c.wait(lambda: log_of(c, 2).count(NO_ROOM) > failures and c.status(2)['store']['waiting'], 60, 'operations of node 2 wait for the disk')
         filler.kill()
         began = [p for p in waiting if p.poll() is None]
         for p in began:

@@ -145,7 +145,7 @@ def age(t):
     old = now(d)
     conf.write_text('new')
     d.sync(checkpoint=True)
-    d.coterie('set', 'history_age_max=1s')
+    d.coterie('set', 'history_age_max=1s', '--yes')
     wait_until(lambda: count(d, conf) == 0, 60, 'the versions expire')
     refused(d.coterie('show', conf, '--at', old, check=False), 1, "before this node's history")
 
