@@ -101,6 +101,15 @@ class Listing:
     def accounts_for(self, version):
         return self.has(version) or self.records_loss_of(version)
 
+    def has_save_of(self, version, renames):
+        """A checkpoint in the middle of a save keeps the temporary file's versions. If it has
+        failed, a replay makes them one save of the file that the rename has replaced."""
+        rename = next((v for v in renames if v['path'] == version['path'] and at(v) >= at(version)),
+                      None)
+        return rename is not None and not self.has(rename) and any(
+            at(save) == at(rename) and save['change'] == 'replaced'
+            for save in self.history['versions'])
+
 
 def may_begin_later(probe, earlier, now):
     """Whether a limit, or damage that the daemon has reported, explains a later beginning."""
@@ -145,7 +154,9 @@ def vanished_versions(probe, earlier, now):
     end are missed only if the tree still has one of their changes, or a later one."""
     listing, begin = Listing(now.history), at(now.history['begin'])
     versions = earlier.history['versions']
-    missing = [version for version in versions if not listing.accounts_for(version)]
+    renames = [version for version in versions if version['change'] == 'renamed to']
+    missing = [version for version in versions
+               if not listing.accounts_for(version) and not listing.has_save_of(version, renames)]
     cut_off = [version for version in missing if at(version) <= begin]
     missing = [version for version in missing if at(version) > begin]
     if cut_off and may_begin_later(probe, earlier, now):

@@ -88,3 +88,19 @@ def recording_leaves_gathered_writes_alone(t):
     d.kill()
     d.start()
     eq((d.mnt / 'file').read_text(), 'closed')
+
+
+@test
+def a_save_that_a_failed_checkpoint_has_divided_is_one_after_the_replay(t):
+    """The versions of its temporary file have not vanished then."""
+    d = t.daemon(start=False)
+    d.start(env=dict(os.environ, COTERIE_FAILPOINTS='store.home.commit=ENOSPC@1+'))
+    (d.mnt / 'conf').write_text('old')
+    (d.mnt / 'tmp').write_text('new')
+    d.coterie('sync', '--checkpoint', check=False)
+    (d.mnt / 'tmp').rename(d.mnt / 'conf')
+    (d.mnt / 'later').write_text('later')
+    d.sync()
+    d.kill()
+    d.start()
+    eq((d.mnt / 'conf').read_text(), 'new')
