@@ -130,8 +130,8 @@ class FaultChecks:
         for problem in history_checks.wrong_answers(probe, questions, self.counts):
             self.add_problem(probe.node, problem)
 
-    def forget_versions(self):
-        self.unchecked.add('the history was off')
+    def forget_versions(self, why):
+        self.unchecked.add(why)
         for record in self.records.values():
             record.forget_all()
 

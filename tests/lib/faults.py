@@ -112,9 +112,9 @@ def copied(node, path):
     _session.call('after_copy', node, path)
 
 
-def history_was_off():
-    """The tree has been at a feature level without a history, so no earlier version is left."""
-    _session.call('forget_versions')
+def forget_versions(why):
+    """The test has done something after which no earlier version or position counts."""
+    _session.call('forget_versions', why)
 
 
 def lasted():

@@ -2,6 +2,7 @@
 import os
 import signal
 
+import faults
 from copies import PLACED, STATE, checkpoints, copy, files, fill, put, serves, stopped_host
 from harness import eq, test
 from hosts import DATABASE, PATIENCE, Host, wait_until
@@ -95,6 +96,7 @@ def the_first_start_removes_the_link_of_0_7_0(t):
         host.stop()
         eq(names(host), (1, False))
         host.run('find', STATE, '-mindepth', '1', '-delete')
+        faults.forget_versions('other files of the same database follow')
 
 
 @test

@@ -85,7 +85,7 @@ def lose_a_rise(c, level):
     c.script('heal')
     has_the_winning_tree()
     if level == 1:
-        faults.history_was_off()
+        faults.forget_versions('a tree of level 1 has no history')
 
     damage.kill(c, 2)
     c.coterie(2, 'check', DB)
