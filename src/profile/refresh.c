@@ -46,7 +46,8 @@ static void refresh_at_pause(struct refresh *r, uint64_t now_ms) {
         }
         r->paid_until_ms = MAX_OF(r->paid_until_ms, now_ms) + SPACING_MS;
         r->look_at_ms = now_ms + SPACING_MS;
-        engine_refresh_database(r->host->cluster->engine, REFRESH_UNLESS_DISK_FULL);
+        if (failpoint("profile.pause") == 0)
+                engine_refresh_database(r->host->cluster->engine, REFRESH_UNLESS_DISK_FULL);
 }
 
 static void look_for_pause(struct refresh *r, uint64_t now_ms) {

@@ -9,6 +9,7 @@ from hosts import DATABASE, Host
 STATE = '/var/lib/pve-cluster'
 PLACED = 'was put in place'
 HURRY = 'profile.hurry=EIO@1+'  # the refresh timer's period is 100 ms
+ONLY_TIMER = 'profile.pause=EIO@1+'  # a pause in the changes brings no refresh
 
 
 def text(seed, size=9000):

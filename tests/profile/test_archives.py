@@ -3,7 +3,8 @@ import os
 import signal
 
 import faults
-from copies import PLACED, STATE, checkpoints, copy, files, fill, put, serves, stopped_host
+from copies import (ONLY_TIMER, PLACED, STATE, checkpoints, copy, files, fill, put, serves,
+                    start_with, stopped_host)
 from harness import eq, test
 from hosts import DATABASE, PATIENCE, Host, wait_until
 from machine import run
@@ -67,7 +68,7 @@ def the_dump_of_a_join_restores_the_former_tree(t):
 @test(programs=('sqlite3',))
 def a_join_after_a_crash_keeps_the_log_for_the_dump(t):
     host, dumped, _ = stopped_host(t)
-    host.start()
+    start_with(host, ONLY_TIMER)
     wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
     logged = fill(host, 5)
     host.stop(signal.SIGKILL)

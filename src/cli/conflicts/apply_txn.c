@@ -180,7 +180,7 @@ errint_t txn_put(struct run *run, struct stored_conflict *s, const struct discar
         if (exit != 0)
                 return exit == CTL_CONDITION ? -EEXIST : -ECANCELED;
         /* The caller accounts for the record itself. */
-        mark_done(run, (struct step *)(void *)steps->data + 1, steps->len - 1);
+        mark_done(run, &g_array_index(steps, struct step, 1), steps->len - 1);
         return 0;
 }
 
