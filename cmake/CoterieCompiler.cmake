@@ -1,5 +1,12 @@
 # Language, warnings and sanitizers, for every target alike.
-set(CMAKE_C_STANDARD 17)
+set(oldest_GNU 16)
+set(oldest_Clang 19)
+if(CMAKE_C_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_C_COMPILER_ID}}")
+  message(FATAL_ERROR "Coterie needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, but "
+    "${CMAKE_C_COMPILER} is version ${CMAKE_C_COMPILER_VERSION}. Name a newer compiler in CC, and "
+    "remove ${CMAKE_BINARY_DIR}/CMakeCache.txt.")
+endif()
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
@@ -36,7 +43,7 @@ add_compile_definitions(_GNU_SOURCE _FILE_OFFSET_BITS=64)
 add_compile_options(
   -Wall -Wextra -Wconversion -Wshadow -Wmissing-prototypes -Wstrict-prototypes -Wformat=2 -Wundef -Wpointer-arith -Wwrite-strings
   -Wno-sign-conversion -Wno-missing-field-initializers -fno-common -fstack-protector-strong
-  -Werror=implicit-function-declaration -Werror=incompatible-pointer-types -Werror=int-conversion -Werror=return-type)
+  -Werror=incompatible-pointer-types -Werror=return-type)
 if(COTERIE_WERROR)
   add_compile_options(-Werror)
 endif()

@@ -1,11 +1,12 @@
 #!/bin/bash
 # Installs the Debian packages that building (and with --tests: testing) Coterie needs; only those that are missing. Root.
 # Their services are neither started nor enabled: the tests run their own, in namespaces.
+# GCC 16 and CMake 4.4 must be there already, since Debian 12 and 13 have older ones.
 # Without apt it only checks for the programs that build; CMake then names any missing libraries.
 # usage: tools/install-packages.sh [--tutorial | --tests [quick|standard|full|nightly]]
 set -euo pipefail
 
-build="build-essential cmake ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev libisal-dev nettle-dev
+build="build-essential ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev libglib2.0-dev libzstd-dev libxxhash-dev libisal-dev nettle-dev
        libarchive-dev zlib1g-dev libjansson-dev libmount-dev libsystemd-dev libcpg-dev libquorum-dev libvotequorum-dev libcmap-dev libcfg-dev libcorosync-common-dev libqb-dev librrd-dev systemtap-sdt-dev check sqlite3 python3"
 quick="acl attr binutils ccache e2fsprogs fish iproute2 kmod procps rsync util-linux zsh zstd"
 standard="ca-certificates corosync curl nftables nginx strace systemd xfsprogs"
@@ -16,7 +17,7 @@ full="bindfs bpftrace corosync-qdevice corosync-qnetd git gnuplot-nox haproxy jq
       moreutils nano openssh-client openssh-server openssl patch perl quilt rcs stow subversion sudo time tree ucf unison unzip vim-tiny zip
       apache2-bin apache2-data apache2-utils bind9-host bind9-utils dbus
       age btrfs-progs bzip2 certbot cron pebble restic rrdcached rrdtool xz-utils
-      clang clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
+      clang-19 clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
 nightly="cppcheck lintian mmdebstrap qemu-system-x86 spin"
 
 wanted=$build
@@ -46,6 +47,12 @@ if ! type -P apt-get dpkg-query >/dev/null; then
         fi
         echo "there is no apt here; going on with what is installed"
         exit 0
+fi
+
+if ! type -P cmake >/dev/null; then
+        echo "install-packages: cmake is not in PATH, and that of Debian 12 and 13 is too old" >&2
+        echo "Install the version that docs/guide/install.md lists under \"Platforms and dependencies\"." >&2
+        exit 1
 fi
 
 read -r -d '' -a wanted <<<"$wanted" || true

@@ -135,7 +135,7 @@ run_labels() {
         COTERIE_TIMEOUT_FACTOR=3 CK_TIMEOUT_MULTIPLIER=3 run release build -L "^($labels)$" -LE "^(background|$elsewhere)$" -E "^(${unchanged// /|})$"
         flock $results/building true
         [ ! -e $results/test-asan.built ] || COTERIE_TIMEOUT_FACTOR=8 run asan build/test-asan -L '^asan$'
-        # GCC 12's ThreadSanitizer cannot start with the address randomization of recent kernels.
+        # ThreadSanitizer has a fixed layout of memory, which address randomization can break.
         ctest=(setarch --addr-no-randomize ctest)
         [ ! -e $results/test-tsan.built ] || COTERIE_TIMEOUT_FACTOR=8 run tsan build/test-tsan -L '^tsan$'
         wait $! || fail "the background work ended with status $?"

@@ -56,7 +56,7 @@ int clock_gettime(clockid_t clock_id, struct timespec *tp) {
 }
 
 static void note_cost(void) {
-        static _Thread_local double noted_s;
+        static thread_local double noted_s;
         struct timespec used = {0};
 
         (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used); /* the clock exists */

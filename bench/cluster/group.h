@@ -3,7 +3,6 @@
 #pragma once
 
 #include <corosync/cpg.h>
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 

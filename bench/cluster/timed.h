@@ -1,7 +1,6 @@
 /* timed.h: the measuring loop of compare.py's clients. One client is one process. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct timed_load {

@@ -14,7 +14,7 @@ static _Atomic uint64_t began_us[SLOTS]; /* 0: free */
  * subtracted from it when the first call begins, and added when the last one ends. */
 static _Atomic uint64_t busy;
 static _Atomic uint64_t reported_ms;
-static _Thread_local bool avoided;
+static thread_local bool avoided;
 
 static uint64_t now_us(void) {
         return env_monotonic_ns(env_system()) / 1000u;

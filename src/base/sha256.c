@@ -4,8 +4,8 @@
 #include <nettle/sha2.h>
 #include <nettle/version.h>
 
-_Static_assert(sizeof(struct sha256) >= sizeof(struct sha256_ctx), "Nettle's state fits");
-_Static_assert(_Alignof(struct sha256) >= _Alignof(struct sha256_ctx), "and is aligned");
+static_assert(sizeof(struct sha256) >= sizeof(struct sha256_ctx), "Nettle's state fits");
+static_assert(alignof(struct sha256) >= alignof(struct sha256_ctx), "and is aligned");
 
 void sha256_begin(struct sha256 *h) {
         sha256_init((struct sha256_ctx *)h);

@@ -36,7 +36,8 @@ struct fuse_interim {
 
 /* --- pages. Dropping one waits for a read or a writeback of it, hence for the next daemon. */
 
-static _Noreturn void drop_next_pages(int connection, const GArray *inos, _Atomic unsigned *next) {
+[[noreturn]] static void drop_next_pages(int connection, const GArray *inos,
+                                         _Atomic unsigned *next) {
         (void)dup2(connection, STDIN_FILENO);
         (void)close_range(STDIN_FILENO + 1, UINT_MAX, 0); /* nobody waits for this process */
         for (unsigned i; (i = atomic_fetch_add(next, 1)) < inos->len;)

@@ -18,5 +18,5 @@ enum guardian_message {
 };
 
 /* fd is the message socket; life is the read end of a pipe that closes when the daemon dies. */
-_Noreturn void guardian_process(const struct guardian_config *config, int fd, int life,
-                                pid_t daemon);
+[[noreturn]] void guardian_process(const struct guardian_config *config, int fd, int life,
+                                   pid_t daemon);

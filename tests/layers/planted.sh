@@ -33,7 +33,7 @@ purity_says() {
   local want=$1 name=$2 out status=0
   checks=$((checks + 1))
   cat >"$work/$name.c"
-  "$cc" -std=gnu17 -O1 -w -fno-builtin "${lto[@]}" -c "$work/$name.c" -o "$work/$name.o"
+  "$cc" -std=gnu23 -O1 -w -fno-builtin "${lto[@]}" -c "$work/$name.c" -o "$work/$name.o"
   cp "$core" "$work/libcopy.a"
   ar q "$work/libcopy.a" "$work/$name.o" 2>/dev/null
   out=$("$here/purity.sh" "$here/purity.allow" "$work/libcopy.a" 2>&1) || status=$?
@@ -81,7 +81,7 @@ for layer in "${layers[@]}"; do
   headers[$layer]=$(find "$work/src/$layer/include" -name '*.h' -printf '#include <%P>\n')
   [[ -n ${headers[$layer]} ]] || complain "$layer has no public headers"
 done
-compile=("$cc" -std=gnu17 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -isystem "$work/system" -x c)
+compile=("$cc" -std=gnu23 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -isystem "$work/system" -x c)
 
 # reached FLAG...: the layers whose public headers can be included with these flags, one per line.
 reached() {

@@ -141,7 +141,7 @@ class SmallSuite(Project):
         """Ten entries that pass, and one that runs the script."""
         self.write('tools/install-packages.sh', '#!/bin/sh\n')
         entry = self.write('entry', '#!/bin/sh\n' + script)
-        self.write('CMakeLists.txt', f'''cmake_minimum_required(VERSION 3.25)
+        self.write('CMakeLists.txt', f'''cmake_minimum_required(VERSION 4.4)
             project(small NONE)
             enable_testing()
             foreach(n RANGE 9)

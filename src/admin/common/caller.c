@@ -80,7 +80,7 @@ static void forget_predecessor(int32_t id, int name_fd) {
 }
 
 void caller_program(int32_t pid, char program[LIMIT_PROGRAM]) {
-        _Static_assert(LIMIT_PROGRAM >= PROC_NAME_SIZE, "a process name must fit");
+        static_assert(LIMIT_PROGRAM >= PROC_NAME_SIZE, "a process name must fit");
 
         memset(program, 0, LIMIT_PROGRAM);
         if (pid <= 0)

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 
 struct typed_line {
         char **words;   /* the finished ones, without redirections; ended by NULL */

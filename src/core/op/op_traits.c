@@ -84,7 +84,7 @@ static const struct op_traits traits[] = {
                     .flags = OP_HAS_PAYLOAD | OP_ALLOCATES_INO | OP_KEPT_IF_LOST | OP_SKIPS_KERNEL,
                     .level = FEATURE_LEVEL_TXN},
 };
-_Static_assert(ARRAY_LEN(traits) == OP_KIND_COUNT, "every kind needs a row");
+static_assert(ARRAY_LEN(traits) == OP_KIND_COUNT, "every kind needs a row");
 
 const struct op_traits *op_traits(enum op_kind kind) {
         static const struct op_traits unknown = {.name = "unknown"};

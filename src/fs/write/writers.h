@@ -5,7 +5,6 @@
  * Private to fs. Any thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct handle;

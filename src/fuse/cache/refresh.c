@@ -35,7 +35,7 @@ struct refresher {
         uint64_t current;
 };
 
-static _Thread_local bool in_mount, has_queued;
+static thread_local bool in_mount, has_queued;
 
 struct refresher *refresher_new(struct fuse_edge *e, struct known *known) {
         struct refresher *r = NEW(struct refresher);

@@ -5,8 +5,6 @@
  * others, and www-data's admitted ones get a quarter of the descriptors. One thread at a time. */
 #pragma once
 
-#include <stdbool.h>
-
 void admission_add(int fd, bool admitted); /* libqb has begun to watch fd, and still owns it */
 void admission_remove(int fd);
 bool admission_has_room(void); /* for another client of www-data */

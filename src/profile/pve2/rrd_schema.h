@@ -2,7 +2,6 @@
 #pragma once
 
 #include <glib.h>
-#include <stdbool.h>
 
 struct rrd_sample {
         char *file;                 /* relative to the directory of all RRD files */

@@ -3,8 +3,6 @@
  * database is removed or restored. Main thread only. */
 #pragma once
 
-#include <stdbool.h>
-
 bool first_start_is_over(void);
 /* For a start with no database or a newly imported one, before join_backup_collect. Adds each
  * option to the profile's configuration file unless that mentions it, and says so. */

@@ -6,8 +6,6 @@
  * the former config.db only if an earlier version has left its hard link. */
 #pragma once
 
-#include <stdbool.h>
-
 #define PLACED_REMEDY "put another copy there, or on a member of a running cluster remove it"
 
 /* Call it before anything else opens the database. `local` is the flag -l. False: the daemon must

@@ -15,7 +15,7 @@ static const char *const names[] = {"a", "b", "c", "d"};
 
 static bool omits_stamps;
 
-__typeof__(oplog_set_stamp) __real_oplog_set_stamp, __wrap_oplog_set_stamp;
+typeof(oplog_set_stamp) __real_oplog_set_stamp, __wrap_oplog_set_stamp;
 void __wrap_oplog_set_stamp(struct oplog *l, struct oplog_stamp stamp) {
         if (!omits_stamps)
                 __real_oplog_set_stamp(l, stamp);

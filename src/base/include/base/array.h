@@ -9,7 +9,7 @@
         do {                                                                                       \
                 if ((n) == (cap)) {                                                                \
                         (cap) = (cap) ? 2 * (cap) : (first);                                       \
-                        (items) = xrealloc((items), (cap) * sizeof(__typeof__(*(items))));         \
+                        (items) = xrealloc((items), (cap) * sizeof(typeof(*(items))));             \
                 }                                                                                  \
         } while (0)
 

@@ -5,8 +5,6 @@
  * But "y 2" and "yes all" are unclear: a yes would undo a change that the person did not mean. */
 #pragma once
 
-#include <stdbool.h>
-
 enum answer {
         ANSWER_NO,
         ANSWER_YES,

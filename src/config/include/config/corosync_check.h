@@ -2,8 +2,6 @@
  * thread; the call blocks. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Returns NULL, or corosync's complaint in one line, which the caller frees. key_file: NULL, or the
  * key to use instead of the installed one. only_syntax: ignore complaints that depend on this
  * machine. */

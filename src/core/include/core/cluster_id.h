@@ -1,7 +1,6 @@
 /* cluster_id.h: the id that tells which cluster a database or a member belongs to. Pure. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -3,7 +3,5 @@
 
 #include "core/limits.h"
 
-#include <stdbool.h>
-
 /* list: valid by core/temp_names.h. program: who creates the name, as in struct op_caller. */
 bool temp_match(const char *list, const char *name, const char program[LIMIT_PROGRAM]);
