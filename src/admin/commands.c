@@ -408,13 +408,25 @@ static void run_rule(struct ctl_call *c) {
 }
 
 static void run_history(struct ctl_call *c) {
-        if (!eraser_command(targets_of(c)->eraser, c) && needs_tree(c))
+        if (!ctl_call_peer(c).reader && eraser_command(targets_of(c)->eraser, c))
+                return;
+        if (needs_tree(c))
                 history_command(targets_of(c)->history, c);
 }
 
 static void run_txn(struct ctl_call *c) {
         if (needs_tree(c))
                 txn_command(targets_of(c), c);
+}
+
+static void run_delegated_txn(struct ctl_call *c) {
+        if (needs_tree(c))
+                delegated_txn_command(targets_of(c), c);
+}
+
+static void run_delegation(struct ctl_call *c) {
+        if (needs_tree(c))
+                delegation_command(targets_of(c), c);
 }
 
 static void run_catch_up(struct ctl_call *c) {
@@ -437,9 +449,9 @@ static void run_image(struct ctl_call *c) {
                 images_command(targets_of(c)->images, c);
 }
 
-/* What members of the control group may ask (the last column) tells no more than the virtual files that all users read, but for settings.
+/* What members of the control group may ask (the column after the function) tells no more than the virtual files that all users read, but for settings.
  * Not: what writes or makes the daemon work for long, what holds contents, names of files in directories that may be closed to the caller,
- * or the daemon's inner life. */
+ * or the daemon's inner life. The next column is for the directories that were handed over to them. */
 const struct ctl_command daemon_commands[] = {
         {"status", 0, 0, "status", run_status, ""},
         {"metrics", 0, 0, "metrics", run_metrics, ""},
@@ -450,18 +462,20 @@ const struct ctl_command daemon_commands[] = {
         {"scrub", 0, 0, "scrub", run_scrub, NULL},
         {"set", 2, 3, "set NAME VALUE [check]", run_set, NULL},
         {"get", 0, 1, "get [NAME]", run_get, ""},
-        {"rule", 1, 5, RULE_USAGE, run_rule, NULL},
+        {"rule", 1, 5, RULE_USAGE, run_rule, NULL, "list"},
         {"log", 1, 5, "log append SEVERITY TAG TEXT | read AFTER COUNT SEVERITY SINCE", run_log, "read"},
         {"node", 1, 3, "node set KEY VALUE | unset KEY | get [NODE [KEY]]", run_node, "get"},
         {"changed-since", 2, 2, "changed-since POSITION PATH", run_changed_since, NULL},
         {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
         {"txn", 1, 2, "txn TABLE-LENGTH [dry-run]", run_txn, NULL},
-        {"catch-up", 0, 0, "catch-up", run_catch_up, NULL},
-        {"events", 0, 1, "events [EPOCH.SEQUENCE]", run_events, NULL},
+        {"delegated-txn", 1, 2, "delegated-txn TABLE-LENGTH [dry-run]", run_delegated_txn, NULL, "", true},
+        {"delegation", 2, 2, "delegation PATH DIRECTORY", run_delegation, NULL, ""},
+        {"catch-up", 0, 0, "catch-up", run_catch_up, NULL, ""},
+        {"events", 0, 1, "events [EPOCH.SEQUENCE]", run_events, NULL, ""},
         {"trace", 0, 0, "trace", run_trace, NULL},
         {"stop", 0, 0, "stop", run_stop, NULL},
         {"restart", 1, 1, "restart TIME-LIMIT", run_restart, NULL},
-        {"history", 1, 6, "history REQUEST ...", run_history, NULL},
+        {"history", 1, 7, "history REQUEST ...", run_history, NULL, ""},
         {"watch", 1, FEED_FILTERS_MAX + 1, "watch now|EPOCH.SEQUENCE [PATH...]", run_watch, NULL},
         {"lease", 3, 3, "lease NAME TTL_MS forever|WAIT_MS", run_lease, NULL},
         {"cluster", 1, 2, "cluster init [NAME] | upgrade | force-quorum", run_cluster, NULL},

@@ -1,6 +1,7 @@
 /* events.c: the control command `events` (admin/commands.h). */
 #include "admin/commands.h"
 
+#include "common/scope.h"
 #include "ctl/protocol.h"
 #include "fs/feed.h"
 
@@ -16,6 +17,81 @@ static bool put_events(struct feed *feed, struct feed_cursor *cursor, struct enc
                 if (!feed_lines(feed, cursor, NULL, 0, lines, ENOUGH))
                         return true;
         return false;
+}
+
+/* --- for a member of the control group */
+
+static bool is_shown(const struct scope *s, const struct feed_event *ev, struct feed_text path) {
+        return path.len > 0 && scope_shows(s, path.text, path.len, ev->pos);
+}
+
+/* Whether it may be about a permitted path, but cannot be shown. A transaction's plan then finds
+ * out by other means. */
+static bool is_withheld(const struct scope *s, const struct feed_event *ev) {
+        const struct delegation *d = scope_delegation(s);
+        const bool names_all =
+                ev->kind == FEED_WRITE || ev->kind == FEED_ATTR || ev->kind == FEED_XATTR;
+        struct history_mark floor;
+
+        for (size_t i = 0; i < delegation_count(d); i++)
+                if (delegation_grant(d, i)->verdict == DELEGATION_PERMITTED &&
+                    (!scope_floor(s, i, &floor) || position_cmp(ev->pos, floor.pos) <= 0))
+                        return true;
+        if (ev->n_paths == 0)
+                return ev->dir || ev->links > 0 || ev->kind == FEED_DELETE;
+        return names_all && ev->n_paths < ev->links;
+}
+
+/* Takes the other names out of the event. False: none is left. */
+static bool narrow(const struct scope *s, struct feed_event *ev) {
+        const size_t n = ev->n_paths;
+
+        ev->n_paths = 0;
+        for (size_t i = 0; i < n; i++)
+                if (is_shown(s, ev, ev->paths[i]))
+                        ev->paths[ev->n_paths++] = ev->paths[i];
+        if (ev->n_paths == 0 && is_shown(s, ev, ev->from)) {
+                ev->kind = ev->kind == FEED_RENAME ? FEED_DELETE : ev->kind;
+                ev->paths[ev->n_paths++] = ev->from;
+                ev->from.len = 0;
+                ev->replaced = false;
+        }
+        if (!is_shown(s, ev, ev->from))
+                ev->from.len = 0;
+        ev->links = (uint32_t)ev->n_paths;
+        ev->ino = ev->size = ev->name.len = 0;
+        return ev->n_paths > 0;
+}
+
+static bool put_users_events(const struct scope *s, struct feed *feed, struct feed_cursor *cursor,
+                             struct enc *lines) {
+        cleanup_free struct feed_room *room = NEW(struct feed_room);
+        struct feed_event ev;
+        bool complete = true;
+
+        while (lines->len < ENOUGH && feed_next(feed, cursor, room, &ev)) {
+                if (ev.kind == FEED_GAP || is_withheld(s, &ev))
+                        complete = false;
+                if (ev.kind != FEED_GAP && narrow(s, &ev))
+                        feed_event_json(&ev, lines);
+        }
+        if (scope_still_holds(s))
+                return complete && lines->len < ENOUGH;
+        enc_reset(lines);
+        return false;
+}
+
+/* --- the command */
+
+static bool put_callers_events(const struct command_targets *t, struct ctl_peer peer,
+                               struct feed_cursor *cursor, struct enc *lines) {
+        struct feed *feed = feed_server_feed(t->feed);
+
+        if (!peer.reader)
+                return put_events(feed, cursor, lines);
+        CLEANUP(scope_freep)
+        struct scope *scope = scope_new(t->state, history_server_history(t->history), peer.uid);
+        return put_users_events(scope, feed, cursor, lines);
 }
 
 void events_command(const struct command_targets *t, struct ctl_call *c) {
@@ -34,7 +110,7 @@ void events_command(const struct command_targets *t, struct ctl_call *c) {
                         return;
                 }
                 feed_since(feed, since, &cursor);
-                complete = put_events(feed, &cursor, &lines);
+                complete = put_callers_events(t, ctl_call_peer(c), &cursor, &lines);
         }
         if (!complete)
                 feed_now(feed, &cursor);

@@ -43,10 +43,18 @@ bool access_peer(int fd, uint32_t gid, struct ctl_peer *ret) {
         return ret->reader;
 }
 
-bool access_reads(const struct ctl_command *command, const struct ctl_request *request) {
-        if (!command->reads)
+static bool covers(const char *first_word, const struct ctl_request *request) {
+        if (!first_word)
                 return false;
-        return command->reads[0] == '\0' || (request->n > 1 && strcmp(request->words[1], command->reads) == 0);
+        return first_word[0] == '\0' || (request->n > 1 && strcmp(request->words[1], first_word) == 0);
+}
+
+bool access_reads(const struct ctl_command *command, const struct ctl_request *request) {
+        return covers(command->reads, request);
+}
+
+bool access_delegates(const struct ctl_command *command, const struct ctl_request *request) {
+        return covers(command->delegates, request);
 }
 
 /* As the unit files bound a daemon it may not change a file's group to one that is not its own, but as the owner it may say who else has

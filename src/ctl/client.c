@@ -121,6 +121,18 @@ errint_t ctl_send(int fd, size_t n, const char *const *words) {
         return ctl_send_attached(fd, n, words, -1);
 }
 
+errint_t ctl_send_data(int fd, size_t n, const char *const *words, const void *data, size_t len) {
+        uint8_t header[CTL_HEADER];
+
+        if (len > CTL_DATA_MAX)
+                return -E2BIG;
+        le_put(header, len, sizeof(header));
+        errint_t error = ctl_send(fd, n, words);
+        if (error == 0)
+                error = send_all(fd, header, sizeof(header), -1) ?: send_all(fd, data, len, -1);
+        return error == -ECONNRESET ? 0 : error; /* a daemon that refuses the request says why */
+}
+
 errint_t ctl_ask(int fd, size_t n, const char *const *words, struct ctl_result *ret) {
         errint_t error = ctl_send(fd, n, words);
         return error < 0 ? error : ctl_next(fd, ret);

@@ -37,7 +37,7 @@ struct client {
         uint64_t idle_ms;  /* since when, if it is */
         uint64_t told_ms;  /* of a busy one: when it heard of us last */
         bool polls;        /* its last command was one that readers may use */
-        struct ctl_call *queued; /* of a reader: waits for the readers' thread */
+        struct ctl_call *queued; /* of a reader: waits for its turn, its data, and the readers' thread */
 };
 
 struct ctl_call {
@@ -49,6 +49,9 @@ struct ctl_call {
         const struct ctl_command *command;
         uint64_t number; /* in the order of arrival */
         int attached;
+        bool needs_turn, has_turn; /* see ctl_command.delegates */
+        uint8_t *data;
+        size_t data_len;
         struct enc reply;
 };
 
@@ -70,6 +73,7 @@ struct ctl_server {
         /* The thread's own: */
         struct client clients[CTL_CLIENTS_MAX];
         uint64_t next_id;
+        bool *turn_taken; /* by the index of the command */
 };
 
 /* --- calls */
@@ -93,6 +97,15 @@ struct ctl_peer ctl_call_peer(const struct ctl_call *c) {
 
 int ctl_call_attachment(const struct ctl_call *c) {
         return c->attached;
+}
+
+const uint8_t *ctl_call_data(const struct ctl_call *c, size_t *ret_len) {
+        *ret_len = c->data_len;
+        return c->data;
+}
+
+void ctl_call_deny(struct ctl_call *c) {
+        ctl_call_fail(c, CTL_FAILED, "permission denied: members of the control group cannot use this command (run as root)");
 }
 
 void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *message, const void *body, size_t len) {
@@ -121,7 +134,14 @@ void ctl_call_fail(struct ctl_call *c, enum ctl_status status, const char *fmt, 
         ctl_call_reply(c, status, message, NULL, 0);
 }
 
+static bool *turn_of(const struct ctl_call *c) {
+        return &c->server->turn_taken[c->command - c->server->config.commands];
+}
+
 static void call_free(struct ctl_call *c) {
+        if (c->has_turn)
+                *turn_of(c) = false;
+        free(c->data);
         cleanup_fdp_(&c->attached);
         ctl_request_done(&c->request);
         enc_done(&c->reply);
@@ -264,9 +284,9 @@ static void run_request(struct ctl_server *s, struct client *c, struct ctl_reque
                 c->polls = access_reads(command, request);
                 call->command = command;
                 call->number = ++s->next_id;
-                if (call->peer.reader && !c->polls)
-                        ctl_call_fail(call, CTL_FAILED, "permission denied: members of the control group cannot use this command (run as "
-                                                        "root)");
+                call->needs_turn = call->peer.reader && !c->polls;
+                if (call->needs_turn && !access_delegates(command, request))
+                        ctl_call_deny(call);
                 else if (request->n - 1 < command->words_min || request->n - 1 > command->words_max)
                         ctl_call_fail(call, CTL_USAGE, "usage: %s", command->usage);
                 else if (call->peer.reader)
@@ -282,7 +302,7 @@ static void run_request(struct ctl_server *s, struct client *c, struct ctl_reque
 static void client_complete(struct ctl_server *s, struct client *c) {
         if (!c->in) {
                 size_t n;
-                if (ctl_frame_length(c->header, CTL_REQUEST_MAX, &n) < 0) {
+                if (ctl_frame_length(c->header, c->queued ? CTL_DATA_MAX : CTL_REQUEST_MAX, &n) < 0) {
                         client_refuse(c, "invalid request: bad length");
                         return;
                 }
@@ -291,12 +311,19 @@ static void client_complete(struct ctl_server *s, struct client *c) {
                 c->in_want = n;
                 return;
         }
-        struct ctl_request request;
-        errint_t error = ctl_request_decode(c->in, c->in_want, &request);
-        free(c->in);
-        c->in = NULL;
+        cleanup_free uint8_t *body = steal_pointer(&c->in);
+        const size_t len = c->in_want;
         c->in_len = 0;
         c->in_want = CTL_HEADER;
+        if (c->queued) {
+                c->queued->data = steal_pointer(&body);
+                c->queued->data_len = len;
+                c->busy = true;
+                c->begun_ms = 0;
+                return;
+        }
+        struct ctl_request request;
+        errint_t error = ctl_request_decode(body, len, &request);
         if (error < 0)
                 client_refuse(c, error == -EPROTO ? "this daemon uses a different version of the control protocol" : "invalid request");
         else
@@ -378,12 +405,39 @@ static void run_for_reader(void *unused, void *call) {
         ((struct ctl_call *)call)->command->run(call);
 }
 
-static void run_next_reader(struct ctl_server *s) {
-        struct client *next = NULL;
+static bool may_take_turn(const struct client *c) {
+        return c->queued->needs_turn && !*turn_of(c->queued);
+}
+
+static bool may_run(const struct client *c) {
+        return c->busy && c->queued->has_turn == c->queued->needs_turn;
+}
+
+static struct client *first_queued(struct ctl_server *s, bool (*qualifies)(const struct client *c)) {
+        struct client *first = NULL;
 
         for (struct client *c = s->clients; c < s->clients + CTL_CLIENTS_MAX; c++)
-                if (c->queued && (!next || c->queued->number < next->queued->number))
-                        next = c;
+                if (c->queued && qualifies(c) && (!first || c->queued->number < first->queued->number))
+                        first = c;
+        return first;
+}
+
+/* Data is read only then, so that the readers together take the memory of one frame. It comes as
+ * bytes because closing a descriptor from a user can block for as long as that user likes. */
+static void give_turns(struct ctl_server *s) {
+        for (struct client *c; (c = first_queued(s, may_take_turn));) {
+                c->queued->has_turn = *turn_of(c->queued) = true;
+                if (c->queued->command->takes_data) {
+                        c->busy = false;
+                        c->begun_ms = env_monotonic_ms(env_system());
+                }
+        }
+}
+
+static void run_next_reader(struct ctl_server *s) {
+        give_turns(s);
+        struct client *next = first_queued(s, may_run);
+
         if (!next || !work_queue_is_idle(s->readers))
                 return;
         struct ctl_call *call = steal_pointer(&next->queued);
@@ -451,15 +505,17 @@ static void gather(struct ctl_server *s, struct poll_set *p, bool stopping) {
         p->n = 0;
         p->timeout_ms = -1;
         bool accepts = !drain(s, p, now) && !stopping;
-        if (!stopping)
-                run_next_reader(s);
-        p->fds[p->n++] = (struct pollfd){.fd = s->wake, .events = POLLIN};
-        for (size_t i = 0; i < CTL_CLIENTS_MAX; i++) {
-                struct client *c = &s->clients[i];
+        for (struct client *c = s->clients; c < s->clients + CTL_CLIENTS_MAX; c++) {
                 if (c->fd >= 0 && c->begun_ms != 0 && now >= c->begun_ms + CTL_IDLE_MS)
                         client_close(c);
                 if (c->fd >= 0 && c->busy && now >= c->told_ms + CTL_WAIT_MS)
                         client_tell(c, now);
+        }
+        if (!stopping) /* after those, since a client that is closed passes its turn on */
+                run_next_reader(s);
+        p->fds[p->n++] = (struct pollfd){.fd = s->wake, .events = POLLIN};
+        for (size_t i = 0; i < CTL_CLIENTS_MAX; i++) {
+                struct client *c = &s->clients[i];
                 if (c->fd < 0)
                         continue;
                 if (c->busy)
@@ -550,6 +606,7 @@ errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, 
 
         s->config = *config;
         s->path = xstrdup(config->path);
+        s->turn_taken = xcalloc(config->n_commands, sizeof(*s->turn_taken));
         s->listener = listener;
         s->wake = -1;
         atomic_store(&s->group, CTL_NO_GROUP);
@@ -571,6 +628,7 @@ errint_t ctl_server_adopt(const struct ctl_server_config *config, int listener, 
                         (void)unlink(s->path);
                 cleanup_fdp_(&s->listener);
                 cleanup_fdp_(&s->wake);
+                free(s->turn_taken);
                 free(s->path);
                 free(s);
                 return error;
@@ -646,6 +704,7 @@ void ctl_server_free(struct ctl_server *s) {
         cleanup_fdp_(&s->wake);
         (void)pthread_mutex_destroy(&s->lock);
         (void)pthread_cond_destroy(&s->changed);
+        free(s->turn_taken);
         free(s->path);
         free(s);
 }

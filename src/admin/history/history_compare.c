@@ -1,5 +1,5 @@
 /* history_compare.c: the requests `compare`, `state` and `arrivals`; see ctl/history_protocol.h. */
-#include "history_page.h"
+#include "history_scope.h"
 
 #include "base/scratch.h"
 
@@ -8,7 +8,7 @@
 
 /* The top as the view has it, or as a path without a row. */
 static errint_t find_top(struct query *q, struct history_path *ret) {
-        errint_t r = history_view_next(q->view, "", q->from.at.pos, ret);
+        errint_t r = query_next(q, "", q->from.at.pos, ret);
 
         if (r < 0 || strcmp(ret->path, q->top) != 0)
                 *ret = (struct history_path){.path = q->top, .floor = history_view_lost(q->view)};
@@ -24,7 +24,7 @@ static bool find_merged(struct query *q) {
 
         if (r < 0 || (above.any.pos.seq == 0 && above.deleted.pos.seq == 0))
                 return r == 0 || query_fail(q->call, r);
-        r = history_view_next(q->view, "", (struct position){0}, &p);
+        r = query_next(q, "", (struct position){0}, &p);
         if (r < 0 && r != -ENOENT)
                 return query_fail(q->call, r);
         const struct history_version *oldest =
@@ -43,12 +43,15 @@ static bool find_merged(struct query *q) {
 static void put_side(struct query *q, bool known, const struct path_state *state,
                      struct position at) {
         enc_u8(&q->page, known);
-        history_state_encode(known ? state : &(struct path_state){0}, 0, &q->page);
+        if (known && q->scope)
+                query_scope_put_state(q, state);
+        else
+                history_state_encode(known ? state : &(struct path_state){0}, 0, &q->page);
         history_mark_encode((struct history_mark){.pos = at}, &q->page);
 }
 
 static void put_present(struct query *q, const char *path) {
-        const struct position end = history_view_span(q->view)->end.pos;
+        const struct position end = q->span.end.pos;
         struct path_state now;
 
         if (strcmp(path, q->top) == 0) {
@@ -159,7 +162,7 @@ void history_answer_compare(const struct history_sources *s, struct ctl_call *c)
 
         if (!query_open(&q) || !query_top_is_known(&q))
                 return;
-        q.to = (struct moment){.at.pos = history_view_span(q.view)->end.pos, .present = true};
+        q.to = (struct moment){.at.pos = q.span.end.pos, .present = true};
         q.with_temporaries = from[0] != '\0';
         if ((to[0] && !query_resolve(&q, to, false, &q.to)) ||
             !(from[0] ? query_resolve(&q, from, false, &q.from) : query_resolve_last_change(&q)) ||

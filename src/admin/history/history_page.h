@@ -6,6 +6,8 @@
 
 #include "ctl/history_protocol.h"
 
+#include <glib.h>
+
 /* One side of a comparison. */
 struct moment {
         struct history_mark at;        /* the time is zero unless it was given as one */
@@ -24,6 +26,11 @@ struct query {
         struct path_state live;
         void *live_xattrs;
         struct history_view *view;
+        struct history_span span;
+        /* For a member of the control group; see history_scope.h. */
+        struct scope *scope;
+        GArray *shown; /* the versions of the last path */
+        bool begins_at_floor;
         struct moment from, to;
         struct history_mark merged; /* a floor of the top that another row has; zeros: none */
         bool with_temporaries;
@@ -33,6 +40,11 @@ struct query {
 bool query_fail(struct ctl_call *c, errint_t error);
 void query_done(struct query *q);
 bool query_open(struct query *q);
+/* As history_view_next, which no request may call itself, since this hides what a user may not see.
+ */
+errint_t query_next(struct query *q, const char *cursor, struct position after,
+                    struct history_path *ret);
+bool query_number(const struct ctl_call *c, size_t word, uint64_t *ret); /* answers nothing */
 bool query_top_is_known(struct query *q);
 /* `clamp`: a moment before the history stands for its beginning. */
 bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret);

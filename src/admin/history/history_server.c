@@ -34,19 +34,21 @@ static const struct query_kind {
         const char *name;
         size_t words;
         void (*answer)(const struct history_sources *s, struct ctl_call *c);
+        bool has_scope; /* so members of the control group may ask it */
 } kinds[] = {
-        {"list", 4, history_answer_list},
-        {"compare", 5, history_answer_compare},
-        {"state", 3, history_answer_state},
-        {"arrivals", 4, history_answer_arrivals},
-        {"known", 2, history_answer_known},
-        {"several", 3, history_answer_several},
+        {"list", 4, history_answer_list, true},
+        {"compare", 5, history_answer_compare, true},
+        {"state", 3, history_answer_state, true},
+        {"arrivals", 4, history_answer_arrivals, true},
+        {"known", 2, history_answer_known, true},
+        {"several", 3, history_answer_several, true},
         {"content", 6, history_answer_content},
+        {"content-of", 7, history_answer_content_of, true},
         {"hold", 2, answer_hold},
         {"release", 2, answer_hold},
         {"size", 1, answer_size},
-        {"unfinished", 4, history_answer_unfinished},
-        {"recent", 3, history_answer_recent},
+        {"unfinished", 4, history_answer_unfinished, true},
+        {"recent", 3, history_answer_recent, true},
 };
 
 static const struct query_kind *kind_of(const struct ctl_call *c) {
@@ -152,7 +154,15 @@ static void forget(const struct history_server *s, struct ctl_call *c) {
         engine_submit(s->cluster->engine, &op, forget_applied, f, NULL);
 }
 
+struct history *history_server_history(struct history_server *s) {
+        return s->sources.history;
+}
+
 void history_command(struct history_server *s, struct ctl_call *c) {
+        if (ctl_call_peer(c).reader && !(kind_of(c) && kind_of(c)->has_scope)) {
+                ctl_call_deny(c);
+                return;
+        }
         if (strcmp(ctl_call_word(c, 0), "forget") == 0 && ctl_call_count(c) == 2) {
                 forget(s, c);
                 return;

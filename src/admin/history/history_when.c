@@ -9,13 +9,15 @@
 #include <glib.h>
 
 static bool refuse_before(struct query *q) {
-        const struct history_mark begin = history_view_span(q->view)->begin;
+        const struct history_mark begin = q->span.begin;
         char position[POSITION_TEXT], utc[UTC_TEXT];
 
         position_text(begin.pos, position);
         ctl_call_fail(q->call, CTL_FAILED,
-                      "that is before this node's history, which begins at %s (%s); "
+                      "that is before %s, which begins at %s (%s); "
                       "`coterie history` lists the positions since then",
+                      q->begins_at_floor ? "your part of this node's history"
+                                         : "this node's history",
                       position, utc_text(begin.time.sec, utc));
         return false;
 }
@@ -23,7 +25,7 @@ static bool refuse_before(struct query *q) {
 static bool refuse_future(struct query *q) {
         char position[POSITION_TEXT], utc[UTC_TEXT];
 
-        position_text(history_view_span(q->view)->end.pos, position);
+        position_text(q->span.end.pos, position);
         ctl_call_fail(q->call, CTL_FAILED, "that is in the future; this node is at %s (%s)",
                       position, utc_text(timeline_now(history_view_timeline(q->view)).sec, utc));
         return false;
@@ -43,7 +45,7 @@ static bool refuse_ambiguous(struct query *q, struct position first, struct posi
 
 static bool resolve_time(struct query *q, struct timestamp time, bool counted, bool clamp,
                          struct moment *ret) {
-        const struct history_mark begin = history_view_span(q->view)->begin;
+        const struct history_mark begin = q->span.begin;
         struct history_moment first, last;
         struct position last_pos = {0};
         const enum timeline_answer answer =
@@ -59,13 +61,17 @@ static bool resolve_time(struct query *q, struct timestamp time, bool counted, b
                 r = history_view_position(q->view, &last, &last_pos);
         if (r < 0)
                 return query_fail(q->call, r);
+        if (position_cmp(ret->at.pos, begin.pos) < 0) /* a user's floor need not have a version */
+                ret->at.pos = begin.pos;
+        if (position_cmp(last_pos, begin.pos) < 0)
+                last_pos = begin.pos;
         ret->of_time = first;
         return position_cmp(ret->at.pos, last_pos) == 0 ||
                refuse_ambiguous(q, ret->at.pos, last_pos);
 }
 
 static bool resolve_position(struct query *q, struct position pos, bool clamp, struct moment *ret) {
-        const struct history_span *span = history_view_span(q->view);
+        const struct history_span *span = &q->span;
         const struct position end = span->end.pos;
         char text[POSITION_TEXT];
 

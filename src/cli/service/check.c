@@ -6,6 +6,7 @@
 #include "rollout/paths.h"
 #include "rollout/preview.h"
 #include "rollout/target.h"
+#include "txn/delegated.h"
 #include "txn/plan.h"
 #include "txn/tree_path.h"
 
@@ -51,6 +52,11 @@ static int check(const struct cli *cli, struct proposal *p, const struct definit
                 return cli_fail(cli, 0, "a service is not checked: %s", d->problem);
         if (!touches(p, d) || (!d->problem && !d->check))
                 return 0;
+        if (delegated_user(cli)) /* it needs a mount namespace, and may need root's keys */
+                return cli_fail(cli, 0,
+                                "only root can check the service %s beforehand; its runners check "
+                                "the change, and `coterie service wait %s` gives the result",
+                                d->name, d->name);
         if (d->problem)
                 return cli_fail(cli, CTL_FAILED,
                                 "%s; nothing was changed; correct that, or give --no-check",

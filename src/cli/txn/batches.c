@@ -6,6 +6,8 @@
  * mtimes of directories, which later transactions have disturbed. */
 #include "batches.h"
 
+#include "core/delegation.h"
+#include "delegated.h"
 #include "submit.h"
 
 #include <sys/stat.h>
@@ -23,31 +25,51 @@ struct batches {
         guint applied;
 };
 
+/* The daemon adds a check for each directory on the way to a user's entries. This counts those that
+ * the way to the previous entry does not have. */
+static size_t count_guards(const char *previous, const char *path) {
+        size_t n = 0;
+
+        while (*previous && *previous == *path)
+                previous++, path++;
+        for (; *path; path++)
+                n += *path == '/';
+        return n;
+}
+
 /* How many entries fit one transaction for certain, counted from the first or from the last. */
-static size_t fitting(const struct txn_entry *entries, size_t n, bool from_last) {
-        uint64_t content = 0, table = 0;
+static size_t fitting(const struct cli *cli, const struct txn_entry *entries, size_t n,
+                      bool from_last) {
+        const bool delegated = delegated_user(cli);
+        uint64_t content = 0, table = 0, paths = 0;
+        const char *previous = "";
         size_t i = 0;
 
-        for (; i < n && i < LIMIT_TXN_PATHS; i++) {
+        for (; i < n; i++) {
                 const struct txn_entry *e = &entries[from_last ? n - 1 - i : i];
                 content += blob_size(e->node.content);
                 table += strlen(e->path) + e->node.xattrs_len + ENTRY_BYTES;
-                if (i > 0 && (content > LIMIT_TXN_CONTENT || table > LIMIT_TXN_TABLE))
+                paths += 1 + (delegated ? count_guards(previous, e->path) : 0);
+                previous = e->path;
+                if (i > 0 && (paths > LIMIT_TXN_PATHS || content > LIMIT_TXN_CONTENT ||
+                              table > LIMIT_TXN_TABLE ||
+                              (delegated && content + table > DELEGATED_TXN_BYTES)))
                         break;
         }
         return i;
 }
 
-guint batches_count_first(const GArray *entries) {
-        return (guint)fitting((void *)entries->data, entries->len, false);
+guint batches_count_first(const struct cli *cli, const GArray *entries) {
+        return (guint)fitting(cli, (void *)entries->data, entries->len, false);
 }
 
 /* Returns the number of batches so far. */
-static guint add_batches(GArray *batches, const GArray *list, bool from_last) {
+static guint add_batches(const struct cli *cli, GArray *batches, const GArray *list,
+                         bool from_last) {
         const struct txn_entry *entries = (void *)list->data;
 
         for (size_t left = list->len; left > 0;) {
-                size_t n = fitting(entries, left, from_last);
+                size_t n = fitting(cli, entries, left, from_last);
                 left -= n;
                 struct batch b = {from_last ? entries + left : entries, n};
                 g_array_append_val(batches, b);
@@ -107,10 +129,10 @@ int batches_submit(const struct cli *cli, const GArray *entries, GHashTable *gon
                 e.set = TXN_SET_MTIME;
                 g_array_append_val(times, e);
         }
-        const guint puts_end = add_batches(all, puts, false);
-        const guint removals_end = add_batches(all, removals, true);
+        const guint puts_end = add_batches(cli, all, puts, false);
+        const guint removals_end = add_batches(cli, all, removals, true);
         (void)cli_fail(cli, 0, "too large for one transaction: using %u, each of them atomic",
-                       add_batches(all, times, false));
+                       add_batches(cli, all, times, false));
         int exit = submit_all(&b, puts_end, removals_end);
         return exit == 0 ? 0
                          : cli_fail(cli, exit,

@@ -6,7 +6,9 @@
 #include <glib.h>
 
 /* `entries`: struct txn_entry, in the order of txn_path_cmp. */
-guint batches_count_first(const GArray *entries); /* how many fit one transaction for certain */
+
+/* How many fit one transaction for certain. */
+guint batches_count_first(const struct cli *cli, const GArray *entries);
 /* `gone` has the paths of the directories that are deleted or replaced. Says on standard error that
  * it takes several transactions, and after a failure how far they got. Returns an exit status. */
 int batches_submit(const struct cli *cli, const GArray *entries, GHashTable *gone);

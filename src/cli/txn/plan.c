@@ -2,6 +2,7 @@
 #include "plan.h"
 
 #include "batches.h"
+#include "delegated.h"
 #include "mounted/mounted.h"
 #include "submit.h"
 
@@ -385,7 +386,7 @@ GArray *plan_entries(struct plan *p) {
 bool plan_may_split(struct plan *p) {
         g_autoptr(GArray) all = plan_entries(p);
 
-        return batches_count_first(all) < all->len;
+        return batches_count_first(p->cli, all) < all->len;
 }
 
 static int send_entries(struct plan *p, GArray *all, bool dry_run) {
@@ -400,6 +401,9 @@ static int send_entries(struct plan *p, GArray *all, bool dry_run) {
         txn_builder_init(&b);
         while (at < all->len && (r = txn_builder_add(&b, &entries[at])) == 0)
                 at++;
+        if (r == 0 && p->options.split && delegated_user(p->cli) &&
+            batches_count_first(p->cli, all) < all->len)
+                r = -E2BIG;
         if (r == -E2BIG && p->options.split)
                 return dry_run ? 0 : batches_submit(p->cli, all, p->gone);
         if (r < 0)
@@ -424,7 +428,7 @@ static int refuse_if_changed(struct plan *p) {
 /* If the caller has made changes itself, it is too late to refuse. */
 static int make_changes(struct plan *p, GArray *entries) {
         const bool begun = p->notes->len > 0;
-        const bool several_steps = begun || batches_count_first(entries) < entries->len;
+        const bool several_steps = begun || batches_count_first(p->cli, entries) < entries->len;
         int exit = begun ? 0 : submit_catch_up(p->cli) ?: refuse_if_changed(p);
 
         if (exit != 0 || (exit = send_entries(p, entries, false)) != 0)
@@ -455,7 +459,7 @@ static int change_nothing(struct plan *p, GArray *checks) {
 int plan_submit(struct plan *p) {
         g_autoptr(GArray) entries = plan_entries(p);
 
-        read_set_add_checks(p->read, entries);
+        read_set_add_checks(p->cli, p->read, entries);
         if (p->overlap && plan_count(p) == 0)
                 return change_nothing(p, entries);
         p->confirmed = !p->overlap || !read_set_needs_overlap(p->read);

@@ -66,7 +66,7 @@ static int entries_depth_first(const void *a, const void *b) {
                             ((const struct txn_entry *)b)->path);
 }
 
-void read_set_add_checks(struct read_set *s, GArray *entries) {
+void read_set_add_checks(const struct cli *cli, struct read_set *s, GArray *entries) {
         const guint changes = entries->len;
 
         for (guint i = 0; i < changes; i++) {
@@ -84,7 +84,7 @@ void read_set_add_checks(struct read_set *s, GArray *entries) {
                 if (x->guard == GUARD_NONE)
                         g_array_append_val(entries, check);
         }
-        g_array_set_size(entries, MAX_OF(changes, batches_count_first(entries)));
+        g_array_set_size(entries, MAX_OF(changes, batches_count_first(cli, entries)));
         for (guint i = changes; i < entries->len; i++) {
                 const char *path = g_array_index(entries, struct txn_entry, i).path;
                 ((struct read_path *)g_tree_lookup(s->paths, path))->guard = GUARD_CHECK;

@@ -31,7 +31,7 @@ void read_set_cover(struct read_set *s, struct subtree subtree);
 
 /* `entries`: struct txn_entry, sorted, each with its condition. Adds TXN_CHECK entries for the
  * other paths while one transaction has room; they borrow from the set. Call it once. */
-void read_set_add_checks(struct read_set *s, GArray *entries);
+void read_set_add_checks(const struct cli *cli, struct read_set *s, GArray *entries);
 bool read_set_needs_overlap(const struct read_set *s); /* the conditions do not suffice */
 
 enum suspicion {

@@ -9,6 +9,7 @@
 #include "forewarn.h"
 #include "mounted/mounted.h"
 #include "service/check.h"
+#include "txn/delegated.h"
 #include "txn/plan.h"
 #include "txn/read_only.h"
 #include "txn/submit.h"
@@ -341,6 +342,9 @@ static int cli_apply(struct cli *cli) {
         if (exit == 0)
                 exit = tree_path_open(cli, a.to, options, &root, &target);
         if (exit != 0 || !target)
+                return exit;
+        exit = delegated_check_path(cli, target, true);
+        if (exit != 0)
                 return exit;
         if (resolve_open(a.source, O_PATH | O_DIRECTORY, 0, &source, why) < 0)
                 return submit_fail_path(cli, CTL_FAILED, a.source, why);

@@ -4,6 +4,7 @@
 #include "forewarn.h"
 #include "mounted/mounted.h"
 #include "service/check.h"
+#include "txn/delegated.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
@@ -112,7 +113,8 @@ static int cli_put(struct cli *cli) {
         if (!path[1] || g_str_has_suffix(argument, "/"))
                 return submit_fail_path(cli, CTL_FAILED, argument, strerror(EISDIR));
         e.path = path;
-        exit = read_input(cli, &content) ?: plan_protect(cli, root, &e);
+        exit = delegated_check_path(cli, path, false);
+        exit = exit ?: read_input(cli, &content) ?: plan_protect(cli, root, &e);
         exit = exit ?: plan_put_mode(cli, root, &e);
         if (exit != 0)
                 return exit;

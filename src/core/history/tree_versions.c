@@ -111,6 +111,7 @@ void version_list_done(struct version_list *l) {
                 item_done(&l->items[i]);
         free(l->items);
         moved_paths_free(l->moved);
+        free(l->grants);
         *l = (struct version_list){0};
 }
 

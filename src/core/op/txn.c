@@ -110,6 +110,13 @@ void txn_builder_done(struct txn_builder *b) {
         enc_done(&b->payload);
 }
 
+static errint_t encode_stored(struct txn_builder *b, uint64_t size, const void *p, size_t stored) {
+        enc_varint(&b->table, size);
+        enc_varint(&b->table, stored);
+        enc_raw(&b->payload, p, stored);
+        return b->payload.err;
+}
+
 static errint_t encode_content(struct txn_builder *b, const struct blob *content) {
         size_t size = (size_t)blob_size(content), stored = size;
         cleanup_free uint8_t *raw = try_malloc(size + 1);
@@ -121,10 +128,7 @@ static errint_t encode_content(struct txn_builder *b, const struct blob *content
         errint_t r = compress_zstd(raw, size, &packed, &stored);
         if (r < 0 && r != -ENODATA)
                 return r;
-        enc_varint(&b->table, size);
-        enc_varint(&b->table, stored);
-        enc_raw(&b->payload, packed ? packed : raw, stored);
-        return b->payload.err;
+        return encode_stored(b, size, packed ? packed : raw, stored);
 }
 
 static errint_t encode_entry(struct txn_builder *b, const struct txn_entry *e) {
@@ -154,12 +158,14 @@ static errint_t encode_entry(struct txn_builder *b, const struct txn_entry *e) {
                 enc_timestamp(t, n->atime);
         if (e->set & TXN_SET_XATTRS)
                 enc_bytes(t, n->xattrs, n->xattrs_len);
+        if (e->set & TXN_SET_CONTENT && e->stored.len > 0)
+                return encode_stored(b, e->stored.raw_len, e->stored.data, e->stored.len);
         return e->set & TXN_SET_CONTENT ? encode_content(b, n->content) : 0;
 }
 
 errint_t txn_builder_add(struct txn_builder *b, const struct txn_entry *e) {
         bool carries = e->action == TXN_PUT && e->set & TXN_SET_CONTENT;
-        uint64_t size = carries ? blob_size(e->node.content) : 0;
+        uint64_t size = carries ? e->stored.raw_len + blob_size(e->node.content) : 0;
         size_t table_len = b->table.len, payload_len = b->payload.len;
 
         if (!entry_is_valid(e, size) || txn_path_cmp(b->last, e->path) >= 0)

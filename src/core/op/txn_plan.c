@@ -30,21 +30,32 @@ static int compare_path(const void *path, const void *entry) {
         return txn_path_cmp(path, ((const struct txn_path *)entry)->path);
 }
 
+/* Of the path up to `end`, which is at a slash or at its end. */
+static struct inode *inode_up_to(const struct tree *t, const char *path, const char *end) {
+        struct inode *in = inode_find(t, INO_ROOT);
+
+        for (const char *at = path; in && at < end && at[1];) {
+                struct op_name name = {at + 1, strcspn(at + 1, "/")};
+                in = child_of(t, in, name);
+                at += name.len + 1;
+        }
+        return in;
+}
+
+const struct inode *txn_path_inode(const struct tree *t, const char *path) {
+        return inode_up_to(t, path, path + strlen(path));
+}
+
 /* x is the last entry of the plan so far. Symlinks are not followed. */
 static void resolve(const struct tree *t, const struct txn_plan *p, struct txn_path *x) {
         const char *last = strrchr(x->path, '/');
-        struct inode *in = inode_find(t, INO_ROOT);
+        struct inode *in = inode_up_to(t, x->path, last);
         char parent[LIMIT_PATH];
 
         x->name = (struct op_name){last + 1, strlen(last + 1)};
         if (x->name.len == 0) {
                 x->old = in;
                 return;
-        }
-        for (const char *at = x->path; in && at < last;) {
-                struct op_name name = {at + 1, strcspn(at + 1, "/")};
-                in = child_of(t, in, name);
-                at += name.len + 1;
         }
         x->dir = in && inode_is_dir(in) ? in : NULL;
         x->old = child_of(t, x->dir, x->name);
@@ -74,7 +85,7 @@ static struct blob *content_of(const struct inode *in) {
         return inode_has_content(in) ? in->content : NULL;
 }
 
-static struct hash128 state_of(const struct inode *in) {
+struct hash128 txn_inode_state(const struct inode *in) {
         cleanup_free struct xattrs *visible = xattrs_without(in->xattrs, XATTRS_RESERVED);
 
         return txn_node_state(&(struct txn_node){.mode = in->mode,
@@ -86,14 +97,14 @@ static struct hash128 state_of(const struct inode *in) {
                                                  .content = content_of(in)});
 }
 
-static bool condition_holds(const struct txn_entry *e, const struct inode *old) {
+bool txn_condition_holds(const struct txn_entry *e, const struct inode *old) {
         switch (e->condition) {
         case TXN_IF_ABSENT:
                 return !old;
         case TXN_IF_SHA256:
                 return old && S_ISREG(old->mode) && has_sha256(old, e->sha256);
         case TXN_IF_STATE:
-                return old && hash128_equal(state_of(old), e->state);
+                return old && hash128_equal(txn_inode_state(old), e->state);
         case TXN_IF_ANY:
                 break;
         }
@@ -329,7 +340,7 @@ static bool needs_old_bytes(const struct txn_entry *e, const struct blob *old) {
 static errint_t plan_entry(struct apply *a, const struct txn_entry *e, struct txn_path *x) {
         if (x->old && blob_is_damaged(content_of(x->old)) && needs_old_bytes(e, x->old->content))
                 return apply_fatal(a, -ENODATA);
-        if (!condition_holds(e, x->old))
+        if (!txn_condition_holds(e, x->old))
                 return -ECANCELED;
         if (e->action == TXN_PUT) {
                 errint_t r = plan_put(a, e, x);
@@ -506,13 +517,13 @@ errint_t txn_list_wanted(const struct tree *t, const struct op *op, struct disca
 
         for (txn_reader_init(&reader, op); r == 0 && txn_next(&reader, &e);) {
                 struct txn_path *x = add_path(&plan, t, &e);
-                holds = holds && condition_holds(&e, x->old);
+                holds = holds && txn_condition_holds(&e, x->old);
                 if (e.action == TXN_CHECK || (e.action == TXN_DELETE && !x->old))
                         continue;
                 struct discarded_item *item = discarded_add(list);
                 *item = (struct discarded_item){.kind = e.action == TXN_PUT ? DISCARDED_ENTRY
                                                                             : DISCARDED_REMOVAL,
-                                                .contested = !condition_holds(&e, x->old),
+                                                .contested = !txn_condition_holds(&e, x->old),
                                                 .path = xstrdup(e.path),
                                                 .operation = OP_TXN,
                                                 .pos = list->pos,

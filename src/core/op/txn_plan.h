@@ -44,6 +44,10 @@ void txn_plan_done(struct txn_plan *p);
 /* Whether TXN_PUT changes an attribute of the existing inode. */
 bool txn_path_differs(const struct txn_path *x);
 
+const struct inode *txn_path_inode(const struct tree *t, const char *path); /* NULL: none */
+struct hash128 txn_inode_state(const struct inode *in);                     /* as txn_node_state */
+bool txn_condition_holds(const struct txn_entry *e, const struct inode *old);
+
 static inline bool xattrs_equal(const struct xattrs *a, const struct xattrs *b) {
         return xattrs_len(a) == xattrs_len(b) &&
                (!a || !b || memcmp(a->data, b->data, a->len) == 0);

@@ -192,11 +192,15 @@ static const char *line_fault(const struct rule_line *l) {
         return NULL;
 }
 
+bool rule_word_is_key(struct op_name word) {
+        return word.text[0] != '/' && memchr(word.text, '=', word.len);
+}
+
 static void parse_word(struct parser *p, struct rule_line *l, struct op_name word) {
         struct rule_set *set = p->set;
         const char *fault = NULL;
 
-        if (word.text[0] != '/' && memchr(word.text, '=', word.len)) {
+        if (rule_word_is_key(word)) {
                 fault = set_key(l, word);
         } else if (set->n_patterns == RULE_PATTERNS_MAX) {
                 fail(p, -E2BIG, word, "all rules together have at most 256 patterns");

@@ -127,6 +127,22 @@ bool pattern_is_literal(struct op_name pattern) {
         return true;
 }
 
+bool pattern_only_name(struct op_name pattern, char ret[LIMIT_NAME + 1]) {
+        struct scanner s = {pattern.text, pattern.text + pattern.len, NULL};
+        size_t len = 0;
+
+        while (s.p < s.end) {
+                if (*s.p == '{' || len == LIMIT_NAME)
+                        return false;
+                const struct token t = scan_token(&s);
+                if (t.kind != TOKEN_BYTE || t.byte == '\0' || t.byte == '/')
+                        return false;
+                ret[len++] = (char)t.byte;
+        }
+        ret[len] = '\0';
+        return true;
+}
+
 /* --- matching */
 
 /* at[i]: the pattern so far can match the first i bytes of the name. */

@@ -42,6 +42,7 @@ struct rule_set {
 /* rule_parse.c. The rules among the root's attributes, to be given to free(); NULL if there are
  * none. -EINVAL, -E2BIG. */
 errint_t rule_set_parse(const struct xattrs *x, struct rule_set **ret);
+bool rule_word_is_key(struct op_name word); /* of those after the kind; else it is a pattern */
 
 /* --- rule_pattern.c: patterns for one name.
  *
@@ -55,6 +56,8 @@ errint_t rule_set_parse(const struct xattrs *x, struct rule_set **ret);
 const char *pattern_fault(struct op_name pattern);               /* NULL: it is valid */
 bool pattern_match(struct op_name pattern, struct op_name name); /* the pattern must be valid */
 bool pattern_is_literal(struct op_name pattern);                 /* it matches only its own text */
+/* The one name that a valid pattern matches, which may have escapes. False: there are others. */
+bool pattern_only_name(struct op_name pattern, char ret[LIMIT_NAME + 1]);
 
 /* --- rule_place.c */
 

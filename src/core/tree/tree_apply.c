@@ -4,6 +4,7 @@
  * Errors and times are those that Linux's VFS and ext4 give, checks in their order. */
 #include "op/op_internal.h"
 #include "rule/rule_apply.h"
+#include "rule/rule_grant.h"
 #include "tree_internal.h"
 #include "history/tree_versions.h"
 
@@ -449,6 +450,7 @@ errint_t tree_apply(struct tree *t, const struct op *op, uint64_t seq, struct ch
         lock_after_apply(&a);
         mark_changed(t, changes, seq);
         versions_finish(&a);
+        grants_after_apply(&a);
         return apply_answer(&a, r, ret);
 }
 

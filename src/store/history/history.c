@@ -186,6 +186,8 @@ void history_capture(struct history *h, struct position pos) {
         h->captured_settings = history_holds_limits(h->holds, h->settings);
         timeline_free(h->captured_timeline);
         h->captured_timeline = timeline_copy(h->timeline);
+        history_floors_free(h->captured_floors);
+        h->captured_floors = history_floors_copy(h->floors);
         timeline_trim(h->timeline, h->captured_settings.history_age_max);
         h->urgent = h->fresh = false;
 }
@@ -195,6 +197,13 @@ bool history_hold(struct history *h, const char *path, bool held) {
                 return false;
         HOLD(h->config.home_lock);
         return history_holds_set(h->holds, path, held);
+}
+
+bool history_floor(struct history *h, struct hash128 stamp, struct history_mark *ret) {
+        if (!h)
+                return false;
+        HOLD(&h->lock);
+        return history_floors_find(h->floors, stamp, ret);
 }
 
 uint64_t history_size(struct history *h) {

@@ -142,6 +142,7 @@ errint_t history_db_drop(struct home *h) {
         return home_exec(h, "DROP TABLE IF EXISTS history_paths;"
                             "DROP TABLE IF EXISTS history_timeline;"
                             "DROP TABLE IF EXISTS history_usage;"
+                            "DROP TABLE IF EXISTS history_floors;"
                             "DROP TABLE IF EXISTS history_versions;"
                             "DROP TABLE IF EXISTS history_contents;"
                             "DROP TABLE IF EXISTS history_extents");
@@ -345,6 +346,42 @@ errint_t history_db_put_timeline(struct home *h, struct position end, const stru
         QUERY(q, h, PUT_TIMELINE);
         enc_init(&e, HISTORY_VALUE_MAX);
         history_timeline_encode(end, t, &e);
+        bind_value(&q, &e);
+        return run(&q);
+}
+
+/* --- the floors. Few trees have any, so these statements are not kept. */
+
+errint_t history_db_get_floors(struct home *h, struct position end, struct history_floors **ret) {
+        CLEANUP(statement_end) sqlite3_stmt *st = NULL;
+        struct query q = {.home = h};
+        size_t n = 0;
+
+        if (sqlite3_table_column_metadata(h->db, NULL, "history_floors", NULL, NULL, NULL, NULL,
+                                          NULL, NULL) != SQLITE_OK)
+                return -ENOENT;
+        q.error = prepare(h, "SELECT data FROM history_floors", &st);
+        q.st = st;
+        errint_t r = fetch(&q);
+        if (r < 0)
+                return r;
+        const void *p = column(&q, 0, &n);
+        return history_floors_decode(p, n, end, ret);
+}
+
+errint_t history_db_put_floors(struct home *h, struct position end,
+                               const struct history_floors *floors) {
+        CLEANUP(enc_done) struct enc e = {0};
+        CLEANUP(statement_end) sqlite3_stmt *st = NULL;
+        struct query q = {.home = h};
+
+        q.error = home_exec(h, "CREATE TABLE IF NOT EXISTS history_floors"
+                               "(id INTEGER PRIMARY KEY, data BLOB)");
+        if (q.error == 0)
+                q.error = prepare(h, "INSERT OR REPLACE INTO history_floors VALUES(0, ?1)", &st);
+        q.st = st;
+        enc_init(&e, HISTORY_VALUE_MAX);
+        history_floors_encode(floors, end, &e);
         bind_value(&q, &e);
         return run(&q);
 }

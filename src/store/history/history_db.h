@@ -2,6 +2,7 @@
  * home_lock, and has begun a transaction for whatever writes. */
 #pragma once
 
+#include "history_floors.h"
 #include "history_usage.h"
 #include "home/home.h"
 
@@ -42,6 +43,11 @@ errint_t history_db_put_usage(struct home *h, const struct history_meta *m,
 bool history_db_has_timeline(struct home *h);
 errint_t history_db_get_timeline(struct home *h, struct position *ret_end, struct timeline **ret);
 errint_t history_db_put_timeline(struct home *h, struct position end, const struct timeline *t);
+
+/* The floors' table is optional. Errors as history_floors_decode; -ENOENT. */
+errint_t history_db_get_floors(struct home *h, struct position end, struct history_floors **ret);
+errint_t history_db_put_floors(struct home *h, struct position end,
+                               const struct history_floors *floors);
 
 /* -ENOENT: there is no such row. */
 errint_t history_db_get_entry(struct home *h, const char *path, struct history_entry *ret);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/hold.h"
+#include "history_floors.h"
 #include "history_holds.h"
 #include "history_rows.h"
 #include "history_skew.h"
@@ -113,6 +114,7 @@ struct history {
         struct timeline *timeline;
         struct timeline *later_skews; /* until replay reaches them; NULL: none */
         struct skew_reports *skew_reports;
+        struct history_floors *floors;
         GPtrArray *batches;              /* oldest first; the last one is open */
         struct enc version, temp_states; /* buffers, kept between operations */
         struct saves *saves;
@@ -124,6 +126,7 @@ struct history {
         GPtrArray *captured; /* the first of `batches` */
         struct settings captured_settings;
         struct timeline *captured_timeline;
+        struct history_floors *captured_floors;
 
         /* protected by home_lock: */
         bool unowned;   /* the tables' extents are not marked as used */
@@ -158,7 +161,6 @@ void history_reset(struct history *h);        /* drops all versions up to h->end
 struct history_backlog history_backlog_locked(const struct history *h);
 /* Adds what a batch says of the span, and drops gaps that are before it. */
 void history_span_add(struct history_span *span, const struct batch *b);
-void history_span_begin_at(struct history_span *span, struct history_mark begin);
 
 /* history_clock.c. The first three need the history's lock. */
 void history_observe_clock(struct history *h);

@@ -53,12 +53,25 @@ void rules_command(const struct command_targets *t, struct ctl_call *c);
  * only checked against this node's tree. */
 void txn_command(const struct command_targets *t, struct ctl_call *c);
 
+/* `delegated-txn` is the same for a member of the control group, whose bytes follow in a frame. It
+ * is refused unless core/delegation.h admits it. */
+void delegated_txn_command(const struct command_targets *t, struct ctl_call *c);
+
+/* `delegation PATH DIRECTORY` fails unless the caller may use PATH. If a rule is missing, the
+ * message names one for DIRECTORY. */
+void delegation_command(const struct command_targets *t, struct ctl_call *c);
+
 /* `catch-up` sends this node's gathered writes, and is answered when the node shows every change
  * that had returned on any node before. It changes nothing, but needs a quorum. At feature level 1
  * it only sends the writes. */
 void catch_up_command(const struct command_targets *t, struct ctl_call *c);
+/* The same as a step of another command. `done` is called on any thread: with true, or with false
+ * after the call was answered. */
+void catch_up_then(const struct command_targets *t, struct ctl_call *c,
+                   void (*done)(void *ctx, bool succeeded), void *ctx);
 
 /* `events [SINCE]` answers at once with the change feed's lines after that position, if one is
  * given, and a last line of JSON: "position" is the next SINCE, "complete" is false if lines were
- * left out, and "node" and "pid" are those that the caller's own events have. */
+ * left out, and "node" and "pid" are those that the caller's own events have. A member of the
+ * control group gets only the events of permitted paths. */
 void events_command(const struct command_targets *t, struct ctl_call *c);

@@ -15,4 +15,5 @@ struct history_server *history_server_new(const struct cluster *cluster, struct 
 /* For a database that has been replaced. The old history must stay valid. */
 void history_server_set(struct history_server *s, struct history *history);
 void history_server_free(struct history_server *s);
-void history_command(struct history_server *s, struct ctl_call *c); /* on the control thread */
+struct history *history_server_history(struct history_server *s); /* the present one; any thread */
+void history_command(struct history_server *s, struct ctl_call *c); /* as a command runs */

@@ -103,8 +103,8 @@ struct txn_builder {
 };
 void txn_builder_init(struct txn_builder *b);
 void txn_builder_done(struct txn_builder *b);
-/* Copies and compresses. After -EINVAL (a bad entry, or not in order) and -E2BIG (beyond
- * LIMIT_TXN_*), the builder is unchanged. */
+/* Copies and compresses; a decoded entry's content stays as it is stored. After -EINVAL (a bad
+ * entry, or not in order) and -E2BIG (beyond LIMIT_TXN_*), the builder is unchanged. */
 errint_t txn_builder_add(struct txn_builder *b, const struct txn_entry *e);
 /* Sets kind, txn and payload of the operation, which then point into the builder. Call it once. */
 errint_t txn_builder_finish(struct txn_builder *b, struct op *op);

@@ -8,6 +8,7 @@
 #include "core/blob.h"
 #include "core/timestamp.h"
 
+struct grant_stamps;
 struct moved_paths;
 struct settings;
 struct tree;
@@ -57,6 +58,9 @@ struct version_list {
         struct version_item *items;
         size_t n, cap;
         struct moved_paths *moved; /* more items, if a large directory was renamed */
+        /* If they may have changed (core/delegation.h). This is filled even while history is off.
+         */
+        struct grant_stamps *grants;
 };
 void version_list_done(struct version_list *l);
 

@@ -20,5 +20,7 @@ errint_t ctl_ask(int fd, size_t n, const char *const *words, struct ctl_result *
 errint_t ctl_send(int fd, size_t n, const char *const *words);
 /* The same with a descriptor, for what is too large for a request. */
 errint_t ctl_send_attached(int fd, size_t n, const char *const *words, int attached);
+/* The same with a frame of data, for a command that takes one. */
+errint_t ctl_send_data(int fd, size_t n, const char *const *words, const void *data, size_t len);
 /* The next reply, where a request has more than one. */
 errint_t ctl_next(int fd, struct ctl_result *ret);

@@ -12,6 +12,7 @@
  *   known PATH                    whether PATH or anything below it has a history
  *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on;
  *                                 none if it is gone, with HISTORY_DAMAGED_TEXT if by damage
+ *   content-of PATH INO SIZE CHECK AT OFFSET    the same, if PATH had that state at AT
  *   hold PATH, release PATH       suspend pruning for a revert, or end that; {"changed": BOOL}
  *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts
@@ -24,6 +25,8 @@
  *                                 A fresh request also covers files that were saved after its time,
  *                                 by a rollout that its command has been waiting for
  *   erased REQUEST FAILURE SERVICES    its answer; those services have an old content installed
+ *
+ * Members of the control group may ask the first seven, `content-of` and `several`.
  *
  * The first seven answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
  * then items, each a u8 kind, bytes path, and what its kind says. */

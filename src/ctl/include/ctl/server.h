@@ -1,5 +1,5 @@
 /* server.h: the control socket: one thread that accepts, reads requests, runs commands and writes answers. Root and the daemon's own user may
- * ask for everything. A group may be let in as well, as readers, who are answered what its commands allow in so many words (ctl_command.reads) and nothing
+ * ask for everything. A group may be let in as well, as readers, who are answered what its commands allow in so many words (ctl_command.reads and .delegates) and nothing
  * else. Who is who say the peer's credentials; the socket's mode keeps out the others besides.
  *
  * A command runs on the server's thread and must not wait: it answers at once, or keeps the call and answers later from any thread.
@@ -27,6 +27,8 @@ struct ctl_peer { /* who connected */
 };
 struct ctl_peer ctl_call_peer(const struct ctl_call *c);
 int ctl_call_attachment(const struct ctl_call *c); /* the descriptor that came with the request, borrowed; -1: none */
+const uint8_t *ctl_call_data(const struct ctl_call *c, size_t *ret_len); /* see takes_data; borrowed; NULL: none */
+void ctl_call_deny(struct ctl_call *c); /* answers that readers may not ask this */
 /* Exactly once per call, from any thread; the call is gone then. body may be NULL. message: one line, "" for none. */
 void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *message, const void *body, size_t len);
 void ctl_call_fail(struct ctl_call *c, enum ctl_status status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
@@ -41,6 +43,10 @@ struct ctl_command {
         const char *usage; /* "set NAME=VALUE…" */
         void (*run)(struct ctl_call *c);
         const char *reads; /* what readers may ask of it: NULL nothing, "" everything, else only with this as its first word */
+        /* Likewise, what the command judges by itself for a reader (core/delegation.h). Of all
+         * readers together, it has one such call at a time, until that is answered. */
+        const char *delegates;
+        bool takes_data; /* such a request is followed by a frame of up to CTL_DATA_MAX bytes */
 };
 struct ctl_server_config {
         const char *path; /* of the socket; a stale one is replaced: the caller holds the run directory's lock */

@@ -71,6 +71,9 @@ struct history_span {
         size_t n_gaps;
 };
 
+/* Moves the beginning forward, and drops the gaps before it. */
+void history_span_begin_at(struct history_span *span, struct history_mark begin);
+
 /* A history's positions ascend, but a takeover can move the tree to an earlier one. The history
  * then calls that state by the epoch in which the node took it over, as `coterie status` does. This
  * is its name for a position that the tree has, or gets next, while the history ends at `end`. */
@@ -123,6 +126,10 @@ struct history *store_history(struct store *s);
 /* Suspends pruning, except on a full disk, while a revert of `path` is unfinished; or ends that.
  * See history/history_holds.h. False: it changed nothing. */
 bool history_hold(struct history *h, const char *path, bool held);
+/* Since when this node knows the grant with that stamp (core/delegation.h) to have been in force
+ * without a break. False: it is not, as far as operations are recorded. It waits for no disk, and
+ * also works while history is off. */
+bool history_floor(struct history *h, struct hash128 stamp, struct history_mark *ret);
 /* About what counts against history_bytes_max, with the versions that wait for a checkpoint. */
 uint64_t history_size(struct history *h);
 

@@ -1,0 +1,160 @@
+/* scope.c: see scope.h. */
+#include "scope.h"
+
+#include "base/log.h"
+
+#include <glib.h>
+#include <inttypes.h>
+
+#define NAME_SHOWN 32u /* of a directory's name, in that of a rule */
+
+struct scope {
+        struct shared_state *state;
+        struct history *history;
+        uint32_t uid;
+        struct delegation *delegation;
+        struct {
+                bool known;
+                struct history_mark since;
+        } floors[RULE_PATTERNS_MAX];
+};
+
+struct scope *scope_new(struct shared_state *state, struct history *history, uint32_t uid) {
+        struct scope *s = NEW(struct scope);
+
+        s->state = state;
+        s->history = history;
+        s->uid = uid;
+        s->delegation = delegation_new(shared_state_read(state)->tree, uid);
+        shared_state_done_read(state);
+        for (size_t i = 0; i < delegation_count(s->delegation); i++) {
+                const struct grant *g = delegation_grant(s->delegation, i);
+                s->floors[i].known = g->verdict == DELEGATION_PERMITTED &&
+                                     history_floor(history, g->stamp, &s->floors[i].since);
+        }
+        return s;
+}
+
+void scope_free(struct scope *s) {
+        if (s)
+                delegation_free(s->delegation);
+        free(s);
+}
+
+const struct delegation *scope_delegation(const struct scope *s) {
+        return s->delegation;
+}
+
+bool scope_floor(const struct scope *s, size_t grant, struct history_mark *ret) {
+        if (s->floors[grant].known)
+                *ret = s->floors[grant].since;
+        return s->floors[grant].known;
+}
+
+bool scope_shows(const struct scope *s, const char *path, size_t len, struct position pos) {
+        g_autofree char *whole = g_strndup(path, len);
+        const struct judgement j = delegation_judge(s->delegation, whole);
+        struct history_mark floor;
+
+        return j.verdict == DELEGATION_PERMITTED && scope_floor(s, j.grant, &floor) &&
+               position_cmp(pos, floor.pos) > 0;
+}
+
+/* The history lags behind the tree by at most one operation. So a grant that was changed and then
+ * restored has a new floor, or none. */
+bool scope_still_holds(const struct scope *s) {
+        CLEANUP(scope_freep) struct scope *now = scope_new(s->state, s->history, s->uid);
+
+        if (delegation_count(now->delegation) != delegation_count(s->delegation))
+                return false;
+        for (size_t i = 0; i < delegation_count(s->delegation); i++) {
+                if (!s->floors[i].known)
+                        continue;
+                if (!now->floors[i].known ||
+                    !hash128_equal(delegation_grant(now->delegation, i)->stamp,
+                                   delegation_grant(s->delegation, i)->stamp) ||
+                    position_cmp(now->floors[i].since.pos, s->floors[i].since.pos) != 0)
+                        return false;
+        }
+        return true;
+}
+
+/* --- refusals */
+
+static bool is_plain(char c) {
+        return g_ascii_isalnum(c) || c == '.' || c == '_' || c == '-';
+}
+
+/* The command that hands over that directory. Its pattern matches nothing else, and needs only
+ * single quotes. */
+static char *command_for(const char *directory, struct ctl_peer user) {
+        g_autoptr(GString) name = g_string_new(NULL), pattern = g_string_new(NULL);
+
+        if (txn_path_check(directory) < 0 || !directory[1])
+                directory = "DIRECTORY";
+        for (const char *c = directory; *c; c++) {
+                if (is_plain(*c) || *c == '/')
+                        g_string_append_c(pattern, *c);
+                else
+                        g_string_append_printf(pattern, "\\x%02x", (unsigned char)*c);
+                if (*c == '/')
+                        g_string_truncate(name, 0);
+                else if (is_plain(*c) && name->len < NAME_SHOWN)
+                        g_string_append_c(name, *c);
+        }
+        const char *quote = strchr(pattern->str, '\\') ? "'" : "";
+        return g_strdup_printf("coterie rule add user-%" PRIu32 "-%s mode %s%s%s owner=%" PRIu32
+                               " group=%" PRIu32 " --fix",
+                               user.uid, name->str, quote, pattern->str, quote, user.uid, user.gid);
+}
+
+static char *lack_of_rule(const struct delegation *d, const char *directory, struct ctl_peer user) {
+        g_autofree char *command = command_for(directory, user);
+        char quoted[512];
+
+        if (delegation_count(d) == 0)
+                return g_strdup_printf("is not in a directory of yours; root can hand one over "
+                                       "with: %s",
+                                       command);
+        const char *top = delegation_grant(d, 0)->top;
+        return g_strdup_printf("is not in a directory of yours, such as %s; root can hand one over "
+                               "with: %s",
+                               log_quote(top, strlen(top), quoted, sizeof(quoted)), command);
+}
+
+static const char *cause_of(enum delegation_verdict verdict) {
+        switch (verdict) {
+        case DELEGATION_NO_TOP:
+                return "is no directory; root must create the directory that the rule hands over";
+        case DELEGATION_NOT_ROOTS:
+                return "lies above your directory, so it must belong to root, be searchable by "
+                       "all, be writable by nobody else, and have no ACL; root can correct that";
+        case DELEGATION_EXCLUDED:
+                return "is not yours, since a rule gives it another owner, restricts its owner's "
+                       "permissions, or makes it a lock; see `coterie rule list`";
+        case DELEGATION_LOSES_TOP:
+                return "is the directory that was handed over; only root can remove or replace it";
+        case DELEGATION_DEVICE:
+                return "would be a device; only root can make one";
+        case DELEGATION_ROOTS_XATTR:
+                return "has or would get an xattr that only root can set; you can use ACLs and "
+                       "user.*";
+        case DELEGATION_INVALID_ACL:
+                return "would get an invalid ACL";
+        case DELEGATION_TOO_LARGE:
+                return "with the paths before it " DELEGATED_TXN_TOO_LARGE;
+        default:
+                UNREACHABLE();
+        }
+}
+
+void scope_refuse(struct ctl_call *c, const struct delegation *d, const char *path,
+                  const char *directory, struct judgement judgement) {
+        g_autofree char *cause = judgement.verdict == DELEGATION_NO_RULE
+                                         ? lack_of_rule(d, directory, ctl_call_peer(c))
+                                         : g_strdup(cause_of(judgement.verdict));
+        char quoted[1024];
+
+        ctl_call_fail(c, CTL_FAILED, "permission denied: %s %s",
+                      log_quote(path, judgement.fault_len, quoted, sizeof(quoted)), cause);
+}

@@ -1,0 +1,228 @@
+/* delegation_txn.c: admits a user's transaction; see core/delegation.h.
+ *
+ * Apply trusts a transaction as it trusts root. So all that the kernel would refuse to the user on
+ * the mount is refused here, before anything is said about a path's state. */
+#include "op/txn_plan.h"
+#include "rule_grant.h"
+
+#include "base/acl.h"
+
+#include <glib.h>
+
+#define XATTR_USER    "user."
+#define XATTR_TRUSTED "trusted."
+
+/* --- xattrs */
+
+struct xattr {
+        struct op_name name;
+        const uint8_t *value;
+        size_t len;
+};
+
+static struct dec xattrs_begin(const uint8_t *xattrs, size_t len) {
+        struct dec d;
+
+        dec_init(&d, xattrs, len);
+        return d;
+}
+
+static bool xattrs_next(struct dec *d, struct xattr *ret) {
+        if (dec_left(d) == 0)
+                return false;
+        ret->name.text = (const char *)dec_bytes(d, LIMIT_XATTR_NAME, &ret->name.len);
+        ret->value = dec_bytes(d, LIMIT_XATTR_VALUE, &ret->len);
+        return d->err == 0;
+}
+
+static bool is_in(const struct xattr *x, const char *prefix) {
+        return x->name.len > strlen(prefix) && memcmp(x->name.text, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_named(const struct xattr *x, const char *name) {
+        return x->name.len == strlen(name) && memcmp(x->name.text, name, x->name.len) == 0;
+}
+
+/* Whether the owner of an inode with that mode could set it. */
+static enum delegation_verdict judge_xattr(const struct xattr *x, uint32_t mode) {
+        if (is_in(x, XATTR_USER) && (S_ISREG(mode) || S_ISDIR(mode)))
+                return DELEGATION_PERMITTED;
+        if (!(is_named(x, ACL_ACCESS) && !S_ISLNK(mode)) &&
+            !(is_named(x, ACL_DEFAULT) && S_ISDIR(mode)))
+                return DELEGATION_ROOTS_XATTR;
+        return acl_check(x->value, x->len) == 0 ? DELEGATION_PERMITTED : DELEGATION_INVALID_ACL;
+}
+
+static enum delegation_verdict judge_xattrs(const uint8_t *xattrs, size_t len, uint32_t mode) {
+        enum delegation_verdict verdict = DELEGATION_PERMITTED;
+        struct dec d = xattrs_begin(xattrs, len);
+        struct xattr x;
+
+        while (verdict == DELEGATION_PERMITTED && xattrs_next(&d, &x))
+                verdict = judge_xattr(&x, mode);
+        return verdict;
+}
+
+static bool has_unreadable_xattr(const struct inode *in) {
+        struct dec d = xattrs_begin(in->xattrs ? in->xattrs->data : NULL, xattrs_len(in->xattrs));
+        struct xattr x;
+
+        while (xattrs_next(&d, &x))
+                if (is_in(&x, XATTR_TRUSTED))
+                        return true;
+        return false;
+}
+
+void delegation_readable_xattrs(const uint8_t *xattrs, size_t len, struct enc *e) {
+        struct dec d = xattrs_begin(xattrs, len);
+        struct xattr x;
+
+        while (xattrs_next(&d, &x)) {
+                if (is_in(&x, XATTR_TRUSTED))
+                        continue;
+                enc_bytes(e, x.name.text, x.name.len);
+                enc_bytes(e, x.value, x.len);
+        }
+}
+
+/* --- judging */
+
+/* What the user cannot replace, the user cannot rid of root's xattrs either. */
+static enum delegation_verdict judge_top(const struct txn_entry *e, const struct inode *top) {
+        if (e->action == TXN_DELETE || (e->action == TXN_PUT && !S_ISDIR(e->node.mode)))
+                return DELEGATION_LOSES_TOP;
+        if (e->set & TXN_SET_XATTRS && top->xattrs)
+                return judge_xattrs(top->xattrs->data, top->xattrs->len, top->mode);
+        return DELEGATION_PERMITTED;
+}
+
+static enum delegation_verdict judge_entry(const struct tree *t, const struct grant *g,
+                                           const struct txn_entry *e) {
+        const struct inode *old = txn_path_inode(t, e->path);
+
+        if (S_ISBLK(e->node.mode) || S_ISCHR(e->node.mode))
+                return DELEGATION_DEVICE;
+        if (e->condition == TXN_IF_STATE && old && has_unreadable_xattr(old))
+                return DELEGATION_ROOTS_XATTR; /* the answer would test a guess at its value */
+        const enum delegation_verdict verdict =
+                judge_xattrs(e->node.xattrs, e->node.xattrs_len, e->node.mode);
+        if (verdict == DELEGATION_PERMITTED && strcmp(e->path, g->top) == 0)
+                return judge_top(e, old);
+        return verdict;
+}
+
+static bool is_bare_check(const struct txn_entry *e) {
+        return strcmp(e->path, "/") == 0 && e->action == TXN_CHECK && e->condition == TXN_IF_ANY;
+}
+
+static errint_t refuse(const struct txn_entry *e, struct judgement judgement,
+                       struct delegation_refusal *ret) {
+        ret->judgement = judgement;
+        ret->entry = (struct txn_entry){
+                .action = e->action, .condition = e->condition, .node.mode = e->node.mode};
+        (void)g_strlcpy(ret->path, e->path, sizeof(ret->path));
+        return -EPERM;
+}
+
+static errint_t refuse_for(const struct txn_entry *e, enum delegation_verdict verdict,
+                           struct delegation_refusal *ret) {
+        return refuse(e, (struct judgement){verdict, .fault_len = strlen(e->path)}, ret);
+}
+
+/* Each TXN_IF_SHA256 makes all members read a whole file while other operations wait. */
+static errint_t judge_all(const struct delegation *d, const struct tree *t, const struct op *op,
+                          struct delegation_refusal *ret) {
+        struct txn_reader reader;
+        struct txn_entry e;
+        uint64_t bytes = 0;
+        unsigned checksums = 0;
+
+        for (txn_reader_init(&reader, op); txn_next(&reader, &e);) {
+                if (is_bare_check(&e))
+                        continue;
+                struct judgement j = delegation_judge(d, e.path);
+                if (j.verdict == DELEGATION_PERMITTED)
+                        j.verdict = judge_entry(t, delegation_grant(d, j.grant), &e);
+                if (j.verdict != DELEGATION_PERMITTED)
+                        return refuse(&e, j, ret);
+                bytes += strlen(e.path) + e.stored.raw_len;
+                checksums += e.condition == TXN_IF_SHA256;
+                if (bytes > DELEGATED_TXN_BYTES || checksums > 1)
+                        return refuse_for(&e, DELEGATION_TOO_LARGE, ret);
+        }
+        return 0;
+}
+
+/* --- guarding */
+
+static void require_present_state(struct txn_entry *e, const struct inode *in) {
+        e->condition = in ? TXN_IF_STATE : TXN_IF_ABSENT;
+        if (in)
+                e->state = txn_inode_state(in);
+}
+
+/* Adds a check for each directory above the path that comes after the builder's last entry. The
+ * earlier ones are entries already. */
+static errint_t guard_way(const struct tree *t, const char *path, struct txn_builder *b) {
+        char above[LIMIT_PATH];
+        size_t known = 0;
+
+        while (b->last[known] && b->last[known] == path[known])
+                known++;
+        for (const char *slash = path + known; (slash = strchr(slash, '/')); slash++) {
+                const size_t len = MAX_OF((size_t)(slash - path), strlen("/"));
+                memcpy(above, path, len);
+                above[len] = '\0';
+                if (txn_path_cmp(b->last, above) >= 0)
+                        continue;
+                struct txn_entry check = {.path = above, .action = TXN_CHECK};
+                require_present_state(&check, txn_path_inode(t, above));
+                errint_t r = txn_builder_add(b, &check);
+                if (r < 0)
+                        return r;
+        }
+        return 0;
+}
+
+/* A rule that is removed meanwhile would no longer force these. */
+static void force_owner(const struct rule_set *rules, struct txn_entry *e) {
+        const struct rule_place place = place_of_path(rules, e->path);
+        const struct rule_attrs attrs =
+                place_force(&place, (struct rule_attrs){.mode = e->node.mode});
+
+        e->node.mode = attrs.mode;
+        e->node.uid = attrs.uid;
+        e->node.gid = attrs.gid;
+        e->set |= TXN_SET_UID | TXN_SET_GID;
+}
+
+/* A state that does not hold now could be the one that root gives the path later. Only a file that
+ * is written without a condition may change meanwhile, as it may for root. */
+static errint_t add_guarded(const struct delegation *d, const struct tree *t, struct txn_entry e,
+                            struct txn_builder *b, struct delegation_refusal *ret) {
+        const struct inode *old = txn_path_inode(t, e.path);
+
+        if (e.condition != TXN_IF_SHA256 && !txn_condition_holds(&e, old))
+                return refuse_for(&e, DELEGATION_CONDITION, ret);
+        if (e.condition == TXN_IF_ANY && S_ISDIR(e.node.mode) && old && !inode_is_dir(old))
+                return refuse_for(&e, DELEGATION_CONDITION, ret); /* a state would allow that */
+        if (e.condition == TXN_IF_ANY && (S_ISDIR(e.node.mode) || e.action != TXN_PUT))
+                require_present_state(&e, old);
+        if (e.action == TXN_PUT)
+                force_owner(delegation_rules(d), &e);
+        errint_t r = e.path[1] ? guard_way(t, e.path, b) : 0;
+        if (r == 0)
+                r = txn_builder_add(b, &e);
+        return r == -E2BIG ? refuse_for(&e, DELEGATION_TOO_LARGE, ret) : r;
+}
+
+errint_t delegation_admit(const struct delegation *d, const struct tree *t, const struct op *op,
+                          struct txn_builder *into, struct delegation_refusal *ret_refusal) {
+        errint_t r = judge_all(d, t, op, ret_refusal);
+        struct txn_reader reader;
+        struct txn_entry e;
+
+        for (txn_reader_init(&reader, op); r == 0 && txn_next(&reader, &e);)
+                r = add_guarded(d, t, e, into, ret_refusal);
+        return r;
+}
