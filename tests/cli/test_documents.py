@@ -185,10 +185,10 @@ def shown(lines):
 
 
 def manual():
-    """package.guide, package.pacemaker and package.recipes run every block of the pages that are left out here."""
+    """package.guide, package.pacemaker, package.recipes and cli.writes.delegation run every block of the pages that are left out here."""
     pages = {*ROOT.glob('docs/*.md'), *ROOT.glob('docs/*/*.md')}
     return [ROOT / 'README.md', *sorted(pages - {ROOT / 'docs/guide/services.md', ROOT / 'docs/guide/direct.md', ROOT / 'docs/guide/pacemaker.md',
-                                                 ROOT / 'docs/guide/recipes.md'})]
+                                                 ROOT / 'docs/guide/recipes.md', ROOT / 'docs/guide/delegation.md'})]
 
 
 def all_shown():

@@ -19,6 +19,7 @@ group_options(__name__, tier='quick', labels=['asan'])
 
 NOBODY, OWN, GROUP, OTHER = 65534, 65533, 4242, 4243
 LOOKS = {('status',), ('metrics',), ('locks',), ('get',), ('log', 'read'), ('node', 'get')}
+DELEGATED = ['delegated-txn', 'delegation', 'catch-up', 'events', 'history']  # cli.writes.delegation tries these
 REFUSED = 'permission denied: members of the control group cannot use this command (run as root)'
 
 
@@ -131,7 +132,8 @@ def every_other_command_is_refused(t):
     """Each command of the daemon, with every first word that its usage has: what is not named here must not be answered, also what is new."""
     d = daemon(t)
     source = (Path(__file__).resolve().parents[2] / 'src/admin/commands.c').read_text()
-    table = re.findall(r'\{"(\w+)", (\d+), [^"]*"([^"]*)", \w+, (NULL|"\w*")\}', source[source.index('daemon_commands[] = {'):])
+    table = re.findall(r'\{"(\w+)", (\d+), [^"]*"([^"]*)", \w+, (NULL|"\w*")(?:, "list")?\}', source[source.index('daemon_commands[] = {'):])
+    eq(re.findall(r'\{"([\w-]+)",.*, NULL, ""', source), DELEGATED)
     eq(len(table) >= 14, True, table)
     before = d.counters()['operations']
     answered = set()

@@ -102,6 +102,11 @@ char *row_other_path(const struct row *row) {
         return v->other_len > 1 && !row->temporary ? g_strndup(v->other, v->other_len) : NULL;
 }
 
+bool row_hides_other_path(const struct row *row) {
+        return row->version.what & (VERSION_MOVED_IN | VERSION_MOVED_OUT) &&
+               row->version.other_len == 0 && !row->temporary;
+}
+
 char *row_source(const struct row *row) {
         return row->version.what & VERSION_MOVED_IN ? row_other_path(row) : NULL;
 }
@@ -114,6 +119,8 @@ char *row_change_text(const struct session *s, const struct row *row) {
 
         if (other)
                 g_string_append_printf(text, " %s%s", s->mountpoint, other);
+        if (row_hides_other_path(row))
+                g_string_append(text, " a path that is not yours");
         for (size_t i = 0; !other && i < ARRAY_LEN(row_aspects); i++) {
                 if (!(row->version.what & row_aspects[i].bit))
                         continue;

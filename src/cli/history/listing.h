@@ -39,4 +39,6 @@ extern const struct row_aspect {
 const char *row_kind_text(const struct row *row);
 char *row_other_path(const struct row *row); /* of a rename, else NULL; g_free it */
 char *row_source(const struct row *row);     /* the same, only if it was renamed from there */
+/* A rename to or from a path that the daemon does not show to this user. */
+bool row_hides_other_path(const struct row *row);
 char *row_change_text(const struct session *s, const struct row *row); /* g_free it */

@@ -24,7 +24,7 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(db, OPTION_TEXT, "db", "", 1, OPTION_TEXT_MAX, NULL, "the database file; PATH-oplog and PATH-content are stored next to it")             \
         X(mount_at, OPTION_TEXT, "mountpoint", "", 0, OPTION_TEXT_MAX, NULL, "the mount point, unless given on the command line")             \
         X(run_dir, OPTION_TEXT, "run_dir", RUN_DIR_SYSTEM, 1, RUN_DIR_MAX, NULL, "directory for the control socket and the pid file; $XDG_RUNTIME_DIR/coterie for users who cannot write to the default") \
-        X(control_group, OPTION_GROUP, "control_group", "", 0, GROUP_NONE, NULL, "group whose members get read-only access to the daemon; empty: none") \
+        X(control_group, OPTION_GROUP, "control_group", "", 0, GROUP_NONE, NULL, "group whose members may look at the daemon, and use directories that a rule gives them; empty: none") \
         X(source, OPTION_TEXT, "source", "coterie", 1, 255, NULL, "the name shown as the source in /proc/mounts")                          \
         X(node, OPTION_NUMBER, "node", "1", 1, UINT32_MAX, NULL, "node id in standalone mode")                                            \
         X(group, OPTION_TEXT, "group", "coterie", 1, 100, NULL, "corosync process group; each tree in a cluster needs its own")               \

@@ -1,0 +1,353 @@
+"""A member of the control group uses a directory that root has handed over, and nothing else."""
+import hashlib
+import json
+import os
+import re
+import shutil
+import socket
+import sqlite3
+import struct
+import subprocess
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+from daemon import BIN, read_varint, receive, varint, wait_until
+from harness import eq, group_options, test
+from machine import need_program, run
+
+group_options(__name__, tier='standard', labels=['asan'])
+
+USER, GROUP = 4242, 4243
+AS_USER = {'user': USER, 'group': USER, 'extra_groups': [GROUP]}
+GUIDE = Path(__file__).resolve().parents[3] / 'docs/guide/delegation.md'
+
+
+class Site:
+    """/sites/shop is the user's. Scripts run in the mount."""
+
+    def __init__(self, t):
+        for directory in (t.dir, *t.dir.parents):
+            directory.chmod(directory.stat().st_mode | 0o111)
+        self.d, self.home = t.daemon(options=[f'--control-group={GROUP}']), t.dir / 'home'
+        self.home.mkdir()
+        shutil.copy(BIN / 'coterie', self.home)  # where the user can run it
+        os.chown(self.home, USER, USER)
+        self.env = {**os.environ, 'PATH': f'{self.home}:{os.environ["PATH"]}',
+                    'HOME': str(self.home), 'COTERIE_RUN_DIR': str(self.d.run_dir),
+                    'COTERIE_SERVICES_DIR': str(t.dir / 'services')}
+        self.shop = self.d.mnt / 'sites/shop'
+
+    def sh(self, script, status, **who):
+        done = subprocess.run(['bash', '-ec', 'umask 022\n' + script], cwd=self.d.mnt, env=self.env,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, timeout=300, **who)
+        assert status in (None, done.returncode), (script, done.returncode, done.stdout)
+        return done.stdout
+
+    def root(self, script, status=0):
+        return self.sh(script, status)
+
+    def user(self, script, status=0):
+        return self.sh(script, status, **AS_USER)
+
+    def grant(self, path='/sites/shop', uid=USER):
+        self.root(f'mkdir -p .{path}; coterie rule add {Path(path).name} mode {path} '
+                  f'owner={uid} group={uid} --replace --fix')
+        return self
+
+    def now(self):
+        return '{epoch}.{sequence}'.format(**self.d.status())
+
+    def look_back(self, path, then):
+        """All that the user's commands say about that file."""
+        return self.user(f'''set +e; coterie show {path} --at {then}
+            for top in {path} {Path(path).parent}; do
+                coterie diff $top --from {then}; coterie changes $top -p; coterie history $top
+                coterie undo $top --dry-run; coterie revert $top --to {then} --dry-run --partial
+            done''', None)
+
+    @contextmanager
+    def connection(self):
+        with socket.socket(socket.AF_UNIX) as s:
+            s.settimeout(100)
+            os.setegid(GROUP)
+            os.seteuid(USER)
+            try:
+                s.connect(str(self.d.run_dir / 'control.sock'))
+            finally:
+                os.seteuid(0)
+                os.setegid(0)
+            yield s
+
+    def ask(self, *words):
+        """The status, and the message with the body."""
+        with self.connection() as s:
+            send_request(s, *words)
+            return read_reply(s)
+
+
+def frame(body):
+    return struct.pack('<I', len(body)) + body
+
+
+def send_request(s, *words):
+    encoded = [str(word).encode() for word in words]
+    s.sendall(frame(b'\1\1' + varint(len(words)) + b''.join(varint(len(w)) + w for w in encoded)))
+
+
+def read_frame(s):
+    return receive(s, struct.unpack('<I', receive(s, 4))[0])
+
+
+def read_reply(s):
+    while (answer := read_frame(s))[1] != 3:
+        pass
+    return answer[2], answer[read_varint(answer, 3)[1]:]
+
+
+def digest(text):
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
+@test
+def the_owner_deploys_and_undoes(t):
+    s = Site(t).grant()
+    s.user('''cd; mkdir -p good/conf bad; echo one >good/index; echo a >good/conf/app
+              ln -s index good/start; setfattr -n user.note -v x good/index
+              setfacl -m u:77:r good/conf/app; echo two >bad/index; echo b >bad/extra''')
+    assert 'create' in s.user('coterie apply ~/good --to sites/shop --delete --dry-run')
+    eq(os.listdir(s.shop), [])
+    s.user('coterie apply ~/good --to sites/shop --delete')
+    good = s.now()
+    eq(s.user('coterie apply ~/good --to sites/shop --delete'), '')
+    s.user('coterie apply ~/bad --to sites/shop --delete')
+    for command in 'changes -p', 'history', f'diff --from {good}':
+        eq(s.user(f'coterie {command} sites/shop').count('conf/app') > 0, True, command)
+    eq(s.user(f'coterie show sites/shop/index --at {good}'), 'one\n')
+    s.user('coterie undo sites/shop --yes; diff -r --no-dereference ~/good sites/shop')
+    eq(os.getxattr(s.shop / 'index', 'user.note'), b'x')
+    put = f'echo three | coterie put sites/shop/index --if-sha256 {digest("one" + chr(10))}'
+    s.user(put)
+    s.user(put, 5)
+    s.user('VISUAL="sed -i s/three/four/" coterie edit sites/shop/index; grep four sites/shop/index')
+    s.user('echo new | coterie put sites/shop/new; coterie undo sites/shop --yes')
+    s.user(f'mv sites/shop/conf sites/shop/moved; coterie revert sites/shop --to {good} --yes')
+    s.user('diff -r --no-dereference ~/good sites/shop')
+    eq(s.root(f'find sites/shop ! -uid {USER}'), '')
+    assert 'conf/app' in s.root(f'coterie changes sites/shop --user {USER}')
+
+
+@test
+def a_refusal_names_a_rule_that_works(t):
+    s = Site(t)
+    s.root("mkdir -p 'sites/my $shop*' sites/other")
+    for command in ('apply ~/empty --to', 'history', 'changes', 'diff', 'undo --yes',
+                    'revert --to 1.1'):
+        said = s.user(f"mkdir -p ~/empty; coterie {command} 'sites/my $shop*'", 1)
+        [rule] = re.findall('permission denied: .* with: (coterie rule add .*)', said)
+    assert rule in s.user("echo x | coterie put 'sites/my $shop*/file'", 1)
+    s.root(rule)
+    s.user("echo x | coterie put 'sites/my $shop*/file'")
+    assert 'such as "/sites/my $shop*"' in s.user('coterie changes', 1)
+    for harm, repair in (('chmod g+w sites', 'chmod g-w sites'), ('chown 5 sites', 'chown 0 sites'),
+                         ('setfacl -m u:5:rx sites', 'setfacl -b sites')):
+        s.root(harm)
+        assert '"/sites" lies above' in s.user("echo y | coterie put 'sites/my $shop*/file'", 1)
+        s.root(repair)
+
+
+@test
+def nothing_outside_changes(t):
+    s = Site(t).grant().grant('/sites/blog', 4300)
+    s.root(f'''mkdir system sites/shop/keys; install -d -o {USER} own; mkdir own/roots
+        install -d -m 1777 drop; coterie rule add keys mode /sites/shop/keys owner=0 --fix
+        echo kept | tee {{system,sites/blog,sites/shop/keys,own/roots,drop}}/file
+        cd; mkdir device capable; mknod device/null c 1 3; echo x >capable/program
+        setfattr -n security.capability -v 0x0100000200040000000000000000000000000000 capable/*''')
+    s.user('mkdir ~/empty; ln -s ../../system/file sites/shop/link')
+    s.root('coterie set user_size_max=100K')
+    listing = 'find . -name .coterie -prune -o -printf "%p %i %C@\\n"'
+    before = s.root(listing)
+    for directory in 'system', 'sites/blog', 'sites/shop/keys', 'own', 'own/roots', 'drop', 'sites':
+        s.user(f'echo x | coterie put {directory}/file', 1)
+        s.user(f'coterie apply ~/empty --to {directory} --delete', 1)
+    for command in ('echo x | coterie put sites/shop/link',
+                    'coterie apply ~/empty --to sites/shop --delete',
+                    'coterie apply ~/device --to sites/shop/device',
+                    'coterie apply ~/capable --to sites/shop/capable',
+                    'head -c 500K /dev/urandom | coterie put sites/shop/large',
+                    'coterie history forget sites/shop', 'coterie rule remove blog',
+                    'coterie lock backup -- true', 'coterie sync'):
+        s.user(command, 1)
+    eq(s.root(listing), before)
+    s.user('echo x | coterie put sites/shop/given --owner 0:0 --mode 6755')
+    eq(s.root('stat -c %u:%g:%a sites/shop/given'), f'{USER}:{USER}:755\n')
+    s.user('coterie apply ~/empty --to sites/shop --delete --exclude /keys')
+    eq(os.listdir(s.shop), ['keys'])
+
+
+@test
+def nothing_from_before_the_hand_over_is_shown(t):
+    s = Site(t)
+    cases = {
+        'root': ('mkdir root', ''),
+        'former': ('mkdir former; coterie rule add former mode /former owner=5 group=5 --fix', ''),
+        'closed/top': (f'''mkdir -p closed/top; coterie rule add top mode /closed/top owner={USER} \
+                           group={USER} --fix; chmod 700 closed''', 'chmod 755 closed'),
+        'keys': (f'''mkdir keys; coterie rule add keys mode /keys owner={USER} group={USER} --fix
+                     coterie rule add secret mode '/keys/*' owner=0 --fix''',
+                 'coterie rule remove secret --fix')}
+    for top, (prepare, finish) in cases.items():
+        s.root(f'{prepare}\necho HIDDEN | tee {top}/file {top}/HIDDEN-name')
+        then = s.now()
+        s.root(f'echo public >{top}/file; rm {top}/HIDDEN-name; {finish}')
+        s.grant('/' + top)
+        s.user(f'echo mine >{top}/file')
+        for _ in 'in memory', 'in the database':
+            said = s.look_back(f'{top}/file', then)
+            eq(('HIDDEN' in said, '-public' in said), (False, True), said)
+            eq(*(s.user(f'coterie history {top}/{name}', 1).replace(name, '')
+                 for name in ('HIDDEN-name', 'never')))
+            s.d.sync(checkpoint=True)
+    for words in (('history', 'list', '/', '', ''), ('events', '1.1'),
+                  ('history', 'compare', '/', s.now(), '', ''), ('history', 'list', '/closed', '', '')):
+        status, body = s.ask(*words)
+        eq((status, b'HIDDEN' in body), (0, False), words)
+
+
+@test
+def other_names_and_roots_xattrs_are_hidden(t):
+    s = Site(t).grant()
+    s.root('''mkdir -m 700 private; echo x >private/HIDDEN-in; echo y >sites/shop/out
+              coterie rule add HIDDEN mode /private/HIDDEN file=0600
+              coterie rule add both plain /private/HIDDEN /sites/shop/plain
+              coterie rule add keys mode '*.key' owner=0''')
+    then = s.now()
+    s.root('''echo z >sites/shop/file; setfattr -n trusted.HIDDEN -v HIDDEN sites/shop/file
+              ln sites/shop/file private/HIDDEN-link; echo more >>sites/shop/file
+              echo HIDDEN >sites/shop/a.key; echo z >sites/shop/a.key; mv sites/shop/{a.key,file}''')
+    for move in 'private/HIDDEN-in sites/shop/in', 'sites/shop/out private/HIDDEN-out':
+        s.root(f'mv {move}')
+        assert 'only root can undo that' in s.user('coterie undo sites/shop --yes', 1)
+    said = s.look_back('sites/shop/file', then) + s.user('coterie rule list')
+    assert 'HIDDEN' not in said and 'renamed to a path that is not yours' in said, said
+    assert 'plain /sites/shop/plain' in said and '*.key' in said, said
+    epoch, first = map(int, then.split('.'))
+    for at in range(first, s.d.status()['sequence'] + 1):
+        for words in (('history', 'compare', '/', f'{epoch}.{at}', '', ''),
+                      ('events', f'{epoch}.{at}')):
+            status, body = s.ask(*words)
+            eq((status, b'HIDDEN' in body, b'a.key' in body), (0, False, False), words)
+
+
+@test
+def a_guess_at_a_content_is_not_answered(t):
+    s = Site(t)
+    s.root('mkdir -p sites/shop; (umask 077; echo 1234 | tee sites/shop/pin >pin)')
+    then = s.now()
+    s.root('echo 0000 >sites/shop/pin')
+    s.grant()
+    eq(*(s.user(f'echo x | coterie put pin --if-sha256 {digest(guess)}', 1)
+         for guess in ('1234\n', '9999\n')))
+    inode = (s.shop / 'pin').stat().st_ino
+    for words in ('content', inode, 5, 1, then, 0), ('size',), ('hold', '/sites/shop'), ('erasure',):
+        assert b'cannot use this command' in s.ask('history', *words)[1], words
+    eq(s.ask('history', 'content-of', '/pin', inode, 5, 1, then, 0)[0], 1)
+    eq(s.ask('history', 'content-of', '/sites/shop/pin', inode, 5, 1, then, 0), (0, b''))
+
+
+@test
+def the_floor_lasts_while_the_node_can_tell(t):
+    s = Site(t).grant()
+    s.user('echo one >sites/shop/file')
+    show = f'coterie show sites/shop/file --at {s.now()}'
+    s.user('echo two >sites/shop/file; chmod 750 sites/shop')
+    s.grant('/sites/blog', 4300).root('chmod 711 sites; coterie sync')
+    for end in s.d.kill, s.d.stop, s.d.kill:
+        eq(s.user(show), 'one\n')
+        end()
+        s.d.start()
+    s.d.stop()
+    eq(s.d.check().returncode, 0)
+    with closing(sqlite3.connect(s.d.db)) as db, db:
+        db.execute('DROP TABLE history_floors')
+    s.d.start()
+    assert 'before your part' in s.user(show, 1)
+    eq(s.root(show), 'one\n')
+
+
+@test
+def deploying_works_without_a_history(t):
+    s = Site(t).grant()
+    s.root('coterie set history=off --yes')
+    s.d.stop()
+    s.d.start()
+    s.user('mkdir ~/a; echo 1 >~/a/file; coterie apply ~/a --to sites/shop --delete')
+    eq(os.listdir(s.shop), ['file'])
+
+
+@test
+def a_large_revert_takes_several_transactions(t):
+    s = Site(t).grant()
+    s.user('mkdir ~/a; for n in 1 2 3 4 5; do head -c 4M /dev/urandom >~/a/$n; done')
+    assert '16 MiB' in s.user('coterie apply ~/a --to sites/shop', 1)
+    s.user('for n in 1 2 3 4 5; do yes $n | head -c 4M >~/a/$n; done')
+    assert '16 MiB' in s.user('coterie apply ~/a --to sites/shop', 1)
+    s.user('cp ~/a/* sites/shop')
+    then = s.now()
+    said = s.user(f'rm sites/shop/*; coterie revert sites/shop --to {then} --yes')
+    assert 'too large for one transaction' in said, said
+    s.user('diff -r ~/a sites/shop')
+
+
+@test
+def a_slow_member_delays_only_other_members(t):
+    s = Site(t).grant()
+    check_root = b'\0\1/\0\0'
+    with s.connection() as waiting:
+        with s.connection() as slow:
+            send_request(slow, 'delegated-txn', len(check_root))
+            slow.sendall(frame(check_root)[:-1])
+            s.ask('status')  # by then, the first request has been read
+            send_request(waiting, 'delegated-txn', len(check_root))
+            waiting.sendall(frame(check_root))
+            s.root('echo x | coterie put file; coterie history file')
+            eq(read_frame(waiting)[1], 2)  # a sign of life
+        eq(read_reply(waiting)[0], 0)
+    with s.connection() as large:
+        send_request(large, 'delegated-txn', 1)
+        large.sendall(struct.pack('<I', (16 << 20) + 1))
+        assert b'bad length' in read_reply(large)[1]
+    eq(json.loads(s.user('echo x | coterie put sites/shop/file --json'))['changed'], True)
+
+
+@test
+def the_guide_works(t):
+    need_program('git')
+    s = Site(t)
+    text = GUIDE.read_text().replace('=deploy', f'={USER}').replace('<site.key', '<<<key')
+    for theirs, ours in (('/etc/cluster.d', s.d.mnt), ('/srv/shop', t.dir / 'srv'),
+                         ('/etc/coterie/services.d', s.env['COTERIE_SERVICES_DIR']),
+                         ('systemctl reload nginx', 'true\nsettle = 1s')):
+        text = text.replace(theirs, str(ours))
+    hand_over, define, deploy, undo, take_back = re.findall(r'```sh\n(.*?)```', text, re.S)
+    commit = 'git -C origin -c user.name=a -c user.email=a@example.org commit -qam next'
+    s.root(f'mkdir {s.env["COTERIE_SERVICES_DIR"]}\n{hand_over}{define}')
+    s.user(f'''cd; git init -q origin; echo good >origin/index.html; git -C origin add .; {commit}
+               git clone -q origin site''')
+    with subprocess.Popen([BIN / 'coterie', 'service', 'run'], env=s.env,
+                          stderr=subprocess.DEVNULL) as runner:
+        try:
+            wait_until(lambda: 'check' in s.root('coterie service wait shop', None), 100,
+                       'the runner has refused the empty directory')
+            s.user('cd\n' + deploy)
+            s.user(f'cd; : >origin/index.html; {commit}\n{deploy}', 1)
+            eq((t.dir / 'srv/public/index.html').read_text(), 'good\n')
+            assert '-good' in s.user(undo)
+        finally:
+            runner.terminate()
+    eq((s.d.mnt / 'shop/public/index.html').read_text(), 'good\n')
+    eq(run('stat', '-c', '%u:%a', t.dir / 'srv/site.key').stdout, '0:600\n')
+    s.root(take_back)
+    s.user('echo x | coterie put shop/public/index.html', 1)
+    s.user('echo x >shop/public/index.html', 1)

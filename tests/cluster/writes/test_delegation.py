@@ -1,0 +1,62 @@
+"""A user's directory on several nodes, and what root takes back while one of them is behind."""
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import eq, test
+
+ALL = (1, 2, 3)
+OPTIONS = ['--stall-timeout=3600s', '--read-only-grace=300s', '--control-group=4243']
+USER = ('setpriv', '--reuid=4242', '--regid=4242', '--groups=4243')
+
+
+def sh(c, node, script, who=(), check=True):
+    return c.inside(node, *who, 'sh', '-ec', f'PATH="/run/bin:$PATH"; cd /mnt; {script}',
+                    check=check)
+
+
+def begin(c, *tops):
+    c.wait_primary(ALL, 30, synced=3)
+    for node in ALL:  # where the user can run it
+        (c.mnt(node).parent / 'run/bin').mkdir(exist_ok=True)
+        shutil.copy(c.bin / 'coterie', c.mnt(node).parent / 'run/bin')
+    for top in tops:
+        sh(c, 1, f'''mkdir -p {top}/top; echo kept >{top}/top/file
+                     coterie rule add {top} mode /{top}/top owner=4242 group=4242 --fix''')
+
+
+@test
+def a_change_is_undone_on_another_node(c):
+    begin(c, 'shop')
+    sh(c, 2, 'echo bad | coterie put shop/top/file', USER)
+    assert '4242' in sh(c, 1, 'coterie changes shop/top', USER).stdout
+    sh(c, 3, 'coterie undo shop/top --yes', USER)
+    eq([c.read(node, 'shop/top/file') for node in ALL], ['kept\n'] * 3)
+
+
+@test(timeout=240)
+def taking_it_back_counts_on_a_node_that_is_behind(c):
+    changes = {'removed': 'coterie rule remove removed',
+               'given': 'coterie rule add given mode /given/top owner=0 group=0 --replace --fix',
+               'closed': 'chmod 700 closed',
+               'narrowed': 'coterie rule add key mode /narrowed/top/file owner=0 --fix',
+               'stays': 'true'}
+    begin(c, *changes)
+    with ThreadPoolExecutor(len(changes)) as pool:
+        c.script('stop', 3, 'corosync')
+        try:
+            c.wait_primary((1, 2), 60, synced=2)
+            sh(c, 1, '\n'.join(changes.values()))
+            runs = {top: pool.submit(sh, c, 3, f'echo new | coterie put {top}/top/file', USER, False)
+                    for top in changes}
+
+            def all_wait():
+                sockets = c.inside(3, 'cat', '/proc/net/unix').stdout.count('control.sock')
+                return sockets > sum(not run.done() for run in runs.values())
+            c.wait(all_wait, 60, 'the commands wait for the daemon')
+        finally:
+            c.script('cont', 3, 'corosync')
+    c.wait_primary(ALL, 60, synced=3)
+    for top, run in runs.items():
+        done = run.result()
+        eq((done.returncode, 'permission denied' in done.stderr, c.read(1, f'{top}/top/file')),
+           (0, False, 'new\n') if top == 'stays' else (1, True, 'kept\n'), (top, done.stderr))
