@@ -198,18 +198,6 @@ static char *value_in_effect(const json_t *keys, const char *key) {
         return g_strdup(value ?: "");
 }
 
-bool conf_keys_use_port(const struct conf *c, unsigned port) {
-        json_auto_t *keys = keys_of(c, KEY_FIXED);
-
-        for (unsigned link = 0; c->n > 0 && link < CONF_LINKS_MAX; link++) {
-                g_autofree char *key = g_strdup_printf(INTERFACE ".%u.mcastport", link);
-                g_autofree char *value = value_in_effect(keys, key);
-                if (c->nodes[0].address[link].len > 0 && g_ascii_strtoull(value, NULL, 10) == port)
-                        return true;
-        }
-        return false;
-}
-
 static bool differs(const json_t *a, const json_t *b, const char *key) {
         g_autofree char *x = value_in_effect(a, key);
         g_autofree char *y = value_in_effect(b, key);

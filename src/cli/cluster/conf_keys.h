@@ -15,5 +15,3 @@ char *conf_keys_mistake(json_t *running, const struct conf *c);
 char *conf_keys_needing_restart(const struct conf *was, json_t *running, const struct conf *c);
 /* Whether `running` has exactly the keys and values of `c`. In doubt, false. */
 bool conf_keys_are_running(json_t *running, const struct conf *c);
-/* Whether corosync listens on this UDP port with the configuration `c`. */
-bool conf_keys_use_port(const struct conf *c, unsigned port);

@@ -7,7 +7,7 @@
 #include "common/profile_host.h"
 #include "common/progress.h"
 #include "conf_apply.h"
-#include "conf_keys.h"
+#include "config/direct_port.h"
 #include "host.h"
 #include "ring_users.h"
 #include "running_conf.h"
@@ -88,11 +88,29 @@ static uint16_t wanted_port(const struct host *h) {
         return (uint16_t)arg_number(&h->cli->args, "--direct-port");
 }
 
+/* Whether an earlier run has set this machine up, and its daemon merely is not ready now. */
+static bool is_node_already(const struct host *h) {
+        if (!h->corosync || h->options.standalone.number || !h->tree.used)
+                return false;
+        g_autofree char *disabled = SYSTEMCTL("is-enabled", "coterie.service");
+        return !disabled;
+}
+
+/* A port is chosen only for a new cluster, and only if nobody has decided about it. */
+static struct host_settings settings_for(const struct host *h, const char *conf) {
+        if (arg_given(&h->cli->args, "--direct-port"))
+                return (struct host_settings){.direct_port = wanted_port(h),
+                                              .closes_port = wanted_port(h) == 0};
+        if (h->options.direct_port.set || is_node_already(h))
+                return (struct host_settings){};
+        return (struct host_settings){.direct_port = host_choose_port(conf, DIRECT_PORT_USUAL)};
+}
+
 /* A cluster that is in use is not restarted for the sake of the port. */
 static int check_running_port(const struct host *h, const char *cluster) {
         const uint64_t running = cli_number(json_object_get(h->status, "cluster"), "direct_port");
 
-        if (wanted_port(h) == 0 || wanted_port(h) == running)
+        if (!arg_given(&h->cli->args, "--direct-port") || wanted_port(h) == running)
                 return 0;
         return cli_fail(h->cli, CTL_FAILED,
                         "the cluster %s already exists, but not with direct_port %u; see \"Direct "
@@ -107,18 +125,27 @@ static int check_port_is_free(const struct host *h, const char *text) {
 
         if (wanted_port(h) == 0 ||
             conf_parse(text, strlen(text), conf, reason, sizeof(reason)) < 0 ||
-            !conf_keys_use_port(conf, wanted_port(h)))
+            !direct_port_is_corosyncs(conf, wanted_port(h)))
                 return 0;
         return cli_fail(h->cli, CTL_USAGE,
-                        "--direct-port %u is corosync's own port; choose a free one, such as %u; "
-                        "nothing was changed",
-                        wanted_port(h), conf_keys_use_port(conf, 5415) ? 5425u : 5415u);
+                        "--direct-port %u is corosync's own port; choose another, or omit the "
+                        "option; nothing was changed",
+                        wanted_port(h));
 }
 
-static void describe_port(const struct host *h) {
-        if (wanted_port(h) != 0 && !h->cli->json)
-                (void)printf("would set direct_port = %u in %s\n", wanted_port(h),
+static void describe_port(const struct host *h, const struct host_plan *plan) {
+        if (plan->settings.direct_port != 0 && !h->cli->json)
+                (void)printf("would set direct_port = %u in %s\n", plan->settings.direct_port,
                              config_installed());
+}
+
+/* A firewall may have to be opened for it. */
+static void announce_port(const struct host *h, const struct host_plan *plan) {
+        if (plan->settings.direct_port != 0 && !arg_given(&h->cli->args, "--direct-port"))
+                (void)cli_done(h->cli,
+                               "set direct_port = %u; small writes are faster if the nodes reach "
+                               "each other on this UDP port",
+                               plan->settings.direct_port);
 }
 
 static char *await_founded(const struct host *h, const char *cluster) {
@@ -139,7 +166,9 @@ static char *await_founded(const struct host *h, const char *cluster) {
         }
 }
 
-static void describe(const struct host *h, const char *conf, const char *key_path) {
+static void describe(const struct host *h, const struct host_plan *plan, const char *key_path) {
+        const char *conf = plan->corosync_conf;
+
         if (h->cli->json) {
                 json_auto_t *o = json_pack("{s:o?}", "corosync_conf", json_string(conf));
                 cli_print_json(o);
@@ -151,7 +180,7 @@ static void describe(const struct host *h, const char *conf, const char *key_pat
                      h->tree.used || h->tree.files > 0 ? "keep the tree in"
                                                        : "create an empty tree in",
                      h->options.db.text);
-        describe_port(h);
+        describe_port(h, plan);
         (void)puts("would restart and enable corosync.service and coterie.service");
 }
 
@@ -175,10 +204,9 @@ static int start(const struct host *h, const struct host_plan *plan, const char 
                 return cli_fail(h->cli, CTL_FAILED,
                                 "%s; see `journalctl -u corosync -u %s`, then run this again",
                                 problem, remedies_for(h->cli->run_dir)->unit);
-        if (plan->direct_port != 0) {
-                json_auto_t *status = host_status(h);
-                host_warn_of_port(h->cli, status, "this node");
-        }
+        announce_port(h, plan);
+        json_auto_t *status = host_status(h);
+        host_warn_of_port(h->cli, status, "this node");
         return 0;
 }
 
@@ -188,7 +216,7 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
         struct host_plan plan = {.corosync_conf = conf,
                                  .key = key,
                                  .role = HOST_FOUNDS,
-                                 .direct_port = wanted_port(h)};
+                                 .settings = settings_for(h, conf)};
         int exit = check_port_is_free(h, conf);
 
         if (exit != 0)
@@ -200,7 +228,7 @@ static int found(const struct host *h, const char *cluster, const char *conf, bo
                 (void)cli_done(h->cli, "advice for %s: " LAZYTIME_FINDING "; " LAZYTIME_REMEDY,
                                h->options.db.text);
         if (dry_run) {
-                describe(h, conf, key_path);
+                describe(h, &plan, key_path);
                 return 0;
         }
         progress_step(h->cli, "starting corosync and coteried", 0, PROGRESS_SHARE);
@@ -314,16 +342,16 @@ int cluster_create_on_ring(struct cli *cli) {
         int exit = check_port_is_free(&h, h.corosync->text) ?: confirm_tree_copy(&h);
         if (exit != 0)
                 return exit;
+        const struct host_plan plan = {.role = HOST_FOUNDS,
+                                       .keeps_corosync = true,
+                                       .foreign_ring = true,
+                                       .settings = settings_for(&h, h.corosync->text)};
         if (arg_given(&cli->args, "--dry-run")) {
-                describe_port(&h);
+                describe_port(&h, &plan);
                 return cli_done(
                         cli, "would %s the tree in %s, and restart and enable only coterie.service",
                         h.tree.used ? "keep" : "create", h.options.db.text);
         }
-        const struct host_plan plan = {.role = HOST_FOUNDS,
-                                       .keeps_corosync = true,
-                                       .foreign_ring = true,
-                                       .direct_port = wanted_port(&h)};
         exit = start(&h, &plan, cluster);
         if (exit != 0)
                 return exit;

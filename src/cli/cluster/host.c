@@ -7,7 +7,7 @@
 #include "config/conf_needs.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
-#include "host_options.h"
+#include "config/direct_port.h"
 #include "ring_users.h"
 
 #include <string.h>
@@ -76,6 +76,15 @@ void host_warn_of_port(const struct cli *cli, const json_t *status, const char *
 
         if (problem[0])
                 (void)cli_fail(cli, 0, "warning: direct_port is refused on %s: %s", node, problem);
+}
+
+uint16_t host_choose_port(const char *corosync_conf, uint16_t first) {
+        cleanup_free struct conf *conf = NEW(struct conf);
+        char reason[256];
+
+        if (conf_parse(corosync_conf, strlen(corosync_conf), conf, reason, sizeof(reason)) < 0)
+                return 0;
+        return direct_port_choose(conf, first);
 }
 
 static char *inspect_daemon(struct host *h) {
@@ -231,7 +240,7 @@ char *host_carry_out(const struct host *h, const struct host_plan *plan) {
 
         problem = problem ?: make_directories(&h->options);
         problem = problem ?: prepare_database(h, plan);
-        problem = problem ?: host_options_write(plan->direct_port);
+        problem = problem ?: host_options_write(&plan->settings);
         if (!problem && plan->keeps_corosync && plan->foreign_ring &&
             (g_mkdir_with_parents("/etc/coterie", 0755) < 0 ||
              !g_file_set_contents(RING_IS_FOREIGN, "", 0, NULL)))

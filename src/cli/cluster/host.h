@@ -8,6 +8,7 @@
 #include "conf_files.h"
 #include "config/options.h"
 #include "database.h"
+#include "host_options.h"
 
 #include <glib.h>
 
@@ -27,6 +28,8 @@ void host_done(struct host *h);
 json_t *host_status(const struct host *h);
 /* Prints a warning if that daemon, which runs on `node`, could not open its direct_port. */
 void host_warn_of_port(const struct cli *cli, const json_t *status, const char *node);
+/* As direct_port_choose, for the text of a corosync.conf. */
+uint16_t host_choose_port(const char *corosync_conf, uint16_t first);
 /* The host name up to its first dot. */
 char *host_node_name(void);
 /* The key file that `c` names. If it names none, or is NULL, corosync's default. */
@@ -41,9 +44,9 @@ struct host_plan {
         const char *corosync_conf;
         GBytes *key;
         enum { HOST_FOUNDS, HOST_JOINS, HOST_REJOINS /* with the database that it has */ } role;
-        bool keeps_corosync;  /* its files and its service; corosync_conf and key are not used */
-        bool foreign_ring;    /* see ring_users.h */
-        uint16_t direct_port; /* 0: the option stays as it is */
+        bool keeps_corosync; /* its files and its service; corosync_conf and key are not used */
+        bool foreign_ring;   /* see ring_users.h */
+        struct host_settings settings;
 };
 /* Has corosync check the plan, and changes nothing. */
 char *host_check(const struct host *h, const struct host_plan *plan);

@@ -38,20 +38,26 @@ static bool copy_lines(char *text, size_t len, const char *port, GString *into) 
         return has_port;
 }
 
-char *host_options_write(uint16_t direct_port) {
-        g_autofree char *port = direct_port != 0 ? g_strdup_printf("%u", direct_port) : NULL;
-        g_autofree char *text = NULL;
-        g_autoptr(GError) error = NULL;
+static void append_option(GString *text, const char *name, const char *value) {
+        if (!g_str_has_suffix(text->str, "\n"))
+                g_string_append_c(text, '\n');
+        g_string_append_printf(text, "%s = %s\n", name, value);
+}
+
+char *host_options_write(const struct host_settings *settings) {
+        g_autofree char *port = nullptr;
+        g_autofree char *text = nullptr;
+        g_autoptr(GError) error = nullptr;
         size_t len = 0;
 
         if (!g_file_get_contents(config_installed(), &text, &len, &error))
                 return g_strdup(error->message);
-        g_autoptr(GString) edited = g_string_new(NULL);
-        const bool has_port = copy_lines(text, len, port, edited);
-        if (port && !has_port) {
-                if (!g_str_has_suffix(edited->str, "\n"))
-                        g_string_append_c(edited, '\n');
-                g_string_append_printf(edited, "direct_port = %s\n", port);
-        }
+        if (settings->direct_port != 0 || settings->closes_port)
+                port = g_strdup_printf("%u", settings->direct_port);
+        g_autoptr(GString) edited = g_string_new(nullptr);
+        if (!copy_lines(text, len, port, edited) && settings->direct_port != 0)
+                append_option(edited, "direct_port", port);
+        if (settings->control_group)
+                append_option(edited, "control_group", settings->control_group);
         return replace_keeping_old(config_installed(), edited->str, edited->len, 0644);
 }

@@ -4,6 +4,12 @@
 
 #include <stdint.h>
 
-/* Comments out `standalone`, and sets `direct_port` unless that is 0. All other bytes stay, and a
- * second call changes nothing. Returns NULL or the problem; g_free it. */
-char *host_options_write(uint16_t direct_port);
+struct host_settings {
+        uint16_t direct_port;      /* 0: the option stays as it is, unless `closes_port` */
+        bool closes_port;          /* comment out every port */
+        const char *control_group; /* is appended; NULL: the option stays as it is */
+};
+
+/* Comments out `standalone`, and makes these settings. All other bytes stay. Returns NULL or the
+ * problem; g_free it. */
+char *host_options_write(const struct host_settings *settings);

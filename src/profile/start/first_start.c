@@ -3,7 +3,7 @@
 
 #include "base/io.h"
 #include "base/log.h"
-#include "config/conf_needs.h"
+#include "config/direct_port.h"
 #include "core/limits.h"
 #include "pmxcfs_rules.h"
 #include "site.h"
@@ -23,9 +23,6 @@ struct addition {
 static const struct addition lazy_paths = {
         "lazy[-_]paths", "lazy_paths = " PMXCFS_LAZY_PATHS, "reduce disk writes",
         "A power cut of all nodes can lose the last minute of HA status, requests and locks."};
-static const struct addition direct_port = {
-        "direct[-_]port", "direct_port = 5415", "speed up writes in a cluster",
-        "A member of a cluster opens this UDP port on corosync's addresses."};
 
 static char *for_the_log; /* until the daemon has one */
 
@@ -58,17 +55,20 @@ static char *add(const struct addition *a) {
                                a->effect);
 }
 
-/* The daemon would refuse the port, and report that as a fault. */
-static bool corosync_has_no_key(void) {
+static char *add_direct_port(void) {
         cleanup_free struct conf *conf = NEW(struct conf);
         g_autofree char *text = NULL;
         char reason[256];
+        const bool configured = g_file_get_contents(SITE_COROSYNC, &text, NULL, NULL) &&
+                                conf_parse(text, strlen(text), conf, reason, sizeof(reason)) == 0;
+        const uint16_t port = direct_port_choose(configured ? conf : NULL, DIRECT_PORT_USUAL);
 
-        if (!g_file_get_contents(SITE_COROSYNC, &text, NULL, NULL) ||
-            conf_parse(text, strlen(text), conf, reason, sizeof(reason)) < 0)
-                return false;
-        cleanup_free char *key_path = conf_key_path(conf);
-        return !key_path;
+        if (port == 0)
+                return NULL;
+        g_autofree char *line = g_strdup_printf("direct_port = %u", port);
+        return add(&(struct addition){
+                "direct[-_]port", line, "speed up writes in a cluster",
+                "A member of a cluster opens this UDP port on corosync's addresses."});
 }
 
 bool first_start_is_over(void) {
@@ -79,7 +79,7 @@ void first_start_configure(void) {
         if (first_start_is_over())
                 return;
         g_autofree char *about_paths = add(&lazy_paths);
-        g_autofree char *about_port = corosync_has_no_key() ? NULL : add(&direct_port);
+        g_autofree char *about_port = add_direct_port();
 
         if (about_paths)
                 SAY("%s\n", about_paths);

@@ -39,6 +39,9 @@ start) start ;;
 stop) stop ;;
 restart) stop && start ;;
 is-active) is_active ;;
-show | cat | enable | disable | reset-failed) ;;
+enable) touch "/run/$unit.enabled" ;;
+disable) rm -f "/run/$unit.enabled" ;;
+is-enabled) [ -e "/run/$unit.enabled" ] ;;
+show | cat | reset-failed) ;;
 *) exit 1 ;;
 esac
