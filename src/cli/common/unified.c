@@ -16,18 +16,18 @@
 
 /* --- for a terminal */
 
-static void print_escaped(const char *p, const char *end) {
+static void print_escaped(FILE *out, const char *p, const char *end) {
         while (p < end) {
                 const size_t n = *p == '\t' ? 1 : text_unit((const uint8_t *)p, (size_t)(end - p));
                 if (n > 0)
-                        (void)fwrite(p, 1, n, stdout); /* main checks the stream */
+                        (void)fwrite(p, 1, n, out); /* main checks the stream */
                 else
-                        (void)printf("\\x%02x", (uint8_t)*p);
+                        (void)fprintf(out, "\\x%02x", (uint8_t)*p);
                 p += MAX_OF(n, (size_t)1);
         }
 }
 
-static void print_for_terminal(const char *text, size_t len) {
+static void print_for_terminal(FILE *out, const char *text, size_t len) {
         for (size_t at = 0, line = 0; at < len; line++) {
                 const char *p = text + at, *end = memchr(p, '\n', len - at) ?: text + len;
                 const enum color color = line < HEADER_LINES ? COLOR_BOLD
@@ -35,11 +35,22 @@ static void print_for_terminal(const char *text, size_t len) {
                                          : *p == '-'         ? COLOR_RED
                                          : *p == '+'         ? COLOR_GREEN
                                                              : COLOR_NONE;
-                (void)fputs(color_on(color), stdout);
-                print_escaped(p, end);
-                (void)printf("%s\n", color_off(color));
+                (void)fputs(color_on(color), out);
+                print_escaped(out, p, end);
+                (void)fprintf(out, "%s\n", color_off(color));
                 at += (size_t)(end - p) + 1;
         }
+}
+
+static bool is_for_terminal(void) {
+        return cli_terminal_width() > 0 || color_on(COLOR_BOLD)[0];
+}
+
+void unified_print(FILE *out, const GString *text) {
+        if (is_for_terminal())
+                print_for_terminal(out, text->str, text->len);
+        else
+                (void)fwrite(text->str, 1, text->len, out); /* main checks the stream */
 }
 
 /* --- one side is empty */
@@ -88,6 +99,19 @@ static GString *whole_file(const char *old_label, const char *new_label, char si
         return text;
 }
 
+bool unified_print_one_sided(FILE *out, const char *old_label, const struct blob *old,
+                             const char *new_label, const struct blob *new) {
+        const bool adds = blob_size(old) == 0;
+
+        if (adds == (blob_size(new) == 0))
+                return false;
+        g_autoptr(GString) text =
+                whole_file(old_label, new_label, adds ? '+' : '-', adds ? new : old);
+        if (text)
+                unified_print(out, text);
+        return text;
+}
+
 /* --- diff(1) */
 
 /* output: a descriptor, or 0 for standard output. */
@@ -126,25 +150,15 @@ static int run_diff_for_terminal(const struct cli *cli, const char *old_label,
         g_autoptr(GMappedFile) text = g_mapped_file_new_from_fd(output, FALSE, &error);
         if (!text)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", old_label, error->message);
-        print_for_terminal(g_mapped_file_get_contents(text), g_mapped_file_get_length(text));
+        print_for_terminal(stdout, g_mapped_file_get_contents(text),
+                           g_mapped_file_get_length(text));
         return exit;
 }
 
 int cli_unified_diff(const struct cli *cli, const char *old_label, const struct blob *old,
                      const char *new_label, const struct blob *new) {
-        const bool terminal = cli_terminal_width() > 0 || color_on(COLOR_BOLD)[0],
-                   adds = blob_size(old) == 0;
-        g_autoptr(GString) text =
-                adds != (blob_size(new) == 0)
-                        ? whole_file(old_label, new_label, adds ? '+' : '-', adds ? new : old)
-                        : NULL;
-
-        if (!text)
-                return terminal ? run_diff_for_terminal(cli, old_label, old, new_label, new)
-                                : run_diff(cli, old_label, old, new_label, new, 0);
-        if (terminal)
-                print_for_terminal(text->str, text->len);
-        else
-                (void)fwrite(text->str, 1, text->len, stdout); /* main checks the stream */
-        return 0;
+        if (unified_print_one_sided(stdout, old_label, old, new_label, new))
+                return 0;
+        return is_for_terminal() ? run_diff_for_terminal(cli, old_label, old, new_label, new)
+                                 : run_diff(cli, old_label, old, new_label, new, 0);
 }

@@ -5,6 +5,7 @@
 #include "show.h"
 
 #include "common/color.h"
+#include "common/diff_queue.h"
 #include "common/pager.h"
 
 #define PATHS_SHOWN 10u /* of one change, on a terminal */
@@ -16,39 +17,44 @@ static void print_change(const struct recent *r, const struct user_change *c) {
         unsigned room = cli_terminal_width() > 0 ? PATHS_SHOWN : UINT_MAX;
         char time[TIME_TEXT];
         GList *l = rows;
+        FILE *out = diff_queue_output();
 
-        (void)printf("%s%s%s  %s  %s", color_on(COLOR_YELLOW),
-                     POSITION_WORD(c->last->version.at.pos), color_off(COLOR_YELLOW),
-                     local_time_text(c->last->version.at.time.sec, time), author);
+        (void)fprintf(out, "%s%s%s  %s  %s", color_on(COLOR_YELLOW),
+                      POSITION_WORD(c->last->version.at.pos), color_off(COLOR_YELLOW),
+                      local_time_text(c->last->version.at.time.sec, time), author);
         if (c->processes > 1)
-                (void)printf(" (%u processes)", c->processes);
-        (void)putchar('\n');
+                (void)fprintf(out, " (%u processes)", c->processes);
+        (void)fputc('\n', out);
         for (; l && room > 0; l = l->next, room--) {
                 const struct row *row = l->data;
                 g_autofree char *text = row_change_text(s, row);
                 cleanup_free char *path = session_shown(s, row->path), *what = cli_shown(text);
-                (void)printf("    %s  %s\n", path, what);
+                (void)fprintf(out, "    %s  %s\n", path, what);
         }
         if (l)
-                (void)printf("    and %u more\n", g_list_length(l));
+                (void)fprintf(out, "    and %u more\n", g_list_length(l));
 }
 
-static int print_list(const struct recent *r) {
+static int print_list(struct cli *cli, const struct recent *r) {
+        const bool patches = arg_given(&cli->args, "-p");
         struct session *s = r->listing.session;
         int exit = 0;
 
-        pager_begin(s->cli);
+        pager_begin(cli);
         if (r->changes->len == 0)
                 (void)puts("No changes.");
+        if (patches)
+                diff_queue_begin(cli);
         for (guint i = 0; i < r->changes->len && exit <= CTL_FAILED && !pager_was_quit(); i++) {
                 const struct user_change *c = r->changes->pdata[i];
                 print_change(r, c);
-                if (!arg_given(&s->cli->args, "-p"))
+                if (!patches)
                         continue;
                 exit = show_change(s, c, c->last->version.at.pos, false) ?: exit;
-                (void)putchar('\n');
+                (void)fputc('\n', diff_queue_output());
+                diff_queue_step();
         }
-        return exit;
+        return patches ? diff_queue_end(exit) : exit;
 }
 
 /* One by one, since a single value for all of them would take too much memory. */
@@ -81,7 +87,7 @@ static int cli_changes(struct cli *cli) {
                 exit = recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
         if (exit != 0)
                 return exit;
-        exit = cli->json ? print_json(&r) : print_list(&r);
+        exit = cli->json ? print_json(&r) : print_list(cli, &r);
         (void)fflush(stdout); /* main checks the stream */
         if (r.listing.pruned->len + r.listing.damaged->len > 0)
                 (void)cli_fail(cli, 0,

@@ -9,8 +9,8 @@
 #include "base/scratch.h"
 #include "base/text.h"
 #include "common/color.h"
+#include "common/diff_queue.h"
 #include "common/pager.h"
-#include "common/unified.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -100,17 +100,17 @@ static void print_xattrs(const char *age, const struct path_state *state) {
                 const uint8_t *name = dec_bytes(&d, LIMIT_NAME, &name_len);
                 const uint8_t *value = dec_bytes(&d, state->xattrs_len, &len);
                 if (d.err == 0)
-                        (void)printf("%s xattr %s = %s\n", age,
-                                     log_quote(name, name_len, quoted_name, sizeof(quoted_name)),
-                                     log_quote(value, len, quoted_value, sizeof(quoted_value)));
+                        (void)fprintf(diff_queue_output(), "%s xattr %s = %s\n", age,
+                                      log_quote(name, name_len, quoted_name, sizeof(quoted_name)),
+                                      log_quote(value, len, quoted_value, sizeof(quoted_value)));
         }
 }
 
 static void print_attributes(const char *age, const struct path_state *state, bool with_xattrs) {
         if (state->mode == 0)
                 return;
-        (void)printf("%s %s, mode %04o, owner %u:%u\n", age, type_text(state->mode),
-                     state->mode & 07777, state->uid, state->gid);
+        (void)fprintf(diff_queue_output(), "%s %s, mode %04o, owner %u:%u\n", age,
+                      type_text(state->mode), state->mode & 07777, state->uid, state->gid);
         if (with_xattrs)
                 print_xattrs(age, state);
 }
@@ -156,10 +156,10 @@ static void print_empty_file(gpointer change, gpointer unused) {
         const bool created = is_empty_file(&c->to.state);
 
         (void)unused;
-        (void)printf("diff --git %s %s\n%s file mode %s\nindex %s\n", a, b,
-                     created ? "new" : "deleted",
-                     (created ? c->to : c->from).state.mode & S_IXUSR ? "100755" : "100644",
-                     created ? "0000000.." EMPTY_BLOB : EMPTY_BLOB "..0000000");
+        (void)fprintf(diff_queue_output(), "diff --git %s %s\n%s file mode %s\nindex %s\n", a, b,
+                      created ? "new" : "deleted",
+                      (created ? c->to : c->from).state.mode & S_IXUSR ? "100755" : "100644",
+                      created ? "0000000.." EMPTY_BLOB : EMPTY_BLOB "..0000000");
 }
 
 /* Compares the old side of `was` with the new side of `is`. They differ only after a rename. */
@@ -187,15 +187,15 @@ static int print_change(struct differ *d, struct path_change *was, struct path_c
         bool same_xattrs = a->xattrs_len == b->xattrs_len &&
                            (a->xattrs_len == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_len) == 0);
         d->differs = true;
-        (void)printf("%sdiff %s %s%s\n", color_on(COLOR_BOLD), a_label, b_label,
-                     color_off(COLOR_BOLD));
+        (void)fprintf(diff_queue_output(), "%sdiff %s %s%s\n", color_on(COLOR_BOLD), a_label,
+                      b_label, color_off(COLOR_BOLD));
         if (a->mode != b->mode || a->uid != b->uid || a->gid != b->gid || !same_xattrs) {
                 print_attributes(b->mode != 0 ? "old" : "deleted", a, !same_xattrs);
                 print_attributes("new", b, !same_xattrs);
         }
         if ((is_empty_file(a) && !has_content(b)) || (is_empty_file(b) && !has_content(a)))
                 g_ptr_array_add(d->empty, is_empty_file(a) ? was : is);
-        return same_content ? 0 : cli_unified_diff(d->session->cli, a_header, old, b_header, new);
+        return same_content ? 0 : diff_queue_add(d->session->cli, a_header, old, b_header, new);
 }
 
 /* A pair that the session's path covers twice is printed at its new path. */
@@ -209,8 +209,8 @@ static int print_renamed(struct differ *d, struct path_change *c, struct path_ch
         if (renamed_itself(d->renamed, was, is) || strcmp(c->path, s->path) == 0) {
                 cleanup_free char *from = session_shown(s, was->path),
                                   *to = session_shown(s, is->path);
-                (void)printf("%s%s renamed to %s%s\n", color_on(COLOR_BOLD), from, to,
-                             color_off(COLOR_BOLD));
+                (void)fprintf(diff_queue_output(), "%s%s renamed to %s%s\n", color_on(COLOR_BOLD),
+                              from, to, color_off(COLOR_BOLD));
                 d->differs = true;
         }
         return print_change(d, was, is);
@@ -267,7 +267,8 @@ int show_change(struct session *s, const struct user_change *c, struct position 
         struct differ d = {.session = s, .exit = compare_change(s, c, to, &changes)};
 
         if (d.exit == 0 && brief && !is_brief(changes))
-                (void)puts("The difference is too large to show here; see coterie changes -p.");
+                (void)fputs("The difference is too large to show here; see coterie changes -p.\n",
+                            diff_queue_output());
         else if (d.exit == 0)
                 print_all(&d, changes);
         g_ptr_array_set_size(s->pages, (gint)pages);
@@ -321,7 +322,9 @@ static int print_diff(struct cli *cli) {
         if (away)
                 (void)cli_fail(cli, 0, "%s; the changes in between are shown combined", away);
         pager_begin(cli);
+        diff_queue_begin(cli);
         print_all(&d, changes);
+        d.exit = diff_queue_end(d.exit);
         (void)list_check_links(&s, from[0] ? from : to, 0);
         list_changed_targets(&s, from, !d.differs);
         if (d.exit == 0 && !from[0] && session_may_be_directory(&s, changes) &&
