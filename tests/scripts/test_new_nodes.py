@@ -1,15 +1,11 @@
 """The options that `cluster create` chooses and `cluster add` passes on. Nothing is recorded here,
 because the last release chose none."""
-import daemon
 import situations
 from harness import eq, test
+from unrecorded import play
 
 OPTIONS = {'timeout': 2 * situations.TIME_LIMIT, 'programs': (*situations.PROGRAMS, 'nft', 'ss')}
-PRELUDE = r'''
-. /run/sandbox/hosts.sh || exit
-CONF=/etc/coterie/coterie.conf
-must() { on "$@" >&2 || give_up "failed: $*"; }
-append() { on "$1" sh -c 'printf "%s\n" "$1" >>"$0"' "${3:-$CONF}" "$2"; }
+PORTS = r'''
 ports() {
         for host; do
                 echo "$host:" $(on "$host" ss -Hulnp | awk -F'[: ]+' '/coteried/ { print $5 }')
@@ -23,14 +19,9 @@ about_port() {
 '''
 
 
-def play(t, script):
-    (t.dir / 'script.sh').write_text(PRELUDE + script)
-    return situations.Situation(t.dir / 'script.sh').play(daemon.BIN).stdout.splitlines()
-
-
 @test(**OPTIONS)
 def a_new_cluster_has_the_port_and_survives_a_firewall(t):
-    *lines, messages, blocked, written, doctor = play(t, r'''
+    *lines, messages, blocked, written, doctor = play(t, PORTS + r'''
         make_hosts alder birch cedar
         must alder coterie cluster create example
         must alder coterie cluster add birch
@@ -69,7 +60,7 @@ def a_new_cluster_has_the_port_and_survives_a_firewall(t):
 
 @test(**OPTIONS)
 def a_port_that_is_taken_is_passed_over(t):
-    eq(play(t, r'''
+    eq(play(t, PORTS + r'''
         make_hosts alder birch cedar
         append alder 'direct-port = 5415' /etc/coterie/stopped-tree.conf
         on birch python3 -c 'if True:
@@ -92,7 +83,7 @@ def a_port_that_is_taken_is_passed_over(t):
 
 @test(**OPTIONS)
 def no_port_is_opened_on_request_or_in_an_existing_cluster(t):
-    eq(play(t, r'''
+    eq(play(t, PORTS + r'''
         make_hosts alder birch cedar
         append alder 'direct_port = 5415'
         must alder coterie cluster create example --direct-port 0
@@ -109,7 +100,7 @@ def no_port_is_opened_on_request_or_in_an_existing_cluster(t):
 
 @test(**OPTIONS)
 def an_existing_ring_gets_a_port_only_with_a_key(t):
-    eq(play(t, r'''
+    eq(play(t, PORTS + r'''
         make_hosts alder birch
         append alder "$(corosync_conf alder)" /etc/corosync/corosync.conf
         append birch "$(corosync_conf birch | sed 's/192.0.2.1/192.0.2.2/; /^totem/a secauth: on
@@ -127,7 +118,7 @@ def an_existing_ring_gets_a_port_only_with_a_key(t):
 @test(**OPTIONS)
 def the_control_group_is_passed_on_where_it_means_the_same(t):
     refused = 'warning: control_group = {} is not passed on to {}: {}'.format
-    eq(play(t, r'''
+    eq(play(t, PORTS + r'''
         make_hosts alder birch cedar dogwood elm
         give_group() {
                 { cat /etc/group; echo "$2"; } >"group.$1"

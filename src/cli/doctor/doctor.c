@@ -42,6 +42,10 @@ void found(struct doctor *d, enum level level, const char *check, const char *ad
         free(what);
 }
 
+enum level level_of_error(int error) {
+        return error == EACCES && geteuid() != 0 ? LEVEL_UNSEEN : LEVEL_FAULT;
+}
+
 /* --- what is known */
 
 static void take(char to[PATH_MAX], const char *value) {
@@ -108,7 +112,8 @@ static void read_corosync(struct doctor *d) {
                 e = conf_parse(text, len, &d->conf, reason, sizeof(reason));
         d->corosync_is_faulty = e < 0;
         if (e < 0) {
-                found(d, LEVEL_FAULT, "corosync", "correct it; `corosync -t` checks it", "%s cannot be used: %s", d->corosync, reason);
+                const enum level level = level_of_error(-e);
+                found(d, level, "corosync", level == LEVEL_UNSEEN ? AS_ROOT : "correct it; `corosync -t` checks it", "%s cannot be used: %s", d->corosync, reason);
                 free(text);
                 return;
         }
@@ -174,14 +179,14 @@ static int cli_doctor(struct cli *cli) {
         json_decref(d.findings);
         json_decref(d.keys);
         free(d.text);
-        return d.faults > 0 ? CTL_FAILED : 0;
+        return d.faults > 0 || d.is_refused ? CTL_FAILED : 0;
 }
 
 const struct cli_command command_doctor = COMMAND(
         "doctor", NULL, cli_doctor, "diagnose problems and suggest remedies",
         .help = "Checks the daemon, its mount, the database and its disk, crash reports, corosync's quorum settings, timeouts, MTU, "
                 "ring and links, the members, the owners of files, the clocks and the kernel. Without a daemon it checks what it can and lists what it "
-                "skipped. The exit status is 1 if there is a fault; advice does not count.",
+                "skipped. The exit status is 1 if there is a fault, or you may not ask the daemon; advice does not count.",
         .examples = "coterie doctor\n"
                     "coterie doctor --json | jq -r '.[].finding'",
         .options = OPTIONS(OPTION("--config FILE", "coteried's configuration, used if no daemon is running (/etc/coterie/coterie.conf)"),

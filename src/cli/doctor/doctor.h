@@ -13,6 +13,7 @@ struct doctor {
         const struct cli *cli;
         const json_t *status;       /* the daemon's; NULL: it cannot be asked */
         bool daemon_hangs;          /* it exists but does not answer, and neither would its mount */
+        bool is_refused;            /* this user may not ask it */
         const char *config;         /* coterie.conf */
         const char *corosync;       /* corosync.conf */
         char db[PATH_MAX];          /* as the daemon or the configuration says; "": not known */
@@ -27,6 +28,9 @@ struct doctor {
         struct table *table;
         unsigned faults;
 };
+/* For a call that has failed with this errno: what the user may not examine is no fault. */
+enum level level_of_error(int error);
+#define AS_ROOT "run this as root"
 void found(struct doctor *d, enum level level, const char *check, const char *advice, const char *fmt, ...)
         __attribute__((format(printf, 5, 6)));
 static inline const json_t *cluster_of(const struct doctor *d) { return json_object_get(d->status, "cluster"); } /* NULL: none, or standalone */

@@ -36,8 +36,11 @@ void check_space(struct doctor *d) {
         if (!directory_of(d, "disk", directory))
                 return;
         if (statvfs(directory, &fs) < 0) {
-                found(d, LEVEL_FAULT, "disk", errno == ENOENT ? "create it, or mount its filesystem" : "mount it", "%s: %s", directory,
-                      strerror(errno));
+                if (level_of_error(errno) == LEVEL_UNSEEN)
+                        found(d, LEVEL_UNSEEN, "disk", AS_ROOT, "%s: %s", directory, strerror(errno));
+                else
+                        found(d, LEVEL_FAULT, "disk", errno == ENOENT ? "create it, or mount its filesystem" : "mount it", "%s: %s", directory,
+                              strerror(errno));
                 return;
         }
         uint64_t avail = (uint64_t)fs.f_bavail * fs.f_frsize;
@@ -165,6 +168,8 @@ void check_files(struct doctor *d) {
                 return;
         if (stat(d->db, &st) < 0 && errno == ENOENT && !d->status)
                 found(d, LEVEL_ADVICE, "database", "coteried creates it at its first start", "%s does not exist", d->db);
+        else if (stat(d->db, &st) < 0 && level_of_error(errno) == LEVEL_UNSEEN)
+                found(d, LEVEL_UNSEEN, "database", AS_ROOT, "%s: %s", d->db, strerror(errno));
         else if (stat(d->db, &st) < 0)
                 found(d, LEVEL_FAULT, "database", "check its directory", "%s: %s", d->db, strerror(errno));
         else if (st.st_mode & 077)

@@ -35,6 +35,9 @@ static void check_report(struct doctor *d, struct view *v, const struct node_rep
                 found(d, LEVEL_FAULT, "service",
                       "repair that on this node; the runner tries again by itself, or " RESTART,
                       "%s: %s", v->service, problem ?: "");
+        else if (view_cannot_tell(v, self))
+                found(d, LEVEL_UNSEEN, "service", AS_ROOT,
+                      "%s: you may not list all of its directories", v->service);
         else if (self->behind)
                 found(d, LEVEL_ADVICE, "service", wait, "%s does not run the current state yet",
                       v->service);
@@ -180,7 +183,8 @@ static void check_differences(struct doctor *d, const char *service, const struc
 
 /* `x` is this node's definition, or NULL. */
 static void check_service(struct doctor *d, const char *name, const struct definition *x) {
-        CLEANUP(view_done) struct view v = {.cli = d->cli, .service = name};
+        CLEANUP(view_done)
+        struct view v = {.cli = d->cli, .service = name, .believes_reports = true};
         const char *obstacle = d->status ? view_refresh(&v) : "coteried does not answer";
 
         if (obstacle) {
@@ -208,15 +212,29 @@ static void check_service(struct doctor *d, const char *name, const struct defin
                 check_links(d, &v, &x->targets[i]);
 }
 
+static bool is_unreadable(const struct definition *x) {
+        g_autofree char *path = g_strconcat(definitions_directory(), "/", x->name, ".conf", NULL);
+
+        return x->problem && access(path, R_OK) < 0 && level_of_error(errno) == LEVEL_UNSEEN;
+}
+
 /* All nodes' reports count too: this node may have lost a service that the others remember. */
 void check_services_state(struct doctor *d) {
         g_autoptr(GPtrArray) definitions = definitions_load();
+        const int error = definitions ? 0 : errno;
         json_auto_t *members = d->status ? doctor_ask(d, "node", "get", "") : NULL;
         g_autoptr(GPtrArray) names = report_names(members);
 
+        if (level_of_error(error) == LEVEL_UNSEEN)
+                found(d, LEVEL_UNSEEN, "service", AS_ROOT, "%s: %s", definitions_directory(),
+                      strerror(error));
         for (guint i = 0; definitions && i < definitions->len; i++) {
                 const struct definition *x = definitions->pdata[i];
                 guint at = 0;
+                if (is_unreadable(x)) {
+                        found(d, LEVEL_UNSEEN, "service", AS_ROOT, "%s", x->problem);
+                        continue;
+                }
                 if (g_ptr_array_find_with_equal_func(names, x->name, g_str_equal, &at))
                         g_ptr_array_remove_index(names, at);
                 if (x->mistake)

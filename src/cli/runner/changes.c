@@ -12,6 +12,7 @@
 static void unsubscribe(struct changes *c) {
         cleanup_fdp_(&c->fd);
         c->stirred = true;
+        c->told = (struct position){};
 }
 
 void changes_done(struct changes *c) {
@@ -27,6 +28,7 @@ static void take_reply(struct changes *c) {
                 unsubscribe(c);
                 return;
         }
+        (void)position_parse(r.message, &c->told); /* or the earlier one stays */
         if (r.len == 0)
                 return;
         c->stirred = true;

@@ -4,12 +4,14 @@
 #pragma once
 
 #include "cli.h"
+#include "core/state.h"
 
 struct changes {
-        int fd;        /* -1: not subscribed */
-        json_t *paths; /* that it follows */
-        bool stirred;  /* the paths may have changed since the caller last cleared this */
-        json_t *last;  /* the last event; NULL: none, or a gap */
+        int fd;               /* -1: not subscribed */
+        json_t *paths;        /* that it follows */
+        bool stirred;         /* the paths may have changed since the caller last cleared this */
+        json_t *last;         /* the last event; NULL: none, or a gap */
+        struct position told; /* up to here, all events have been taken */
 };
 
 /* Subscribes unless it follows these paths already; then returns true. */

@@ -13,7 +13,8 @@
 #include <string.h>
 
 #define LONG_READ_MS       2000U
-#define CHORE_PAUSE_FACTOR 200U /* so each takes 0.5 % of the time at most */
+#define CHECKED_MS         3000U /* between reports that differ only in `checked` */
+#define CHORE_PAUSE_FACTOR 200U  /* so each takes 0.5 % of the time at most */
 
 bool chore_is_due(const struct chore *c) {
         return c->wanted || env_now_ms() - c->done_ms >= MAX_OF((uint64_t)RUNNER_IDLE_MS,
@@ -55,15 +56,35 @@ static char *update_paths(struct worker *w) {
         w->named = json_incref(named);
         w->paths = path_set_of(all, paths_direct(d, v->mountpoint, all));
         w->paths.is_private = paths_are_private(v->mountpoint, all, named);
+        w->is_hidden = paths_are_private(v->mountpoint, all, NULL);
         /* After a new subscription, what was read is from before it. */
         w->changes.stirred = !changes_follow(&w->changes, w->cli, all);
         w->pulsed_ms = env_now_ms();
         v->memory.restarts_list = !w->runner.settling.pending_ms;
         view_follow(v, &w->paths);
+        w->checked = w->changes.told;
+        w->checked_ms = env_now_ms();
         const bool is_readable = view_tree(v).read(v, &w->paths)->state[0];
         chore_done(&w->reading, began_ms);
         w->reading.wanted = !is_readable;
         return NULL;
+}
+
+/* A user who cannot compute the digests takes them from the reports, and must know how recent they
+ * are. Without an event they still hold, unless a file has a further name outside the paths.
+ * Returns when to look again at the latest. */
+static int advance_checked(struct worker *w, const struct paths_digests *digests) {
+        if (position_cmp(w->checked, w->changes.told) == 0 || w->changes.fd < 0)
+                return RUNNER_IDLE_MS;
+        if (env_now_ms() - w->checked_ms < CHECKED_MS)
+                return RUNNER_RETRY_MS;
+        if (digests->has_hard_links) {
+                w->reading.wanted = true;
+                return 0;
+        }
+        w->checked = w->changes.told;
+        w->checked_ms = env_now_ms();
+        return RUNNER_IDLE_MS;
 }
 
 /* Reading many files takes long, and `wait` gives up on a service without a report. */
@@ -100,6 +121,10 @@ static int look(struct worker *w) {
                 return 0;
         view_read_reports(v);
         roster_update(v, &w->runner.report);
+        const struct paths_digests now =
+                problem ? (struct paths_digests){} : *view_tree(v).read(v, &w->paths);
+        const bool is_closed = !problem && (now.is_closed || w->is_hidden);
+        const int due_ms = is_closed ? advance_checked(w, &now) : RUNNER_IDLE_MS;
         const struct sight sight = {.self = cli_number(json_array_get(v->members, 0), "node"),
                                     .writable = v->writable,
                                     .clustered = v->clustered,
@@ -109,10 +134,13 @@ static int look(struct worker *w) {
                                     .patience_ms = view_patience_ms(v),
                                     .asked = asked,
                                     .paths = w->paths,
+                                    .is_secret = w->is_hidden,
+                                    .checked = is_closed ? w->checked : (struct position){},
                                     .problem = problem,
                                     .nodes = (void *)v->nodes->data,
                                     .n_nodes = v->nodes->len};
-        const int ms = runner_look(&w->runner, &sight);
+        const int rest_ms = runner_look(&w->runner, &sight);
+        const int ms = MIN_OF(rest_ms, due_ms);
         if (w->reporter.delivered && !problem)
                 reporter_complain(&w->reporter,
                                   v->writable ? NULL : "no quorum; nothing is reloaded meanwhile");

@@ -30,6 +30,9 @@ struct worker {
         struct path_set paths;
         json_t *named; /* what those were resolved from */
         struct chore reading, survey;
+        bool is_hidden;          /* one of them lies in a directory that not everybody can list */
+        struct position checked; /* as in the report */
+        uint64_t checked_ms;
 
         GTree *files;                         /* that are staged */
         struct file_count conflicts, reowned; /* of the installation, as in struct findings */

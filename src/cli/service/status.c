@@ -111,7 +111,7 @@ static json_t *describe_node(const struct view *v, const struct node_report *n) 
         json_t *conflicts = describe_files(&findings.conflicts);
         char position[POSITION_TEXT] = "";
 
-        if (loaded->state[0] && position_is_known(loaded->position))
+        if ((loaded->state[0] || n->report.has_secrets) && position_is_known(loaded->position))
                 position_text(loaded->position, position);
         (void)json_object_set_new(conflicts, "saved", json_pack("s?", or_null(findings.saved)));
         return json_pack("{sIssssss?ss?ss?sosososs?}", "node", (json_int_t)n->id, "name", n->name,
@@ -166,11 +166,12 @@ static void add_node(const struct view *v, const struct node_report *n, struct t
         g_autofree char *problem = report_problem_text(&n->report);
         g_autofree char *complaint = roster_complaint(v, n);
         char position[POSITION_TEXT] = "-";
+        const bool is_private = !loaded->state[0] && n->report.has_secrets && geteuid() != 0;
 
-        if (loaded->state[0])
+        if (loaded->state[0] || (is_private && position_is_known(loaded->position)))
                 position_text(loaded->position, position);
         table_row(t, (const char *const[]){v->service, n->name, phase_of(n),
-                                           or_null(loaded->state) ?: "unknown", position});
+                                           is_private ? "private" : or_null(loaded->state) ?: "unknown", position});
         print_remark(remarks, v, n->name, problem);
         print_remark(remarks, v, n->name, complaint);
         for (guint i = 0; i < lines->len; i++)
@@ -232,7 +233,7 @@ int service_status(struct cli *cli) {
 
         g_array_set_clear_func(views, clear_view);
         for (guint i = 0; exit == 0 && i < names->len; i++) {
-                struct view v = {.cli = cli, .service = names->pdata[i]};
+                struct view v = {.cli = cli, .service = names->pdata[i], .believes_reports = true};
                 if (only && strcmp(only, v.service) != 0)
                         continue;
                 const char *obstacle = view_refresh(&v);
@@ -419,12 +420,18 @@ static int judge_reverts(struct wait *w) {
         return 0;
 }
 
-static int judge_node(const struct wait *w, const struct node_report *n, bool timed_out) {
+static int judge_node(struct wait *w, const struct node_report *n, bool timed_out) {
         g_autofree char *text = report_problem_text(&n->report);
         cleanup_free char *problem = cli_shown(text ?: "");
         cleanup_free char *missing = cli_shown(n->report.findings.missing);
         g_autofree char *complaint = roster_complaint(&w->view, n);
 
+        if (!complaint && view_cannot_tell(&w->view, n))
+                return cli_fail(w->cli, CTL_FAILED,
+                                "cannot tell whether %s runs the current state: you may not list "
+                                "all of its directories, and no runner has checked them since; "
+                                "run this as root",
+                                n->name);
         if (n->behind && n->quiet_ms >= view_patience_ms(&w->view))
                 return cli_fail(w->cli, CTL_FAILED,
                                 "%s %s the current state, and its runner is silent; %s", n->name,
@@ -558,13 +565,17 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
 
 int service_wait(struct cli *cli) {
         CLEANUP(wait_done)
-        struct wait w = {.cli = cli, .view = {.cli = cli, .service = cli->args.words[0]}};
+        struct wait w = {
+                .cli = cli,
+                .view = {.cli = cli, .service = cli->args.words[0], .believes_reports = true}};
         const uint64_t timeout_ms = arg_number(&cli->args, "--timeout"), began = env_now_ms();
-        int exit = cli_ask(cli, 1, (const char *const[]){"status"}, NULL);
+        json_auto_t *status = NULL;
+        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
 
         if (exit != 0 || !definition_name_is_valid(w.view.service))
                 return exit ?: fail_unknown(cli, w.view.service);
         const uint64_t records = conflict_records(cli);
+        w.view.since = view_position_of(status);
         progress_step(cli, "waiting for the rollout", 0, PROGRESS_SHARE);
         for (uint64_t informed = began;; g_usleep(POLL_MS * 1000)) {
                 const char *obstacle = view_refresh(&w.view);

@@ -11,6 +11,10 @@ struct view {
         const char *service;
 
         uint64_t request; /* if set, a node that has not answered it is behind */
+        /* For paths that this user cannot list, take the change from the most recent report, if
+         * that has checked the tree up to `since`. Not for runners. */
+        bool believes_reports;
+        struct position since;
 
         int root; /* the mount; valid while there is a mountpoint */
         char *mountpoint;
@@ -60,6 +64,9 @@ GArray *view_reverts(struct view *v);
 void view_all_reports(const struct cli *cli,
                       void (*visit)(void *ctx, const char *service, const struct node_report *n),
                       void *ctx);
+struct position view_position_of(const json_t *status); /* of the daemon's */
+/* Whether the node counts as behind only because this user cannot read its paths. */
+bool view_cannot_tell(struct view *v, const struct node_report *n);
 uint64_t view_patience_ms(const struct view *v); /* outlasts a membership change */
 uint64_t view_asked(const struct view *v);      /* the highest request of `wait`; asks the daemon */
 json_t *view_ask_members(const struct view *v); /* as `members`, but as they are now */

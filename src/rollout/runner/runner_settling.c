@@ -88,6 +88,8 @@ bool runner_observe(struct runner *r) {
                              strcmp(r->report.paths.list, r->sight->paths.list) != 0;
 
         r->report.paths = r->sight->paths;
+        r->report.checked = r->sight->checked;
+        r->settling.is_secret = r->sight->is_secret || now.is_secret;
         r->settling.spread_ms = now.spread_ms;
         recognize_revert(&r->report, &now);
         if (differs)

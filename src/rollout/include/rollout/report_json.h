@@ -10,8 +10,8 @@ struct report_codec {
          * get `ctx`, and return a text to g_free, or NULL if they lack the key. */
         char *(*seal)(void *ctx, const char *text);
         char *(*unseal)(void *ctx, const char *sealed);
-        /* Other runners need a report's paths. This says whether all of them can unseal those, and
-         * is asked only for private ones. It may be NULL. */
+        /* Other runners need a report's paths and states. This says whether all of them can unseal
+         * those, and is asked only for private ones. It may be NULL. */
         bool (*may_seal_paths)(void *ctx);
 };
 

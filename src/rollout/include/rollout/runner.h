@@ -75,7 +75,9 @@ struct sight {
         uint64_t patience_ms;    /* outlasts a membership change */
         uint64_t asked;          /* the highest request of `wait`, from before all else */
         struct path_set paths;
-        const char *problem; /* why the definition cannot be used, or NULL */
+        bool is_secret;          /* they lie in a private directory */
+        struct position checked; /* for the report */
+        const char *problem;     /* why the definition cannot be used, or NULL */
         const struct node_report *nodes;
         size_t n_nodes;
 };
@@ -83,6 +85,7 @@ struct sight {
 /* How the paths have changed, by this runner's clock. */
 struct settling {
         char state[STATE_TEXT];     /* "" if they cannot be read */
+        bool is_secret;             /* not every user can read all of that state */
         uint64_t changed_ms;        /* their content; 0 before the first look */
         uint64_t written_ms;        /* anything, even with the same content */
         uint64_t spread_ms;         /* as in struct paths_digests */
