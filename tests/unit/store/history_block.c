@@ -217,7 +217,7 @@ static void update_floors(struct history_floors *f, uint64_t first, size_t n, ui
 
         for (; stamps->n < n; stamps->n++)
                 stamps->items[stamps->n] = (struct hash128){first + stamps->n, 77};
-        history_floors_update_floors(f, stamps, (struct history_mark){{3, seq}, {1700000000, 5}});
+        history_floors_update(f, stamps, (struct history_mark){{3, seq}, {1700000000, 5}});
 }
 
 static uint64_t floor_of(const struct history_floors *f, uint64_t stamp) {
