@@ -139,7 +139,7 @@ static int cli_load(struct cli *cli) {
 
 const struct cli_command command_load = COMMAND(
         "load", "[FILE]", cli_load, "extract a tar archive into the tree",
-        .help = "Extracts FILE or standard input, which may be compressed, into the mounted tree "
+        .help = "Extracts FILE or standard input, which may be compressed with gzip, xz, zstd or bzip2, into the mounted tree "
                 "or another directory. The target must be empty unless --merge is given. Loading "
                 "is not atomic: other processes see the files appear in batches.",
         .examples = "coterie load /var/backups/tree.tar\n"

@@ -300,6 +300,11 @@ static void resolve_owner(struct tar_member *m, bool numeric) {
         archive_entry_set_gid(m->entry, gid);
 }
 
+/* A dump puts a dot before each path, and a slash behind that of a directory. */
+static bool is_too_long(const char *path) {
+        return path && strlen(path) > LIMIT_PATH + strlen("./");
+}
+
 /* Whether the warning is about something that apply_records replaces. */
 static bool is_harmless(const char *warning) {
         return warning &&
@@ -385,6 +390,9 @@ int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
                 archive_entry_copy_pathname(m->entry, "");
         if (!archive_entry_pathname(m->entry)[0])
                 reject(m, "it has no name");
+        if (is_too_long(archive_entry_pathname(m->entry)) ||
+            is_too_long(archive_entry_hardlink(m->entry)))
+                reject(m, "its path is longer than the limit of 4096 bytes");
         *ret = m;
         return 1;
 }

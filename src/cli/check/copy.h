@@ -5,7 +5,7 @@
 #include "cli.h"
 #include "store/store.h"
 
-/* `fd` is from whole_open_copy(path). The rest is as for store_check. */
+/* `fd` is from whole_open_copy or source_unpack. The rest is as for store_check. */
 errint_t copy_check(const struct cli *cli, const char *path, int fd,
                     void (*fault)(void *ctx, const char *line), void *ctx,
                     struct store_check_result *ret);

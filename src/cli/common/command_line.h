@@ -15,5 +15,5 @@ char *cli_command_line(const struct cli *cli, ...) __attribute__((sentinel));
 /* Completes the commands that a message names as `coterie ...`, whether it comes from here, from a
  * library or from the daemon. They get --run-dir, also those for another node, which would
  * otherwise act on its default tree. In `coterie repo VERB DIR`, DIR becomes the repository that is
- * in use. cli_fail and cli_done call it. The rest of the text stays as it is. */
+ * in use. cli_message calls it. The rest of the text stays as it is. */
 char *cli_complete_commands(const struct cli *cli, const char *message);

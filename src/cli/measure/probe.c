@@ -254,7 +254,7 @@ static int cli_probe_sync(struct cli *cli) {
         if ((error = apply_end(&apply, r)) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", file, strerror(-error));
         if (!cli->json)
-                (void)printf("written to %s\n", file);
+                (void)cli_done(cli, "written to %s", file);
         return 0;
 }
 

@@ -2,7 +2,6 @@
 #include "export_source.h"
 
 #include "archive/image.h"
-#include "base/io.h"
 #include "base/resolve.h"
 #include "common/progress.h"
 #include "source.h"
@@ -10,35 +9,19 @@
 
 #include <glib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
-enum kind { KIND_BACKUP, KIND_DATABASE, KIND_DUMP, KIND_UNKNOWN };
-
-static const struct {
-        const char *start;
-        enum kind kind;
-} kinds[] = {
-        {"CoterieK", KIND_BACKUP}, {"SQLite format 3", KIND_DATABASE},
-        {"\x1f\x8b", KIND_DUMP}, /* gzip */
-        {"PRAGMA ", KIND_DUMP},    {"BEGIN ", KIND_DUMP},
-        {"/*", KIND_DUMP},
-};
+#define BACKUP_MAGIC "CoterieK"
 
 /* A pipe or a tape can be read only once, so it must be a backup. That reader also explains why a
  * file cannot be opened. */
-static enum kind kind_of(const char *path) {
+static bool is_backup(const char *path) {
         cleanup_fd int fd = -1;
-        char start[16] = "";
+        char start[sizeof(BACKUP_MAGIC)] = "";
 
-        if (!g_file_test(path, G_FILE_TEST_IS_REGULAR) ||
-            resolve_open(path, O_RDONLY, 0, &fd, (char[RESOLVE_WHY]){0}) < 0 ||
-            pread(fd, start, sizeof(start) - 1, 0) < 0)
-                return KIND_BACKUP;
-        for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-                if (g_str_has_prefix(start, kinds[i].start))
-                        return kinds[i].kind;
-        return KIND_UNKNOWN;
+        return !g_file_test(path, G_FILE_TEST_IS_REGULAR) ||
+               resolve_open(path, O_RDONLY, 0, &fd, (char[RESOLVE_WHY]){0}) < 0 ||
+               pread(fd, start, sizeof(start) - 1, 0) < 0 || strcmp(start, BACKUP_MAGIC) == 0;
 }
 
 static int refuse(const struct cli *cli, const char *path, const char *why) {
@@ -89,28 +72,12 @@ static int load_database(const struct cli *cli, const char *path, struct state *
         return load_with_log(cli, real, state);
 }
 
-static errint_t write_database(sqlite3 *db, int fd) {
-        sqlite3_int64 size = 0;
-        uint8_t *bytes = sqlite3_serialize(db, "main", &size, 0);
-        errint_t r = bytes ? io_write_all(fd, bytes, (size_t)size) : -ENOMEM;
-
-        sqlite3_free(bytes);
-        return r;
-}
-
-/* The database stays in memory: it holds secrets, and the disk may be full. */
-static int load_dump(const struct cli *cli, const char *path, struct state *state) {
-        CLEANUP(sql_closep) sqlite3 *db = NULL;
-        const char *wal_damage = NULL;
+static int load_unpacked(const struct cli *cli, const char *path, struct state *state) {
         char fault[SQL_FAULT_MAX];
+        cleanup_fd int fd = -1;
 
-        if (source_open(path, g_get_tmp_dir(), &db, &wal_damage, fault) < 0)
+        if (source_unpack(path, &fd, fault) < 0)
                 return refuse(cli, path, fault);
-        cleanup_fd int fd = memfd_create("dump", MFD_CLOEXEC);
-        errint_t r = fd < 0 ? -errno : write_database(db, fd);
-        if (r < 0)
-                return refuse(cli, path, strerror(-r));
-        (void)sqlite3_close(steal_pointer(&db)); /* frees its memory before the tree needs some */
         return load_alone(cli, path, fd, state);
 }
 
@@ -135,18 +102,14 @@ static int check_tree(const struct cli *cli, const char *path, const struct stat
 }
 
 int export_source_load(const struct cli *cli, const char *path, struct state *ret) {
-        const enum kind kind = kind_of(path);
         struct state state;
 
-        if (kind == KIND_BACKUP)
+        if (is_backup(path))
                 return image_get_state(cli, path, ret);
-        if (kind == KIND_UNKNOWN)
-                return refuse(cli, path,
-                              "not a Coterie backup, database or dump, or its header is damaged");
         progress_step(cli, "reading the database", 0, PROGRESS_SHARE);
         state_init(&state);
-        int exit =
-                kind == KIND_DUMP ? load_dump(cli, path, &state) : load_database(cli, path, &state);
+        int exit = source_needs_unpacking(path) ? load_unpacked(cli, path, &state)
+                                                : load_database(cli, path, &state);
         if (exit == 0)
                 exit = check_tree(cli, path, &state);
         if (exit == 0)

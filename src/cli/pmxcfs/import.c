@@ -105,8 +105,8 @@ static int cli_import(struct cli *cli) {
 
 const struct cli_command command_import = COMMAND(
         "import", NULL, NULL, "create a database from a pmxcfs database",
-        .help = "FILE is a config.db, with its config.db-wal if there is one, or a backup "
-                "(config-TIME.sql.gz). It is never changed. The new database has the "
+        .help = "FILE is a config.db, with its config.db-wal if there is one, or its SQL dump, "
+                "plain or compressed with gzip, xz, zstd or bzip2. It is never changed. The new database has the "
                 "contents, names, times, modes and owners that pmxcfs showed, and belongs to "
                 "no cluster, as after restore.",
         .examples = "coterie import pmxcfs config.db --db /var/lib/coterie/tree.db",

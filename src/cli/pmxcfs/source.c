@@ -1,23 +1,23 @@
 /* source.c: see source.h. */
 #include "source.h"
 
+#include "unpack.h"
 #include "wal.h"
 
 #include "base/io.h"
 #include "base/resolve.h"
 #include "core/limits.h"
+#include "store/files.h"
 
 #include <fcntl.h>
 #include <glib.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <zlib.h>
 
-#define SQLITE_MAGIC  "SQLite format 3"
-#define DUMP_MAX      GIB /* pmxcfs holds 128 MiB, which a dump writes in hexadecimal */
 #define WAL_HEADER    32u
 #define COPY_ATTEMPTS 10
 
@@ -28,37 +28,6 @@ static errint_t fail(errint_t error, const char *what, const char *cause,
                      char fault[SQL_FAULT_MAX]) {
         (void)snprintf(fault, SQL_FAULT_MAX, "%s%s", what, cause ? cause : strerror(-error));
         return error;
-}
-
-/* --- a dump, compressed or not */
-
-static errint_t read_dump(gzFile in, GString *text, char fault[SQL_FAULT_MAX]) {
-        char buffer[64 * KIB];
-        int n = 0, error = Z_OK;
-
-        while (text->len <= DUMP_MAX && (n = gzread(in, buffer, sizeof(buffer))) > 0)
-                g_string_append_len(text, buffer, n);
-        (void)gzerror(in, &error);
-        if (error == Z_ERRNO)
-                return fail(-errno, "", NULL, fault);
-        if (error == Z_BUF_ERROR)
-                return fail(-EBADMSG, "", "the dump is truncated: its gzip stream ends early",
-                            fault);
-        if (error != Z_OK)
-                return fail(-EBADMSG, "", "the dump's gzip stream is damaged", fault);
-        return n > 0 ? fail(-EFBIG, "", "too large for a dump of pmxcfs", fault) : 0;
-}
-
-static errint_t open_dump(int *fd, sqlite3 **ret, char fault[SQL_FAULT_MAX]) {
-        g_autoptr(GString) text = g_string_new("");
-        gzFile in = gzdopen(*fd, "rb");
-
-        if (!in)
-                return fail(-ENOMEM, "", NULL, fault);
-        (void)steal_fd(fd);
-        errint_t r = read_dump(in, text, fault);
-        (void)gzclose(in);
-        return r < 0 ? r : sql_dump_load(text->str, text->len, ret, fault);
 }
 
 /* --- a database, which pmxcfs may be writing */
@@ -125,7 +94,6 @@ static errint_t copy_database(const char *path, const char *copy, char fault[SQL
 
 static errint_t load_copy(const char *copy, sqlite3 **ret, char fault[SQL_FAULT_MAX]) {
         CLEANUP(sql_closep) sqlite3 *file = NULL;
-        CLEANUP(sql_closep) sqlite3 *memory = NULL;
         sqlite3_int64 size = 0;
 
         if (sqlite3_open_v2(copy, &file, SQLITE_OPEN_READWRITE, NULL) != SQLITE_OK ||
@@ -136,16 +104,7 @@ static errint_t load_copy(const char *copy, sqlite3 **ret, char fault[SQL_FAULT_
                 return fail(sqlite3_errcode(file) == SQLITE_FULL ? -ENOSPC : -EBADMSG,
                             "the database is damaged or truncated: ", sqlite3_errmsg(file), fault);
         uint8_t *bytes = sqlite3_serialize(file, "main", &size, 0);
-        if (!bytes || sqlite3_open(":memory:", &memory) != SQLITE_OK) {
-                sqlite3_free(bytes);
-                return fail(-ENOMEM, "", NULL, fault);
-        }
-        if (sqlite3_deserialize(memory, "main", bytes, size, size,
-                                SQLITE_DESERIALIZE_FREEONCLOSE | SQLITE_DESERIALIZE_READONLY) !=
-            SQLITE_OK)
-                return fail(-EBADMSG, "", sqlite3_errmsg(memory), fault);
-        *ret = steal_pointer(&memory);
-        return 0;
+        return unpack_bytes(bytes, (size_t)size, ret, fault);
 }
 
 static errint_t open_database(const char *path, const char *scratch_dir, sqlite3 **ret,
@@ -179,22 +138,63 @@ static errint_t open_database(const char *path, const char *scratch_dir, sqlite3
         return r;
 }
 
+static bool is_plain_database(int fd) {
+        char magic[sizeof(SQLITE_MAGIC)] = "";
+
+        return pread(fd, magic, sizeof(magic), 0) == sizeof(magic) &&
+               memcmp(magic, SQLITE_MAGIC, sizeof(magic)) == 0;
+}
+
 errint_t source_open(const char *path, const char *scratch_dir, sqlite3 **ret,
                      const char **ret_wal_damage, char ret_fault[SQL_FAULT_MAX]) {
         cleanup_fd int fd = -1;
         char why[RESOLVE_WHY];
         errint_t r = resolve_open(path, O_RDONLY, 0, &fd, why);
-        char magic[sizeof(SQLITE_MAGIC)] = "";
+        struct stat st;
         sigset_t all, before;
 
         if (r < 0)
                 return fail(r, "", why, ret_fault);
-        if (pread(fd, magic, sizeof(magic), 0) != sizeof(magic) ||
-            memcmp(magic, SQLITE_MAGIC, sizeof(magic)) != 0)
-                return open_dump(&fd, ret, ret_fault);
+        if (!is_plain_database(fd))
+                return unpack_database(fd, ret, ret_fault);
+        if (fstat(fd, &st) == 0 && (uint64_t)st.st_size > UNPACKED_MAX)
+                return fail(-EFBIG, "", UNPACKED_TOO_LARGE, ret_fault);
         (void)sigfillset(&all); /* the copy holds secrets, so ^C must not leave it behind */
         (void)pthread_sigmask(SIG_BLOCK, &all, &before);
         r = open_database(path, scratch_dir, ret, ret_wal_damage, ret_fault);
         (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
         return r;
+}
+
+bool source_needs_unpacking(const char *path) {
+        g_autofree char *log = g_strconcat(path, OPLOG_SUFFIX, NULL);
+        cleanup_fd int fd = -1;
+        struct stat st;
+
+        if (resolve_open(path, O_RDONLY | O_NONBLOCK, 0, &fd, (char[RESOLVE_WHY]){0}) < 0 ||
+            fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
+                return false;
+        return !is_plain_database(fd) && access(log, F_OK) < 0;
+}
+
+errint_t source_unpack(const char *path, int *ret_fd, char ret_fault[SQL_FAULT_MAX]) {
+        CLEANUP(sql_closep) sqlite3 *db = NULL;
+        const char *wal_damage = NULL;
+        sqlite3_int64 size = 0;
+        errint_t r = source_open(path, g_get_tmp_dir(), &db, &wal_damage, ret_fault);
+
+        if (r < 0)
+                return r;
+        cleanup_fd int fd = memfd_create("database", MFD_CLOEXEC);
+        if (fd < 0)
+                return fail(-errno, "", NULL, ret_fault);
+        /* Only a dump's database has to be copied. The other may be too damaged for that. */
+        const uint8_t *bytes = sqlite3_serialize(db, "main", &size, SQLITE_SERIALIZE_NOCOPY);
+        uint8_t *copy = bytes ? NULL : sqlite3_serialize(db, "main", &size, 0);
+        r = bytes || copy ? io_write_all(fd, bytes ?: copy, (size_t)size) : -ENOMEM;
+        sqlite3_free(copy);
+        if (r < 0)
+                return fail(r, "", NULL, ret_fault);
+        *ret_fd = steal_fd(&fd);
+        return 0;
 }

@@ -11,8 +11,9 @@ void summary_add(struct summary *s, bool is_dir, uint64_t bytes) {
 
 void summary_print(const struct cli *cli, const char *path, const struct summary *s) {
         if (!cli->json) {
-                (void)printf("%s: %" PRIu64 " files, %" PRIu64 " directories, %" PRIu64 " bytes\n",
-                             path, s->files, s->directories, s->bytes);
+                (void)cli_done(cli,
+                               "%s: %" PRIu64 " files, %" PRIu64 " directories, %" PRIu64 " bytes",
+                               path, s->files, s->directories, s->bytes);
                 return;
         }
         json_auto_t *o = json_pack("{s:I, s:I, s:I}", "files", (json_int_t)s->files, "directories",

@@ -26,19 +26,12 @@ void session_print(const struct repo_session *s, FILE *f, json_t *result, const 
         va_start(ap, format);
         g_autofree char *text = g_strdup_vprintf(format, ap);
         va_end(ap);
-        g_autofree char *completed = cli_complete_commands(s->cli, text);
+        g_autofree char *completed = cli_message(s->cli, text);
         if (s->cli->json)
                 cli_dump_json(result, f, JSON_INDENT(2));
         else
                 (void)fprintf(f, "%s\n", completed); /* main checks the stream */
         json_decref(result);
-}
-
-json_t *json_escaped(const char *text) {
-        size_t n = strlen(text);
-        cleanup_free char *escaped = xmalloc(4 * n + 1);
-        (void)text_escape(text, n, escaped, 4 * n, &n); /* fits */
-        return json_stringn(escaped, n);
 }
 
 const char *backup_tree_text(const struct backup *b, char buf[TREE_TEXT]) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cli.h"
+#include "common/message.h"
 #include "repo/prune.h"
 #include "repo/ranking.h"
 #include "repo/snapshot.h"
@@ -29,8 +30,6 @@ int session_report_damage(struct repo_session *s, json_t *result);
 void session_print(const struct repo_session *s, FILE *f, json_t *result, const char *format, ...)
         __attribute__((format(printf, 4, 5)));
 
-/* A JSON string for any bytes: what is not printable UTF-8 becomes \xNN. */
-json_t *json_escaped(const char *text);
 #define TREE_TEXT 17
 const char *backup_tree_text(const struct backup *b, char buf[TREE_TEXT]); /* "-" for none */
 json_t *backup_json(const struct backup *b);

@@ -230,14 +230,14 @@ def other_files_and_cut_files_are_named(t):
     text = gzip.decompress(packed)
     lines = text.splitlines(keepends=True)
     for content, cause in ((packed[:len(packed) // 2], 'truncated'), (packed[:-4], 'truncated'),
-                           (packed[:-8] + bytes(8), 'gzip stream is damaged'),
+                           (packed[:-8] + bytes(8), 'it is damaged: incorrect data check'),
                            (gzip.compress(text[:5000]), 'truncated in the middle of a statement'),
                            (b''.join(lines[:-1]), 'does not end with COMMIT'),
                            (b''.join(lines[:1]), 'does not end with COMMIT'),
                            (b''.join(lines[:-1]) + b'ROLLBACK; -- due to errors\n', 'damaged'),
                            (b''.join(lines[:5] + lines[4:]), 'line 6: duplicate row'),
                            (b'BEGIN; CREATE TABLE t(a); COMMIT;', 'no table named tree'),
-                           (b'', 'neither'), (b'hello\n', 'neither'), (bytes(100), 'neither'),
+                           (b'', 'is empty'), (b'hello\n', 'must be'), (bytes(100), 'must be'),
                            ((s / 'config.db').read_bytes()[:50000], 'damaged or truncated')):
         (t.dir / 'bad').write_bytes(content)
         assert_refused(t, t.dir / 'bad', cause)
