@@ -38,22 +38,16 @@ static errint_t find(const char *file, int (*matches)(struct libmnt_fs *fs, void
         return 0;
 }
 
-struct typed_path {
-        const char *path, *type;
-};
+static bool is_tree(const char *type, const char *super) {
+        g_auto(GStrv) options = g_strsplit(super ?: "", ",", -1);
 
-static int has_typed_path(struct libmnt_fs *fs, void *key) {
-        const struct typed_path *wanted = key;
-        const char *target = mnt_fs_get_target(fs), *type = mnt_fs_get_fstype(fs);
-
-        return target && type && strcmp(target, wanted->path) == 0 &&
-               strcmp(type, wanted->type) == 0;
+        return g_strcmp0(type, MOUNT_TREE_TYPE) == 0 ||
+               (g_strcmp0(type, MOUNT_PLAIN_TYPE) == 0 &&
+                g_strv_contains((const char *const *)options, MOUNT_PLAIN_OPTION));
 }
 
-bool mounts_has_type_at(const char *path, const char *type) {
-        struct mount_entry found;
-
-        return find(OWN_TABLE, has_typed_path, &(struct typed_path){path, type}, &found) == 0;
+bool mounts_is_tree(const struct mount_entry *m) {
+        return is_tree(m->type, m->super);
 }
 
 /* Compares strings only. mnt_table_find_target may canonicalize paths, which can block. */
@@ -61,6 +55,16 @@ static int has_path(struct libmnt_fs *fs, void *key) {
         const char *target = mnt_fs_get_target(fs);
 
         return target && strcmp(target, *(const char **)key) == 0;
+}
+
+static int has_tree_at_path(struct libmnt_fs *fs, void *key) {
+        return has_path(fs, key) && is_tree(mnt_fs_get_fstype(fs), mnt_fs_get_fs_options(fs));
+}
+
+bool mounts_has_tree_at(const char *path) {
+        struct mount_entry found;
+
+        return find(OWN_TABLE, has_tree_at_path, &path, &found) == 0;
 }
 
 static int has_id(struct libmnt_fs *fs, void *key) {

@@ -85,3 +85,10 @@ bool extension_restriction(const struct extension_slot *x, errint_t verdict, cha
                            size_t size) {
         return x->self && x->ops->restriction(x->self, verdict, buf, size);
 }
+
+void extension_conf_fault(void *slot, char *buf, size_t size) {
+        const struct extension_slot *x = slot;
+
+        if (x->self)
+                x->ops->conf_fault(x->self, buf, size);
+}

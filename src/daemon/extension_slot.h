@@ -30,3 +30,4 @@ errint_t extension_admit(const struct extension_slot *x, const struct op *op);
 void extension_before_rmdir(const struct extension_slot *x, const char *name);
 bool extension_restriction(const struct extension_slot *x, errint_t verdict, char *buf,
                            size_t size);
+void extension_conf_fault(void *slot, char *buf, size_t size); /* fits struct report_sources */

@@ -20,14 +20,13 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#define FSTYPE             "fuse.coterie"
 #define STACKED_MOUNTS_MAX 64   /* dead mounts on one place that are detached before it is called hopeless */
 #define ANSWER_MS          3000 /* for whoever serves what is mounted there */
 
 struct found_mount {
         struct mount_id id;
         char fstype[64];
-        bool found;
+        bool found, is_tree;
 };
 
 /* A path in double quotes; the buffer lives as long as the block it is used in. */
@@ -47,7 +46,8 @@ static struct found_mount find_mount(const char *path) {
         struct mount_entry m;
         if (mounts_find_path(path, &m) < 0)
                 return found;
-        found = (struct found_mount){.id = {.dev_major = major(m.device), .dev_minor = minor(m.device)}, .found = true};
+        found = (struct found_mount){.id = {.dev_major = major(m.device), .dev_minor = minor(m.device)}, .found = true,
+                                     .is_tree = mounts_is_tree(&m)};
         (void)snprintf(found.fstype, sizeof(found.fstype), "%s", m.type); /* fits */
         return found;
 }
@@ -99,7 +99,7 @@ static errint_t look_at(const char *path, bool *ret_dead, char *reason, size_t s
         *ret_dead = false;
         if (!is_fuse(&m))
                 return 0;
-        bool ours = strcmp(m.fstype, FSTYPE) == 0;
+        bool ours = m.is_tree;
         enum answer answer = ask(path);
         if (answer == ANSWER_NONE)
                 return fail(
@@ -168,7 +168,7 @@ void fuse_mount_cut(const char *mountpoint) {
                 return;
         struct found_mount m = find_mount(path);
         /* In use: not unmounted, but cut off, which is what is wanted. */
-        if (m.found && strcmp(m.fstype, FSTYPE) == 0 && umount2(path, MNT_FORCE) < 0 && errno == EPERM)
+        if (m.is_tree && umount2(path, MNT_FORCE) < 0 && errno == EPERM)
                 (void)edge_abort(-1, m.id); /* a user's last resort */
 }
 
@@ -222,12 +222,20 @@ static errint_t mount_as_root(const struct fuse_edge_config *config, const char 
         if (r < 0)
                 return r;
         g_autoptr(GString) options = g_string_new(NULL);
-        g_string_printf(options, "fd=%d,rootmode=40000,user_id=%u,group_id=%u,default_permissions,allow_other,max_read=%u",
-                        fd, geteuid(), getegid(), EDGE_MAX_WRITE);
+        g_string_printf(options, "fd=%d,rootmode=40000,user_id=%u,group_id=%u,default_permissions,allow_other,",
+                        fd, geteuid(), getegid());
+        const char *source = config->source ? config->source : "coterie", *type = MOUNT_TREE_TYPE;
+        if (config->plain) {
+                g_string_append(options, MOUNT_PLAIN_OPTION);
+                source = strcmp(source, "coterie") == 0 ? MOUNT_PLAIN_SOURCE : source;
+                type = MOUNT_PLAIN_TYPE;
+        } else {
+                g_string_append_printf(options, "max_read=%u", EDGE_MAX_WRITE);
+        }
         bool labeled = add_contexts(config, options);
         unsigned long flags = (config->allow_dev ? 0 : MS_NODEV) | (config->allow_suid ? 0 : MS_NOSUID) |
                               (config->no_exec ? MS_NOEXEC : 0) | (config->read_only ? MS_RDONLY : 0);
-        if (mount(config->source ? config->source : "coterie", path, FSTYPE, flags, options->str) < 0) {
+        if (mount(source, path, type, flags, options->str) < 0) {
                 r = -errno;
                 if (labeled && (r == -EINVAL || r == -EACCES))
                         return fail(reason, reason_size, r, "cannot mount at %s with an SELinux context: %s; check that SELinux is enabled "
@@ -252,7 +260,7 @@ errint_t edge_mount(const struct fuse_edge_config *config, const char *path, int
         if (r < 0)
                 return r;
         struct found_mount m = find_mount(path);
-        if (!m.found || strcmp(m.fstype, FSTYPE) != 0) {
+        if (!m.is_tree) {
                 (void)fusermount_unmount(path, MNT_DETACH); /* what was mounted cannot be found again: nothing better to do */
                 return fail(reason, reason_size, -EIO, "the new mount at %s is not in /proc/self/mountinfo: is /proc mounted?",
                             QUOTED(path));

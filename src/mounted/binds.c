@@ -10,8 +10,6 @@
 #include <glib.h>
 #include <sys/sysmacros.h>
 
-#define TREE_TYPE "fuse.coterie"
-
 struct identity {
         dev_t device;
         uint64_t ino;
@@ -42,7 +40,7 @@ bool binds_is_in_place(int parent, const char *name) {
                 return false;
         g_autofree char *path = g_build_filename(directory, name, NULL);
         if (mounts_find_path(path, &mount) < 0 || mount.device != above.device ||
-            strcmp(mount.type, TREE_TYPE) != 0 || !g_str_has_suffix(path, mount.root))
+            !mounts_is_tree(&mount) || !g_str_has_suffix(path, mount.root))
                 return false;
         path[strlen(path) - strlen(mount.root)] = '\0';
         return identify(AT_FDCWD, path, STATX_INO, &top) == 0 && top.device == mount.device &&
@@ -62,7 +60,7 @@ char *binds_translate(const char *mountpoint, const char *path) {
         }
         if (identify(AT_FDCWD, mountpoint, STATX_MNT_ID, &root) < 0 ||
             found.device != root.device || found.mount_id == root.mount_id ||
-            mounts_find_id(found.mount_id, &mount) < 0 || strcmp(mount.type, TREE_TYPE) != 0 ||
+            mounts_find_id(found.mount_id, &mount) < 0 || !mounts_is_tree(&mount) ||
             g_str_has_suffix(mount.root, "//deleted"))
                 return g_strdup(path);
         const char *rest = resolve_below(mount.target, path);
@@ -84,11 +82,11 @@ bool binds_hide_tree(const char *mountpoint) {
         if (r < 0)
                 return r == -ENOENT || r == -ENOTDIR;
         if (mounts_find_device(found.device, &mount) == 0)
-                return strcmp(mount.type, TREE_TYPE) != 0;
+                return !mounts_is_tree(&mount);
         /* A subvolume or an overlay has a device that the table lacks, but a tree does not. */
         return mounts_find_path("/proc", &mount) == 0;
 }
 
 bool binds_have_tree(const char *mountpoint) {
-        return mounts_has_type_at(mountpoint, TREE_TYPE);
+        return mounts_has_tree_at(mountpoint);
 }

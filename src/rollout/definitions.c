@@ -44,7 +44,7 @@ static const char *distrust(const char *path) {
 
         if (lstat(path, &st) < 0)
                 return strerror(errno);
-        if (mounts_find_device(st.st_dev, &mount) == 0 && strstr(mount.type, "coterie"))
+        if (mounts_find_device(st.st_dev, &mount) == 0 && mounts_is_tree(&mount))
                 return "it is in a Coterie tree; keep the file on a local disk";
         if (st.st_uid != 0 && st.st_uid != geteuid())
                 return "another user owns it; run chown root on it";

@@ -63,8 +63,7 @@ static bool may_be_lock(const struct search *s, pid_t pid, struct proc_descripto
             (!S_ISREG(st.stx_mode) || st.stx_dev_major != 0))
                 return false;
         return (mounts_find_id_of(pid, d.mount, &m) < 0 && mounts_find_id(d.mount, &m) < 0) ||
-               (strcmp(m.type, "fuse.coterie") == 0 &&
-                (major(m.device) << 20 | minor(m.device)) != s->device);
+               (mounts_is_tree(&m) && (major(m.device) << 20 | minor(m.device)) != s->device);
 }
 
 static bool may_have_lock(const struct search *s, pid_t pid) {

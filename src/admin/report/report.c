@@ -279,6 +279,10 @@ static void add_reason(const struct report_sources *src, const struct engine_sta
         set(root, "reason", both_reasons(cluster, profile));
         (void)cluster_reason(src->cluster, s, REASON_FULL, cluster, sizeof(cluster));
         set(root, "full_reason", both_reasons(cluster, profile));
+        profile[0] = '\0';
+        src->conf_fault(src->conf_fault_ctx, profile, sizeof(profile));
+        if (profile[0])
+                set(root, "corosync_conf_fault", report_text(profile));
 }
 
 static void add_awaited(const struct report_sources *src, const struct engine_status *s, json_t *root) {

@@ -249,6 +249,24 @@ char *conf_keys_needing_restart(const struct conf *was, json_t *running, const s
         return NULL;
 }
 
+char *conf_keys_failing_reload(const json_t *running, const struct conf *c) {
+        const char *old_transport =
+                json_string_value(json_object_get(running, "totem.transport")) ?: "knet";
+        g_autofree char *transport = conf_value(c, "totem", "transport", "knet");
+
+        if (strcmp(old_transport, transport) != 0)
+                return g_strdup("the transport");
+        for (const struct conf_node *node = c->nodes; node < c->nodes + c->n; node++) {
+                for (unsigned link = 0; link < CONF_LINKS_MAX; link++) {
+                        const char *address = running_conf_address(running, node->id, link);
+                        if (address && node->address[link].len > 0 &&
+                            !conf_span_is(c, node->address[link], address))
+                                return g_strdup_printf("ring%u_addr of node %u", link, node->id);
+                }
+        }
+        return NULL;
+}
+
 struct listing {
         struct gathering all;
         unsigned node; /* the position of the present node section */

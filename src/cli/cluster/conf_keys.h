@@ -13,5 +13,7 @@ char *conf_keys_mistake(json_t *running, const struct conf *c);
 /* NULL, or the first key that corosync is not known to reload, and whose value in `c` differs from
  * that in `running` or in the installed file `was` (may be NULL). */
 char *conf_keys_needing_restart(const struct conf *was, json_t *running, const struct conf *c);
+/* NULL, or the first difference from `running` for which corosync refuses to reload at all. */
+char *conf_keys_failing_reload(const json_t *running, const struct conf *c);
 /* Whether `running` has exactly the keys and values of `c`. In doubt, false. */
 bool conf_keys_are_running(json_t *running, const struct conf *c);

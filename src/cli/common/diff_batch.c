@@ -11,6 +11,7 @@
 #include "base/thread.h"
 #include "repo/inode_writer.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>

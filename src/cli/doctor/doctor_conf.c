@@ -1,6 +1,7 @@
 /* doctor_conf.c: are the running, the installed and the newest corosync.conf the same? corosync
  * exits when it joins nodes that have a higher config_version. */
 #include "cluster/conf_files.h"
+#include "cluster/conf_keys.h"
 #include "cluster/running_conf.h"
 #include "common/command_line.h"
 #include "common/profile_host.h"
@@ -32,7 +33,11 @@ static bool check_copy(struct doctor *d, const char *path) {
 
         if (shared && strcmp(shared->text, d->text) == 0)
                 return true;
-        if (doubt)
+        const char *fault = cli_text(d->status, "corosync_conf_fault");
+        if (!doubt && json_object_get(d->status, "corosync_conf_fault"))
+                found(d, LEVEL_ADVICE, "corosync", remedies_for(d->cli->run_dir)->apply_conf, "%s",
+                      fault);
+        else if (doubt)
                 found(d, LEVEL_ADVICE, "corosync",
                       "remove it, or replace it with `coterie cluster conf put FILE`",
                       "%s is not trusted: %s", path, doubt);
@@ -51,7 +56,14 @@ static void check_members_versions(struct doctor *d, const json_t *running) {
         const uint64_t own = running_conf_version(running);
         g_autofree char *apply = urgent_remedy(d);
 
-        if (own != d->conf.version)
+        g_autofree char *change =
+                own < d->conf.version ? conf_keys_failing_reload(running, &d->conf) : NULL;
+        if (change)
+                found(d, LEVEL_ADVICE, "corosync",
+                      "restart corosync on all nodes, which interrupts the cluster, or take the "
+                      "change back with a higher config_version",
+                      "%s changes %s, which corosync cannot reload", d->corosync, change);
+        else if (own != d->conf.version)
                 found(d, LEVEL_ADVICE, "corosync",
                       own > d->conf.version ? apply : remedies_for(d->cli->run_dir)->apply_conf,
                       "%s has config_version %" PRIu64 ", but corosync runs %" PRIu64, d->corosync,

@@ -92,6 +92,30 @@ static errint_t copy_database(const char *path, const char *copy, char fault[SQL
         return fail(-EBUSY, "", "it keeps changing; stop pmxcfs first", fault);
 }
 
+/* SQLite holds a lock on a database in WAL mode for as long as it has it open. */
+static bool is_in_use(const char *path) {
+        cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+        struct flock lock = {.l_type = F_WRLCK};
+
+        return fd >= 0 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+/* A copy can catch the writer in the middle of a frame, which is no damage. */
+static errint_t copy_and_judge(const char *path, const char *copy, const char **ret_wal_damage,
+                               char fault[SQL_FAULT_MAX]) {
+        g_autofree char *wal = g_strconcat(copy, "-wal", NULL);
+
+        for (int attempt = 1;; attempt++) {
+                const bool in_use = is_in_use(path);
+                errint_t r = copy_database(path, copy, fault);
+                if (r < 0)
+                        return r;
+                *ret_wal_damage = wal_damage(wal, in_use);
+                if (!*ret_wal_damage || !in_use || attempt == COPY_ATTEMPTS)
+                        return 0;
+        }
+}
+
 static errint_t load_copy(const char *copy, sqlite3 **ret, char fault[SQL_FAULT_MAX]) {
         CLEANUP(sql_closep) sqlite3 *file = NULL;
         sqlite3_int64 size = 0;
@@ -127,12 +151,7 @@ static errint_t open_database(const char *path, const char *scratch_dir, sqlite3
         /* SQLite goes by the path. With a random name, a swapped directory has no such file. */
         g_autofree char *name = g_uuid_string_random();
         g_autofree char *copy = g_build_filename(dir, name, NULL);
-        r = copy_database(real, copy, fault);
-        if (r == 0) {
-                g_autofree char *wal = g_strconcat(copy, "-wal", NULL);
-                *ret_wal_damage = wal_damage(wal);
-                r = load_copy(copy, ret, fault);
-        }
+        r = copy_and_judge(real, copy, ret_wal_damage, fault) ?: load_copy(copy, ret, fault);
         remove_copy(copy);
         (void)rmdir(dir);
         return r;

@@ -6,6 +6,7 @@
 #include <glib.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define HEAD_BYTES   (64 * KIB) /* comments before a dump must end within these */
 #define TAR_MAGIC_AT 257u
@@ -85,8 +86,6 @@ static bool begins_a_dump(const struct unpacked *u) {
 }
 
 static const char *describe_other(const struct unpacked *u) {
-        if (u->len == 0)
-                return "it is empty; " MUST_BE;
         if (has_at(u, TAR_MAGIC_AT, "ustar"))
                 return "it is a tar archive, so extract the file first; " MUST_BE;
         if (has_at(u, 0, "\xff\xfe") || has_at(u, 0, "\xfe\xff"))
@@ -117,8 +116,11 @@ errint_t unpack_bytes(uint8_t *bytes, size_t len, sqlite3 **ret, char ret_fault[
 errint_t unpack_database(int fd, sqlite3 **ret, char ret_fault[SQL_FAULT_MAX]) {
         CLEANUP(tar_stream_freep) struct tar_stream *in = tar_stream_new(fd, -1);
         CLEANUP(unpacked_done) struct unpacked u = {0};
+        struct stat st;
         errint_t r = 0;
 
+        if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
+                return fail(-ENOMSG, "it is empty; " MUST_BE, ret_fault);
         while (r == 0 && !u.ended && u.len < HEAD_BYTES)
                 r = read_block(in, &u, ret_fault);
         if (r < 0)

@@ -39,7 +39,8 @@ static bool checksum_is(const struct checksum *c, const uint8_t *p) {
 
 /* SQLite stops after the last commit before the first invalid frame. Frames with another salt are
  * left over from before the last checkpoint, and mean nothing. */
-static const char *frames_damage(int fd, const uint8_t *salt, size_t page, struct checksum sum) {
+static const char *frames_damage(int fd, const uint8_t *salt, size_t page, struct checksum sum,
+                                 bool in_use) {
         size_t size = FRAME_PAGE + page;
         g_autofree uint8_t *frame = g_malloc(size);
         bool valid = true, uncommitted = false;
@@ -58,12 +59,14 @@ static const char *frames_damage(int fd, const uint8_t *salt, size_t page, struc
         }
         if (r < 0)
                 return "cannot be read";
+        if (in_use)
+                return NULL;
         if (n > 0)
                 return "ends within a frame";
         return uncommitted ? "ends within a transaction" : NULL;
 }
 
-const char *wal_damage(const char *path) {
+const char *wal_damage(const char *path, bool in_use) {
         cleanup_fd int fd = open(path, O_RDONLY | O_CLOEXEC);
         uint8_t header[HEADER_SIZE] = {0};
         size_t n = 0;
@@ -78,5 +81,5 @@ const char *wal_damage(const char *path) {
         if (n != HEADER_SIZE || (magic & ~1u) != MAGIC || page < PAGE_MIN || page > PAGE_MAX ||
             !checksum_is(&sum, header + HEADER_SUM))
                 return "has a damaged header";
-        return frames_damage(fd, header + HEADER_SALT, page, sum);
+        return frames_damage(fd, header + HEADER_SALT, page, sum, in_use);
 }

@@ -2,6 +2,7 @@
 #include "host_config.h"
 
 #include "base/child.h"
+#include "base/hold.h"
 #include "base/waker.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
@@ -10,11 +11,17 @@
 #include "stored.h"
 
 #include <glib.h>
+#include <inttypes.h>
 #include <unistd.h>
 
 #define RELOAD_DELAY_MS 1000u /* for the other nodes to install their files */
 #define POLL_MS         100
 #define RETRY_MS        10000u
+
+#define SAVE_AGAIN "correct " SITE_MOUNT "/corosync.conf"
+#define RELOAD_OR_RESTART                                                                          \
+        "a new address or transport needs a restart of corosync on each node; `coterie doctor` "   \
+        "says whether this change does"
 
 /* The last change of the tree's copy. */
 struct revision {
@@ -26,6 +33,11 @@ struct revision {
 
 struct host_config {
         const struct extension_host *host;
+        void (*warn)(void *ctx, const char *text);
+        void *warn_ctx;
+        pthread_mutex_t lock;               /* comes last */
+        char *refusal;                      /* of the latest revision, or NULL; protected by lock */
+        _Atomic uint64_t installed_version; /* of that revision; 0 if it is not installed */
         /* Protected by the state's lock: */
         struct revision latest;
         struct attr file;
@@ -38,16 +50,22 @@ struct host_config {
         _Atomic uint64_t finished; /* like handled, but after the reload; any thread reads it */
 };
 
-struct host_config *host_config_new(const struct extension_host *host) {
+struct host_config *host_config_new(const struct extension_host *host,
+                                    void (*warn)(void *ctx, const char *text), void *ctx) {
         struct host_config *h = NEW(struct host_config);
 
-        *h = (struct host_config){.host = host, .latest.number = 1};
+        *h = (struct host_config){.host = host, .warn = warn, .warn_ctx = ctx, .latest.number = 1};
+        (void)pthread_mutex_init(&h->lock, NULL);
         (void)stored_changed(shared_state_read(host->state)->tree, TREE_COROSYNC, &h->file);
         shared_state_done_read(host->state);
         return h;
 }
 
 void host_config_free(struct host_config *h) {
+        if (!h)
+                return;
+        (void)pthread_mutex_destroy(&h->lock);
+        g_free(h->refusal);
         free(h);
 }
 
@@ -74,39 +92,80 @@ static uint64_t version_of(const char *text, size_t len) {
 
 enum installation { NOT_INSTALLED, ALREADY_INSTALLED, INSTALLED, INSTALLATION_FAILED };
 
-/* Logs the cause if the text is not installed. */
-static enum installation install(const char *text, size_t len) {
+/* What keeps the text from replacing the host's version, with a remedy; or NULL. g_free it. */
+static char *find_fault(const char *text, size_t len, uint64_t present_version) {
+        cleanup_free struct conf *conf = NEW(struct conf);
+        char reason[256];
+
+        if (conf_parse(text, len, conf, reason, sizeof(reason)) < 0)
+                return g_strdup_printf("it is malformed: %s; " SAVE_AGAIN, reason);
+        if (conf->version == 0 || conf->version < present_version)
+                return g_strdup_printf("its config_version is missing, or lower than the host's, "
+                                       "which is %" PRIu64 "; " SAVE_AGAIN,
+                                       present_version);
+        /* Only the text counts: this host may get its key, or its entry, later. */
+        g_autofree char *terminated = g_strndup(text, len);
+        g_autofree char *complaint = corosync_check(terminated, NULL, true);
+        return complaint ? g_strdup_printf("corosync refuses it: %s; " SAVE_AGAIN, complaint)
+                         : NULL;
+}
+
+/* Sets *ret_cause if there is a text, and it is not installed. g_free it. */
+static enum installation install(const char *text, size_t len, char **ret_cause) {
         g_autofree char *present = NULL;
         g_autofree char *directory = g_path_get_dirname(SITE_COROSYNC);
         gsize present_len = 0;
-        unsigned long long version = version_of(text, len);
 
         (void)g_file_get_contents(SITE_COROSYNC, &present, &present_len, NULL); /* may be absent */
         if (len == 0)
                 return NOT_INSTALLED;
         if (present_len == len && memcmp(present, text, len) == 0)
                 return ALREADY_INSTALLED;
-        if (version == 0 || version < version_of(present, present_len)) {
-                log_warning("the tree's corosync.conf is not installed: it is malformed, "
-                            "or its config_version is missing or lower than the host's");
+        *ret_cause = find_fault(text, len, version_of(present, present_len));
+        if (*ret_cause)
                 return NOT_INSTALLED;
-        }
-        /* Only the text counts: this host may get its key, or its entry, later. */
-        g_autofree char *terminated = g_strndup(text, len);
-        g_autofree char *complaint = corosync_check(terminated, NULL, true);
-        if (complaint) {
-                log_warning("the tree's corosync.conf is not installed: corosync refuses it: %s",
-                            complaint);
-                return NOT_INSTALLED;
-        }
         (void)g_mkdir_with_parents(directory, 0755); /* a failure shows below */
         cleanup_free char *failure = replace_keeping_old(SITE_COROSYNC, text, len, 0644);
         if (failure) {
-                log_error("cannot install the tree's corosync.conf: %s", failure);
+                *ret_cause = g_strdup_printf("%s; the daemon keeps trying", failure);
                 return INSTALLATION_FAILED;
         }
-        log_notice("installed version %llu of corosync.conf", version);
+        log_notice("installed version %" PRIu64 " of corosync.conf", version_of(text, len));
         return INSTALLED;
+}
+
+/* Either argument may be NULL. A failure that is tried again is logged only once. */
+static void set_refusal(struct host_config *h, const char *doubt, const char *cause) {
+        char *refusal = NULL;
+
+        if (doubt)
+                refusal = g_strdup_printf(
+                        "the tree's corosync.conf is not installed, because it is not trusted: %s",
+                        doubt);
+        else if (cause)
+                refusal = g_strdup_printf("the tree's corosync.conf is not installed: %s", cause);
+        if (refusal && (h->retry_at_ms == 0 || g_strcmp0(refusal, h->refusal) != 0)) {
+                log_warning("%s", refusal);
+                h->warn(h->warn_ctx, refusal);
+        }
+        HOLD(&h->lock);
+        g_free(h->refusal);
+        h->refusal = refusal;
+}
+
+void host_config_fault(struct host_config *h, char *buf, size_t size) {
+        const uint64_t installed = h->installed_version;
+        struct net_cluster_info info;
+
+        if (cluster_info(h->host->cluster, &info) && info.connected &&
+            info.config_version < installed)
+                (void)g_snprintf(buf, size,
+                                 "version %" PRIu64 " of corosync.conf is installed, but corosync "
+                                 "still runs %" PRIu64 "; " RELOAD_OR_RESTART,
+                                 installed, (uint64_t)info.config_version);
+        HOLD(&h->lock);
+        if (h->refusal)
+                (void)g_strlcpy(buf, h->refusal, size);
 }
 
 /* A change that a partition may still take back must not reach the host. */
@@ -133,19 +192,18 @@ static bool follow_tree(struct host_config *h, uint64_t now_ms) {
                 return true;
         if (now_ms < h->retry_at_ms || (latest.seq > 0 && !is_stable(h, latest.seq)))
                 return false;
-        if (doubt)
-                log_warning(
-                        "the tree's corosync.conf is not installed, because it is not trusted: %s",
-                        doubt);
-        const enum installation outcome = install((const char *)text.data, text.len);
-        if (outcome == INSTALLATION_FAILED) {
-                h->retry_at_ms = now_ms + RETRY_MS;
+        g_autofree char *cause = NULL;
+        const enum installation outcome = install((const char *)text.data, text.len, &cause);
+        set_refusal(h, doubt, cause);
+        h->retry_at_ms = outcome == INSTALLATION_FAILED ? now_ms + RETRY_MS : 0;
+        if (outcome == INSTALLATION_FAILED)
                 return false;
-        }
+        h->installed_version =
+                outcome == NOT_INSTALLED ? 0 : version_of((const char *)text.data, text.len);
         if (outcome == INSTALLED && latest.live && latest.origin == net->ops->node_id(net))
                 h->reload_at_ms = now_ms + RELOAD_DELAY_MS;
         if (outcome != NOT_INSTALLED && !latest.live)
-                h->missed_version = version_of((const char *)text.data, text.len);
+                h->missed_version = h->installed_version;
         h->handled = latest.number;
         return true;
 }
@@ -162,9 +220,12 @@ static void follow_missed_version(struct host_config *h, uint64_t now_ms) {
         h->missed_version = 0;
 }
 
-static void reload_failed(const char *reason) {
-        log_error("corosync has not reloaded its configuration: %s; run corosync-cfgtool -R",
-                  reason);
+static void reload_failed(const struct host_config *h, const char *reason) {
+        g_autofree char *text = g_strdup_printf(
+                "corosync has not reloaded its configuration: %s; " RELOAD_OR_RESTART, reason);
+
+        log_error("%s", text);
+        h->warn(h->warn_ctx, text);
 }
 
 static void start_reload(struct host_config *h) {
@@ -175,7 +236,7 @@ static void start_reload(struct host_config *h) {
 
         h->reload_at_ms = 0;
         if (r < 0)
-                reload_failed(r == -ENOENT ? "corosync-cfgtool is not installed" : strerror(-r));
+                reload_failed(h, r == -ENOENT ? "corosync-cfgtool is not installed" : strerror(-r));
 }
 
 static void reap_reloader(struct host_config *h) {
@@ -185,7 +246,7 @@ static void reap_reloader(struct host_config *h) {
                 return;
         h->reloader = 0;
         if (status != 0)
-                reload_failed("corosync-cfgtool failed");
+                reload_failed(h, "corosync-cfgtool failed");
 }
 
 int host_config_tick(struct host_config *h) {

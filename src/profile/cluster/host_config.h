@@ -6,7 +6,9 @@
 
 struct host_config;
 
-struct host_config *host_config_new(const struct extension_host *host); /* borrows it */
+/* Borrows the host. `warn` gets the texts for Proxmox VE's cluster log. */
+struct host_config *host_config_new(const struct extension_host *host,
+                                    void (*warn)(void *ctx, const char *text), void *ctx);
 void host_config_free(struct host_config *h);
 /* live: the change happens now, and is not being caught up on. */
 void host_config_applied(struct host_config *h, const struct engine_operation *o, bool live);
@@ -14,5 +16,7 @@ void host_config_replaced(struct host_config *h);
 int host_config_tick(struct host_config *h); /* as extension.tick */
 /* On another thread: waits a few seconds at most for the installation and the reload. */
 void host_config_await(const struct host_config *h);
+/* On any thread: as extension.conf_fault. */
+void host_config_fault(struct host_config *h, char *buf, size_t size);
 /* Carries out a reload that is still due. */
 void host_config_stop(struct host_config *h);

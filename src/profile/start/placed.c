@@ -219,6 +219,12 @@ bool placed_accept(bool local) {
                     ": is in use by another process; stop pmxcfs first\n");
                 return false;
         }
+        if (origin != WHOLE_OWN && g_file_test(SITE_DATABASE, G_FILE_TEST_IS_SYMLINK)) {
+                SAY("cannot start from " SITE_DATABASE ": it is a symlink, and the new database "
+                    "would not be where it leads; it is unchanged: put the file itself there, or "
+                    "bind-mount its directory on " SITE_STATE_DIR "\n");
+                return false;
+        }
         errint_t r = origin == WHOLE_OWN ? 0 : replace(directory, fd, &loaded);
         if (r == 0)
                 return true;

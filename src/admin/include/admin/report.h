@@ -26,6 +26,9 @@ struct report_sources {
         struct slow *slow;
         struct nodekeys *nodekeys;
         struct service_metrics *services;
+        /* Fills buf, which starts as "", if the tree's corosync.conf is not in force. */
+        void (*conf_fault)(void *ctx, char *buf, size_t size);
+        void *conf_fault_ctx;
         /* These start after the control socket; each slot holds NULL until then. */
         _Atomic(struct fuse_edge *) *edge;
         _Atomic(struct herald *) *herald;

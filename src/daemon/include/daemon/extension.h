@@ -22,6 +22,7 @@ struct extension {
         const struct fs_root_file *files;
         size_t n_files;
         const char *const *old_copies; /* see admin/eraser.h */
+        bool plain_mount;              /* see fuse_edge_config.plain */
 
         /* --- On the main thread, in this order. */
 
@@ -65,4 +66,6 @@ struct extension {
         /* For `coterie status`: why writable refuses, and the remedy. buf starts as "".
          * Returns whether the cause is a node that runs another program in place of Coterie. */
         bool (*restriction)(void *self, errint_t verdict, char *buf, size_t size);
+        /* Likewise: why the tree's corosync.conf is not in force, and the remedy. */
+        void (*conf_fault)(void *self, char *buf, size_t size);
 };

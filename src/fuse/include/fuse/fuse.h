@@ -9,6 +9,7 @@ struct fuse_edge_config {
         struct metrics *metrics;
         const char *mountpoint;
         const char *source;       /* shown in /proc/mounts */
+        bool plain;               /* there, root's mount looks like that of pmxcfs (base/mounts.h) */
         unsigned threads;         /* 0: number of cores + 2, at most 16 */
         bool allow_dev, allow_suid; /* default nodev,nosuid */
         bool no_exec;
