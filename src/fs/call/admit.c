@@ -30,10 +30,11 @@ struct admission {
         uint64_t epoch, began_ms; /* in which this node was last primary, and since when */
         uint64_t first_ms;        /* when it first was */
         uint64_t window_end_ms;
-        uint64_t waited_ms;    /* when a call last came outside the window */
-        unsigned waited_calls; /* how many have, without a pause or a window in between */
-        uint64_t current_ms;   /* no change before this can have been missed */
-        uint64_t absence;      /* counts the epochs before which changes were missed */
+        uint64_t rename_end_ms; /* of the window that datagrams open */
+        uint64_t waited_ms;     /* when a call last came outside the window */
+        unsigned waited_calls;  /* how many have, without a pause or a window in between */
+        uint64_t current_ms;    /* no change before this can have been missed */
+        uint64_t absence;       /* counts the epochs before which changes were missed */
         GHashTable *restarts;
         uint64_t pruned_ms;
 };
@@ -43,6 +44,7 @@ struct attempt {
         struct fs_call call;
         admitted_fn run;
         uint64_t arrived_ms;
+        uint64_t epoch;         /* at that time */
         uint64_t walked_ms;     /* its path was resolved after this */
         uint64_t absence;       /* and after the changes of this one */
         bool may_race;          /* with a change that was answered early */
@@ -78,7 +80,7 @@ static void enter_epoch(struct fs *fs, uint64_t epoch, uint64_t now_ms) {
                 a->first_ms = now_ms;
         a->epoch = epoch;
         a->current_ms = a->began_ms = now_ms;
-        a->window_end_ms = 0;
+        a->window_end_ms = a->rename_end_ms = 0;
 }
 
 void admission_primary(struct fs *fs) {
@@ -100,6 +102,15 @@ void admission_answered(struct fs *fs, uint64_t epoch, uint64_t sent_ms) {
         a->current_ms = MAX_OF(a->current_ms, sent_ms);
         a->waited_calls = 0;
         a->window_end_ms = MAX_OF(a->window_end_ms, answered_ms + ADMIT_WINDOW_MS);
+}
+
+/* Datagrams have answered, in this epoch, what was asked at `asked_ms`. */
+static void open_rename_window(struct fs *fs, uint64_t epoch, uint64_t asked_ms) {
+        struct admission *a = fs->admission;
+
+        HOLD(&a->lock);
+        if (epoch == a->epoch)
+                a->rename_end_ms = MAX_OF(a->rename_end_ms, asked_ms + ADMIT_WINDOW_MS);
 }
 
 /* --- restarts */
@@ -232,6 +243,12 @@ static bool reports_own_result(struct fs *fs, const struct fs_call *call) {
                (!(call->set.set & FS_SET_SIZE) && !may_use_descriptor(fs, call));
 }
 
+/* The last step of a replace under temp_names. */
+static bool renames_temporary_file(struct fs *fs, const struct fs_call *call) {
+        return call->kind == CALL_RENAME && call->other == call->ino &&
+               temp_exists(fs, call->ino, call->name);
+}
+
 /* The lock is held. */
 static unsigned count_waiting_call(struct admission *a, uint64_t now_ms) {
         if (now_ms >= a->waited_ms + ADMIT_WINDOW_MS)
@@ -245,12 +262,16 @@ static void examine(struct attempt *t) {
         const struct fs_call *call = &t->call;
         const struct fs_standing now = fs_standing(t->fs);
 
+        t->epoch = now.epoch;
         t->may_race = now.early & EARLY_ELSEWHERE &&
                       (call->kind == CALL_OPEN || (edits_inode(call) && !has_opened(t->fs, call)));
         t->walked_ms = t->arrived_ms - MIN_OF(t->arrived_ms, (uint64_t)WALK_MS);
         const bool reports = reports_own_result(t->fs, call);
+        const bool completes = renames_temporary_file(t->fs, call);
         HOLD(&a->lock);
-        t->call.caller.in_window = now.epoch == a->epoch && t->arrived_ms < a->window_end_ms;
+        t->call.caller.in_window =
+                now.epoch == a->epoch && (t->arrived_ms < a->window_end_ms ||
+                                          (completes && t->arrived_ms < a->rename_end_ms));
         if (!t->call.caller.in_window && reports)
                 t->may_use_datagrams = count_waiting_call(a, t->arrived_ms) <= DATAGRAM_CALLS;
         prune(a, t->arrived_ms);
@@ -322,6 +343,8 @@ static void finish_waiting(struct gate *g, errint_t error) {
                 admission_answered(t->fs, fs_standing(t->fs).epoch, t->arrived_ms);
         else
                 admission_primary(t->fs);
+        if (error == 0 && w->by_datagrams && t->call.kind == CALL_CREATE)
+                open_rename_window(t->fs, t->epoch, t->arrived_ms);
         t->call.has_quorum = error == 0;
         if (r && t->is_open)
                 t->run(t->fs, &t->call, r);

@@ -144,6 +144,9 @@ void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct tem
         e->busy = true;
         adopt->temp = e;
         f->guard = to->guard;
+        f->use = to->use;
+        if (f->use)
+                f->fence = guard_fence_ref(f->guard);
         adopt->naming.inos[0] = to->how == ADOPT_PUBLISH ? 0 : n->ino;
         f->prepare = prepare;
         f->applied_fn = applied;

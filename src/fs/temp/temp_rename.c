@@ -6,6 +6,7 @@
 
 #include "core/rule.h"
 #include "fs/temp_match.h"
+#include "write/path_use.h"
 
 #include <stdio.h>
 
@@ -34,6 +35,7 @@ struct attempt {
         struct fs_reply *reply;
         struct op_caller caller;
         struct fs_guard *guard;
+        struct path_use *use;
         struct timestamp now;
         errint_t error;
         struct gate *gate;
@@ -90,7 +92,8 @@ static enum verdict adopt(struct attempt *a, struct temp *e, enum adopt_how how)
                                          .caller = a->caller,
                                          .time = a->now,
                                          .reply = a->reply,
-                                         .guard = guard});
+                                         .guard = guard,
+                                         .use = steal_pointer(&a->use)});
         return VERDICT_SENT;
 }
 
@@ -223,10 +226,13 @@ static bool run(struct attempt *a, const char *name, const char *new_name,
                 return false;
         a->now = fs_now(a->fs);
         a->guard = fs_guard_new(a->fs, q->who.pid);
+        if (q->new_parent != 0)
+                a->use = path_use_of_call(a->fs, q->new_parent, q->parent, q->who.uid);
         a->state = temp_lock(a->fs);
         enum verdict verdict = decide(a);
         temp_unlock(a->fs);
         fs_guard_free(a->guard);
+        path_use_free(a->use);
         if (verdict == VERDICT_ANSWER)
                 reply_err(a->reply, a->error);
         else if (verdict == VERDICT_WAIT)

@@ -80,6 +80,8 @@ bool temp_wants_numbers(struct fs *fs, const struct state *s);
 void temp_add_numbers(struct fs *fs, const struct state *s, uint64_t first, uint64_t count);
 
 /* temp_publish.c. The entry is idle and local. Queues the operation behind the gathered writes. */
+struct path_use;
+
 struct temp_target {
         enum adopt_how how;
         uint64_t dir;
@@ -88,6 +90,7 @@ struct temp_target {
         struct timestamp time;
         struct fs_reply *reply;
         struct fs_guard *guard; /* is taken over */
+        struct path_use *use;   /* of the call that asks for it; is taken over */
 };
 void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct temp_target *to);
 /* Publishes a local entry unless it is busy. g, if any, waits for either operation. */

@@ -255,8 +255,9 @@ static void b_echo(void *ctx, bool is_member, unsigned flags, void (*done)(void 
         struct fake *k = ctx;
         struct fake_item *i = NEW(struct fake_item);
         *i = (struct fake_item){.echo = true, .done = done, .ctx = done_ctx};
-        if (k->has_datagrams && flags & SUBMIT_BY_DATAGRAMS)
-                i->result.by_datagrams = true;
+        i->result.by_datagrams = k->has_datagrams && flags & SUBMIT_BY_DATAGRAMS;
+        if (i->result.by_datagrams)
+                k->datagram_echoes++;
         else
                 k->echo_trips += is_member ? 1 : 2;
         hand_over(k, i);

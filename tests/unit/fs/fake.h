@@ -30,7 +30,7 @@ struct fake {
         uint64_t numbers, tokens, remote_numbers;
         /* what was asked for */
         unsigned submits, kinds[OP_KIND_COUNT], synced, ordinary, barriers, withdrawn, invalidated;
-        _Atomic uint64_t echo_trips, kept_bytes;
+        _Atomic uint64_t echo_trips, datagram_echoes, kept_bytes;
         struct position barrier_upto;
         uint64_t payload_raw, payload_stored, last_invalidated;
         struct { uint32_t flags; uint64_t keep, size; size_t n_extents; struct extent first; enum content_form form; uint64_t raw_len; struct timestamp time; } last_write;

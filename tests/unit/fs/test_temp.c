@@ -3,6 +3,7 @@
 #include "unit.h"
 
 #include "core/temp_names.h"
+#include "fs/call.h"
 #include "fs/handover.h"
 #include "internal.h"
 
@@ -294,6 +295,86 @@ START_TEST(publications_race_with_writers) {
 }
 END_TEST
 
+static uint64_t prepare_in_directory(struct fake *k) {
+        const uint64_t dir = do_mkdir(k, INO_ROOT, "d", 0755);
+        uint64_t fh = 0;
+        const uint64_t ino = do_create(k, dir, "f.tmp", 0644, &fh);
+
+        do_release(k, ino, fh);
+        return dir;
+}
+
+/* The node is cut off just after it has admitted the call. */
+START_TEST(a_rename_does_not_succeed_in_a_directory_that_was_moved_away) {
+        struct fake *k = begin(FAKE_BY_HAND);
+        const uint64_t dir = prepare_in_directory(k);
+        const bool moves = _i;
+        struct op move = {.kind = OP_RENAME,
+                          .rename = {.parent = INO_ROOT,
+                                     .name = name_of("d"),
+                                     .new_parent = INO_ROOT,
+                                     .new_name = name_of("old")}};
+        struct answer a;
+
+        answer_init(k, &a);
+        fs_rename(k->fs, &root_caller, dir, "f.tmp", dir, "f", 0, &a.reply);
+        k->catching_up = true;
+        ck_assert_int_eq(moves ? fake_remote(k, &move).error : 0, 0);
+        k->catching_up = false;
+        k->epoch++;
+        fake_all(k);
+        ck_assert_int_eq(a.error, moves ? -ESTALE : 0);
+        ck_assert_int_eq(fake_lookup(k, dir, "f") != 0, !moves);
+        if (moves) /* the file is still there for another try */
+                ck_assert_int_eq(do_rename(k, dir, "f.tmp", dir, "f", 0), 0);
+        end(k);
+}
+END_TEST
+
+static uint64_t echoes_of(struct fake *k, struct fs_call call) {
+        const uint64_t before = k->datagram_echoes + (k->echo_trips / 2);
+        struct answer a;
+
+        call.caller = root_caller;
+        answer_init(k, &a);
+        fs_call(k->fs, &call, &a.reply);
+        fake_all(k);
+        ck_assert(answer_there(&a) && (a.kind != ANSWER_ERR || a.error == 0));
+        if (call.kind == CALL_CREATE)
+                do_release(k, a.entry.ino, a.open.fh);
+        return k->datagram_echoes + (k->echo_trips / 2) - before;
+}
+
+START_TEST(a_replace_after_a_pause_needs_one_echo) {
+        enum { PROMPT, LATE, NEW_EPOCH, OTHER_DIRECTORY, OTHER_FILE };
+        struct fake *k = begin(FAKE_BY_HAND);
+        const uint64_t dir = do_mkdir(k, INO_ROOT, "d", 0755);
+
+        (void)prepare(k, "plain", "x");
+        k->has_datagrams = true;
+        fake_advance(k, 60000);
+        fake_all(k);
+        ck_assert_uint_eq(echoes_of(k, (struct fs_call){.kind = CALL_CREATE,
+                                                        .ino = INO_ROOT,
+                                                        .name = "f.tmp",
+                                                        .mode = S_IFREG | 0644,
+                                                        .flags = O_WRONLY}),
+                          1);
+        fake_advance(k, _i == LATE ? 100 : 99);
+        k->epoch += _i == NEW_EPOCH;
+        ck_assert_uint_eq(
+                echoes_of(k, (struct fs_call){.kind = CALL_RENAME,
+                                              .ino = INO_ROOT,
+                                              .name = _i == OTHER_FILE ? "plain" : "f.tmp",
+                                              .other = _i == OTHER_DIRECTORY ? dir : INO_ROOT,
+                                              .target = "f"}),
+                _i != PROMPT);
+        if (_i == OTHER_FILE)
+                ck_assert_int_eq(do_unlink(k, INO_ROOT, "f.tmp"), 0);
+        end(k);
+}
+END_TEST
+
 static Suite *suite_temp(void) {
         Suite *s = suite_create("temp");
         TCase *c = tcase_create("temp");
@@ -301,6 +382,8 @@ static Suite *suite_temp(void) {
         tcase_add_test(c, needs_feature_level_2);
         tcase_add_test(c, published_after_gather_time);
         tcase_add_loop_test(c, a_rename_waits_for_the_publication, 0, 2);
+        tcase_add_loop_test(c, a_rename_does_not_succeed_in_a_directory_that_was_moved_away, 0, 2);
+        tcase_add_loop_test(c, a_replace_after_a_pause_needs_one_echo, 0, 5);
         tcase_add_test(c, an_fsync_outlasts_a_refused_rename);
         tcase_add_test(c, a_failed_publication_is_tried_again);
         tcase_add_loop_test(c, writes_after_an_unknown_outcome_are_kept, 0, 2);
