@@ -36,6 +36,7 @@ static const struct query_kind {
         void (*answer)(const struct history_sources *s, struct ctl_call *c);
 } kinds[] = {
         {"list", 4, history_answer_list},
+        {"pruned", 4, history_answer_pruned},
         {"compare", 5, history_answer_compare},
         {"state", 3, history_answer_state},
         {"arrivals", 4, history_answer_arrivals},

@@ -52,7 +52,8 @@ void history_answer_unfinished(const struct history_sources *s, struct ctl_call 
 
         if (!query_open(&q) || !query_resolve(&q, ctl_call_word(c, 2), false, &q.to))
                 return;
-        history_view_narrow(q.view, q.to.at.pos);
         query_begin_page(&q);
+        q.from = q.to;
+        history_view_look_back(q.view);
         query_fill_page(&q, ctl_call_word(c, 3), put_unfinished);
 }

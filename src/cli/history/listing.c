@@ -51,6 +51,20 @@ int listing_fetch(struct listing *l, const char *since) {
         return exit;
 }
 
+bool listing_fetch_pruned(struct listing *l, const char *since) {
+        struct session *s = l->session;
+        const char *const words[] = {"pruned", s->path, since};
+        const bool quiet = s->quiet;
+        const guint known = l->pruned->len;
+
+        s->quiet = true;
+        const int exit = session_ask(s, words, 3, false, take_item, l);
+        s->quiet = quiet;
+        if (exit != 0)
+                g_array_set_size(l->pruned, known);
+        return exit == 0;
+}
+
 int listing_add_results(struct listing *l) {
         struct session *s = l->session;
         g_autoptr(GHashTable) next = g_hash_table_new(g_str_hash, g_str_equal);

@@ -241,3 +241,12 @@ void history_span_add(struct history_span *span, const struct batch *b) {
         if (b->has_gap)
                 span->gaps[span->n_gaps++] = b->gap;
 }
+
+void history_trim_unpacked(struct history *h, size_t bytes_max) {
+        for (size_t i = 0; i < ARRAY_LEN(h->unpacked); i++) {
+                if (bytes_max == 0)
+                        history_cache_clear(&h->unpacked[i]);
+                else
+                        history_cache_trim(&h->unpacked[i], bytes_max);
+        }
+}

@@ -73,6 +73,8 @@ errint_t history_open(const struct history_config *config, const struct state *s
         h->end = r == 0 ? meta.span.end : (struct history_mark){state->pos, history_now()};
         h->unowned = r < 0 && r != -ENOENT;
         h->fresh = r < 0;
+        if (r == -ENOENT)
+                history_floors_set_empty(&h->floors);
         atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
         if (r < 0)
                 history_reset(h);
@@ -99,6 +101,8 @@ void history_close(struct history *h) {
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);
         survey_free(h->survey);
+        history_trim_unpacked(h, 0);
+        history_floors_done(&h->floors);
         skew_reports_free(h->skew_reports);
         timeline_free(h->later_skews);
         saves_free(h->saves);

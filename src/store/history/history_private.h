@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/hold.h"
+#include "history_floors.h"
 #include "history_holds.h"
 #include "history_rows.h"
 #include "history_skew.h"
@@ -138,6 +139,9 @@ struct history {
         struct unlogged_pruning unlogged;
         struct timeline *stored_timeline; /* as in the tables; NULL: none */
         struct survey *survey;
+        struct history_cache
+                unpacked[HISTORY_PLACES + 1]; /* by readers, since the last transaction */
+        struct history_floors floors;
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
         bool pages_damaged;           /* the tables must be abandoned, not dropped */
@@ -154,7 +158,8 @@ void batch_free(void *batch);
 struct batch *batch_add(struct history *h, uint64_t serial); /* as the open one */
 struct batch *batch_current(const struct history *h);
 struct batch *batch_close(struct history *h); /* returns it, and opens the next one */
-void history_reset(struct history *h);        /* drops all versions up to h->end */
+void history_trim_unpacked(struct history *h, size_t bytes_max); /* under home_lock instead */
+void history_reset(struct history *h); /* drops all versions up to h->end */
 struct history_backlog history_backlog_locked(const struct history *h);
 /* Adds what a batch says of the span, and drops gaps that are before it. */
 void history_span_add(struct history_span *span, const struct batch *b);

@@ -3,8 +3,13 @@
 
 /* Before compression. Reading or deleting one record decodes its whole block. */
 static const size_t block_bytes[] = {[HISTORY_VERSIONS] = 8 * KIB, [HISTORY_PLACES] = 2 * KIB};
-#define OUTLINES    16381u /* a prime, as the ids of a path often have equal distances */
-#define INDEX_BYTES 16u    /* of a version in the rows that name it */
+#define OWN_CACHE_BYTES    (256 * KIB)
+#define SHARED_CACHE_BYTES (24 * MIB) /* about 150,000 versions; trimmed at the end of a listing   \
+                                       */
+#define GALLOP_FIRST  64u             /* ids; about a block */
+#define GALLOP_GROWTH 8u
+#define OUTLINES      16381u /* a prime, as the ids of a path often have equal distances */
+#define INDEX_BYTES   16u    /* of a version in the rows that name it */
 
 void history_row_done(struct history_row *row) {
         free(row->place.extents);
@@ -36,16 +41,9 @@ gint history_by_id(gconstpointer a, gconstpointer b) {
         return x < y ? -1 : x > y;
 }
 
-/* A search for a missing id reads the next block anew, so one block may be cached twice. */
-static void drop_cached(struct history_pending_table *t) {
-        history_block_done(&t->read);
-        for (size_t k = 0; k < HISTORY_RECENT_BLOCKS; k++)
-                history_block_done(&t->recent[k]);
-}
-
 void history_rows_done(struct history_rows *r) {
         for (size_t i = 0; i < ARRAY_LEN(r->tables); i++) {
-                drop_cached(&r->tables[i]);
+                history_cache_clear(&r->tables[i].cache);
                 history_block_done(&r->tables[i].added);
                 g_clear_pointer(&r->tables[i].deleted, g_array_unref);
         }
@@ -59,38 +57,31 @@ void history_rows_done(struct history_rows *r) {
 
 /* --- reading */
 
-static bool covers(const struct history_block *b, uint64_t id) {
-        return b->n > 0 && id >= b->items[0].id && id <= history_block_key(b);
-}
+static errint_t read_block(struct history_rows *r, enum history_table table, uint64_t id) {
+        struct history_pending_table *t = &r->tables[table];
+        struct history_cache *cache = r->shared ? &r->shared[table] : &t->cache;
+        CLEANUP(history_block_done) struct history_block b = {};
 
-/* Exchanges `read` for the recent block that covers the id, or else for one that can go. */
-static void recall(struct history_pending_table *t, uint64_t id) {
-        const struct history_block read = t->read;
-        size_t i = 0;
-
-        while (i < HISTORY_RECENT_BLOCKS && !covers(&t->recent[i], id))
-                i++;
-        if (i == HISTORY_RECENT_BLOCKS)
-                i = t->replaced++ % HISTORY_RECENT_BLOCKS;
-        t->read = t->recent[i];
-        t->recent[i] = read;
+        t->read = history_cache_find(cache, id);
+        if (t->read)
+                return 0;
+        r->effort += EFFORT_BLOCK;
+        const errint_t error = history_db_next_block(r->home, table, id, &b);
+        if (error < 0)
+                return error;
+        t->read =
+                history_cache_add(cache, id, &b, r->shared ? SHARED_CACHE_BYTES : OWN_CACHE_BYTES);
+        return 0;
 }
 
 /* The first record from `id` on. It is in the table's `read` block. */
 static errint_t find(struct history_rows *r, enum history_table table, uint64_t id,
                      const struct history_item **ret) {
-        struct history_block *b = &r->tables[table].read;
-
         r->effort += EFFORT_ROW;
-        if (!covers(b, id))
-                recall(&r->tables[table], id);
-        if (!covers(b, id)) {
-                history_block_done(b);
-                r->effort += EFFORT_BLOCK;
-                errint_t error = history_db_next_block(r->home, table, id, b);
-                if (error < 0)
-                        return error;
-        }
+        const errint_t error = read_block(r, table, id);
+        if (error < 0)
+                return error;
+        const struct history_block *b = r->tables[table].read;
         size_t low = 0, high = b->n - 1;
         while (low < high) {
                 size_t middle = low + (high - low) / 2;
@@ -109,18 +100,18 @@ static errint_t get_place(struct history_rows *r, uint64_t id, struct history_pl
 
         if (error < 0 || item->id != id)
                 return error < 0 && error != -ENOENT ? error : -EBADMSG;
-        return history_place_decode(r->tables[HISTORY_PLACES].read.records.data + item->record_at,
+        return history_place_decode(r->tables[HISTORY_PLACES].read->records.data + item->record_at,
                                     item->record_len, ret);
 }
 
 errint_t history_rows_next(struct history_rows *r, uint64_t after, struct history_row *ret) {
         CLEANUP(history_row_done) struct history_row row = {0};
-        const struct history_block *b = &r->tables[HISTORY_VERSIONS].read;
         const struct history_item *item = NULL;
         errint_t error = find(r, HISTORY_VERSIONS, after + 1, &item);
 
         if (error < 0)
                 return error;
+        const struct history_block *b = r->tables[HISTORY_VERSIONS].read;
         row.label = history_item_label(b, item);
         const size_t path_at = item->record_len + item->inlined_len;
         const size_t path_size = strlen(row.label.path) + 1;
@@ -161,18 +152,18 @@ errint_t history_rows_next_label(struct history_rows *r, uint64_t after, uint64_
         if (error < 0)
                 return error;
         *ret_id = item->id;
-        *ret = history_item_label(&r->tables[HISTORY_VERSIONS].read, item);
+        *ret = history_item_label(r->tables[HISTORY_VERSIONS].read, item);
         return 0;
 }
 
 /* The rest of the block is likely to belong to the next paths. */
 errint_t history_rows_outline(struct history_rows *r, uint64_t id, struct history_outline *ret) {
-        const struct history_block *b = &r->tables[HISTORY_VERSIONS].read;
         const struct history_item *item = NULL;
 
         r->outlines = r->outlines ?: xcalloc(OUTLINES, sizeof(*r->outlines));
         errint_t error =
                 r->outlines[id % OUTLINES].id == id ? 0 : find(r, HISTORY_VERSIONS, id, &item);
+        const struct history_block *b = r->tables[HISTORY_VERSIONS].read;
         for (size_t i = item ? b->n : 0; i > 0 && &b->items[i - 1] >= item; i--) {
                 const struct history_item *x = &b->items[i - 1];
                 struct dec d;
@@ -188,11 +179,10 @@ errint_t history_rows_outline(struct history_rows *r, uint64_t id, struct histor
         return 0;
 }
 
-errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
-                                const struct history_moment *m, uint64_t *ret_id,
-                                struct history_mark *ret) {
-        *ret_id = 0;
-        for (uint64_t low = 1, high = end_id; low < high;) {
+/* Among the ids from `low` to below `high`. Sets the results only if it finds one. */
+static errint_t bisect(struct history_rows *r, uint64_t low, uint64_t high,
+                       const struct history_moment *m, uint64_t *ret_id, struct history_mark *ret) {
+        while (low < high) {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 uint64_t middle = low + (high - low) / 2;
                 errint_t error = history_rows_next(r, middle - 1, &row);
@@ -207,6 +197,32 @@ errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
                 low = row.id + 1;
         }
         return 0;
+}
+
+errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
+                                const struct history_moment *m, uint64_t *ret_id,
+                                struct history_mark *ret) {
+        *ret_id = 0;
+        return bisect(r, 1, end_id, m, ret_id, ret);
+}
+
+errint_t history_rows_find_position(struct history_rows *r, uint64_t end_id, struct position pos,
+                                    uint64_t *ret_id) {
+        const struct history_moment m = {.after = pos};
+        struct history_mark mark;
+        uint64_t high = end_id;
+
+        *ret_id = 0;
+        for (uint64_t step = GALLOP_FIRST; step < high / GALLOP_GROWTH; step *= GALLOP_GROWTH) {
+                const uint64_t probe = high - step;
+                const errint_t error = bisect(r, probe, probe + 1, &m, ret_id, &mark);
+                if (error < 0)
+                        return error;
+                if (*ret_id != 0)
+                        return bisect(r, *ret_id + 1, high, &m, ret_id, &mark);
+                high = probe;
+        }
+        return bisect(r, 1, high, &m, ret_id, &mark);
 }
 
 static errint_t list_ids(struct home *home, const struct history_selection *which, void *ctx,
@@ -433,13 +449,13 @@ errint_t history_rows_strip(struct history_rows *r, const struct history_row *ro
 static errint_t delete_from_block(struct history_rows *r, enum history_table table,
                                   const GArray *ids, guint *at, bool replace) {
         CLEANUP(history_block_done) struct history_block rest = {0};
-        struct history_block *b = &r->tables[table].read;
         const struct history_item *x = NULL;
         const uint64_t *id = (const void *)ids->data;
         errint_t error = find(r, table, id[*at], &x);
 
         if (error < 0 || x->id != id[*at])
                 return error < 0 && error != -ENOENT ? error : -EBADMSG;
+        const struct history_block *b = r->tables[table].read;
         for (x = b->items; x < b->items + b->n; x++) {
                 if (*at == ids->len || id[*at] != x->id) {
                         history_block_add(&rest, x->id, b->records.data + x->record_at,
@@ -460,7 +476,7 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
                 (void)g_hash_table_remove(r->replacements, &x->id);
         }
         error = history_db_delete_block(r->home, table, history_block_key(b));
-        drop_cached(&r->tables[table]);
+        history_cache_clear(&r->tables[table].cache);
         return error < 0 ? error : write_block(r, table, &rest);
 }
 

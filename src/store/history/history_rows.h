@@ -3,6 +3,7 @@
 #pragma once
 
 #include "history_author.h"
+#include "history_cache.h"
 #include "history_db.h"
 
 /* The costs by which maintenance bounds its steps. */
@@ -42,21 +43,18 @@ struct history_outline {
         struct thin_author author;
 };
 
-/* The versions of one path lie in as many blocks as it has versions, and those of the next path
- * often in the same ones, as after the renames of their directory. */
-#define HISTORY_RECENT_BLOCKS 16u
-
 /* Keeps the blocks that were read last, and changes that are not written yet. Begin with all zeros
- * but the first two fields. */
+ * but the first three fields. */
 struct history_rows {
         struct home *home;
-        struct history_usage *usage; /* follows the changes; NULL for reading */
-        uint64_t effort;             /* so far */
+        struct history_usage *usage;  /* follows the changes; NULL for reading */
+        struct history_cache *shared; /* for reading: the history's, one per table; else NULL */
+        uint64_t effort;              /* so far */
         struct history_pending_table {
-                struct history_block read, added;
-                struct history_block recent[HISTORY_RECENT_BLOCKS]; /* what `read` was before */
-                size_t replaced;                                    /* how many of those */
-                GArray *deleted;                                    /* ids */
+                struct history_cache cache;       /* unless they are shared */
+                const struct history_block *read; /* the last one, in that cache */
+                struct history_block added;
+                GArray *deleted; /* ids */
         } tables[HISTORY_PLACES + 1];
         GArray *released;         /* ids; see history_rows_delete */
         GArray *rewritten;        /* ids; see history_rows_replace */
@@ -79,6 +77,10 @@ errint_t history_rows_outline(struct history_rows *r, uint64_t id, struct histor
 errint_t history_rows_find_time(struct history_rows *r, uint64_t end_id,
                                 const struct history_moment *m, uint64_t *ret_id,
                                 struct history_mark *ret);
+
+/* The same for a position. Its cost grows with the logarithm of the versions after that. */
+errint_t history_rows_find_position(struct history_rows *r, uint64_t end_id, struct position pos,
+                                    uint64_t *ret_id);
 
 /* Zeros select everything. */
 struct history_selection {

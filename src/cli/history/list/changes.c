@@ -3,6 +3,7 @@
 #include "list.h"
 #include "recent.h"
 #include "show.h"
+#include "window.h"
 
 #include "common/color.h"
 #include "common/pager.h"
@@ -75,8 +76,10 @@ static int cli_changes(struct cli *cli) {
         int exit = session_when(cli, "--since", since);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0]);
-        if (exit == 0 && since[0] && (exit = listing_fetch(&r.listing, since)) == 0)
+        if (exit == 0 && since[0]) { /* the daemon finds the position */
+                exit = window_fetch_newest(&r.listing, since, 1);
                 r.since = s.from.pos;
+        }
         if (exit == 0)
                 exit = recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
         if (exit != 0)

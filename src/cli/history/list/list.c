@@ -3,6 +3,7 @@
 #include "commands.h"
 #include "forget.h"
 #include "history/listing.h"
+#include "window.h"
 
 #include "base/text.h"
 #include "common/nodes.h"
@@ -365,16 +366,16 @@ int list_check_links(const struct session *s, const char *since, int exit) {
 static int cli_history(struct cli *cli) {
         SESSION(s, cli);
         CLEANUP(listing_done) struct listing l = listing_of(&s);
+        const uint64_t count = arg_number(&cli->args, "-n");
         char since[WHEN_TEXT];
 
         int exit = session_when(cli, "--since", since);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0]);
         if (exit == 0)
-                exit = listing_fetch(&l, since);
+                exit = count > 0 ? window_fetch_newest(&l, since, count) : listing_fetch(&l, since);
         if (exit != 0)
                 return exit;
-        const uint64_t count = arg_number(&cli->args, "-n");
         if (count > 0 && count < l.versions->len)
                 g_array_remove_range(l.versions, 0, l.versions->len - (guint)count);
         pager_begin(cli);

@@ -2,6 +2,7 @@
  * store/history.h does. PATH is a path of the tree, and a WHEN is as base/when.h takes it.
  *
  *   list PATH SINCE CURSOR        the versions of PATH and what is below it; SINCE may be empty
+ *   pruned PATH SINCE CURSOR      as list, with only the items HISTORY_PRUNED and HISTORY_LOST
  *   compare PATH FROM TO CURSOR   their states at two moments; TO is empty for the present, and
  *                                 FROM for the moment before the last change up to TO
  *   state PATH AT                 as compare, for PATH alone
@@ -25,7 +26,7 @@
  *                                 by a rollout that its command has been waiting for
  *   erased REQUEST FAILURE SERVICES    its answer; those services have an old content installed
  *
- * The first seven answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
+ * The first eight answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
  * then items, each a u8 kind, bytes path, and what its kind says. */
 #pragma once
 

@@ -85,6 +85,7 @@ errint_t prune_put(struct pruning *p, const char *path) {
         x->was_bare = x->n == 0;
         if (x->was_bare)
                 count_bare(p, path, x->floor.pos);
+        history_floors_note_put(p->floors, path, x);
         return history_db_put_entry(p->home, path, x);
 }
 
@@ -180,6 +181,7 @@ errint_t prune_remove(struct pruning *p, const char *path) {
                 uncount_bare(p, path);
         prune_refs(p, &p->entry, 0, p->entry.n);
         p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
+        history_floors_note_delete(p->floors, path);
         return history_db_delete_entry(p->home, path);
 }
 

@@ -31,6 +31,9 @@ struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose)
         p->rows.usage = &p->usage;
         history_usage_reset(&p->usage, true);
         take_limits(h, p);
+        history_trim_unpacked(h, 0);
+        p->floors = &h->floors;
+        history_floors_begin(p->floors);
         h->purpose = purpose;
         h->stored_after = 0;
         h->maintenance_after = MAINTENANCE_NONE;

@@ -5,8 +5,8 @@
 #include "history/record/history_record.h"
 #include "history/repair/history_probe.h"
 #include "history/repair/history_scan.h"
+#include "history_search.h"
 
-#include "base/compare.h"
 #include "base/env.h"
 #include "base/failpoint.h"
 
@@ -14,8 +14,7 @@
 #include <unistd.h>
 
 #define RECORD_WAIT_MS 5000u
-#define NEIGHBORS_MAX  512u   /* rows and versions; see history_view_unfold */
-#define RECENT_MAX     16384u /* versions whose paths a narrowed view lists */
+#define NEIGHBORS_MAX  512u /* rows and versions; see history_view_unfold */
 
 struct forget {
         char request[HISTORY_FORGET_TEXT];
@@ -32,10 +31,7 @@ struct history_view {
         bool is_small; /* the stored history; see history_is_small */
         bool unfolds_by_position;
         uint64_t unfolded_to; /* then: the id up to which that is done */
-        /* Of a narrowed view: */
-        struct position only_after;
-        uint64_t only_after_id; /* 0: it is not narrowed */
-        GPtrArray *recent; /* the stored paths that it shows, sorted; NULL: they must be searched */
+        bool looks_back;
         uint64_t versions_max;
         uint64_t end_id;    /* stored versions from here on are in `pending`, or came later */
         GPtrArray *pending; /* copies of struct pending, by path */
@@ -48,9 +44,7 @@ struct history_view {
         /* The latest stored version that was read only to find it too old. */
         uint64_t passed_id;
         struct position passed;
-        /* The current path: */
-        char path[LIMIT_PATH + 1];
-        struct history_entry entry;
+        struct history_search search; /* has the current path */
         struct history_rows stored;
         GArray *rows, *versions;
 };
@@ -211,6 +205,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         CLEANUP(history_view_closep) struct history_view *v = NEW(struct history_view);
         v->history = h;
         v->stored.home = h->config.home;
+        v->stored.shared = h->unpacked;
         v->top = xstrdup(top);
         v->pending = g_ptr_array_new_with_free_func(free);
         v->unfolded = g_ptr_array_new_with_free_func(free);
@@ -224,6 +219,10 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         if (r < 0)
                 return r;
         g_ptr_array_sort(v->pending, pending_by_path); /* stable */
+        v->search.history = h;
+        v->search.rows = &v->stored;
+        v->search.top = v->top;
+        v->search.end_id = v->end_id;
         r = history_expire(v->timeline, age, find_expired, v, &v->span);
         if (r == 0)
                 *ret = steal_pointer(&v);
@@ -235,7 +234,7 @@ void history_view_close(struct history_view *v) {
                 return;
         g_ptr_array_unref(v->pending);
         g_ptr_array_unref(v->unfolded);
-        g_clear_pointer(&v->recent, g_ptr_array_unref);
+        search_done(&v->search);
         g_hash_table_unref(v->gap_ends);
         g_array_unref(v->marks);
         g_array_unref(v->forgets);
@@ -282,10 +281,10 @@ static void unfold_row(void *view, const char *path, const struct history_row *r
                 g_hash_table_insert(v->gap_ends, g_strdup(path),
                                     g_memdup2(&row->version.at, sizeof(row->version.at)));
         if (!temporary_unfold(v->top, path, &row->version, v->unfolded) ||
-            history_db_get_entry(v->stored.home, path, &v->entry) < 0)
+            history_db_get_entry(v->stored.home, path, &v->search.entry) < 0)
                 return;
         const struct history_mark *floor =
-                g_hash_table_lookup(v->gap_ends, path) ?: &v->entry.floor;
+                g_hash_table_lookup(v->gap_ends, path) ?: &v->search.entry.floor;
         if (position_cmp(floor->pos, v->unfolded_floor.pos) > 0)
                 v->unfolded_floor = *floor;
 }
@@ -301,8 +300,8 @@ errint_t history_view_unfold(struct history_view *v) {
         if (v->end_id == 0 || !v->top[1])
                 return 0;
         HOLD(v->history->config.home_lock);
-        const bool is_known =
-                v->pending->len > 0 || history_db_get_entry(v->stored.home, v->top, &v->entry) == 0;
+        const bool is_known = v->pending->len > 0 ||
+                              history_db_get_entry(v->stored.home, v->top, &v->search.entry) == 0;
         struct history_selection neighbors = {
                 .directory = directory, .wants = see_neighbor, .end_id = v->end_id};
         if (is_known && !v->is_small)
@@ -315,14 +314,6 @@ errint_t history_view_unfold(struct history_view *v) {
         return r == -E2BIG ? 0 : noting_damage(v->history, r);
 }
 
-/* The id of the last stored version up to that position; 0 if there is none. Under home_lock. */
-static errint_t find_id(struct history_view *v, struct position pos, uint64_t *ret) {
-        const struct history_moment m = {.after = pos};
-        struct history_mark mark;
-
-        return history_rows_find_time(&v->stored, v->end_id, &m, ret, &mark);
-}
-
 /* A temporary file is folded into one of the next few versions. Positions must ascend. */
 errint_t history_view_unfold_at(struct history_view *v, struct position pos) {
         uint64_t id = 0;
@@ -330,7 +321,7 @@ errint_t history_view_unfold_at(struct history_view *v, struct position pos) {
         if (!v->unfolds_by_position)
                 return 0;
         HOLD(v->history->config.home_lock);
-        errint_t r = find_id(v, pos, &id);
+        errint_t r = history_rows_find_position(&v->stored, v->end_id, pos, &id);
         v->unfolded_to = MAX_OF(v->unfolded_to, id);
         for (unsigned i = 0; r == 0 && i <= TEMP_LOOKBACK; i++) {
                 CLEANUP(history_row_done) struct history_row row = {0};
@@ -367,14 +358,12 @@ struct history_mark history_view_back(struct history_view *v, uint64_t count) {
 
 bool history_view_has_several(struct history_view *v, struct position pos) {
         CLEANUP(history_row_done) struct history_row previous = {0};
-        const struct history_moment m = {.after = pos};
-        struct history_mark mark;
         uint64_t id = 0, n = 0;
 
         for (guint i = 0; i < v->marks->len; i++)
                 n += position_cmp(g_array_index(v->marks, struct history_mark, i).pos, pos) == 0;
         HOLD(v->history->config.home_lock);
-        return n > 1 || (history_rows_find_time(&v->stored, v->end_id, &m, &id, &mark) == 0 &&
+        return n > 1 || (history_rows_find_position(&v->stored, v->end_id, pos, &id) == 0 &&
                          id > 1 && history_rows_get(&v->stored, id - 1, &previous) == 0 &&
                          position_cmp(previous.version.at.pos, pos) == 0);
 }
@@ -406,25 +395,22 @@ errint_t history_view_position(struct history_view *v, const struct history_mome
         return 0;
 }
 
-/* The last versions that a bisection looks at are the neighbors of `pos`. */
 static errint_t stored_neighbors(struct history_view *v, struct position pos,
                                  struct position *before, struct position *after) {
+        CLEANUP(history_row_done) struct history_row last = {}, next = {};
+        uint64_t id = 0;
+
         HOLD(v->history->config.home_lock);
-        for (uint64_t low = 1, high = v->end_id; low < high;) {
-                CLEANUP(history_row_done) struct history_row row = {0};
-                const uint64_t middle = low + (high - low) / 2;
-                errint_t r = history_rows_next(&v->stored, middle - 1, &row);
-                if (r < 0 && r != -ENOENT)
-                        return noting_damage(v->history, r);
-                if (r == 0 && position_cmp(row.version.at.pos, pos) <= 0) {
-                        *before = row.version.at.pos;
-                        low = row.id + 1;
-                } else {
-                        *after = r == 0 ? row.version.at.pos : *after;
-                        high = middle;
-                }
-        }
-        return 0;
+        errint_t r = history_rows_find_position(&v->stored, v->end_id, pos, &id);
+        if (r == 0 && id != 0)
+                r = history_rows_get(&v->stored, id, &last);
+        if (r == 0 && id + 1 < v->end_id)
+                r = history_rows_next(&v->stored, id, &next);
+        if (last.id != 0)
+                *before = last.version.at.pos;
+        if (next.id != 0)
+                *after = next.version.at.pos;
+        return r == -ENOENT ? 0 : noting_damage(v->history, r);
 }
 
 static void narrow(struct position known, struct position pos, struct position *before,
@@ -467,112 +453,32 @@ errint_t history_view_check(struct history_view *v, struct position pos) {
         return before.seq <= pos.seq && pos.seq <= after.seq ? 0 : -ENOENT;
 }
 
-/* No version leads to a bare row, so none of those may have a later floor. */
-static bool labels_tell_all(struct home *home, struct position after) {
-        CLEANUP(history_usage_done) struct history_usage usage = {0};
-        struct history_meta meta;
-
-        return history_db_get_meta(home, &meta) == 0 &&
-               history_db_get_usage(home, &meta, &usage) == 0 && !usage.sweep.counts &&
-               position_cmp(usage.bare_floor, after) <= 0;
-}
-
-/* After an error the view goes through all paths, and meets that error itself. */
 void history_view_narrow(struct history_view *v, struct position after) {
-        g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(free);
-        struct history_label label;
-        uint64_t id = 0;
-        errint_t r = 0;
-
+        if (v->search.wants == SEARCH_PRUNED)
+                return;
         HOLD(v->history->config.home_lock);
-        if (v->only_after_id != 0 || find_id(v, after, &id) < 0 || id == 0)
+        search_want_changed(&v->search, after);
+        v->passed_id = v->search.after_id;
+        v->passed = v->search.after;
+}
+
+/* In the other cases, a floor comes from versions that only the next checkpoint removes. */
+void history_view_only_floors(struct history_view *v, struct position after) {
+        if (v->forgets->len > 0 || v->versions_max != UINT64_MAX || v->unfolded->len > 0)
                 return;
-        v->only_after = after;
-        v->only_after_id = id;
-        if (id + RECENT_MAX < v->end_id || !labels_tell_all(v->stored.home, after))
-                return;
-        while ((r = history_rows_next_label(&v->stored, id, &id, &label)) == 0) {
-                if (label.queue.kind == QUEUE_NONE)
-                        return;
-                if (label.path[0] && history_path_within(label.path, v->top))
-                        g_ptr_array_add(paths, xstrdup(label.path));
-        }
-        if (r != -ENOENT)
-                return;
-        g_ptr_array_sort(paths, compare_string_elements);
-        v->recent = g_steal_pointer(&paths);
+        HOLD(v->history->config.home_lock);
+        search_want_pruned(&v->search, after);
 }
 
-/* The index of the first of these sorted items whose path, at that offset, is above the cursor. */
-static guint first_above(const GPtrArray *items, size_t offset, const char *cursor) {
-        guint low = 0, high = items->len;
-
-        while (low < high) {
-                guint middle = low + (high - low) / 2;
-                if (strcmp((const char *)items->pdata[middle] + offset, cursor) <= 0)
-                        low = middle + 1;
-                else
-                        high = middle;
-        }
-        return low;
-}
-
-/* Into v->path and v->entry. */
-static errint_t get_entry(struct history_view *v, const char *path) {
-        errint_t r = history_db_get_entry(v->stored.home, path, &v->entry);
-
-        (void)g_strlcpy(v->path, path, sizeof(v->path));
-        if (r != -ENOENT)
-                return r;
-        r = history_db_check_absent(v->stored.home, path, &v->entry);
-        return r < 0 ? r : -ENOENT;
-}
-
-static bool is_skipped(void *view, const char *path, const struct history_entry *x) {
-        const struct history_view *v = view;
-
-        if (v->only_after_id == 0 || !history_path_within(path, v->top))
-                return false;
-        return (x->n == 0 || x->refs[x->n - 1].id <= v->only_after_id) &&
-               position_cmp(x->floor.pos, v->only_after) <= 0;
-}
-
-static errint_t next_entry(struct history_view *v, const char *cursor) {
-        errint_t r = -ENOENT;
-
-        if (!v->recent) {
-                if (g_strlcpy(v->path, cursor, sizeof(v->path)) >= sizeof(v->path))
-                        return -ENOENT;
-                return history_db_each_entry(v->stored.home, v->path, &v->entry, is_skipped, v);
-        }
-        for (guint i = first_above(v->recent, 0, cursor); r == -ENOENT && i < v->recent->len; i++)
-                r = get_entry(v, v->recent->pdata[i]);
-        return r;
-}
-
-/* The first stored path of the view above `cursor`, into v->path and v->entry. */
-static errint_t next_stored(struct history_view *v, const char *cursor) {
-        struct home *home = v->history->config.home;
-        g_autofree char *below = g_strconcat(v->top, v->top[1] ? "/" : "", NULL);
-
-        if (v->end_id == 0)
-                return -ENOENT;
-        if (strcmp(cursor, v->top) < 0) {
-                errint_t r = get_entry(v, v->top);
-                if (r != -ENOENT)
-                        return r;
-        }
-        errint_t r = next_entry(v, strcmp(cursor, below) < 0 ? below : cursor);
-        if (r == 0 && history_path_is_held(v->path))
-                r = history_db_next_entry(home, HELD_END, v->path, &v->entry);
-        return r == 0 && !history_path_within(v->path, v->top) ? -ENOENT : r;
+void history_view_look_back(struct history_view *v) {
+        v->looks_back = true;
 }
 
 static guint pending_above(const struct history_view *v, const char *cursor) {
-        return first_above(v->pending, offsetof(struct pending, path), cursor);
+        return search_first_above(v->pending, offsetof(struct pending, path), cursor);
 }
 
-/* Takes the versions of v->path from the newest backwards. */
+/* Takes the versions of v->search.path from the newest backwards. */
 struct collection {
         struct history_view *view;
         struct position after, forgotten;
@@ -581,13 +487,26 @@ struct collection {
         guint unfolded; /* that are left */
 };
 
+/* Whether the save before the oldest version so far is wanted; see history_view_look_back. */
+static bool wants_earlier(const struct collection *c) {
+        const GArray *taken = c->view->versions;
+
+        if (!c->view->looks_back || taken->len == 0)
+                return false;
+        const struct history_version *oldest =
+                &g_array_index(taken, struct history_version, taken->len - 1);
+        return oldest->step_back > 0 || (position_cmp(oldest->at.pos, c->after) > 0 &&
+                                         oldest->what & (VERSION_DELETED | VERSION_MOVED_OUT));
+}
+
 /* False: no older one is wanted. */
 static bool take(struct collection *c, const struct history_version *version) {
         if (position_cmp(version->at.pos, c->forgotten) <= 0 || c->saves == c->view->versions_max) {
                 c->floor = version->at;
                 return false;
         }
-        if (position_cmp(version->at.pos, c->after) <= 0)
+        if (position_cmp(version->at.pos, c->view->span.begin.pos) <= 0 ||
+            (position_cmp(version->at.pos, c->after) <= 0 && !wants_earlier(c)))
                 return false;
         g_array_append_vals(c->view->versions, version, 1);
         return true;
@@ -619,7 +538,7 @@ static bool is_too_old(const struct collection *c, uint64_t id) {
         const struct history_view *v = c->view;
 
         return id <= v->passed_id && position_cmp(v->passed, c->after) <= 0 && c->unfolded == 0 &&
-               v->forgets->len == 0 && c->saves < v->versions_max;
+               v->forgets->len == 0 && c->saves < v->versions_max && !wants_earlier(c);
 }
 
 static errint_t collect_all(struct collection *c, guint from, guint to) {
@@ -630,13 +549,13 @@ static errint_t collect_all(struct collection *c, guint from, guint to) {
                 if (!collect(c, &version))
                         return 0;
         }
-        for (size_t i = v->entry.n; i-- > 0;) {
+        for (size_t i = v->search.entry.n; i-- > 0;) {
                 struct history_row row = {0};
-                if (v->entry.refs[i].id >= v->end_id)
+                if (v->search.entry.refs[i].id >= v->end_id)
                         continue;
-                if (is_too_old(c, v->entry.refs[i].id))
+                if (is_too_old(c, v->search.entry.refs[i].id))
                         return 0;
-                errint_t r = history_rows_get(&v->stored, v->entry.refs[i].id, &row);
+                errint_t r = history_rows_get(&v->stored, v->search.entry.refs[i].id, &row);
                 if (r < 0)
                         return r == -ENOENT ? -EBADMSG : r;
                 g_array_append_val(v->rows, row);
@@ -680,35 +599,39 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
         const guint from = pending_above(v, cursor);
         const struct pending *pending = from < v->pending->len ? v->pending->pdata[from] : NULL;
         const bool unfolds = v->unfolded->len > 0 && strcmp(cursor, v->top) < 0;
-        g_autofree char *copy = g_strdup(cursor);
 
         pending = unfolds ? v->unfolded->pdata[0] : pending;
         g_array_set_size(v->rows, 0);
         g_array_set_size(v->versions, 0);
         HOLD(v->history->config.home_lock);
-        errint_t r = next_stored(v, copy);
+        errint_t r = search_next(&v->search, cursor, pending ? pending->path : nullptr);
+        if (r == -ENOENT && !pending)
+                history_trim_unpacked(v->history, UNPACKED_KEPT_BYTES);
         if (r < 0 && (r != -ENOENT || !pending))
                 return noting_damage(v->history, r);
-        if (pending && (r < 0 || strcmp(pending->path, v->path) < 0)) {
-                (void)g_strlcpy(v->path, pending->path, sizeof(v->path));
-                v->entry.floor = v->lost;
-                v->entry.n = 0;
-                r = v->only_after_id != 0 /* its row may have been skipped */
-                            ? history_db_get_entry(v->stored.home, v->path, &v->entry)
+        if (pending && (r < 0 || strcmp(pending->path, v->search.path) < 0)) {
+                (void)g_strlcpy(v->search.path, pending->path, sizeof(v->search.path));
+                v->search.entry.floor = v->lost;
+                v->search.entry.n = 0;
+                r = v->search.wants != SEARCH_ALL &&
+                                    v->end_id != 0 /* its row may have been skipped */
+                            ? history_db_get_entry(v->stored.home, v->search.path, &v->search.entry)
                             : 0;
                 if (r < 0 && r != -ENOENT)
                         return noting_damage(v->history, r);
         }
-        struct collection c = {.view = v, .after = after, .floor = v->entry.floor};
+        struct collection c = {.view = v, .after = after, .floor = v->search.entry.floor};
         c.unfolded = unfolds ? v->unfolded->len : 0;
         if (position_cmp(after, v->span.begin.pos) < 0)
                 c.after = v->span.begin.pos;
         for (guint i = 0; i < v->forgets->len; i++) {
                 const struct forget *f = &g_array_index(v->forgets, struct forget, i);
-                if (prune_forgets(f->request, v->path))
+                if (prune_forgets(f->request, v->search.path))
                         c.forgotten = f->pos;
         }
-        r = collect_all(&c, from, pending_above(v, v->path));
+        r = v->search.wants == SEARCH_PRUNED
+                    ? 0
+                    : collect_all(&c, from, pending_above(v, v->search.path));
         reverse((void *)v->versions->data, v->versions->len);
         present_gaps((void *)v->versions->data, v->versions->len);
         /* Where the name seems to have been free, a pruned neighbor may have had it folded. */
@@ -718,7 +641,7 @@ errint_t history_view_next(struct history_view *v, const char *cursor, struct po
                 c.floor = v->unfolded_floor;
         if (position_cmp(c.floor.pos, v->span.begin.pos) <= 0)
                 c.floor = (struct history_mark){0};
-        *ret = (struct history_path){.path = v->path,
+        *ret = (struct history_path){.path = v->search.path,
                                      .floor = c.floor,
                                      .versions = (void *)v->versions->data,
                                      .n = v->versions->len};

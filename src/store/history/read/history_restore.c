@@ -30,8 +30,32 @@ static void chain_add(struct chain *c, struct position pos, struct step step, bo
         c->complete = !depends;
 }
 
+/* A row of the inode from before the wanted content, and few before it; or 0. The search goes back
+ * from the newest row in doubling steps, and unpacks one version for each. */
+static errint_t find_start(const struct chain *c, uint64_t *ret_id) {
+        uint64_t id = INT64_MAX;
+        errint_t r = 0;
+
+        for (uint64_t step = 1; r == 0; step *= 2) {
+                CLEANUP(history_row_done) struct history_row row = {};
+                for (uint64_t i = 0; r == 0 && i < step; i++)
+                        r = history_db_previous_content(c->stored->home, c->ino, id, &id);
+                if (r == 0)
+                        r = history_rows_get(c->stored, id, &row);
+                if (r == 0 && position_cmp(row.version.at.pos, c->at) <= 0)
+                        break;
+        }
+        *ret_id = r == 0 ? id : 0;
+        return r == -ENOENT ? 0 : r;
+}
+
 static errint_t chain_add_stored(struct chain *c) {
-        for (uint64_t id = 0; !c->complete;) {
+        uint64_t id = 0;
+        const errint_t error = find_start(c, &id);
+
+        if (error < 0)
+                return error;
+        while (!c->complete) {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 errint_t r = history_db_next_content(c->stored->home, c->ino, id, &id);
                 if (r == 0)
@@ -144,7 +168,8 @@ errint_t history_content(struct history *h, const struct path_state *state, stru
                 (void)usleep(1000);
         g_autoptr(GArray) steps = g_array_new(FALSE, FALSE, sizeof(struct step));
         CLEANUP(blob_unrefp) struct blob *content = blob_ref(live);
-        CLEANUP(history_rows_done) struct history_rows stored = {.home = h->config.home};
+        CLEANUP(history_rows_done)
+        struct history_rows stored = {.home = h->config.home, .shared = h->unpacked};
         struct chain c = {h, &stored, state->ino, at, live_pos, steps, false, false};
         HOLD(h->config.home_lock);
         r = noting_damage(h, chain_find(&c));
@@ -154,6 +179,7 @@ errint_t history_content(struct history *h, const struct path_state *state, stru
                 blob_unref(content);
                 content = older;
         }
+        history_trim_unpacked(h, UNPACKED_KEPT_BYTES);
         r = r < 0 ? r : cut_to(state, content, ret);
         return r == -ENODATA && c.damaged ? -EBADMSG : r;
 }

@@ -139,8 +139,15 @@ const struct history_span *history_view_span(const struct history_view *v);
 struct history_mark history_view_lost(const struct history_view *v);
 /* From now on history_view_next reads the versions' contents, to set content_damaged. */
 void history_view_verify_contents(struct history_view *v);
-/* From now on it may skip paths below the top that have no version or floor after that position. */
+/* From now on it may skip paths below the top that have no version or floor after that position.
+ * A later call replaces that position, and zeros end the narrowing. */
 void history_view_narrow(struct history_view *v, struct position after);
+/* For the rest of its life it may leave out all versions, and skip paths below the top that have no
+ * floor after that position. */
+void history_view_only_floors(struct history_view *v, struct position after);
+/* From now on history_view_next also gives the earlier steps of the first version's save. If that
+ * version removes the path, it gives the save before it too. */
+void history_view_look_back(struct history_view *v);
 const struct timeline *history_view_timeline(const struct history_view *v);
 /* Of a version of any path, about `count` before the newest; zeros if there are fewer. */
 struct history_mark history_view_back(struct history_view *v, uint64_t count);
