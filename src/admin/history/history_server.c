@@ -30,6 +30,15 @@ static void answer_size(const struct history_sources *s, struct ctl_call *c) {
         ctl_call_reply(c, CTL_OK, "", reply, strlen(reply));
 }
 
+static void answer_downgrade(const struct history_sources *s, struct ctl_call *c) {
+        const errint_t r = history_downgrade(s->history);
+
+        if (r < 0)
+                ctl_call_fail(c, CTL_FAILED, "cannot rewrite the history: %s", strerror(-r));
+        else
+                ctl_call_reply(c, CTL_OK, "", "{}", 2);
+}
+
 static const struct query_kind {
         const char *name;
         size_t words;
@@ -45,6 +54,7 @@ static const struct query_kind {
         {"content", 6, history_answer_content},
         {"hold", 2, answer_hold},
         {"release", 2, answer_hold},
+        {"downgrade", 1, answer_downgrade},
         {"size", 1, answer_size},
         {"unfinished", 4, history_answer_unfinished},
         {"recent", 3, history_answer_recent},

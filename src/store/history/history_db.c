@@ -3,135 +3,14 @@
  * The meta row is that of the empty path. */
 #include "history_db.h"
 
-#include "home/home_private.h"
-
-enum statement {
-        HAS_TABLES,
-        HAS_TIMELINE,
-        GET_TIMELINE,
-        PUT_TIMELINE,
-        HAS_USAGE,
-        GET_USAGE,
-        PUT_USAGE,
-        GET_META,
-        PUT_META,
-        GET_ENTRY,
-        NEXT_ENTRY,
-        PREVIOUS_ENTRY,
-        PUT_ENTRY,
-        DELETE_ENTRY,
-        NEXT_VERSIONS,
-        PUT_VERSIONS,
-        DELETE_VERSIONS,
-        NEXT_CONTENT,
-        PREVIOUS_CONTENT,
-        PUT_CONTENT,
-        DELETE_CONTENT,
-        NEXT_PLACES,
-        PUT_PLACES,
-        DELETE_PLACES,
-        STATEMENTS
-};
-static_assert(STATEMENTS <= HOME_HISTORY_STATEMENTS, "struct home has a slot for each statement");
-
-static const char *const sql[STATEMENTS] = {
-        [HAS_TABLES] = "SELECT 1 FROM sqlite_master WHERE name = 'history_paths'",
-        [HAS_TIMELINE] = "SELECT 1 FROM sqlite_master WHERE name = 'history_timeline'",
-        [GET_TIMELINE] = "SELECT data FROM history_timeline",
-        [PUT_TIMELINE] = "INSERT OR REPLACE INTO history_timeline VALUES(0, ?1)",
-        [HAS_USAGE] = "SELECT 1 FROM sqlite_master WHERE name = 'history_usage'",
-        [GET_USAGE] = "SELECT id, data FROM history_usage",
-        [PUT_USAGE] = "INSERT OR REPLACE INTO history_usage VALUES(0, ?1)",
-        [GET_META] = "SELECT data FROM history_paths WHERE path = x''",
-        [PUT_META] =
-                "INSERT INTO history_paths VALUES(x'', ?1) ON CONFLICT DO UPDATE SET data = ?1",
-        [GET_ENTRY] = "SELECT path, data FROM history_paths WHERE path = ?1",
-        [NEXT_ENTRY] = "SELECT path, data FROM history_paths WHERE path > ?1 ORDER BY path",
-        [PREVIOUS_ENTRY] =
-                "SELECT path, data FROM history_paths WHERE path < ?1 AND path > x'' ORDER BY 1 DESC",
-        [PUT_ENTRY] =
-                "INSERT INTO history_paths VALUES(?1, ?2) ON CONFLICT DO UPDATE SET data = ?2",
-        [DELETE_ENTRY] = "DELETE FROM history_paths WHERE path = ?1",
-        [NEXT_VERSIONS] =
-                "SELECT id, data FROM history_versions WHERE id >= ?1 ORDER BY id LIMIT 1",
-        [PUT_VERSIONS] = "INSERT INTO history_versions VALUES(?1, ?2)",
-        [DELETE_VERSIONS] = "DELETE FROM history_versions WHERE id = ?1",
-        [NEXT_CONTENT] =
-                "SELECT id FROM history_contents WHERE ino = ?1 AND id > ?2 ORDER BY id LIMIT 1",
-        [PREVIOUS_CONTENT] =
-                "SELECT id FROM history_contents WHERE ino = ?1 AND id < ?2 ORDER BY id DESC LIMIT 1",
-        [PUT_CONTENT] = "INSERT INTO history_contents VALUES(?1, ?2)",
-        [DELETE_CONTENT] = "DELETE FROM history_contents WHERE ino = ?1 AND id = ?2",
-        [NEXT_PLACES] = "SELECT id, data FROM history_extents WHERE id >= ?1 ORDER BY id LIMIT 1",
-        [PUT_PLACES] = "INSERT INTO history_extents VALUES(?1, ?2)",
-        [DELETE_PLACES] = "DELETE FROM history_extents WHERE id = ?1",
-};
-
-/* One execution of a statement. The first error sticks. */
-struct query {
-        struct home *home;
-        sqlite3_stmt *st;
-        errint_t error;
-        int bound;
-};
-
-static struct query query_begin(struct home *h, enum statement which) {
-        struct query q = {.home = h, .error = h->db ? 0 : -EIO};
-
-        if (q.error == 0 && !h->history[which])
-                q.error = home_error(h, sqlite3_prepare_v3(h->db, sql[which], -1,
-                                                           SQLITE_PREPARE_PERSISTENT,
-                                                           &h->history[which], NULL));
-        q.st = h->history[which];
-        return q;
-}
-
-static void query_end(struct query *q) {
-        if (!q->st)
-                return;
-        (void)sqlite3_reset(q->st); /* repeats the error of step */
-        (void)sqlite3_clear_bindings(q->st);
-}
-#define QUERY(name, home, which) CLEANUP(query_end) struct query name = query_begin(home, which)
-
-static void bind_number(struct query *q, uint64_t v) {
-        if (q->error == 0)
-                q->error = home_error(q->home, sqlite3_bind_int64(q->st, ++q->bound, (int64_t)v));
-}
-
-static void bind_bytes(struct query *q, const void *p, size_t n) {
-        if (q->error == 0)
-                q->error = home_error(
-                        q->home, sqlite3_bind_blob64(q->st, ++q->bound, p, n, SQLITE_TRANSIENT));
-}
-
-static void bind_value(struct query *q, const struct enc *e) {
-        q->error = q->error < 0 ? q->error : e->err;
-        bind_bytes(q, e->data, e->len);
-}
-
-/* -ENOENT: there are no more rows. */
-static errint_t fetch(struct query *q) {
-        if (q->error < 0)
-                return q->error;
-        int code = sqlite3_step(q->st);
-        return code == SQLITE_DONE ? -ENOENT : home_error(q->home, code);
-}
-
-static errint_t run(struct query *q) {
-        return q->error < 0 ? q->error : home_error(q->home, sqlite3_step(q->st));
-}
-
-static const void *column(struct query *q, int i, size_t *ret_len) {
-        const void *p = sqlite3_column_blob(q->st, i);
-
-        *ret_len = p ? (size_t)sqlite3_column_bytes(q->st, i) : 0;
-        return p ? p : "";
-}
+#include "history_segments.h"
+#include "history_sql.h"
 
 errint_t history_db_create(struct home *h) {
+        segments_forget(h);
         return home_exec(
-                h, "CREATE TABLE history_paths(path BLOB PRIMARY KEY, data BLOB)"
+                h, "DROP TABLE IF EXISTS history_segments;" /* an older release leaves it */
+                   "CREATE TABLE history_paths(path BLOB PRIMARY KEY, data BLOB)"
                    " WITHOUT ROWID;"
                    "CREATE TABLE history_versions(id INTEGER PRIMARY KEY, data BLOB);"
                    "CREATE TABLE history_contents(ino, id, PRIMARY KEY(ino, id)) WITHOUT ROWID;"
@@ -139,7 +18,9 @@ errint_t history_db_create(struct home *h) {
 }
 
 errint_t history_db_drop(struct home *h) {
+        segments_forget(h);
         return home_exec(h, "DROP TABLE IF EXISTS history_paths;"
+                            "DROP TABLE IF EXISTS history_segments;"
                             "DROP TABLE IF EXISTS history_timeline;"
                             "DROP TABLE IF EXISTS history_usage;"
                             "DROP TABLE IF EXISTS history_versions;"
@@ -152,6 +33,7 @@ errint_t history_db_abandon(struct home *h) {
                                   "DELETE FROM sqlite_master WHERE name GLOB 'history_*'");
         errint_t reset = home_exec(h, "PRAGMA writable_schema = RESET");
 
+        segments_forget(h);
         for (size_t i = 0; i < STATEMENTS; i++)
                 (void)sqlite3_finalize(steal_pointer(&h->history[i])); /* they name the old pages */
         return r < 0 ? r : reset;
@@ -184,7 +66,9 @@ errint_t history_db_check(struct home *h, const char *table) {
 errint_t history_db_each(struct home *h, const char *table, bool backwards,
                          void (*fn)(void *ctx, const struct history_raw_row *row), void *ctx) {
         const bool is_index = strcmp(table, "history_contents") == 0;
-        const int key_type = strcmp(table, "history_paths") == 0 ? SQLITE_BLOB : SQLITE_INTEGER;
+        const bool has_paths =
+                strcmp(table, "history_paths") == 0 || strcmp(table, "history_segments") == 0;
+        const int key_type = has_paths ? SQLITE_BLOB : SQLITE_INTEGER;
         g_autofree char *text =
                 g_strdup_printf("SELECT * FROM %s ORDER BY 1 %s", table, backwards ? "DESC" : "");
         CLEANUP(statement_end) sqlite3_stmt *st = NULL;
@@ -229,6 +113,7 @@ errint_t history_db_copy(struct home *from, struct home *to) {
                              " WHERE type = 'table' AND name GLOB 'history_*'",
                              &tables);
 
+        segments_forget(to);
         while (r == 0 && (r = fetch(&(struct query){.home = from, .st = tables})) == 0) {
                 const char *name = (const char *)sqlite3_column_text(tables, 0);
                 const char *create = (const char *)sqlite3_column_text(tables, 1);
@@ -351,8 +236,7 @@ errint_t history_db_put_timeline(struct home *h, struct position end, const stru
 
 /* --- paths */
 
-static errint_t read_entry(struct query *q, char ret_path[LIMIT_PATH + 1],
-                           struct history_entry *ret) {
+static errint_t fetch_path(struct query *q, char ret_path[LIMIT_PATH + 1]) {
         size_t n = 0;
         errint_t r = fetch(q);
 
@@ -365,8 +249,14 @@ static errint_t read_entry(struct query *q, char ret_path[LIMIT_PATH + 1],
                 return -EBADMSG;
         memcpy(ret_path, p, n);
         ret_path[n] = '\0';
-        p = column(q, 1, &n);
-        return history_entry_decode(ret_path, p, n, ret);
+        return 0;
+}
+
+static errint_t decode_entry(struct query *q, const char *path, struct history_entry *ret) {
+        size_t n = 0;
+        const void *p = column(q, 1, &n);
+
+        return history_entry_decode(path, p, n, ret);
 }
 
 static errint_t fetch_entry(struct home *h, enum statement which, const char *key,
@@ -374,26 +264,51 @@ static errint_t fetch_entry(struct home *h, enum statement which, const char *ke
         QUERY(q, h, which);
 
         bind_bytes(&q, key, strlen(key));
-        return read_entry(&q, ret_path, ret);
+        const errint_t r = fetch_path(&q, ret_path);
+        return r < 0 ? r : decode_entry(&q, ret_path, ret);
 }
 
 errint_t history_db_get_entry(struct home *h, const char *path, struct history_entry *ret) {
         char found[LIMIT_PATH + 1];
-        return fetch_entry(h, GET_ENTRY, path, found, ret);
+        const errint_t r = fetch_entry(h, GET_ENTRY, path, found, ret);
+
+        return r == -ENOENT ? segments_get(h, path, ret) : r;
+}
+
+errint_t history_db_next_unsegmented(struct home *h, const char *after,
+                                     char ret_path[LIMIT_PATH + 1], struct history_entry *ret) {
+        return fetch_entry(h, NEXT_ENTRY, after, ret_path, ret);
+}
+
+static bool takes_first(void *, const char *, const struct history_entry *) {
+        return false;
 }
 
 errint_t history_db_next_entry(struct home *h, const char *after, char ret_path[LIMIT_PATH + 1],
                                struct history_entry *ret) {
-        return fetch_entry(h, NEXT_ENTRY, after, ret_path, ret);
+        if (ret_path != after)
+                (void)g_strlcpy(ret_path, after, LIMIT_PATH + 1); /* no path is longer */
+        return history_db_each_entry(h, ret_path, ret, takes_first, nullptr);
 }
 
 errint_t history_db_each_entry(struct home *h, char cursor[LIMIT_PATH + 1],
                                struct history_entry *scratch, history_entry_fn fn, void *ctx) {
+        char next[LIMIT_PATH + 1]; /* in history_paths */
         QUERY(q, h, NEXT_ENTRY);
 
         bind_bytes(&q, cursor, strlen(cursor));
         for (;;) {
-                errint_t r = read_entry(&q, cursor, scratch);
+                errint_t r = fetch_path(&q, next);
+                if (r < 0 && r != -ENOENT)
+                        return r;
+                const char *limit = r == 0 ? next : nullptr;
+                while ((r = segments_next(h, cursor, limit, scratch)) == 0)
+                        if (!fn(ctx, cursor, scratch))
+                                return 0;
+                if (r != -ENOENT || !limit)
+                        return r;
+                memcpy(cursor, next, strlen(next) + 1);
+                r = decode_entry(&q, cursor, scratch);
                 if (r < 0 || !fn(ctx, cursor, scratch))
                         return r;
         }
@@ -408,9 +323,10 @@ errint_t history_db_check_absent(struct home *h, const char *path, struct histor
         return r == -ENOENT ? 0 : r;
 }
 
-errint_t history_db_put_entry(struct home *h, const char *path, const struct history_entry *x) {
+static errint_t write_entry(struct home *h, enum statement which, const char *path,
+                            const struct history_entry *x) {
         CLEANUP(enc_done) struct enc e;
-        QUERY(q, h, PUT_ENTRY);
+        QUERY(q, h, which);
 
         enc_init(&e, HISTORY_VALUE_MAX);
         history_entry_encode(path, x, &e);
@@ -419,11 +335,32 @@ errint_t history_db_put_entry(struct home *h, const char *path, const struct his
         return run(&q);
 }
 
+errint_t history_db_put_entry(struct home *h, const char *path, const struct history_entry *x,
+                              bool into_segment) {
+        bool has_segments = false;
+        errint_t r = segments_exist(h, &has_segments);
+
+        if (r < 0)
+                return r;
+        if (!has_segments && !into_segment)
+                return write_entry(h, PUT_ENTRY, path, x);
+        r = write_entry(h, UPDATE_ENTRY, path, x);
+        if (r < 0 || sqlite3_changes(h->db) > 0)
+                return r;
+        r = segments_update(h, path, x);
+        if (r == -ENOENT && into_segment)
+                r = segments_add(h, path, x);
+        return r == -ENOENT || r == -EOVERFLOW ? write_entry(h, PUT_ENTRY, path, x) : r;
+}
+
 errint_t history_db_delete_entry(struct home *h, const char *path) {
         QUERY(q, h, DELETE_ENTRY);
 
         bind_bytes(&q, path, strlen(path));
-        return run(&q);
+        errint_t r = run(&q);
+        if (r == 0 && sqlite3_changes(h->db) == 0)
+                r = segments_delete(h, path);
+        return r == -ENOENT ? 0 : r;
 }
 
 /* --- blocks */

@@ -43,11 +43,14 @@ bool history_db_has_timeline(struct home *h);
 errint_t history_db_get_timeline(struct home *h, struct position *ret_end, struct timeline **ret);
 errint_t history_db_put_timeline(struct home *h, struct position end, const struct timeline *t);
 
-/* -ENOENT: there is no such row. */
+/* The rows of paths, wherever they lie (history_segments.h). -ENOENT: there is no such row. */
 errint_t history_db_get_entry(struct home *h, const char *path, struct history_entry *ret);
 /* The first path above `after`. ret_path may be `after`. */
 errint_t history_db_next_entry(struct home *h, const char *after, char ret_path[LIMIT_PATH + 1],
                                struct history_entry *ret);
+/* The same among the rows that are in no segment. */
+errint_t history_db_next_unsegmented(struct home *h, const char *after,
+                                     char ret_path[LIMIT_PATH + 1], struct history_entry *ret);
 /* Calls `fn`, which must not write, for the rows above `cursor` while it returns true, and advances
  * the cursor. -ENOENT: it has seen the last row. */
 typedef bool (*history_entry_fn)(void *ctx, const char *path, const struct history_entry *x);
@@ -56,7 +59,9 @@ errint_t history_db_each_entry(struct home *h, char cursor[LIMIT_PATH + 1],
 /* After a path was not found. A search that a damaged key has misled ends beside that key, so this
  * checks the rows on both sides. */
 errint_t history_db_check_absent(struct home *h, const char *path, struct history_entry *scratch);
-errint_t history_db_put_entry(struct home *h, const char *path, const struct history_entry *x);
+/* `into_segment` is for a new row, and needs segments_expect before it. */
+errint_t history_db_put_entry(struct home *h, const char *path, const struct history_entry *x,
+                              bool into_segment);
 errint_t history_db_delete_entry(struct home *h, const char *path);
 
 /* The tables of blocks: the versions, and the places of their contents in extents. */

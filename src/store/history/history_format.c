@@ -6,13 +6,14 @@
 #include "base/array.h"
 #include "core/temp_names.h"
 
-#define FORMAT_VERSION 2u /* the rows of version 1 are valid in it */
-#define CHECKS_VERSION 1u
-#define CHECKS_TAIL    7u /* u16 count, u8 version, u32 CRC */
-#define TAIL_LOST      4u /* of a record: kind 0 with a raw length */
-#define TAIL_BORROWS   8u
-#define CRC32C_POLY    0x82f63b78u /* reflected */
-#define CORRECT_MAX    (64 * KIB)  /* other damage passes for one bit once in 2^32 / bits times */
+#define FORMAT_VERSION  2u /* the rows of version 1 are valid in it */
+#define FORMAT_SEGMENTS 3u /* instead, while there are any */
+#define CHECKS_VERSION  1u
+#define CHECKS_TAIL     7u /* u16 count, u8 version, u32 CRC */
+#define TAIL_LOST       4u /* of a record: kind 0 with a raw length */
+#define TAIL_BORROWS    8u
+#define CRC32C_POLY     0x82f63b78u /* reflected */
+#define CORRECT_MAX     (64 * KIB)  /* other damage passes for one bit once in 2^32 / bits times */
 
 bool history_path_within(const char *path, const char *top) {
         size_t n = strlen(top);
@@ -235,7 +236,7 @@ bool history_value_correct(void *key, size_t key_len, uint8_t *value, size_t len
 
 void history_meta_encode(const struct history_meta *m, struct enc *e) {
         enc_u32(e, 0);
-        enc_u8(e, FORMAT_VERSION);
+        enc_u8(e, m->has_segments ? FORMAT_SEGMENTS : FORMAT_VERSION);
         enc_varint(e, m->serial);
         enc_varint(e, m->next_id);
         enc_varint(e, m->count);
@@ -251,8 +252,9 @@ errint_t history_meta_decode(const void *p, size_t n, struct history_meta *ret) 
         struct dec d = history_value_unseal(p, n, 0);
 
         const uint8_t version = dec_u8(&d);
-        if (version < 1 || version > FORMAT_VERSION)
+        if (version < 1 || version > FORMAT_SEGMENTS)
                 return d.err < 0 ? d.err : -ENOTSUP;
+        ret->has_segments = version == FORMAT_SEGMENTS;
         ret->serial = dec_varint(&d);
         ret->next_id = dec_at_most(&d, INT64_MAX);
         ret->count = dec_varint(&d);

@@ -20,6 +20,7 @@ struct history_meta {
         uint64_t versions_max; /* that all paths comply with */
         struct history_span span;
         struct history_mark lost; /* see history_view_lost */
+        bool has_segments;        /* see history_segments.h */
 };
 
 enum content_kind {

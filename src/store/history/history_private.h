@@ -142,6 +142,7 @@ struct history {
         struct history_cache
                 unpacked[HISTORY_PLACES + 1]; /* by readers, since the last transaction */
         struct history_floors floors;
+        bool avoids_segments; /* see history_downgrade */
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
         bool pages_damaged;           /* the tables must be abandoned, not dropped */

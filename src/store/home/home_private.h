@@ -31,7 +31,7 @@ enum home_statement {
         ST_LOG_NUMBERS,
         ST_COUNT
 };
-#define HOME_HISTORY_STATEMENTS 24
+#define HOME_HISTORY_STATEMENTS 31
 struct home {
         unsigned fresh_level; /* feature level, if the database is created now */
         char *path;
@@ -40,7 +40,9 @@ struct home {
         struct vfs *vfs;
         sqlite3 *db;
         sqlite3_stmt *st[ST_COUNT];
-        sqlite3_stmt *history[HOME_HISTORY_STATEMENTS]; /* prepared by history_db.c when it needs them */
+        sqlite3_stmt *history[HOME_HISTORY_STATEMENTS]; /* prepared by history_sql.c when it needs them */
+        void *history_index; /* what history_segments.c knows through this connection; NULL: nothing */
+        void (*history_index_free)(void *index);
         bool read_only, for_scrub; /* as in store_config */
         bool in_transaction;
         char damage[256];

@@ -311,6 +311,8 @@ void home_disconnect(struct home *h) {
         }
         for (int i = 0; i < HOME_HISTORY_STATEMENTS; i++)
                 (void)sqlite3_finalize(steal_pointer(&h->history[i])); /* likewise */
+        if (h->history_index)
+                h->history_index_free(steal_pointer(&h->history_index));
         int code = sqlite3_close(h->db);
         POST(code == SQLITE_OK); /* busy only with unfinalised statements, which would be our mistake */
         h->db = NULL;

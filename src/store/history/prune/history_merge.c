@@ -13,6 +13,8 @@
  *   the last   all of them, into the root */
 #include "history_prune.h"
 
+#include "history/history_segments.h"
+
 #define ROWS_MIN 16u /* fewer keep their rows, which say exactly what is lost */
 
 struct merged_row {
@@ -125,6 +127,39 @@ errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level)
         while (r == 0 && g_hash_table_iter_next(&all, &path, &value))
                 r = put_row(p, path, value);
         return r;
+}
+
+static void bare_row_clear(void *row) {
+        g_free(((struct bare_row *)row)->path);
+}
+
+void prune_collect_emptied(struct pruning *p) {
+        p->emptied = g_array_new(FALSE, FALSE, sizeof(struct bare_row));
+        g_array_set_clear_func(p->emptied, bare_row_clear);
+}
+
+errint_t prune_note_emptied(struct pruning *p, const char *path) {
+        if (!p->emptied || !p->entry.deleted)
+                return 0;
+        const errint_t r = segments_find(p->home, path);
+        if (r < 0)
+                return r == -ENOENT ? 0 : r;
+        const struct bare_row row = {g_strdup(path), p->entry.floor, true};
+        g_array_append_val(p->emptied, row);
+        return 0;
+}
+
+static gint bare_by_path(gconstpointer a, gconstpointer b) {
+        return strcmp(((const struct bare_row *)a)->path, ((const struct bare_row *)b)->path);
+}
+
+errint_t prune_merge_emptied(struct pruning *p, errint_t error) {
+        g_autoptr(GArray) emptied = g_steal_pointer(&p->emptied);
+
+        if (error < 0 || emptied->len == 0)
+                return error;
+        g_array_sort(emptied, bare_by_path);
+        return prune_merge_rows(p, emptied, 1);
 }
 
 bool history_path_is_merged(const char *path) {

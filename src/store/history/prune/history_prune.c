@@ -80,13 +80,16 @@ void prune_count_entry(struct pruning *p, const char *path, const struct history
 errint_t prune_put(struct pruning *p, const char *path) {
         struct history_entry *x = &p->entry;
 
+        const errint_t r = x->n == 0 && !x->was_bare ? prune_note_emptied(p, path) : 0;
+        if (r < 0)
+                return r;
         if (x->was_bare)
                 uncount_bare(p, path);
         x->was_bare = x->n == 0;
         if (x->was_bare)
                 count_bare(p, path, x->floor.pos);
         history_floors_note_put(p->floors, path, x);
-        return history_db_put_entry(p->home, path, x);
+        return history_db_put_entry(p->home, path, x, p->into_segment);
 }
 
 errint_t prune_oldest(struct pruning *p, const char *path, size_t count) {

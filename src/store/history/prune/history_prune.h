@@ -22,8 +22,12 @@ struct pruning {
         GHashTable *lost; /* uid -> versions, by size */
         struct early_pruning *early;
         struct history_floors *floors;
-        uint64_t removed;           /* saves, so far */
-        uint64_t most_saves;        /* of a path that has got a version */
+        uint64_t removed;     /* saves, so far */
+        uint64_t most_saves;  /* of a path that has got a version */
+        bool avoids_segments; /* see history_downgrade */
+        bool into_segment;    /* where new rows go */
+        GArray *emptied; /* struct bare_row; see prune_collect_emptied. NULL: they are not collected
+                          */
         struct history_entry entry; /* scratch */
 };
 static inline bool prune_may_go_on(const struct pruning *p) {
@@ -87,3 +91,9 @@ struct bare_row {
         bool deleted;
 };
 errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level);
+/* A sweep goes by path, so it would dirty a page for every few bare rows in segments. The rows of
+ * deleted paths that become bare there between the first and the last of these are merged at once.
+ */
+void prune_collect_emptied(struct pruning *p);
+errint_t prune_note_emptied(struct pruning *p, const char *path); /* p->entry has become bare */
+errint_t prune_merge_emptied(struct pruning *p, errint_t error);  /* after an error it only ends */

@@ -180,12 +180,14 @@ errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess
         const uint64_t removed = p->removed;
         const struct queue_key key = q->key;
         const uint64_t round = q->bytes / ROUND_PARTS + 1;
-        errint_t r = thin_busiest(p, key, excess);
 
+        prune_collect_emptied(p);
+        errint_t r = thin_busiest(p, key, excess);
         if (r == -ENOENT && key.kind == QUEUE_SMALL)
                 r = sift_oldest(p, q, MIN_OF(MAX_OF(excess, SIFT_MIN), round));
         else if (r == -ENOENT)
                 r = evict_oldest(p, q, MIN_OF(excess, round));
+        r = prune_merge_emptied(p, r);
         p->rows.effort += EFFORT_REMOVAL + p->usage.queues->len / 16;
         count_lost(p, key.uid, p->removed - removed);
         history_usage_check(&p->usage);

@@ -1,6 +1,7 @@
 /* history_transaction.c: begins and ends a transaction on the tables; see history_prune.h. */
 #include "history_prune.h"
 
+#include "history/history_segments.h"
 #include "history_survey.h"
 
 errint_t history_drop_tables(struct history *h) {
@@ -32,6 +33,7 @@ struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose)
         history_usage_reset(&p->usage, true);
         take_limits(h, p);
         history_trim_unpacked(h, 0);
+        p->avoids_segments = h->avoids_segments;
         p->floors = &h->floors;
         history_floors_begin(p->floors);
         h->purpose = purpose;
@@ -64,8 +66,10 @@ errint_t pruning_begin(struct history *h, struct pruning *p) {
 }
 
 errint_t pruning_end(struct history *h, struct pruning *p) {
-        errint_t r = history_db_put_usage(p->home, &p->meta, &p->usage);
+        errint_t r = segments_exist(p->home, &p->meta.has_segments);
 
+        if (r == 0)
+                r = history_db_put_usage(p->home, &p->meta, &p->usage);
         if (r == 0)
                 r = history_db_put_meta(p->home, &p->meta);
         h->stored_after = p->meta.count;

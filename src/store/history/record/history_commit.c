@@ -1,8 +1,10 @@
 /* history_commit.c: the history's part of a checkpoint. */
+#include "history/history_segments.h"
 #include "history/prune/history_contents.h"
 #include "history/prune/history_gaps.h"
 #include "history/repair/history_scan.h"
 #include "history_record.h"
+#include "history_scatter.h"
 
 #include "base/env.h"
 #include "base/failpoint.h"
@@ -205,6 +207,40 @@ static errint_t put_move(struct pruning *p, const struct pending_move *m, uint64
         return r < 0 ? r : contents_flush(p);
 }
 
+static errint_t add_to_paths(struct pruning *p, const GArray *paths, uint64_t versions_max) {
+        errint_t r = 0;
+
+        for (guint i = 0; r == 0 && i < paths->len; i++) {
+                const struct batch_path *x = &g_array_index(paths, struct batch_path, i);
+                r = prune_add(p, x->versions[0]->path, x->versions, x->n, versions_max);
+        }
+        return r;
+}
+
+static errint_t put_paths(struct pruning *p, const GPtrArray *sorted, uint64_t versions_max) {
+        g_autoptr(GArray) paths = g_array_new(FALSE, FALSE, sizeof(struct batch_path));
+        g_autoptr(GArray) scattered = g_array_new(FALSE, FALSE, sizeof(struct batch_path));
+
+        for (guint from = 0, to = 0; from < sorted->len; from = to) {
+                to = end_of_path(sorted, from);
+                const struct batch_path x = {(struct pending *const *)sorted->pdata + from,
+                                             to - from};
+                if (x.versions[0]->path_len > 0)
+                        g_array_append_val(paths, x);
+        }
+        errint_t r = p->avoids_segments ? 0 : scatter_choose(p, paths, scattered);
+        if (r == 0)
+                r = add_to_paths(p, paths, versions_max);
+        if (r < 0 || scattered->len == 0)
+                return r;
+        p->into_segment = true;
+        r = segments_expect(p->home, scattered->len);
+        if (r == 0)
+                r = add_to_paths(p, scattered, versions_max);
+        p->into_segment = false;
+        return r;
+}
+
 static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_max) {
         const GPtrArray *sorted = sorted_by_path(b);
         struct pending *const *all = (struct pending *const *)sorted->pdata;
@@ -222,11 +258,7 @@ static errint_t put_batch(struct pruning *p, struct batch *b, uint64_t versions_
                         discard(p, v);
         }
         r = r < 0 ? r : history_rows_flush(&p->rows);
-        for (guint from = 0, to = 0; r == 0 && from < sorted->len; from = to) {
-                to = end_of_path(sorted, from);
-                if (all[from]->path_len > 0)
-                        r = prune_add(p, all[from]->path, all + from, to - from, versions_max);
-        }
+        r = r < 0 ? r : put_paths(p, sorted, versions_max);
         r = r < 0 ? r : contents_flush(p);
         if (r == 0 && b->move)
                 r = put_move(p, b->move, versions_max);

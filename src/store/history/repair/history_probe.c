@@ -2,6 +2,7 @@
 #include "history_probe.h"
 
 #include "history/history_db.h"
+#include "history/history_segments.h"
 
 #include "base/hash.h"
 
@@ -22,23 +23,29 @@ static uint64_t weight(uint64_t id, uint64_t ino) {
         return hash128_of(both, sizeof(both)).lo;
 }
 
-static bool path_is_sound(struct probe *p, const struct history_raw_row *row) {
-        char path[LIMIT_PATH + 1];
-        struct history_meta meta;
+static bool entry_is_sound(struct probe *p, const struct history_raw_row *row) {
+        g_autofree char *key = g_strndup(row->key, row->key_len);
 
-        if (row->key_len == 0)
-                return history_meta_decode(row->value, row->len, &meta) == 0;
-        if (row->key_len > LIMIT_PATH)
-                return false;
-        memcpy(path, row->key, row->key_len);
-        path[row->key_len] = '\0';
-        if (path[0] != '/' || strlen(path) != row->key_len ||
-            history_entry_decode(path, row->value, row->len, &p->entry) < 0)
+        if (strlen(key) != row->key_len ||
+            history_entry_decode(key, row->value, row->len, &p->entry) < 0)
                 return false;
         for (size_t i = 0; i < p->entry.n; i++)
                 p->named -= weight(p->entry.refs[i].id, 0);
         p->refs += p->entry.n;
         return true;
+}
+
+static bool path_is_sound(struct probe *p, const struct history_raw_row *row) {
+        struct history_meta meta;
+
+        if (row->key_len == 0)
+                return history_meta_decode(row->value, row->len, &meta) == 0;
+        return row->key_len <= LIMIT_PATH && *(const char *)row->key == '/' &&
+               entry_is_sound(p, row);
+}
+
+static bool segmented_is_sound(struct probe *p, const struct history_raw_row *row) {
+        return segments_path_of(row->key, row->key_len) && entry_is_sound(p, row);
 }
 
 static bool versions_are_sound(struct probe *p, const struct history_raw_row *row) {
@@ -126,6 +133,8 @@ bool history_probe(struct home *home, history_place_fn see_place, void *ctx) {
         p->ctx = ctx;
         return history_db_get_meta(home, &meta) == 0 &&
                table_is_sound(p, home, "history_paths", path_is_sound) &&
+               (!segments_have_table(home) ||
+                table_is_sound(p, home, "history_segments", segmented_is_sound)) &&
                table_is_sound(p, home, "history_versions", versions_are_sound) &&
                table_is_sound(p, home, "history_extents", places_are_sound) &&
                table_is_sound(p, home, "history_contents", index_is_sound) &&

@@ -1,5 +1,6 @@
 /* history_scan.c: see history_scan.h. */
 #include "history_scan.h"
+#include "history/history_segments.h"
 #include "history_probe.h"
 
 #include "base/compare.h"
@@ -122,6 +123,23 @@ static void see_path(struct scanner *s, const struct history_raw_row *row) {
                 s->lost_paths++;
                 FAULT(s, "%s: the list of its versions is damaged", quote(path, quoted));
         }
+}
+
+static void see_segmented(struct scanner *s, const struct history_raw_row *row) {
+        cleanup_free char *key = memcpy(xcalloc(row->key_len + 1, 1), row->key, row->key_len);
+        cleanup_free uint8_t *value = memcpy(xmalloc(row->len + 1), row->value, row->len);
+        const bool corrected = history_value_correct(key, row->key_len, value, row->len);
+        const char *path = segments_path_of(key, row->key_len);
+        char quoted[QUOTED_PATH];
+
+        if (!path || history_entry_decode(key, value, row->len, &s->entry) < 0) {
+                s->lost_paths++;
+                FAULT(s, "%s: the list of its versions is damaged", quote(path, quoted));
+                return;
+        }
+        add_path(s->scan, path, &s->entry);
+        if (corrected || !row->well_typed)
+                FAULT(s, "the row of %s is damaged, but can be corrected", quote(path, quoted));
 }
 
 /* --- blocks */
@@ -354,6 +372,8 @@ errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
         s->index = index;
         read_table(s, home, "history_paths", see_path);
         if (s->error == 0 && scan->has_meta) {
+                if (segments_have_table(home))
+                        read_table(s, home, "history_segments", see_segmented);
                 read_table(s, home, "history_versions", see_versions);
                 read_table(s, home, "history_extents", see_places);
                 read_table(s, home, "history_contents", see_index);
