@@ -32,11 +32,12 @@ static void answer_size(const struct history_sources *s, struct ctl_call *c) {
 
 static void answer_downgrade(const struct history_sources *s, struct ctl_call *c) {
         const errint_t r = history_downgrade(s->history);
+        const char *reply = "{\"format\": 2}";
 
         if (r < 0)
                 ctl_call_fail(c, CTL_FAILED, "cannot rewrite the history: %s", strerror(-r));
         else
-                ctl_call_reply(c, CTL_OK, "", "{}", 2);
+                ctl_call_reply(c, CTL_OK, "", reply, strlen(reply));
 }
 
 static const struct query_kind {

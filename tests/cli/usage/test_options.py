@@ -30,7 +30,7 @@ def tables(t):
         text = coterie(t, name, '--help').stdout
         usage = re.sub(r'\n +', ' ', text).split('\n')[0].split('coterie ' + name)[1]
         current = name
-        found[name] = (re.sub(r'\[-[^]]*\]+|--\S+ \S+|\[forget …\]', '', usage).split(), {})
+        found[name] = (re.sub(r'\[-[^]]*\]+|--\S+ \S+|\[forget \| downgrade …\]', '', usage).split(), {})
         rows = text.split('\n\n')[-2] if '[' in usage or '…' in usage else ''
         for head in re.findall(r'(?m)^ {2,4}(\S+(?: \S+)*)  ', rows):
             words = re.sub(r'^-\w, ', '', head).split()
@@ -166,7 +166,7 @@ def unusual_released_lines_keep_their_meaning(t):
 JSON_WALK = '''status; members; nodes; doctor; usage; locks; cluster status; cluster upgrade; get
     set inodes_max=1000; rule add r unique /u/*; rule list; rule remove r; sync; scrub; put M/put
     edit M/put; apply source --to M/app; history; show M/put --at now; diff M/put; undo M/put --yes
-    revert M/app --to 1.1 --dry-run; changes; history forget M/put; conflicts
+    revert M/app --to 1.1 --dry-run; changes; history forget M/put; history downgrade; conflicts
     conflicts list; conflicts show --all; conflicts diff --all; conflicts apply --all
     conflicts drop --all; backup image; restore image --db restored.db; check restored.db
     repo init r; repo backup r; repo list r; repo ls r latest; repo restore r latest --to out

@@ -6,7 +6,9 @@ int cli_history_downgrade(struct cli *cli) {
         const int exit =
                 cli_ask_json(cli, 2, (const char *const[]){"history", "downgrade"}, &reply);
 
-        if (exit == 0)
+        if (exit == 0 && cli->json)
+                cli_print_json(reply);
+        else if (exit == 0)
                 (void)puts("Coterie 0.9.0 can open this node's history; repeat this if the daemon "
                            "restarts first.");
         return exit;

@@ -16,7 +16,7 @@
  *   hold PATH, release PATH       suspend pruning for a revert, or end that; {"changed": BOOL}
  *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts
- *   downgrade                     {}, after history_downgrade
+ *   downgrade                     {"format": NUMBER}, after history_downgrade
  *   forget PATH                   answers when this node has removed the versions
  *   erasure                       how far the members are with erasing for the last `forget`:
  *                                 {"request": TEXT, "writable": BOOL, "nodes": [{"node", "self",
