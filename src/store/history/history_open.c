@@ -5,6 +5,7 @@
 #include "history/record/history_saves.h"
 #include "history/repair/history_scan.h"
 #include "history_private.h"
+#include "history_segments.h"
 
 #include "base/log.h"
 
@@ -36,6 +37,8 @@ static errint_t load(struct history *h, struct position pos, struct history_meta
 
         if (r == 0 && !history_ends_at(meta->span.end.pos, pos))
                 return -ESTALE;
+        if (r == 0)
+                r = segments_exist(h->config.home, &meta->has_segments); /* reads their ranges */
         if (r == 0)
                 r = history_db_extents(h->config.home, extents);
         if (r == 0)

@@ -7,6 +7,7 @@ struct segments {
         GPtrArray *all; /* struct segment, by number */
         bool is_stale;
         bool last_is_closed;
+        size_t capacity; /* see segments_expect */
         /* The last lookup, as a row is usually read before it is written: */
         char *sought;
         struct segment *found;
@@ -133,10 +134,13 @@ static errint_t locate(struct home *h, const char *path, struct segments **ret) 
         return 0;
 }
 
-errint_t segments_find(struct home *h, const char *path) {
+errint_t segments_find(struct home *h, const char *path, uint32_t *ret_number) {
         struct segments *x = nullptr;
+        const errint_t r = locate(h, path, &x);
 
-        return locate(h, path, &x);
+        if (r == 0)
+                *ret_number = x->found->number;
+        return r;
 }
 
 errint_t segments_get(struct home *h, const char *path, struct history_entry *ret) {
@@ -176,18 +180,19 @@ static struct segment *last_of(const struct segments *x) {
         return x->all->len > 0 ? x->all->pdata[x->all->len - 1] : nullptr;
 }
 
-errint_t segments_expect(struct home *h, size_t rows) {
+errint_t segments_expect(struct home *h, size_t rows, size_t capacity) {
         struct segments *x = nullptr;
         errint_t r = load(h, &x);
 
         if (r < 0)
                 return r;
+        x->capacity = capacity;
         struct segment *last = last_of(x);
         if (!last)
                 return home_exec(h, "CREATE TABLE IF NOT EXISTS history_segments"
                                     "(key BLOB PRIMARY KEY, data BLOB) WITHOUT ROWID");
         r = segment_load_filter(h, last);
-        x->last_is_closed = last->rows + rows > SEGMENT_ROWS;
+        x->last_is_closed = last->rows + rows > capacity;
         return r;
 }
 
@@ -198,7 +203,7 @@ errint_t segments_add(struct home *h, const char *path, const struct history_ent
         if (r < 0)
                 return r;
         struct segment *s = last_of(x);
-        if (!s || !s->filter || s->rows >= SEGMENT_ROWS || x->last_is_closed) {
+        if (!s || !s->filter || s->rows >= x->capacity || x->last_is_closed) {
                 if (s && s->number == SEGMENT_NUMBER_MAX)
                         return -EOVERFLOW;
                 s = segment_new(s ? s->number + 1 : 0, path);

@@ -1,14 +1,14 @@
 /* history_segments.h (private to store): rows of paths, stored by the time of their making.
  *
  * history_paths is sorted by path, so in a large history each new random name dirties a page of its
- * own. A checkpoint with many such names appends their rows to a *segment* instead: about a
+ * own. A checkpoint with many such names appends their rows to a *segment* instead: up to a
  * thousand rows that lie together in the table history_segments. Pruning goes by age, so it meets
  * the rows of one segment together too.
  *
  * A path has one row, either in history_paths or in one segment, and that row never moves.
  * history_db.h presents all of them as one table. For that, the connection keeps in memory:
  *
- * - the lowest and the highest path of each segment, read when any row is first missed;
+ * - the lowest and the highest path of each segment, read at the start;
  * - a Bloom filter of a segment's paths, read when a lookup first falls between those two;
  * - the next few rows of each segment, to go through all of them in the order of paths.
  *
@@ -29,13 +29,14 @@ errint_t segments_exist(struct home *h, bool *ret); /* whether that table has ro
 void segments_forget(struct home *h);               /* the table is about to be dropped */
 
 /* -ENOENT: no segment has the path. */
-errint_t segments_find(struct home *h, const char *path);
+errint_t segments_find(struct home *h, const char *path, uint32_t *ret_number);
 errint_t segments_get(struct home *h, const char *path, struct history_entry *ret);
 errint_t segments_update(struct home *h, const char *path, const struct history_entry *x);
 errint_t segments_delete(struct home *h, const char *path);
 
-/* So many rows are about to be added. They begin a new segment, unless the last one has room. */
-errint_t segments_expect(struct home *h, size_t rows);
+/* So many rows are about to be added. They begin a new segment, unless the last one has room.
+ * A segment takes up to `capacity` rows, which is at most SEGMENT_ROWS. */
+errint_t segments_expect(struct home *h, size_t rows, size_t capacity);
 /* The path has no row anywhere. -EOVERFLOW: there is no number for another segment. */
 errint_t segments_add(struct home *h, const char *path, const struct history_entry *x);
 

@@ -100,7 +100,7 @@ static errint_t put_row(struct pruning *p, const char *path, struct merged_row *
         return prune_restore(p, path);
 }
 
-errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level) {
+static errint_t merge(struct pruning *p, const GArray *bare, unsigned level, guint rows_min) {
         g_autoptr(GHashTable) rows =
                 g_hash_table_new_full(g_str_hash, g_str_equal, g_free, merged_row_free);
         cleanup_free struct merging *m = NEW(struct merging);
@@ -116,7 +116,7 @@ errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level)
         g_hash_table_iter_init(&all, rows);
         while (r == 0 && g_hash_table_iter_next(&all, NULL, &value)) {
                 const GPtrArray *paths = ((const struct merged_row *)value)->paths;
-                if (paths->len < ROWS_MIN && level < MERGE_LEVEL_MAX) {
+                if (paths->len < rows_min) {
                         g_hash_table_iter_remove(&all);
                         continue;
                 }
@@ -127,6 +127,10 @@ errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level)
         while (r == 0 && g_hash_table_iter_next(&all, &path, &value))
                 r = put_row(p, path, value);
         return r;
+}
+
+errint_t prune_merge_rows(struct pruning *p, const GArray *bare, unsigned level) {
+        return merge(p, bare, level, level < MERGE_LEVEL_MAX ? ROWS_MIN : 1);
 }
 
 static void bare_row_clear(void *row) {
@@ -141,7 +145,8 @@ void prune_collect_emptied(struct pruning *p) {
 errint_t prune_note_emptied(struct pruning *p, const char *path) {
         if (!p->emptied || !p->entry.deleted)
                 return 0;
-        const errint_t r = segments_find(p->home, path);
+        uint32_t segment = 0;
+        const errint_t r = segments_find(p->home, path, &segment);
         if (r < 0)
                 return r == -ENOENT ? 0 : r;
         const struct bare_row row = {g_strdup(path), p->entry.floor, true};
@@ -159,7 +164,7 @@ errint_t prune_merge_emptied(struct pruning *p, errint_t error) {
         if (error < 0 || emptied->len == 0)
                 return error;
         g_array_sort(emptied, bare_by_path);
-        return prune_merge_rows(p, emptied, 1);
+        return merge(p, emptied, 1, 1);
 }
 
 bool history_path_is_merged(const char *path) {

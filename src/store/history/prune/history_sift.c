@@ -2,6 +2,7 @@
  * to its deletion. A save that deletes the file and creates it again does not end it. */
 #include "history_sift.h"
 
+#include "history/history_segments.h"
 #include "history_contents.h"
 #include "history_gaps.h"
 
@@ -163,24 +164,48 @@ static errint_t next_row(struct pruning *p, const struct round *round, uint64_t 
         return r;
 }
 
-static errint_t collect(struct pruning *p, struct round *round, uint64_t bytes) {
+/* Raises *end above the number of the path's segment, if it is in one. */
+static errint_t note_segment(struct pruning *p, const char *path, uint32_t *end) {
+        uint32_t number = 0;
+        const errint_t r = segments_find(p->home, path, &number);
+
+        if (r == 0)
+                *end = MAX_OF(*end, number + 1);
+        return r == -ENOENT ? 0 : r;
+}
+
+static errint_t collect(struct pruning *p, struct round *round, uint64_t bytes,
+                        uint64_t bytes_max) {
         g_autoptr(GHashTable) seen = g_hash_table_new(NULL, NULL);
-        uint64_t id = round->first_id - 1, found = 0;
+        uint64_t id = round->first_id - 1, last_id = id, found = 0;
+        uint32_t segments_end = 0; /* 0: none of its paths is in a segment */
 
         do {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 errint_t r = next_row(p, round, &id, &row);
+                if (r == -ENOENT && found >= bytes)
+                        break;
                 if (r < 0)
                         return r == -ENOENT ? -EBADMSG : r; /* the queue has more bytes */
-                if (row.id == 0)
+                if (row.id == 0) {
+                        last_id = id;
                         continue;
+                }
                 char *path = g_string_chunk_insert_const(round->texts, row.label.path);
-                if (path[0] && g_hash_table_add(seen, path))
+                if (path[0] && g_hash_table_add(seen, path)) {
+                        const uint32_t before = segments_end;
+                        r = note_segment(p, path, &segments_end);
+                        if (r < 0)
+                                return r;
+                        if (found >= bytes && segments_end > before)
+                                break;
                         g_ptr_array_add(round->paths, path);
+                }
+                last_id = id;
                 found += history_row_usage(&row).bytes;
                 p->rows.effort += EFFORT_REMOVAL;
-        } while (found < bytes && prune_may_go_on(p));
-        round->last_id = id;
+        } while (found < (segments_end == 0 ? bytes : bytes_max) && prune_may_go_on(p));
+        round->last_id = last_id;
         return 0;
 }
 
@@ -195,11 +220,12 @@ static errint_t spare_the_rest(struct pruning *p, const struct round *round) {
         }
 }
 
-errint_t sift_oldest(struct pruning *p, struct history_queue *q, uint64_t bytes) {
+errint_t sift_oldest(struct pruning *p, struct history_queue *q, uint64_t bytes,
+                     uint64_t bytes_max) {
         g_autoptr(GPtrArray) paths = g_ptr_array_new();
         g_autoptr(GStringChunk) texts = g_string_chunk_new(16 * KIB);
         struct round round = {q->key, q->oldest, UINT64_MAX, paths, texts};
-        errint_t r = collect(p, &round, bytes);
+        errint_t r = collect(p, &round, bytes, bytes_max);
 
         if (r < 0)
                 return r;

@@ -14,5 +14,8 @@
 
 #include "history_prune.h"
 
-/* Takes about so many bytes out of a queue of small versions, which holds at least that many. */
-errint_t sift_oldest(struct pruning *p, struct history_queue *q, uint64_t bytes);
+/* Takes about so many bytes out of a queue of small versions, which holds at least that many.
+ * Taking a part of a segment (history_segments.h) dirties all its pages, so it goes on to the end
+ * of one, up to bytes_max. */
+errint_t sift_oldest(struct pruning *p, struct history_queue *q, uint64_t bytes,
+                     uint64_t bytes_max);

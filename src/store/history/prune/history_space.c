@@ -184,7 +184,7 @@ errint_t prune_queue(struct pruning *p, struct history_queue *q, uint64_t excess
         prune_collect_emptied(p);
         errint_t r = thin_busiest(p, key, excess);
         if (r == -ENOENT && key.kind == QUEUE_SMALL)
-                r = sift_oldest(p, q, MIN_OF(MAX_OF(excess, SIFT_MIN), round));
+                r = sift_oldest(p, q, MIN_OF(MAX_OF(excess, SIFT_MIN), round), round);
         else if (r == -ENOENT)
                 r = evict_oldest(p, q, MIN_OF(excess, round));
         r = prune_merge_emptied(p, r);

@@ -234,7 +234,7 @@ static errint_t put_paths(struct pruning *p, const GPtrArray *sorted, uint64_t v
         if (r < 0 || scattered->len == 0)
                 return r;
         p->into_segment = true;
-        r = segments_expect(p->home, scattered->len);
+        r = segments_expect(p->home, scattered->len, scatter_capacity(p));
         if (r == 0)
                 r = add_to_paths(p, scattered, versions_max);
         p->into_segment = false;

@@ -1,8 +1,12 @@
 /* history_scatter.c: see history_scatter.h. */
 #include "history_scatter.h"
 
-#define STORED_MIN 2048u /* versions; the rows of fewer fill only a few pages */
-#define PLACES_MIN 16u   /* between other rows; each may cost a page */
+#include "history/history_segments.h"
+
+#define STORED_MIN    2048u /* versions; the rows of fewer fill only a few pages */
+#define PLACES_MIN    16u   /* between other rows; each may cost a page */
+#define CAPACITY_MIN  128u
+#define LIMIT_PER_ROW (32 * KIB)
 
 static const char *path_of(const struct batch_path *x) {
         return x->versions[0]->path;
@@ -81,4 +85,9 @@ errint_t scatter_choose(struct pruning *p, GArray *paths, GArray *chosen) {
         g_array_set_size(paths, left);
         g_array_sort(chosen, by_age);
         return 0;
+}
+
+/* Small enough that one round of pruning can take all of it; see history_sift.h. */
+size_t scatter_capacity(const struct pruning *p) {
+        return (size_t)CLAMP(p->limits.bytes / LIMIT_PER_ROW, CAPACITY_MIN, SEGMENT_ROWS);
 }

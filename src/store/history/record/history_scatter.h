@@ -19,3 +19,4 @@ struct batch_path {
 
 /* `paths` has struct batch_path, by path. Moves the chosen ones to `chosen`, oldest first. */
 errint_t scatter_choose(struct pruning *p, GArray *paths, GArray *chosen);
+size_t scatter_capacity(const struct pruning *p); /* of a segment, in rows */
