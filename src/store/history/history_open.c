@@ -77,7 +77,7 @@ errint_t history_open(const struct history_config *config, const struct state *s
         h->unowned = r < 0 && r != -ENOENT;
         h->fresh = r < 0;
         if (r == -ENOENT)
-                history_floors_set_empty(&h->floors);
+                pruned_paths_set_empty(&h->pruned_paths);
         atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
         if (r < 0)
                 history_reset(h);
@@ -105,7 +105,7 @@ void history_close(struct history *h) {
         g_array_unref(h->freed);
         survey_free(h->survey);
         history_trim_unpacked(h, 0);
-        history_floors_done(&h->floors);
+        pruned_paths_done(&h->pruned_paths);
         skew_reports_free(h->skew_reports);
         timeline_free(h->later_skews);
         saves_free(h->saves);

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "base/hold.h"
-#include "history_floors.h"
 #include "history_holds.h"
+#include "history_pruned_paths.h"
 #include "history_rows.h"
 #include "history_skew.h"
 #include "history_store.h"
@@ -141,7 +141,7 @@ struct history {
         struct survey *survey;
         struct history_cache
                 unpacked[HISTORY_PLACES + 1]; /* by readers, since the last transaction */
-        struct history_floors floors;
+        struct pruned_paths pruned_paths;
         bool avoids_segments; /* see history_downgrade */
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */

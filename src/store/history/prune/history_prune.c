@@ -88,7 +88,7 @@ errint_t prune_put(struct pruning *p, const char *path) {
         x->was_bare = x->n == 0;
         if (x->was_bare)
                 count_bare(p, path, x->floor.pos);
-        history_floors_note_put(p->floors, path, x);
+        pruned_paths_note_put(p->pruned_paths, path, x);
         return history_db_put_entry(p->home, path, x, p->into_segment);
 }
 
@@ -184,7 +184,7 @@ errint_t prune_remove(struct pruning *p, const char *path) {
                 uncount_bare(p, path);
         prune_refs(p, &p->entry, 0, p->entry.n);
         p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
-        history_floors_note_delete(p->floors, path);
+        pruned_paths_note_delete(p->pruned_paths, path);
         return history_db_delete_entry(p->home, path);
 }
 

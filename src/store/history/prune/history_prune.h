@@ -21,7 +21,7 @@ struct pruning {
         GArray *evicted;  /* ascending ids, whose contents must not be held */
         GHashTable *lost; /* uid -> versions, by size */
         struct early_pruning *early;
-        struct history_floors *floors;
+        struct pruned_paths *pruned_paths;
         uint64_t removed;     /* saves, so far */
         uint64_t most_saves;  /* of a path that has got a version */
         bool avoids_segments; /* see history_downgrade */

@@ -34,8 +34,8 @@ struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose)
         take_limits(h, p);
         history_trim_unpacked(h, 0);
         p->avoids_segments = h->avoids_segments;
-        p->floors = &h->floors;
-        history_floors_begin(p->floors);
+        p->pruned_paths = &h->pruned_paths;
+        pruned_paths_begin(p->pruned_paths);
         h->purpose = purpose;
         h->stored_after = 0;
         h->maintenance_after = MAINTENANCE_NONE;

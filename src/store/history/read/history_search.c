@@ -37,14 +37,16 @@ void search_want_changed(struct history_search *s, struct position after) {
 
 void search_want_pruned(struct history_search *s, struct position after) {
         g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(free);
-        struct history_floors *floors = &s->history->floors;
+        struct pruned_paths *pruned_paths = &s->history->pruned_paths;
 
         search_want_all(s);
         s->wants = SEARCH_PRUNED;
         s->after = after;
-        if (!floors->paths && !s->top[1] && s->end_id != 0) /* it would read all rows anyway */
-                (void)history_floors_load(floors, s->rows->home, &s->entry); /* as would it fail */
-        if (!history_floors_list(floors, s->top, paths))
+        if (!pruned_paths->paths && !s->top[1] &&
+            s->end_id != 0) /* it would read all rows anyway */
+                (void)pruned_paths_load(pruned_paths, s->rows->home,
+                                        &s->entry); /* as would it fail */
+        if (!pruned_paths_list(pruned_paths, s->top, paths))
                 return;
         g_ptr_array_sort(paths, compare_string_elements);
         s->listed = g_steal_pointer(&paths);

@@ -1,58 +1,58 @@
-/* history_floors.c: see history_floors.h. */
-#include "history_floors.h"
+/* history_pruned_paths.c: see history_pruned_paths.h. */
+#include "history_pruned_paths.h"
 
 #define PATHS_MAX 8192u
 
-void history_floors_done(struct history_floors *f) {
+void pruned_paths_done(struct pruned_paths *f) {
         g_clear_pointer(&f->paths, g_hash_table_unref);
 }
 
-void history_floors_set_empty(struct history_floors *f) {
-        history_floors_done(f);
+void pruned_paths_set_empty(struct pruned_paths *f) {
+        pruned_paths_done(f);
         f->paths = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
 }
 
-static bool see_entry(void *floors, const char *path, const struct history_entry *x) {
-        struct history_floors *f = floors;
+static bool see_entry(void *set, const char *path, const struct history_entry *x) {
+        struct pruned_paths *f = set;
 
-        history_floors_note_put(f, path, x);
+        pruned_paths_note_put(f, path, x);
         return f->paths != nullptr;
 }
 
-errint_t history_floors_load(struct history_floors *f, struct home *home,
-                             struct history_entry *scratch) {
+errint_t pruned_paths_load(struct pruned_paths *f, struct home *home,
+                           struct history_entry *scratch) {
         char cursor[LIMIT_PATH + 1] = "";
 
-        history_floors_set_empty(f);
+        pruned_paths_set_empty(f);
         const errint_t r = history_db_each_entry(home, cursor, scratch, see_entry, f);
         if (r == -ENOENT)
                 return 0;
-        history_floors_done(f);
+        pruned_paths_done(f);
         return r;
 }
 
-void history_floors_begin(struct history_floors *f) {
+void pruned_paths_begin(struct pruned_paths *f) {
         f->transaction++;
 }
 
-void history_floors_note_put(struct history_floors *f, const char *path,
-                             const struct history_entry *x) {
+void pruned_paths_note_put(struct pruned_paths *f, const char *path,
+                           const struct history_entry *x) {
         if (!f->paths || position_cmp(x->floor.pos, (struct position){}) == 0 ||
             g_hash_table_contains(f->paths, path))
                 return;
         if (g_hash_table_size(f->paths) == PATHS_MAX)
-                history_floors_done(f);
+                pruned_paths_done(f);
         else
                 g_hash_table_insert(f->paths, g_strdup(path), GUINT_TO_POINTER(f->transaction));
 }
 
 /* A floor from an earlier transaction would come back if this one failed. */
-void history_floors_note_delete(struct history_floors *f, const char *path) {
+void pruned_paths_note_delete(struct pruned_paths *f, const char *path) {
         if (f->paths && GPOINTER_TO_UINT(g_hash_table_lookup(f->paths, path)) == f->transaction)
                 (void)g_hash_table_remove(f->paths, path); /* it is there */
 }
 
-bool history_floors_list(const struct history_floors *f, const char *top, GPtrArray *paths) {
+bool pruned_paths_list(const struct pruned_paths *f, const char *top, GPtrArray *paths) {
         GHashTableIter all;
         void *path;
 

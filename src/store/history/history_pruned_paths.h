@@ -1,4 +1,4 @@
-/* history_floors.h (private to store): which paths have lost versions. Pure.
+/* history_pruned_paths.h (private to store): which paths have lost versions. Pure.
  *
  * Even a listing of the newest few versions names all of those paths. This set spares it a pass
  * over the other rows. It exists only in memory, and may have more paths than it needs, so a
@@ -9,20 +9,19 @@
 #include "history_db.h"
 
 /* All zeros is an unknown set. */
-struct history_floors {
+struct pruned_paths {
         GHashTable *paths; /* -> the number of the transaction that added it */
         unsigned transaction;
 };
-void history_floors_done(struct history_floors *f);
-void history_floors_set_empty(struct history_floors *f);
+void pruned_paths_done(struct pruned_paths *f);
+void pruned_paths_set_empty(struct pruned_paths *f);
 /* Reads the rows of all paths. The set stays unknown if too many of them have a floor. */
-errint_t history_floors_load(struct history_floors *f, struct home *home,
-                             struct history_entry *scratch);
+errint_t pruned_paths_load(struct pruned_paths *f, struct home *home,
+                           struct history_entry *scratch);
 
-void history_floors_begin(struct history_floors *f); /* a transaction */
-void history_floors_note_put(struct history_floors *f, const char *path,
-                             const struct history_entry *x);
-void history_floors_note_delete(struct history_floors *f, const char *path);
+void pruned_paths_begin(struct pruned_paths *f); /* a transaction */
+void pruned_paths_note_put(struct pruned_paths *f, const char *path, const struct history_entry *x);
+void pruned_paths_note_delete(struct pruned_paths *f, const char *path);
 
 /* Appends copies, for free(3), of the paths at or below `top`. False: the set is unknown. */
-bool history_floors_list(const struct history_floors *f, const char *top, GPtrArray *paths);
+bool pruned_paths_list(const struct pruned_paths *f, const char *top, GPtrArray *paths);
