@@ -13,7 +13,8 @@ void history_answer_pruned(const struct history_sources *s, struct ctl_call *c) 
         if (!query_open(&q) || !query_top_is_known(&q) ||
             (since[0] && !query_resolve(&q, since, true, &q.from)))
                 return;
-        history_view_only_floors(q.view, q.from.at.pos);
+        if (!q.scope) /* a user's floors depend on the versions */
+                history_view_only_floors(q.view, q.from.at.pos);
         query_begin_page(&q);
         (void)query_put_lost(&q); /* the item says it all */
         query_fill_page(&q, ctl_call_word(c, 3), put_floor);

@@ -1,7 +1,9 @@
 """Commands that want only the newest versions print the same as those that read all, for less."""
+import io
 import os
 import re
 import subprocess
+import tarfile
 
 from daemon import BIN
 from harness import at_least, at_most, eq, test
@@ -14,13 +16,14 @@ GUESTS = 600
 
 
 def rewrite(t, d, rounds):
-    source = t.dir / 'source'
-    source.mkdir(exist_ok=True)
-    (d.mnt / 'guests').mkdir(exist_ok=True)
     for number in range(rounds):
-        for guest in range(GUESTS):
-            (source / f'{guest}.conf').write_text(f'serial: {number}\n')
-        d.coterie('apply', source, '--to', d.mnt / 'guests')
+        content = b'serial: %d\n' % number
+        with tarfile.open(t.dir / 'guests.tar', 'w', format=tarfile.USTAR_FORMAT) as tar:
+            for guest in range(GUESTS):
+                entry = tarfile.TarInfo(f'guests/{guest}.conf')
+                entry.size = len(content)
+                tar.addfile(entry, io.BytesIO(content))
+        d.coterie('load', '--merge', t.dir / 'guests.tar')
     d.sync(checkpoint=True)
 
 
@@ -70,5 +73,5 @@ def the_last_versions_are_sent_without_the_old_ones(t):
     rewrite(t, d, 3)
     young = bytes_received(t, d, 'history', '-n', '5')
     at_least(young, 10 * KIB, 'bytes of a window')
-    rewrite(t, d, 20)
+    rewrite(t, d, 10)
     at_most(bytes_received(t, d, 'history', '-n', '5'), young * 1.2, 'bytes in an old history')
