@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SUITES_MAX 32u
+#define SUITES_MAX 64u
 #define TIMEOUT_S  "600"
 #define MARKS_APART 1000u
 
