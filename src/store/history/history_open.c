@@ -5,6 +5,7 @@
 #include "history/record/history_saves.h"
 #include "history/repair/history_scan.h"
 #include "history_private.h"
+#include "history_segments.h"
 
 #include "base/log.h"
 
@@ -36,6 +37,8 @@ static errint_t load(struct history *h, struct position pos, struct history_meta
 
         if (r == 0 && !history_ends_at(meta->span.end.pos, pos))
                 return -ESTALE;
+        if (r == 0)
+                r = segments_exist(h->config.home, &meta->has_segments); /* reads their ranges */
         if (r == 0)
                 r = history_db_extents(h->config.home, extents);
         if (r == 0)
@@ -83,6 +86,8 @@ errint_t history_open(const struct history_config *config, const struct state *s
         h->end = r == 0 ? meta.span.end : (struct history_mark){state->pos, history_now()};
         h->unowned = r < 0 && r != -ENOENT;
         h->fresh = r < 0;
+        if (r == -ENOENT)
+                pruned_paths_set_empty(&h->pruned_paths);
         atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
         if (r < 0)
                 history_reset(h);
@@ -110,6 +115,8 @@ void history_close(struct history *h) {
         g_ptr_array_unref(h->batches);
         g_array_unref(h->freed);
         survey_free(h->survey);
+        history_trim_unpacked(h, 0);
+        pruned_paths_done(&h->pruned_paths);
         skew_reports_free(h->skew_reports);
         timeline_free(h->later_skews);
         saves_free(h->saves);

@@ -7,6 +7,7 @@
 #include "base/hold.h"
 #include "history_floors.h"
 #include "history_holds.h"
+#include "history_pruned_paths.h"
 #include "history_rows.h"
 #include "history_skew.h"
 #include "history_store.h"
@@ -141,6 +142,10 @@ struct history {
         struct unlogged_pruning unlogged;
         struct timeline *stored_timeline; /* as in the tables; NULL: none */
         struct survey *survey;
+        struct history_cache
+                unpacked[HISTORY_PLACES + 1]; /* by readers, since the last transaction */
+        struct pruned_paths pruned_paths;
+        bool avoids_segments; /* see history_downgrade */
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
         bool pages_damaged;           /* the tables must be abandoned, not dropped */
@@ -157,7 +162,8 @@ void batch_free(void *batch);
 struct batch *batch_add(struct history *h, uint64_t serial); /* as the open one */
 struct batch *batch_current(const struct history *h);
 struct batch *batch_close(struct history *h); /* returns it, and opens the next one */
-void history_reset(struct history *h);        /* drops all versions up to h->end */
+void history_trim_unpacked(struct history *h, size_t bytes_max); /* under home_lock instead */
+void history_reset(struct history *h); /* drops all versions up to h->end */
 struct history_backlog history_backlog_locked(const struct history *h);
 /* Adds what a batch says of the span, and drops gaps that are before it. */
 void history_span_add(struct history_span *span, const struct batch *b);

@@ -1,8 +1,10 @@
 /* list.c: `coterie history`. */
 #include "list.h"
 #include "commands.h"
+#include "downgrade.h"
 #include "forget.h"
 #include "history/listing.h"
+#include "window.h"
 
 #include "base/text.h"
 #include "common/nodes.h"
@@ -365,16 +367,16 @@ int list_check_links(const struct session *s, const char *since, int exit) {
 static int cli_history(struct cli *cli) {
         SESSION(s, cli);
         CLEANUP(listing_done) struct listing l = listing_of(&s);
+        const uint64_t count = arg_number(&cli->args, "-n");
         char since[WHEN_TEXT];
 
         int exit = session_when(cli, "--since", since);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0]);
         if (exit == 0)
-                exit = listing_fetch(&l, since);
+                exit = count > 0 ? window_fetch_newest(&l, since, count) : listing_fetch(&l, since);
         if (exit != 0)
                 return exit;
-        const uint64_t count = arg_number(&cli->args, "-n");
         if (count > 0 && count < l.versions->len)
                 g_array_remove_range(l.versions, 0, l.versions->len - (guint)count);
         pager_begin(cli);
@@ -397,7 +399,9 @@ const struct cli_command command_history = COMMAND(
         .options = OPTIONS(OPTION_SINCE("list only changes"),
                            OPTION("-n N", "list only the newest N changes", POSITIVE_COUNT),
                            OPTION_NO_FOLLOW, OPTION_JSON),
-        .subcommands = SUBCOMMANDS(COMMAND(
-                "forget", "PATH", cli_history_forget,
-                "erase the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
-                .options = OPTIONS(OPTION("--all", "confirm that PATH is the whole tree")))));
+        .subcommands = SUBCOMMANDS(
+                COMMAND("forget", "PATH", cli_history_forget,
+                        "erase the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
+                        .options = OPTIONS(OPTION("--all", "confirm that PATH is the whole tree"))),
+                COMMAND("downgrade", NULL, cli_history_downgrade,
+                        "prepare this node's history for going back to Coterie 0.9.0; no version is lost")));

@@ -80,12 +80,16 @@ void prune_count_entry(struct pruning *p, const char *path, const struct history
 errint_t prune_put(struct pruning *p, const char *path) {
         struct history_entry *x = &p->entry;
 
+        const errint_t r = x->n == 0 && !x->was_bare ? prune_note_emptied(p, path) : 0;
+        if (r < 0)
+                return r;
         if (x->was_bare)
                 uncount_bare(p, path);
         x->was_bare = x->n == 0;
         if (x->was_bare)
                 count_bare(p, path, x->floor.pos);
-        return history_db_put_entry(p->home, path, x);
+        pruned_paths_note_put(p->pruned_paths, path, x);
+        return history_db_put_entry(p->home, path, x, p->into_segment);
 }
 
 errint_t prune_oldest(struct pruning *p, const char *path, size_t count) {
@@ -180,6 +184,7 @@ errint_t prune_remove(struct pruning *p, const char *path) {
                 uncount_bare(p, path);
         prune_refs(p, &p->entry, 0, p->entry.n);
         p->meta.bytes -= MIN_OF(p->meta.bytes, history_entry_bytes(path));
+        pruned_paths_note_delete(p->pruned_paths, path);
         return history_db_delete_entry(p->home, path);
 }
 
