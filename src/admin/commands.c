@@ -469,7 +469,7 @@ const struct ctl_command daemon_commands[] = {
         {"conflicts", 1, 2, "conflicts recount | forget NODE", run_conflicts, NULL},
         {"txn", 1, 2, "txn TABLE-LENGTH [dry-run]", run_txn, NULL},
         {"delegated-txn", 1, 2, "delegated-txn TABLE-LENGTH [dry-run]", run_delegated_txn, NULL, "", true},
-        {"delegation", 2, 2, "delegation PATH DIRECTORY", run_delegation, NULL, ""},
+        {"delegation", 2, 3, "delegation PATH DIRECTORY [or-above]", run_delegation, NULL, ""},
         {"catch-up", 0, 0, "catch-up", run_catch_up, NULL, ""},
         {"events", 0, 1, "events [EPOCH.SEQUENCE]", run_events, NULL, ""},
         {"trace", 0, 0, "trace", run_trace, NULL},

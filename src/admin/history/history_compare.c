@@ -157,7 +157,7 @@ static void put_states(struct query *q, const struct history_path *p) {
 }
 
 void history_answer_compare(const struct history_sources *s, struct ctl_call *c) {
-        CLEANUP(query_done) struct query q = {.sources = s, .call = c};
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c, .compares = true};
         const char *from = ctl_call_word(c, 2), *to = ctl_call_word(c, 3);
 
         if (!query_open(&q) || !query_top_is_known(&q))

@@ -121,7 +121,8 @@ static void show_since(struct query *q, struct history_mark floor, struct histor
         if (position_cmp(p->floor.pos, floor.pos) <= 0 ||
             (by_damage && p->n == 0 && strcmp(p->path, q->top) != 0))
                 p->floor = (struct history_mark){0};
-        if (p->n > 0 && p->floor.pos.seq == 0 && position_cmp(floor.pos, q->span.begin.pos) > 0)
+        if (q->compares && p->n > 0 && p->floor.pos.seq == 0 &&
+            position_cmp(floor.pos, q->span.begin.pos) > 0)
                 p->floor = floor; /* of one among several grants */
 }
 

@@ -28,20 +28,16 @@ struct batches {
 /* The daemon adds a check for each directory on the way to a user's entries. This counts those that
  * the way to the previous entry does not have. */
 static size_t count_guards(const char *previous, const char *path) {
-        size_t n = 0;
-
         while (*previous && *previous == *path)
                 previous++, path++;
-        for (; *path; path++)
-                n += *path == '/';
-        return n;
+        return delegation_count_names(path);
 }
 
 /* How many entries fit one transaction for certain, counted from the first or from the last. */
 static size_t fitting(const struct cli *cli, const struct txn_entry *entries, size_t n,
                       bool from_last) {
         const bool delegated = delegated_user(cli);
-        uint64_t content = 0, table = 0, paths = 0;
+        uint64_t content = 0, table = 0, paths = 0, names = 0;
         const char *previous = "";
         size_t i = 0;
 
@@ -49,11 +45,14 @@ static size_t fitting(const struct cli *cli, const struct txn_entry *entries, si
                 const struct txn_entry *e = &entries[from_last ? n - 1 - i : i];
                 content += blob_size(e->node.content);
                 table += strlen(e->path) + e->node.xattrs_len + ENTRY_BYTES;
-                paths += 1 + (delegated ? count_guards(previous, e->path) : 0);
+                const size_t checks = delegated ? count_guards(previous, e->path) : 0;
+                paths += 1 + checks;
+                names += (1 + checks) * delegation_count_names(e->path);
                 previous = e->path;
                 if (i > 0 && (paths > LIMIT_TXN_PATHS || content > LIMIT_TXN_CONTENT ||
                               table > LIMIT_TXN_TABLE ||
-                              (delegated && content + table > DELEGATED_TXN_BYTES)))
+                              (delegated && (content + table > DELEGATED_TXN_BYTES ||
+                                             names > DELEGATED_TXN_NAMES))))
                         break;
         }
         return i;

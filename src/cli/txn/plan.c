@@ -135,6 +135,10 @@ static int fail_changed(const struct plan *p, const char *path) {
 static int fail_reading(const struct plan *p, const char *path, errint_t error) {
         if (error == -ENOENT || error == -ENOTDIR || error == -ESTALE || error == -ENODATA)
                 return fail_changed(p, path);
+        if (error == -EACCES && delegated_user(p->cli))
+                return submit_fail_path(p->cli, CTL_FAILED, path,
+                                        "permission denied; if it is yours, make it readable with "
+                                        "chmod; otherwise give --exclude to apply");
         return submit_fail_path(p->cli, CTL_FAILED, path,
                                 error == -EXDEV ? "another filesystem is mounted there"
                                                 : strerror(-error));

@@ -343,7 +343,7 @@ static int cli_apply(struct cli *cli) {
                 exit = tree_path_open(cli, a.to, options, &root, &target);
         if (exit != 0 || !target)
                 return exit;
-        exit = delegated_check_path(cli, target, true);
+        exit = delegated_check_path(cli, root, target, DELEGATED_DIRECTORY);
         if (exit != 0)
                 return exit;
         if (resolve_open(a.source, O_PATH | O_DIRECTORY, 0, &source, why) < 0)

@@ -113,7 +113,7 @@ static int cli_put(struct cli *cli) {
         if (!path[1] || g_str_has_suffix(argument, "/"))
                 return submit_fail_path(cli, CTL_FAILED, argument, strerror(EISDIR));
         e.path = path;
-        exit = delegated_check_path(cli, path, false);
+        exit = delegated_check_path(cli, root, path, DELEGATED_FILE);
         exit = exit ?: read_input(cli, &content) ?: plan_protect(cli, root, &e);
         exit = exit ?: plan_put_mode(cli, root, &e);
         if (exit != 0)

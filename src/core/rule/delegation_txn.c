@@ -129,13 +129,34 @@ static errint_t refuse_for(const struct txn_entry *e, enum delegation_verdict ve
         return refuse(e, (struct judgement){verdict, .fault_len = strlen(e->path)}, ret);
 }
 
+size_t delegation_count_names(const char *path) {
+        size_t n = 0;
+
+        for (; *path; path++)
+                n += *path == '/';
+        return n;
+}
+
 /* Each TXN_IF_SHA256 makes all members read a whole file while other operations wait. */
+static errint_t check_size(const struct op *op, struct delegation_refusal *ret) {
+        uint64_t bytes = 0, names = 0, checksums = 0;
+        struct txn_reader reader;
+        struct txn_entry e;
+
+        for (txn_reader_init(&reader, op); txn_next(&reader, &e);) {
+                bytes += strlen(e.path) + e.stored.raw_len;
+                names += delegation_count_names(e.path);
+                checksums += e.condition == TXN_IF_SHA256;
+                if (bytes > DELEGATED_TXN_BYTES || names > DELEGATED_TXN_NAMES || checksums > 1)
+                        return refuse_for(&e, DELEGATION_TOO_LARGE, ret);
+        }
+        return 0;
+}
+
 static errint_t judge_all(const struct delegation *d, const struct tree *t, const struct op *op,
                           struct delegation_refusal *ret) {
         struct txn_reader reader;
         struct txn_entry e;
-        uint64_t bytes = 0;
-        unsigned checksums = 0;
 
         for (txn_reader_init(&reader, op); txn_next(&reader, &e);) {
                 if (is_bare_check(&e))
@@ -145,10 +166,6 @@ static errint_t judge_all(const struct delegation *d, const struct tree *t, cons
                         j.verdict = judge_entry(t, delegation_grant(d, j.grant), &e);
                 if (j.verdict != DELEGATION_PERMITTED)
                         return refuse(&e, j, ret);
-                bytes += strlen(e.path) + e.stored.raw_len;
-                checksums += e.condition == TXN_IF_SHA256;
-                if (bytes > DELEGATED_TXN_BYTES || checksums > 1)
-                        return refuse_for(&e, DELEGATION_TOO_LARGE, ret);
         }
         return 0;
 }
@@ -162,8 +179,9 @@ static void require_present_state(struct txn_entry *e, const struct inode *in) {
 }
 
 /* Adds a check for each directory above the path that comes after the builder's last entry. The
- * earlier ones are entries already. */
-static errint_t guard_way(const struct tree *t, const char *path, struct txn_builder *b) {
+ * earlier ones are entries already. *names counts the names in these checks. */
+static errint_t guard_way(const struct tree *t, const char *path, struct txn_builder *b,
+                          size_t *names) {
         char above[LIMIT_PATH];
         size_t known = 0;
 
@@ -175,9 +193,11 @@ static errint_t guard_way(const struct tree *t, const char *path, struct txn_bui
                 above[len] = '\0';
                 if (txn_path_cmp(b->last, above) >= 0)
                         continue;
+                const struct inode *directory = txn_path_inode(t, above);
                 struct txn_entry check = {.path = above, .action = TXN_CHECK};
-                require_present_state(&check, txn_path_inode(t, above));
-                errint_t r = txn_builder_add(b, &check);
+                require_present_state(&check, directory);
+                *names += delegation_count_names(above);
+                errint_t r = *names > DELEGATED_TXN_NAMES ? -E2BIG : txn_builder_add(b, &check);
                 if (r < 0)
                         return r;
         }
@@ -199,7 +219,7 @@ static void force_owner(const struct rule_set *rules, struct txn_entry *e) {
 /* A state that does not hold now could be the one that root gives the path later. Only a file that
  * is written without a condition may change meanwhile, as it may for root. */
 static errint_t add_guarded(const struct delegation *d, const struct tree *t, struct txn_entry e,
-                            struct txn_builder *b, struct delegation_refusal *ret) {
+                            struct txn_builder *b, size_t *names, struct delegation_refusal *ret) {
         const struct inode *old = txn_path_inode(t, e.path);
 
         if (e.condition != TXN_IF_SHA256 && !txn_condition_holds(&e, old))
@@ -210,7 +230,7 @@ static errint_t add_guarded(const struct delegation *d, const struct tree *t, st
                 require_present_state(&e, old);
         if (e.action == TXN_PUT)
                 force_owner(delegation_rules(d), &e);
-        errint_t r = e.path[1] ? guard_way(t, e.path, b) : 0;
+        errint_t r = e.path[1] ? guard_way(t, e.path, b, names) : 0;
         if (r == 0)
                 r = txn_builder_add(b, &e);
         return r == -E2BIG ? refuse_for(&e, DELEGATION_TOO_LARGE, ret) : r;
@@ -218,11 +238,12 @@ static errint_t add_guarded(const struct delegation *d, const struct tree *t, st
 
 errint_t delegation_admit(const struct delegation *d, const struct tree *t, const struct op *op,
                           struct txn_builder *into, struct delegation_refusal *ret_refusal) {
-        errint_t r = judge_all(d, t, op, ret_refusal);
+        errint_t r = check_size(op, ret_refusal) ?: judge_all(d, t, op, ret_refusal);
         struct txn_reader reader;
         struct txn_entry e;
+        size_t names = 0;
 
         for (txn_reader_init(&reader, op); r == 0 && txn_next(&reader, &e);)
-                r = add_guarded(d, t, e, into, ret_refusal);
+                r = add_guarded(d, t, e, into, &names, ret_refusal);
         return r;
 }

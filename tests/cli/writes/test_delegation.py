@@ -148,7 +148,9 @@ def a_refusal_names_a_rule_that_works(t):
     assert rule in s.user("echo x | coterie put 'sites/my $shop*/file'", 1)
     s.root(rule)
     s.user("echo x | coterie put 'sites/my $shop*/file'")
-    assert 'such as "/sites/my $shop*"' in s.user('coterie changes', 1)
+    assert 'such as "/sites/my $shop*"' in s.user('coterie changes sites/other', 1)
+    s.root('mkdir sites/other/below; chown 5 sites/other')
+    assert 'mode DIRECTORY' in s.user('coterie changes sites/other/below', 1)
     for harm, repair in (('chmod g+w sites', 'chmod g-w sites'), ('chown 5 sites', 'chown 0 sites'),
                          ('setfacl -m u:5:rx sites', 'setfacl -b sites')):
         s.root(harm)
@@ -277,6 +279,45 @@ def the_floor_lasts_while_the_node_can_tell(t):
 
 
 @test
+def two_directories_of_one_user_work_together(t):
+    s = Site(t).grant()
+    s.user('echo 1 >sites/shop/file')
+    s.root('echo x >sites/HIDDEN')
+    s.grant('/sites/blog').user('echo 1 | coterie put sites/blog/page')
+    said = s.user('coterie changes; coterie changes sites/blog; coterie undo sites/blog --dry-run')
+    eq([word in said for word in ('shop/file', 'blog/page', 'pruned', 'HIDDEN')],
+       [True, True, False, False], said)
+    said = s.user('mv sites/shop/file sites/blog; coterie undo sites/blog --yes')
+    eq(os.listdir(s.shop), ['file'])
+    s.user(re.search('To redo: (.*)', said)[1])
+    eq(os.listdir(s.shop), [])
+
+
+@test
+def a_mode_is_restored_beside_roots_file(t):
+    s = Site(t).grant()
+    s.root('''coterie rule add key mode /sites/shop/key owner=0 group=0 file=0600
+              echo x >sites/shop/key''')
+    then = s.now()
+    s.user(f'chmod 750 sites/shop; coterie revert sites/shop --to {then} --yes')
+    eq(s.root('stat -c %a sites/shop'), '755\n')
+
+
+@test
+def deep_paths_are_refused_before_they_are_judged(t):
+    s = Site(t).grant()
+    way = b'/sites/shop' + b'/a' * 2000 + b'/'
+    for count in 1, 100:  # too many names in the checks on the way, and in the entries
+        table = b'\0' + varint(len(way)) + way[:-1] + b'0\0\0'
+        table += b''.join(varint(len(way) - 1) + b'\1' + bytes([ord('1') + n]) + b'\0\0'
+                          for n in range(count - 1))
+        with s.connection() as c:
+            send_request(c, 'delegated-txn', len(table), 'dry-run')
+            c.sendall(frame(table))
+            assert b'131072 names' in read_reply(c)[1]
+
+
+@test
 def deploying_works_without_a_history(t):
     s = Site(t).grant()
     s.root('coterie set history=off --yes')
@@ -348,6 +389,8 @@ def the_guide_works(t):
             runner.terminate()
     eq((s.d.mnt / 'shop/public/index.html').read_text(), 'good\n')
     eq(run('stat', '-c', '%u:%a', t.dir / 'srv/site.key').stdout, '0:600\n')
+    s.user(f'chmod 777 shop/public; setfacl -m u:{USER}:rw shop/public/index.html')
     s.root(take_back)
+    s.user('touch shop/public/new', 1)
     s.user('echo x | coterie put shop/public/index.html', 1)
     s.user('echo x >shop/public/index.html', 1)

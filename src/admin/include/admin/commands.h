@@ -58,7 +58,8 @@ void txn_command(const struct command_targets *t, struct ctl_call *c);
 void delegated_txn_command(const struct command_targets *t, struct ctl_call *c);
 
 /* `delegation PATH DIRECTORY` fails unless the caller may use PATH. If a rule is missing, the
- * message names one for DIRECTORY. */
+ * message names one for DIRECTORY. With `or-above`, a directory above one of the caller's passes
+ * too, with a message that says so. */
 void delegation_command(const struct command_targets *t, struct ctl_call *c);
 
 /* `catch-up` sends this node's gathered writes, and is answered when the node shows every change

@@ -392,8 +392,8 @@ const struct cli_command command_history = COMMAND(
         .help = "Lists the versions that this node keeps of PATH and everything below it, or "
                 "of the whole tree: newest first on a terminal, otherwise oldest first. PATH need "
                 "not exist any more. WHEN is a position (3.1042), a time (2026-11-30 18:05, today "
-                "09:00), or a duration (10m ago). Only root and the daemon's user can read the "
-                "history. coterie changes lists whole commands, and has -p and --user.",
+                "09:00), or a duration (10m ago). Users other than root see only the directories "
+                "that were handed over to them. coterie changes lists whole commands, and has -p and --user.",
         .examples = "coterie history /etc/cluster.d/app --since '2h ago'\n"
                     "coterie history forget /etc/cluster.d/app/password",
         .options = OPTIONS(OPTION_SINCE("list only changes"),

@@ -4,7 +4,9 @@
 
 #include "exposure/exposure.h"
 #include "mounted/mounted.h"
+#include "txn/delegated.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 struct survey {
@@ -24,7 +26,7 @@ static char *moment_of(const struct restoration *r, const char *path) {
 }
 
 /* *ret is not `known` if the path has no history. The daemon refuses one that never existed, such
- * as a path that only a rename of this revert brings about. */
+ * as a path that only a rename of this revert brings about, and one that is not the user's. */
 static int read_state(const struct restoration *r, const char *path, const char *when,
                       struct path_change *ret) {
         struct session *s = r->session;
@@ -32,17 +34,18 @@ static int read_state(const struct restoration *r, const char *path, const char 
         *ret = (struct path_change){0};
         if (history_excludes(s->exclude, path))
                 return 0;
-        const bool was_quiet = s->quiet, may_be_new = mounted_type(s->root, path) == 0;
+        const bool was_quiet = s->quiet;
+        const bool may_be_refused = mounted_type(s->root, path) == 0 || delegated_user(s->cli);
         s->aside = true;
-        s->quiet = was_quiet || may_be_new;
+        s->quiet = was_quiet || may_be_refused;
         const int exit = session_state(s, path, when, ret);
         s->aside = false;
         s->quiet = was_quiet;
-        if (exit == CTL_FAILED && may_be_new) {
+        if (exit == CTL_FAILED && may_be_refused) {
                 *ret = (struct path_change){0};
                 return 0;
         }
-        if (exit != 0 && may_be_new)
+        if (exit != 0 && may_be_refused)
                 return cli_fail(s->cli, exit, "cannot read the history; try again");
         return exit;
 }
@@ -157,6 +160,17 @@ static bool was_there(const struct path_change *c) {
                then->size == now->size && then->check == now->check;
 }
 
+/* Of a file whose content this user may not read. */
+static void take_mode_and_owner(int root, const char *path, struct txn_node *node) {
+        cleanup_fd int parent = -1;
+        const char *name = NULL;
+        struct stat st;
+
+        if (mounted_parent(root, path, &parent, &name) == 0 &&
+            fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
+                *node = (struct txn_node){.mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid};
+}
+
 /* The history is asked only about a path to which somebody gains access. */
 static int add_staying(struct survey *v, const char *path, const char *present, const char *when) {
         CLEANUP(mounted_state_done) struct mounted_state now = {0};
@@ -166,6 +180,8 @@ static int add_staying(struct survey *v, const char *path, const char *present, 
 
         if (r < 0) /* what it is remains unknown, so it counts as open to all */
                 now.node.mode = S_IFREG | DEFFILEMODE;
+        if (r == -EACCES)
+                take_mode_and_owner(v->r->session->root, present, &now.node);
         struct exposure_change change = {.path = path,
                                          .node = now.node,
                                          .present_path = present,

@@ -14,9 +14,12 @@
 
 /* Of a user's transaction: its table and stored contents, and also its paths and raw contents. */
 #define DELEGATED_TXN_BYTES (16 * MIB)
+/* Of all its paths together. Each is matched against the rules while other operations wait. */
+#define DELEGATED_TXN_NAMES (8u * LIMIT_TXN_PATHS)
 #define DELEGATED_TXN_TOO_LARGE                                                                    \
-        "is more than the 16 MiB that a user other than root can send in one transaction; apply "  \
-        "one subdirectory at a time, or copy large files to the mount"
+        "is more than a user other than root can send in one transaction: 16 MiB, and 131072 "     \
+        "names in all paths; apply one subdirectory at a time, or copy large files to the mount"
+size_t delegation_count_names(const char *path);
 
 enum delegation_verdict {
         DELEGATION_PERMITTED,
