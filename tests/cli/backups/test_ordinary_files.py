@@ -90,7 +90,7 @@ def huge_files_are_refused_with_little_memory(t):
                         ('other.gz', b'too large')):
         for argv in readers(name):
             done = capped(t, *argv)
-            eq((done.returncode, cause in done.stderr), (1, True), (argv, done.stderr))
+            eq((done.returncode, cause in done.stdout + done.stderr), (1, True), (argv, done))
 
 
 @test

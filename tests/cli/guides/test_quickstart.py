@@ -22,6 +22,8 @@ def make_clone(t, name='clone'):
                                                             'systemd', 'tests')):
         (clone / entry.name).symlink_to(entry)
     programs.mkdir()
+    for name in 'cc', 'cmake':  # Debian's own are too old
+        (programs / name).symlink_to(shutil.which(name))
     for directory in '/usr/bin', '/usr/sbin':
         for program in Path(directory).iterdir():
             link = programs / program.name
