@@ -1,4 +1,4 @@
-"""The pipes of docs/reference/backups.md, there and back. A script stands in for ssh."""
+"""The pipes of docs/guide/backup.md, there and back. A script stands in for ssh."""
 import os
 import re
 import shutil
@@ -27,7 +27,7 @@ def each_pipe_of_the_guide_brings_the_tree_back(t):
                               capture_output=True, text=True)
         eq(done.returncode, 0, script + done.stderr)
     run('age-keygen -o key.txt; age-keygen -y key.txt > recipients.txt; restic init')
-    guide = (ROOT / 'docs/reference/backups.md').read_text()
+    guide = (ROOT / 'docs/guide/backup.md').read_text()
     pairs = re.search(r'### Encrypted.*?```sh\n(.*?)```', guide, re.S).group(1).split('\n\n')
     eq(len(pairs), 3)
     for pair in pairs:
