@@ -215,7 +215,7 @@ def by_rules(c, changer, caller, file_handles=False):
     """The rule is removed before the calls, since it would refuse some of them.
 
     A rename keeps its directories locked. Without file handles, the daemon of that node can reach
-    the files only after the call has returned (docs/reference/limits.md, Permissions)."""
+    the files only after the call has returned (docs/reference/differences.md, Permissions)."""
     cases = few(c, where=can_be_forced)
     with Trial(c, changer, caller, cases).changing() as trial:
         add_rule(trial, trial.name)
@@ -361,7 +361,7 @@ def daemons_have_the_capabilities_of_the_units(c):
 
 @test(timeout=TIMEOUT)
 def with_file_handles(c):
-    """With the capability that docs/reference/limits.md offers, private directories are no gap."""
+    """With the capability that docs/reference/differences.md offers, private directories are no gap."""
     c.coterie(2, 'stop')
     c.start_daemon(2, caps='+dac_read_search')
     c.wait_primary(ALL, 60, synced=3)

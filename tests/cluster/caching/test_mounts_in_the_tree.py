@@ -31,7 +31,7 @@ TOKEN_MS = 20000
 # Losing a node takes token and consensus, which is more than the default stall_timeout here.
 OPTIONS = ('--ack-timeout=%ds' % HANGS, '--stall-timeout=%ds' % (3 * HANGS))
 KERNELS = {2: '--epoch=no', 3: '--expire=no'}
-# limits.md allows ESTALE to a call that loses two races in a row while a directory moves.
+# differences.md allows ESTALE to a call that loses two races in a row while a directory moves.
 # On a loaded machine that is 4 % of the renames of one directory by all nodes at once, and at most
 # 0.4 % of other calls. The slack keeps chance from failing a short run.
 STALE_RATE_RACING, STALE_RATE, STALE_SLACK = 0.12, 0.01, 5
@@ -157,7 +157,7 @@ def racing_creates_give_no_error(c):
 
 
 def rename_with_one_retry(c, old, new):
-    """limits.md allows ESTALE if the herald is seconds late, as it can be under emulation."""
+    """internals/exceptions.md allows ESTALE if the herald is seconds late, as it can be under emulation."""
     try:
         os.rename(old, new)
     except OSError as error:
