@@ -443,4 +443,4 @@ def every_documented_message_exists(t):
 def the_manual_stays_short(t):
     pages = [ROOT / 'README.md', ROOT / 'NEWS.md', ROOT / 'docs/README.md', *ROOT.glob('docs/guide/*.md'), *ROOT.glob('docs/reference/*.md')]
     words = sum(len(page.read_text().split()) for page in pages)
-    assert words <= 54000, f'the manual has {words} words'
+    assert words <= 44500, f'the manual has {words} words'
