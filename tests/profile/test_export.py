@@ -149,7 +149,7 @@ def damaged_and_foreign_sources_are_refused(t):
     host.stop()
     later, sample = copy(host), host.path(host.sample()).read_bytes()
     spare = next(line for line in text.splitlines(True) if line.startswith(b'INSERT INTO spares'))
-    for data, reason in ((b'', 'not a Coterie backup'), (bytes(100) + cold[100:], 'header'),
+    for data, reason in ((b'', 'is empty'), (bytes(100) + cold[100:], 'header'),
                          (cold[:len(cold) // 2], 'nothing was exported'),
                          (cold[:4096] + later[4096:], 'nothing was exported'),
                          (text.replace(spare, b''), 'torn or incomplete'),

@@ -93,7 +93,7 @@ static const char *describe_other(const struct unpacked *u) {
         if (has_at(u, 0, "CoterieK"))
                 return "it is a Coterie backup, which `coterie restore` reads if it is not "
                        "compressed; " MUST_BE;
-        return MUST_BE;
+        return "it has no header that is known here; " MUST_BE;
 }
 
 errint_t unpack_bytes(uint8_t *bytes, size_t len, sqlite3 **ret, char ret_fault[SQL_FAULT_MAX]) {
