@@ -30,7 +30,7 @@ def tables(t):
         text = coterie(t, name, '--help').stdout
         usage = re.sub(r'\n +', ' ', text).split('\n')[0].split('coterie ' + name)[1]
         current = name
-        found[name] = (re.sub(r'\[-[^]]*\]+|--\S+ \S+|\[forget \| downgrade …\]', '', usage).split(), {})
+        found[name] = (re.sub(r'\[-[^]]*\]+|--\S+ \S+|\[forget.*?\]', '', usage).split(), {})
         rows = text.split('\n\n')[-2] if '[' in usage or '…' in usage else ''
         for head in re.findall(r'(?m)^ {2,4}(\S+(?: \S+)*)  ', rows):
             words = re.sub(r'^-\w, ', '', head).split()
