@@ -4,12 +4,11 @@
 /* Before compression. Reading or deleting one record decodes its whole block. */
 static const size_t block_bytes[] = {[HISTORY_VERSIONS] = 8 * KIB, [HISTORY_PLACES] = 2 * KIB};
 #define OWN_CACHE_BYTES    (256 * KIB)
-#define SHARED_CACHE_BYTES (24 * MIB) /* about 150,000 versions; trimmed at the end of a listing   \
-                                       */
-#define GALLOP_FIRST  64u             /* ids; about a block */
-#define GALLOP_GROWTH 8u
-#define OUTLINES      16381u /* a prime, as the ids of a path often have equal distances */
-#define INDEX_BYTES   16u    /* of a version in the rows that name it */
+#define SHARED_CACHE_BYTES (24 * MIB) /* about 150,000 versions */
+#define GALLOP_FIRST       64u        /* ids; about a block */
+#define GALLOP_GROWTH      8u
+#define OUTLINES           16381u /* a prime, as the ids of a path often have equal distances */
+#define INDEX_BYTES        16u    /* of a version in the rows that name it */
 
 void history_row_done(struct history_row *row) {
         free(row->place.extents);
