@@ -19,4 +19,5 @@ void history_answer_recent(const struct history_sources *s, struct ctl_call *c);
 void history_answer_several(const struct history_sources *s, struct ctl_call *c);
 void history_answer_known(const struct history_sources *s, struct ctl_call *c);
 void history_answer_content(const struct history_sources *s, struct ctl_call *c);
+void history_answer_contents(const struct history_sources *s, struct ctl_call *c);
 void history_answer_content_of(const struct history_sources *s, struct ctl_call *c);

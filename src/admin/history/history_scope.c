@@ -60,6 +60,14 @@ bool query_scope_open(struct query *q) {
         return true;
 }
 
+bool query_scope_permits(const struct query *q, const char *path) {
+        if (!q->scope)
+                return true;
+        const struct judgement j = delegation_judge(scope_delegation(q->scope), path);
+        return j.verdict == DELEGATION_PERMITTED &&
+               scope_floor(q->scope, j.grant, &(struct history_mark){0});
+}
+
 bool query_scope_holds(struct query *q) {
         return !q->scope || scope_still_holds(q->scope) || fail_changed(q);
 }

@@ -8,6 +8,7 @@
 
 /* After the view was opened. False: the call was answered. */
 bool query_scope_open(struct query *q);
+bool query_scope_permits(const struct query *q, const char *path); /* always, without a scope */
 /* As history_view_next. */
 errint_t query_scope_next(struct query *q, const char *cursor, struct position after,
                           struct history_path *ret);

@@ -54,6 +54,7 @@ static const struct query_kind {
         {"known", 2, history_answer_known, true},
         {"several", 3, history_answer_several, true},
         {"content", 6, history_answer_content},
+        {"contents", 3, history_answer_contents, true},
         {"content-of", 7, history_answer_content_of, true},
         {"hold", 2, answer_hold},
         {"release", 2, answer_hold},

@@ -1,4 +1,5 @@
 """A member of the control group uses a directory that root has handed over, and nothing else."""
+import base64
 import hashlib
 import json
 import os
@@ -85,6 +86,12 @@ class Site:
             send_request(s, *words)
             return read_reply(s)
 
+    def ask_as_root(self, *words):
+        with socket.socket(socket.AF_UNIX) as s:
+            s.connect(str(self.d.run_dir / 'control.sock'))
+            send_request(s, *words)
+            return read_reply(s)
+
 
 def frame(body):
     return struct.pack('<I', len(body)) + body
@@ -129,7 +136,8 @@ def the_owner_deploys_and_undoes(t):
     put = f'echo three | coterie put sites/shop/index --if-sha256 {digest("one" + chr(10))}'
     s.user(put)
     s.user(put, 5)
-    s.user('VISUAL="sed -i s/three/four/" coterie edit sites/shop/index; grep four sites/shop/index')
+    s.user('VISUAL="sed -i s/three/four/" coterie edit sites/shop/index')
+    eq((s.shop / 'index').read_text(), 'four\n')
     s.user('echo new | coterie put sites/shop/new; coterie undo sites/shop --yes')
     s.user(f'mv sites/shop/conf sites/shop/moved; coterie revert sites/shop --to {good} --yes')
     s.user('diff -r --no-dereference ~/good sites/shop')
@@ -212,7 +220,8 @@ def nothing_from_before_the_hand_over_is_shown(t):
                  for name in ('HIDDEN-name', 'never')))
             s.d.sync(checkpoint=True)
     for words in (('history', 'list', '/', '', ''), ('events', '1.1'),
-                  ('history', 'compare', '/', s.now(), '', ''), ('history', 'list', '/closed', '', '')):
+                  ('history', 'compare', '/', s.now(), '', ''),
+                  ('history', 'list', '/closed', '', '')):
         status, body = s.ask(*words)
         eq((status, b'HIDDEN' in body), (0, False), words)
 
@@ -227,7 +236,8 @@ def other_names_and_roots_xattrs_are_hidden(t):
     then = s.now()
     s.root('''echo z >sites/shop/file; setfattr -n trusted.HIDDEN -v HIDDEN sites/shop/file
               ln sites/shop/file private/HIDDEN-link; echo more >>sites/shop/file
-              echo HIDDEN >sites/shop/a.key; echo z >sites/shop/a.key; mv sites/shop/{a.key,file}''')
+              echo HIDDEN >sites/shop/a.key; echo z >sites/shop/a.key
+              mv sites/shop/{a.key,file}''')
     for move in 'private/HIDDEN-in sites/shop/in', 'sites/shop/out private/HIDDEN-out':
         s.root(f'mv {move}')
         assert 'only root can undo that' in s.user('coterie undo sites/shop --yes', 1)
@@ -252,10 +262,37 @@ def a_guess_at_a_content_is_not_answered(t):
     eq(*(s.user(f'echo x | coterie put pin --if-sha256 {digest(guess)}', 1)
          for guess in ('1234\n', '9999\n')))
     inode = (s.shop / 'pin').stat().st_ino
-    for words in ('content', inode, 5, 1, then, 0), ('size',), ('hold', '/sites/shop'), ('erasure',):
+    for words in ('content', inode, 5, 1, then, 0), ('size',), ('hold', '/sites'), ('erasure',):
         assert b'cannot use this command' in s.ask('history', *words)[1], words
     eq(s.ask('history', 'content-of', '/pin', inode, 5, 1, then, 0)[0], 1)
     eq(s.ask('history', 'content-of', '/sites/shop/pin', inode, 5, 1, then, 0), (0, b''))
+
+
+@test
+def a_list_of_contents_has_only_what_the_user_may_see(t):
+    s = Site(t)
+    s.root('mkdir -p sites/shop; (umask 077; echo HIDDEN | tee sites/shop/pin >pin)')
+    then = s.now()
+    s.root('echo public >sites/shop/pin')
+    s.grant()
+    later = s.now()
+    s.root('echo newest >sites/shop/pin')
+
+    def contents(ask, path, claimed, at):
+        """Tries each 8 bytes of what root is told about the state as its checksum."""
+        page = s.ask_as_root('history', 'state', path, at)[1]
+        inode = (s.d.mnt / path[1:]).stat().st_ino
+        items = (varint(len(claimed)) + claimed.encode() + varint(inode) + varint(7) + page[n:n + 8]
+                 + b''.join(varint(int(part)) for part in at.split('.'))
+                 for n in range(len(page) - 7))
+        return b''.join(ask('history', 'contents', '/sites/shop', base64.b64encode(item).decode())[1]
+                        for item in items)
+
+    own = '/sites/shop/pin'
+    assert b'public' in contents(s.ask, own, own, later)
+    for path, claimed in (own, own), ('/pin', '/pin'), ('/pin', own), ('/pin', ''):
+        eq([b'HIDDEN' in contents(ask, path, claimed, then) for ask in (s.ask_as_root, s.ask)],
+           [True, False], f'{path} as {claimed}')
 
 
 @test

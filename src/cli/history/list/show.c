@@ -231,6 +231,7 @@ static void print_all(struct differ *d, GTree *changes) {
         struct renamed *renamed =
                 cli_terminal_width() > 0 ? renamed_find(d->session, changes) : NULL;
 
+        session_expect_contents(d->session, changes, true);
         d->renamed = renamed;
         d->empty = empty;
         g_tree_foreach(changes, visit, d);

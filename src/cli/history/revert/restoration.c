@@ -406,6 +406,7 @@ int restoration_make(struct restoration *r) {
         s->span.end.pos = end;
         if (r->cautious)
                 find_renamed(r, changes);
+        session_expect_contents(s, changes, false);
         for (GTreeNode *n = g_tree_node_first(changes); n && exit == 0; n = g_tree_node_next(n))
                 if (!history_excludes(s->exclude, g_tree_node_key(n)))
                         exit = want(r, g_tree_node_key(n), g_tree_node_value(n));

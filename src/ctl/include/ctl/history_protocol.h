@@ -14,6 +14,9 @@
  *   content INO SIZE CHECK AT OFFSET    bytes of the content of a state, from OFFSET on;
  *                                 none if it is gone, with HISTORY_DAMAGED_TEXT if by damage
  *   content-of PATH INO SIZE CHECK AT OFFSET    the same, if PATH had that state at AT
+ *   contents PATH LIST            several whole ones from below PATH, each as bytes that may be
+ *                                 empty. LIST is in Base64, with for each: bytes path, v inode,
+ *                                 v size, u64 check, v epoch, v sequence
  *   hold PATH, release PATH       suspend pruning for a revert, or end that; {"changed": BOOL}
  *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts
@@ -28,7 +31,7 @@
  *                                 by a rollout that its command has been waiting for
  *   erased REQUEST FAILURE SERVICES    its answer; those services have an old content installed
  *
- * Members of the control group may ask the first eight, `content-of` and `several`.
+ * Members of the control group may ask the first eight, `content-of`, `contents` and `several`.
  *
  * The first eight answer with a page: span, the marks FROM and TO, bytes of history_exclude, and
  * then items, each a u8 kind, bytes path, and what its kind says. */
