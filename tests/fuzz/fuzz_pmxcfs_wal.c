@@ -16,8 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         PRE(fd >= 0);
         (void)snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
         PRE(write(fd, data, size) == (ssize_t)size);
-        bool sound = !wal_damage(path);
+        bool sound = !wal_damage(path, false);
         PRE(write(fd, "", 1) == 1);
-        POST(!sound || wal_damage(path));
+        POST(!sound || wal_damage(path, false));
         return 0;
 }

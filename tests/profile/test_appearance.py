@@ -66,7 +66,8 @@ def a_corosync_conf_that_is_not_in_force_is_reported(t):
                 alder.coterie('doctor', check=False).stdout)
 
     def all_say(text):
-        wait_until(lambda: all(text in ' '.join(said.split()) for said in reports()), PATIENCE, text)
+        wait_until(lambda: all(text in ' '.join(said.split()) for said in reports()),
+                   PATIENCE, text)
 
     alder.write('corosync.conf', corosync_conf(2, 1).replace('sched_rr: no', 'sched_rr no'))
     all_say('line 17')

@@ -46,7 +46,7 @@ def each_kind_of_copy_gets_the_verdict_of_a_start(t):
     good = {'cold': cold, 'live': live, 'loaded dump': loaded, 'of pmxcfs': sample,
             'in WAL mode': edited(host, live, 'PRAGMA journal_mode = wal'),
             'with damaged old versions': edited(host, live, 'DELETE FROM history_versions')}
-    bad = {'empty': b'', 'dump': dump, 'torn': cold[:4096] + live[4096:],
+    bad = {'empty': b'', 'torn': cold[:4096] + live[4096:],
            'incomplete': edited(host, live, 'DELETE FROM spares'),
            'of a later version': edited(host, live, 'PRAGMA user_version = 99'),
            'of another program': edited(host, b'', 'CREATE TABLE other(a)'),
@@ -56,6 +56,7 @@ def each_kind_of_copy_gets_the_verdict_of_a_start(t):
               for name in ('cold', 'loaded dump', 'of pmxcfs')}}
     for name, data in {**good, **bad}.items():
         eq(verdicts(host, data), (name in good,) * 2, name)
+    eq(verdicts(host, dump), (True, False))  # it is sound, but has to be loaded first
 
 
 @test(tier='nightly')

@@ -140,6 +140,7 @@ def a_copy_of_the_directory_from_different_moments_restores_its_database(t):
     """A backup program reads the files one after the other, in any order."""
     host = started_host(t)
     for order in ('', '-content', '-oplog'), ('-content', '', '-oplog'), ('-oplog', '-content', ''):
+        host.coterie('sync', '--checkpoint')  # the one at the start is counted before it has ended
         for suffix in order:
             host.run('cp', '-a', DATABASE + suffix, '/run/saved')
             if not suffix:

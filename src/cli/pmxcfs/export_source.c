@@ -7,6 +7,7 @@
 #include "source.h"
 #include "store/whole.h"
 
+#include <fcntl.h>
 #include <glib.h>
 #include <string.h>
 #include <unistd.h>

@@ -46,7 +46,8 @@ def taking_it_back_counts_on_a_node_that_is_behind(c):
         try:
             c.wait_primary((1, 2), 60, synced=2)
             sh(c, 1, '\n'.join(changes.values()))
-            runs = {top: pool.submit(sh, c, 3, f'echo new | coterie put {top}/top/file', USER, False)
+            runs = {top: pool.submit(sh, c, 3, f'echo new | coterie put {top}/top/file', USER,
+                                     check=False)
                     for top in changes}
 
             def all_wait():
