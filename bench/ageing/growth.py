@@ -58,21 +58,18 @@ def measure(tree: Tree, launcher: Path, words: list[str]) -> Cost:
                 1024 * int(kib) + max(tree.peak_bytes() - resident, 0))
 
 
-def run_tree(work: Path, files: int, aged: bool, rounds: int) -> Costs:
-    """Each round has a new tree, as the commands age it. The least figures count."""
-    costs: Costs = {}
-    for _ in range(rounds):
-        tree = Tree(work / 'tree', work / 'timelapse.so')
-        growth_steps.populate(tree, files, aged)
-        for title, words in growth_steps.steps(tree):
-            cost = measure(tree, work / 'measured', words)
-            least = costs.get(title, cost)
-            costs[title] = Cost(min(cost.seconds, least.seconds),
-                                min(cost.peak_bytes, least.peak_bytes))
-        tree.stop()
-        shutil.rmtree(work / 'tree')
+def run_tree(work: Path, files: int, aged: bool, costs: Costs) -> None:
+    """Keeps the least figures of all rounds. Each has a new tree, as the commands age it."""
+    tree = Tree(work / 'tree', work / 'timelapse.so')
+    growth_steps.populate(tree, files, aged)
+    for title, words in growth_steps.steps(tree):
+        cost = measure(tree, work / 'measured', words)
+        least = costs.get(title, cost)
+        costs[title] = Cost(min(cost.seconds, least.seconds),
+                            min(cost.peak_bytes, least.peak_bytes))
+    tree.stop()
+    shutil.rmtree(work / 'tree')
     print(f'{files:,} files, {"aged" if aged else "fresh"}: done', file=sys.stderr)
-    return costs
 
 
 def line_of(title: str, trees: dict[str, list[Costs]]) -> dict[str, str]:
@@ -105,12 +102,15 @@ def main() -> None:
     harness.enter_namespaces()
     work = Path(harness.make_work(), 'images')
     harness.leave_orphans_behind()
+    trees: dict[str, list[Costs]] = {'fresh': [{}, {}], 'aged': [{}, {}]}
     try:
         subprocess.run(['cc', '-O2', '-D_GNU_SOURCE', '-shared', '-fPIC', '-o',
                         work / 'timelapse.so', HERE / 'timelapse.c'], check=True)
         subprocess.run(['cc', '-O2', '-o', work / 'measured', HERE / 'measured.c'], check=True)
-        trees = {age: [run_tree(work, files, age == 'aged', options.rounds)
-                       for files in options.files] for age in ('fresh', 'aged')}
+        for _ in range(options.rounds):  # the trees take turns, as the machine's speed varies
+            for age, sizes in trees.items():
+                for files, costs in zip(options.files, sizes):
+                    run_tree(work, files, age == 'aged', costs)
     finally:
         harness.remove_work()
     text = report.table(line_of(title, trees) for title in trees['fresh'][0])
