@@ -28,7 +28,7 @@ import report  # noqa: E402
 from faulty_cluster import Disk  # noqa: E402
 from hosts import NAMES, PATIENCE, Network, corosync_conf, wait_until  # noqa: E402
 
-PAGE = ROOT / 'docs/reference/performance.md'
+PAGE = ROOT / 'bench/README.md'
 BATCH_S = 0.2
 PAUSE_S, PAUSES = 0.15, 7
 LOG_ENTRIES = 50

@@ -25,7 +25,7 @@ import harness  # noqa: E402
 import report  # noqa: E402
 from aged_tree import CommandError, Tree  # noqa: E402
 
-PAGE = ROOT / 'docs/reference/performance.md'
+PAGE = ROOT / 'bench/README.md'
 MIB = 1 << 20
 ROUNDS = 3
 CHANGES_SECONDS_MAX = 20

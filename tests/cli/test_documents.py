@@ -234,8 +234,6 @@ OTHERS = (
     (r'(systemctl \w+ --now corosync-|rm -rf /etc/corosync/)qdevice', 'package.device runs it'),
     (r'cp FILE /etc/corosync/', 'cluster.commands.new_addresses runs it'),
     (r'usermod -a -G coterie monitor$', 'it changes the users of a machine; package.units has one in that group'),
-    (r'tests/amplification/amplify\.py ', 'the tests of amplification.* run it'),
-    (r'bench/', 'a benchmark takes minutes of a quiet machine'),
     (r'coterie-sim ', 'the entries sim.* run it'),
     (rf'ln -s {TREE}/.coterie/metrics ', 'another program looks there'),
     (r'(mkdir \S+ && )?(age|ssh|restic) .*\| coterie ', 'cli.backups.repo_pipes runs it'),
@@ -441,6 +439,7 @@ def every_documented_message_exists(t):
 
 @test
 def the_manual_stays_short(t):
-    pages = [ROOT / 'README.md', ROOT / 'NEWS.md', ROOT / 'docs/README.md', *ROOT.glob('docs/guide/*.md'), *ROOT.glob('docs/reference/*.md')]
+    pages = [ROOT / 'README.md', ROOT / 'NEWS.md', *ROOT.glob('docs/guide/*.md'),
+             *ROOT.glob('docs/reference/*.md')]
     words = sum(len(page.read_text().split()) for page in pages)
-    assert words <= 44500, f'the manual has {words} words'
+    assert words <= 43000, f'the manual has {words} words'

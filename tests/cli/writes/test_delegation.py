@@ -285,8 +285,8 @@ def a_list_of_contents_has_only_what_the_user_may_see(t):
         items = (varint(len(claimed)) + claimed.encode() + varint(inode) + varint(7) + page[n:n + 8]
                  + b''.join(varint(int(part)) for part in at.split('.'))
                  for n in range(len(page) - 7))
-        return b''.join(ask('history', 'contents', '/sites/shop', base64.b64encode(item).decode())[1]
-                        for item in items)
+        words = (base64.b64encode(item).decode() for item in items)
+        return b''.join(ask('history', 'contents', '/sites/shop', word)[1] for word in words)
 
     own = '/sites/shop/pin'
     assert b'public' in contents(s.ask, own, own, later)

@@ -361,7 +361,7 @@ def daemons_have_the_capabilities_of_the_units(c):
 
 @test(timeout=TIMEOUT)
 def with_file_handles(c):
-    """With the capability that docs/reference/differences.md offers, private directories are no gap."""
+    """With the capability in docs/reference/differences.md, private directories are no gap."""
     c.coterie(2, 'stop')
     c.start_daemon(2, caps='+dac_read_search')
     c.wait_primary(ALL, 60, synced=3)

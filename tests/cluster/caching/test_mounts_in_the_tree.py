@@ -157,7 +157,7 @@ def racing_creates_give_no_error(c):
 
 
 def rename_with_one_retry(c, old, new):
-    """internals/exceptions.md allows ESTALE if the herald is seconds late, as it can be under emulation."""
+    """internals/exceptions.md allows ESTALE if the herald is seconds late, as under emulation."""
     try:
         os.rename(old, new)
     except OSError as error:
