@@ -144,7 +144,7 @@ def what_is_not_there_is_said(t):
     eq((done.returncode, done.stdout, 'none.db: no such database' in done.stderr), (1, '', True), done.stderr)
     eq(d.coterie('conflicts', '--db', d.db).stdout, 'no conflicts\n')
     (t.dir / 'noise').write_bytes(b'x' * 2000)
-    for words, says in ((['load', t.dir / 'noise'], 'noise: Unrecognized archive format; nothing was loaded'), (['load', '--into', t.dir], 'standard input: Unrecogn'),
+    for words, says in ((['load', t.dir / 'noise'], 'noise: Unrecognized archive format; it must be a tar archive'), (['load', '--into', t.dir], 'standard input: Unrecogn'),
                         (['load', t.dir], 'Is a directory')):
         done = d.coterie(*words, '--merge', check=False)
         eq((done.returncode, done.stderr.count('\n'), says in done.stderr), (1, 1, True), done.stderr)

@@ -14,6 +14,7 @@
 #define HEADERS_MAX ((size_t)64 << 20) /* of one member */
 #define GLOBALS_MAX ((size_t)1 << 20)
 #define XATTR_KEY   "SCHILY.xattr."
+#define MUST_BE     "it must be a tar archive, plain or compressed with gzip, xz, zstd or bzip2"
 
 struct tar_reader {
         struct tar_stream *stream;
@@ -72,8 +73,10 @@ struct tar_reader *tar_reader_new(int fd, int copy, bool numeric_owner) {
         POST(r->tar);
         (void)archive_read_support_format_tar(r->tar);
         /* The first tar_reader_next returns this error. */
-        if (archive_read_open(r->tar, r, NULL, feed, NULL) != ARCHIVE_OK)
+        if (archive_read_open(r->tar, r, NULL, feed, NULL) != ARCHIVE_OK) {
                 (void)fail(r, r->tar, "it cannot be read");
+                (void)g_strlcat(r->fault, "; " MUST_BE, sizeof(r->fault));
+        }
         return r;
 }
 
@@ -315,8 +318,8 @@ static bool is_harmless(const char *warning) {
 /* A zeroed header looks like the end marker, so what follows is searched: a file to its end, and a
  * pipe, which may be endless, up to a limit. A pipe may stay open only if its bytes are a complete
  * archive: zeros fill the marker's record and no more or, less conclusively, nothing follows the
- * marker. A device may hold an older archive behind this one. */
-static bool members_follow(struct tar_reader *r, int64_t marker) {
+ * marker. A device may hold an older archive behind this one. Returns the fault, or NULL. */
+static const char *check_rest(struct tar_reader *r, int64_t marker) {
         enum { BLOCK = 512, RECORD = 20 * BLOCK, MAGIC_AT = 257 };
         enum { MARKER = 2 * BLOCK, PADDED_MS = 1000, UNPADDED_MS = 20000 };
         static const uint8_t zeros[BLOCK];
@@ -328,9 +331,12 @@ static bool members_follow(struct tar_reader *r, int64_t marker) {
         while (!S_ISBLK(r->input_type) && !S_ISCHR(r->input_type)) {
                 for (; at + BLOCK <= r->window->len; at += BLOCK, searched += BLOCK) {
                         if (memcmp(r->window->data + at + MAGIC_AT, "ustar", 5) == 0)
-                                return true;
+                                return "members follow its end marker: it is damaged or several "
+                                       "archives, which `tar --ignore-zeros` can read";
                         blank = blank && memcmp(r->window->data + at, zeros, BLOCK) == 0;
                 }
+                if (marker == 0 && !blank)
+                        return "it begins with zeros, as a disk image does; " MUST_BE;
                 if (!S_ISREG(r->input_type) && searched > (blank ? 64 : 1024) * MIB)
                         break;
                 const bool padded =
@@ -346,14 +352,14 @@ static bool members_follow(struct tar_reader *r, int64_t marker) {
                 g_byte_array_append(r->window, more, (guint)len);
                 at = 0;
         }
-        return false;
+        return NULL;
 }
 
 static int finish(struct tar_reader *r, int64_t marker) {
-        if (members_follow(r, marker))
-                return fail(r, NULL,
-                            "members follow its end marker: it is damaged or several archives, "
-                            "which `tar --ignore-zeros` can read");
+        const char *fault = check_rest(r, marker);
+
+        if (fault)
+                return fail(r, NULL, fault);
         return tar_stream_finish(r->stream) < 0 ? fail(r, NULL, tar_stream_fault(r->stream)) : 0;
 }
 

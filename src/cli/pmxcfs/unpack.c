@@ -117,17 +117,22 @@ errint_t unpack_database(int fd, sqlite3 **ret, char ret_fault[SQL_FAULT_MAX]) {
         CLEANUP(tar_stream_freep) struct tar_stream *in = tar_stream_new(fd, -1);
         CLEANUP(unpacked_done) struct unpacked u = {0};
         struct stat st;
+        const bool is_regular = fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
         errint_t r = 0;
 
-        if (fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0)
+        if (is_regular && st.st_size == 0)
                 return fail(-ENOMSG, "it is empty; " MUST_BE, ret_fault);
         while (r == 0 && !u.ended && u.len < HEAD_BYTES)
                 r = read_block(in, &u, ret_fault);
-        if (r < 0)
+        if (r < 0) {
+                (void)g_strlcat(ret_fault, "; " MUST_BE, SQL_FAULT_MAX);
                 return r;
+        }
         const bool is_database = has_at(&u, 0, SQLITE_MAGIC);
         if (!is_database && !begins_a_dump(&u))
                 return fail(-ENOMSG, describe_other(&u), ret_fault);
+        if (is_regular && (uint64_t)st.st_size > UNPACKED_MAX)
+                return fail(-EFBIG, UNPACKED_TOO_LARGE, ret_fault);
         while (r == 0 && !u.ended)
                 r = read_block(in, &u, ret_fault);
         if (r < 0)

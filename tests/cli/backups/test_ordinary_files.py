@@ -86,11 +86,27 @@ def huge_files_are_refused_with_little_memory(t):
     (t.dir / 'disk.gz').write_bytes(gzip.compress(bytes(16 << 20), 1) * 100)
     (t.dir / 'other.gz').write_bytes(gzip.compress(b'BEGIN;\n') +
                                      gzip.compress(b'-- row\n' * (2 << 20), 1) * 100)
+    with open(t.dir / 'other.sql', 'wb') as dump:
+        dump.write(b'BEGIN;\n')
+        dump.truncate(4 << 30)
+    (t.dir / 'empty.gz').write_bytes(gzip.compress(b''))
     for name, cause in (('disk.raw', b'must be'), ('disk.gz', b'must be'),
+                        ('other.sql', b'larger than 1 GiB'), ('empty.gz', b'must be'),
                         ('other.gz', b'too large')):
         for argv in readers(name):
             done = capped(t, *argv)
             eq((done.returncode, cause in done.stdout + done.stderr), (1, True), (argv, done))
+
+
+@test
+def load_says_what_it_reads(t):
+    t.daemon()
+    with open(t.dir / 'disk.raw', 'wb') as disk:
+        disk.truncate(16 << 20)
+    run('mkfs.ext4', '-q', t.dir / 'disk.raw')
+    for name in 'disk.raw', sample(t):
+        done = coterie(t, 'load', name)
+        eq((done.returncode, b'gzip, xz, zstd or bzip2' in done.stderr), (1, True), done)
 
 
 @test
