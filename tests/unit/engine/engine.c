@@ -136,12 +136,13 @@ static struct answer chain_end;
 static uintptr_t stack_low, stack_high;
 static void chain_next(void *ctx, const struct op_result *result) {
         struct mkdir_op m;
-        char here;
+        /* AddressSanitizer keeps local variables outside the stack. */
+        const uintptr_t here = (uintptr_t)__builtin_frame_address(0);
         (void)ctx;
         ck_assert_int_eq(result->error, 0);
-        if (stack_low == 0 || (uintptr_t)&here < stack_low)
-                stack_low = (uintptr_t)&here;
-        stack_high = MAX_OF(stack_high, (uintptr_t)&here);
+        if (stack_low == 0 || here < stack_low)
+                stack_low = here;
+        stack_high = MAX_OF(stack_high, here);
         if (chain_left-- == 0)
                 answered(&chain_end, result);
         else
