@@ -83,13 +83,13 @@ static errint_t find_path(struct query *q, const char *path, struct position aft
 static errint_t check_state(struct query *q, const char *path, struct wanted *w) {
         struct history_path p;
         struct path_state live;
-        const struct state *state = shared_state_read(q->sources->state);
-        const struct position live_pos = history_position(q->span.end.pos, state->pos);
 
-        tree_path_state(state->tree, path, &live);
-        shared_state_done_read(q->sources->state);
         if (!query_scope_permits(q, path))
                 return -ENODATA;
+        const struct state *state = shared_state_read(q->sources->state);
+        const struct position live_pos = history_position(q->span.end.pos, state->pos);
+        tree_path_state(state->tree, path, &live);
+        shared_state_done_read(q->sources->state);
         if (is_wanted(w, &live)) {
                 w->at = live_pos;
                 return 0;

@@ -290,7 +290,8 @@ def a_list_of_contents_has_only_what_the_user_may_see(t):
 
     own = '/sites/shop/pin'
     assert b'public' in contents(s.ask, own, own, later)
-    for path, claimed in (own, own), ('/pin', '/pin'), ('/pin', own), ('/pin', ''):
+    malformed = '', 'pin', '/sites/shop/../../pin', '/sites/shop//pin', '/sites/shop/'
+    for path, claimed in (own, own), *(('/pin', name) for name in ('/pin', own, *malformed)):
         eq([b'HIDDEN' in contents(ask, path, claimed, then) for ask in (s.ask_as_root, s.ask)],
            [True, False], f'{path} as {claimed}')
 
