@@ -14,7 +14,7 @@
 #define HEADERS_MAX ((size_t)64 << 20) /* of one member */
 #define GLOBALS_MAX ((size_t)1 << 20)
 #define XATTR_KEY   "SCHILY.xattr."
-#define MUST_BE     "it must be a tar archive, plain or compressed with gzip, xz, zstd or bzip2"
+#define MUST_BE     "it must be a tar archive, " TAR_STREAM_FORMS
 
 struct tar_reader {
         struct tar_stream *stream;

@@ -5,7 +5,8 @@
 #include "base/base.h"
 #include <sys/types.h>
 
-#define TAR_FAULT_SIZE 256
+#define TAR_FAULT_SIZE   256
+#define TAR_STREAM_FORMS "plain or compressed with gzip, xz, zstd or bzip2"
 
 /* Unless `copy` is -1, all that is read is also written to it. The caller keeps both. */
 struct tar_stream *tar_stream_new(int fd, int copy);

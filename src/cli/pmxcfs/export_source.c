@@ -4,6 +4,7 @@
 #include "archive/image.h"
 #include "base/resolve.h"
 #include "common/progress.h"
+#include "repl/backup.h"
 #include "source.h"
 #include "store/whole.h"
 
@@ -11,8 +12,6 @@
 #include <glib.h>
 #include <string.h>
 #include <unistd.h>
-
-#define BACKUP_MAGIC "CoterieK"
 
 /* A pipe or a tape can be read only once, so it must be a backup. That reader also explains why a
  * file cannot be opened. */

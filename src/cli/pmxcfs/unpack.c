@@ -2,6 +2,7 @@
 #include "unpack.h"
 
 #include "archive/tar_stream.h"
+#include "repl/backup.h"
 
 #include <glib.h>
 #include <stdio.h>
@@ -11,9 +12,7 @@
 #define HEAD_BYTES   (64 * KIB) /* comments before a dump must end within these */
 #define TAR_MAGIC_AT 257u
 #define UTF8_BOM     "\xef\xbb\xbf"
-#define MUST_BE                                                                                    \
-        "it must be a config.db or an SQL dump of one, plain or compressed with gzip, xz, zstd "   \
-        "or bzip2"
+#define MUST_BE      "it must be a config.db or an SQL dump of one, " TAR_STREAM_FORMS
 
 /* In the header of a database. SQLite has no WAL mode in memory. */
 enum { HEADER_WRITE_VERSION = 18, HEADER_READ_VERSION = 19, VERSION_WITHOUT_WAL = 1 };
@@ -90,7 +89,7 @@ static const char *describe_other(const struct unpacked *u) {
                 return "it is a tar archive, so extract the file first; " MUST_BE;
         if (has_at(u, 0, "\xff\xfe") || has_at(u, 0, "\xfe\xff"))
                 return "it is UTF-16, so convert it with iconv -f UTF-16 -t UTF-8; " MUST_BE;
-        if (has_at(u, 0, "CoterieK"))
+        if (has_at(u, 0, BACKUP_MAGIC))
                 return "it is a Coterie backup, which `coterie restore` reads if it is not "
                        "compressed; " MUST_BE;
         return "it has no header that is known here; " MUST_BE;

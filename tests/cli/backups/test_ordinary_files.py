@@ -107,6 +107,8 @@ def load_says_what_it_reads(t):
     for name in 'disk.raw', sample(t):
         done = coterie(t, 'load', name)
         eq((done.returncode, b'gzip, xz, zstd or bzip2' in done.stderr), (1, True), done)
+    tarfile.open(t.dir / 'empty.tar', 'w').close()
+    eq(coterie(t, 'load', 'empty.tar').returncode, 0)
 
 
 @test
