@@ -134,6 +134,20 @@ static void show_since(struct query *q, struct history_mark floor, struct histor
                 p->floor = floor; /* of one among several grants */
 }
 
+/* A lost version has the position of the next sound one, so it may be from before the hand-over. */
+static bool may_be_unknown_to_user(const struct query *q, const struct history_path *p) {
+        struct path_state live;
+
+        for (size_t i = 0; i < p->n; i++)
+                if (p->versions[i].what != VERSION_LOST)
+                        return false;
+        if (p->n == 0 || strcmp(p->path, q->top) == 0)
+                return false;
+        tree_path_state(shared_state_read(q->sources->state)->tree, p->path, &live);
+        shared_state_done_read(q->sources->state);
+        return live.ino == 0;
+}
+
 errint_t query_scope_next(struct query *q, const char *cursor, struct position after,
                           struct history_path *ret) {
         g_autoptr(GString) at = g_string_new(cursor);
@@ -148,7 +162,7 @@ errint_t query_scope_next(struct query *q, const char *cursor, struct position a
                 const struct judgement j = judge(q, ret->path);
                 if (j.verdict == DELEGATION_PERMITTED && scope_floor(q->scope, j.grant, &floor)) {
                         show_since(q, floor, ret);
-                        return 0;
+                        return may_be_unknown_to_user(q, ret) ? -EBADMSG : 0;
                 }
                 g_string_assign(at, ret->path);
                 if (!skip_to_grant(q, at))

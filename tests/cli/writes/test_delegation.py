@@ -253,6 +253,28 @@ def other_names_and_roots_xattrs_are_hidden(t):
 
 
 @test
+def damage_reveals_no_name_from_before_the_hand_over(t):
+    s = Site(t)
+    s.root('mkdir -p sites/shop; echo x >sites/shop/HIDDEN; rm sites/shop/HIDDEN')
+    s.grant()
+    then = s.now()
+    s.user('echo one >sites/shop/index')
+    s.d.stop()
+    with closing(sqlite3.connect(s.d.db)) as db, db:
+        db.execute("UPDATE history_versions SET data = x'00'")
+    s.d.start()
+    s.root('coterie scrub', None)
+    assert 'HIDDEN' in s.root('coterie history sites/shop', None)
+    said = s.look_back('sites/shop/index', then)
+    eq(('HIDDEN' in said, 'damaged' in said), (False, True), said)
+    s.user('echo two >sites/shop/index')
+    later = s.now()
+    s.user(f'echo three >sites/shop/index; coterie revert sites/shop --to {later} --yes')
+    s.user('echo four | coterie put sites/shop/index; coterie undo sites/shop/index --yes')
+    eq((s.shop / 'index').read_text(), 'two\n')
+
+
+@test
 def a_guess_at_a_content_is_not_answered(t):
     s = Site(t)
     s.root('mkdir -p sites/shop; (umask 077; echo 1234 | tee sites/shop/pin >pin)')
