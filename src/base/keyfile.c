@@ -81,6 +81,8 @@ static const char *next_line(struct keyfile *k) {
                 if (n + 1 == KEYFILE_LINE)
                         return "the line is too long";
                 k->text[n++] = (char)c;
+                if (k->line == 1 && n == 2 && (memcmp(k->text, "\xff\xfe", 2) == 0 || memcmp(k->text, "\xfe\xff", 2) == 0))
+                        return "the file is in UTF-16; save it as UTF-8";
         }
         k->text[n] = '\0';
         k->ended = c == EOF && n == 0;

@@ -97,7 +97,9 @@ def configuration_file_as_it_was_saved(t):
         # Without the daemon the file is read by another program.
         found = json.loads(call(daemon.BIN / 'coterie', '--run-dir', t.dir / 'run', 'doctor', '--config', conf, '--json').stdout)
         eq((name, [f['finding'] for f in found if f['check'] == 'cluster'], [f for f in found if f['check'] == 'database']), (name, ['standalone'], []))
-    for text, says in ((good.encode('utf-16'), 'save it as UTF-8'), (good.encode('utf-16-le'), 'NUL byte'), ('db = \u201c/x\u201d\n'.encode(), 'typographic quotes')):
+    for text, says in ((good.encode('utf-16'), 'save it as UTF-8'), (good.encode('utf-16-le'), 'NUL byte'),
+                       (('\n' + good).encode('utf-16'), 'UTF-16'), (('\ufeff\r\n' + good).encode('utf-16-be'), 'UTF-16'),
+                       ('db = \u201c/x\u201d\n'.encode(), 'typographic quotes')):
         conf.write_bytes(text)
         refused(t, 2, ['c.conf:1: ', says], '--config', conf)
 
