@@ -60,6 +60,19 @@ const char *reported_time(const char *utc, char buf[TIME_TEXT]) {
                        : utc;
 }
 
+const char *listed_position(struct position pos, enum position_style piped,
+                            char buf[LISTED_POSITION_TEXT]) {
+        if (cli_terminal_width() > 0)
+                position_text(pos, buf);
+        else if (piped == POSITION_AS_PAIR)
+                (void)snprintf(buf, LISTED_POSITION_TEXT, "(%" PRIu64 ", %" PRIu64 ")", pos.epoch,
+                               pos.seq); /* fits */
+        else
+                (void)snprintf(buf, LISTED_POSITION_TEXT, "epoch %" PRIu64 ", sequence %" PRIu64,
+                               pos.epoch, pos.seq); /* fits */
+        return buf;
+}
+
 int when_option(const struct cli *cli, const char *option, struct when *ret) {
         const char *value = arg_text(&cli->args, option);
         struct timestamp now;

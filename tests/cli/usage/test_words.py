@@ -143,15 +143,16 @@ def usage_has_its_own_line_on_a_terminal(t):
 
 
 @test
-def positions_have_one_form(t):
-    def check(*argv):
-        for text in d.coterie(*argv).stdout, on_terminal(d, 200, *argv):
-            assert re.search(r'position +\d+\.\d+, ', text), text
+def positions_have_one_form_on_a_terminal(t):
+    def check(piped, *argv):
+        for text, form in ((d.coterie(*argv).stdout, piped),
+                           (on_terminal(d, 200, *argv), r'\d+\.\d+')):
+            assert re.search(f'position +{form}, ', text), text
     d = t.daemon()
-    check('status')
-    check('backup', '--replace', t.dir / 'backup')
+    check(r'epoch \d+, sequence \d+', 'status')
+    check(r'\d+\.\d+', 'backup', '--replace', t.dir / 'backup')
     d.stop()
-    check('check', d.db)
+    check(r'\(\d+, \d+\)', 'check', d.db)
 
 
 @test
