@@ -1,8 +1,10 @@
 /* delegated.h: commands of a member of the control group, who may use only the directories that
- * root has handed over. The daemon decides; this only makes requests fit, and refusals early. */
+ * root has handed over. The daemon decides; this only makes requests fit, and refusals early.
+ * It also keeps root's commands from being led out of such a directory. */
 #pragma once
 
 #include "cli.h"
+#include "tree_path.h"
 
 /* Whether the daemon takes this process for such a member: it is neither root nor that user. */
 bool delegated_user(const struct cli *cli);
@@ -16,3 +18,8 @@ enum delegated_use {
 struct cli_problem delegated_try_path(const struct cli *cli, int root, const char *path,
                                       enum delegated_use use);
 #define delegated_check_path(cli, ...) cli_tell(cli, delegated_try_path(cli, __VA_ARGS__))
+
+/* tree_path_open for a path that is to be written. A symlink in a directory that was handed over is
+ * the user's choice, so this refuses one that leads to something which is not that user's. */
+int delegated_open_path(const struct cli *cli, const char *argument,
+                        struct tree_path_options options, int *ret_root, char **ret_path);

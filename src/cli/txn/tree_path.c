@@ -204,7 +204,7 @@ static void note_link(void *opening, const char *link, const char *rest) {
         if (!o->options.links || !own)
                 return;
         g_ptr_array_add(o->options.links, g_strdup(own));
-        if (path && txn_path_check(path) == 0)
+        if (o->options.unfollowed && path && txn_path_check(path) == 0)
                 g_ptr_array_add(o->options.unfollowed, g_strdup(path));
 }
 
@@ -293,9 +293,7 @@ struct cli_problem tree_path_try(const struct cli *cli, const char *argument,
 bool tree_path_open_direct(const struct cli *cli, const char *argument, bool follow, int *ret_root,
                            char **ret_path) {
         g_autoptr(GPtrArray) links = g_ptr_array_new_with_free_func(g_free);
-        g_autoptr(GPtrArray) unfollowed = g_ptr_array_new_with_free_func(g_free);
-        const struct tree_path_options options = {
-                .follow = follow, .writes = true, .links = links, .unfollowed = unfollowed};
+        const struct tree_path_options options = {.follow = follow, .writes = true, .links = links};
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
 

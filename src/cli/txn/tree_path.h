@@ -33,8 +33,8 @@ struct tree_path_options {
         bool unsure;         /* the caller fails by itself if the tree never had the path */
         bool writes;         /* so it fails for a path through a read-only mount */
         bool *ret_read_only; /* for a caller that learns only later whether it writes; or NULL */
-        /* NULL, or both get strings to g_free: the symlinks in the tree that the path led through,
-         * and what the path would be if one of them were a directory. */
+        /* NULL, or they get strings to g_free: the symlinks in the tree that the path led through,
+         * and with those what the path would be if one of them were a directory. */
         GPtrArray *links, *unfollowed;
 };
 /* Opens the daemon's mount, and translates a path that need not exist; NULL means the root.

@@ -340,7 +340,7 @@ static int cli_apply(struct cli *cli) {
         if (exit == 0 && !dry_run)
                 exit = submit_catch_up(cli);
         if (exit == 0)
-                exit = tree_path_open(cli, a.to, options, &root, &target);
+                exit = delegated_open_path(cli, a.to, options, &root, &target);
         if (exit != 0 || !target)
                 return exit;
         exit = delegated_check_path(cli, root, target, DELEGATED_DIRECTORY);

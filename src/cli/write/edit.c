@@ -7,6 +7,7 @@
 #include "forewarn.h"
 #include "mounted/mounted.h"
 #include "service/check.h"
+#include "txn/delegated.h"
 #include "txn/plan.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
@@ -207,7 +208,7 @@ static int cli_edit(struct cli *cli) {
         int exit = submit_take_attributes(cli, &e.entry) ?: submit_catch_up(cli);
 
         if (exit == 0)
-                exit = tree_path_open(cli, e.argument, options, &root, &path);
+                exit = delegated_open_path(cli, e.argument, options, &root, &path);
         if (exit != 0 || !path)
                 return exit;
         e.mountpoint = tree_mount_path(root);

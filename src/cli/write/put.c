@@ -100,14 +100,12 @@ static int cli_put(struct cli *cli) {
         txn_builder_init(&b);
         int exit = take_options(cli, &e);
         const bool follow = e.condition != TXN_IF_ABSENT; /* like O_EXCL */
+        const struct tree_path_options options = {.follow = follow, .writes = true};
         /* The transaction fails at a symlink that this node has missed, but one that it follows may
          * be outdated. */
         if (exit == 0 && !tree_path_open_direct(cli, argument, follow, &root, &path))
                 exit = submit_catch_up(cli)
-                               ?: tree_path_open(cli, argument,
-                                                 (struct tree_path_options){.follow = follow,
-                                                                            .writes = true},
-                                                 &root, &path);
+                               ?: delegated_open_path(cli, argument, options, &root, &path);
         if (exit != 0 || !path)
                 return exit;
         if (!path[1] || g_str_has_suffix(argument, "/"))

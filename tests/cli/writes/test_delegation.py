@@ -197,6 +197,31 @@ def nothing_outside_changes(t):
 
 
 @test
+def a_users_symlink_does_not_lead_root_outside(t):
+    s = Site(t).grant().grant('/sites/blog', 4300).grant('/sites/wiki')
+    s.root(f'''mkdir system sites/shop/keys ~/source; install -d -o {USER} own
+        coterie rule add keys mode /sites/shop/keys owner=0 --fix
+        echo kept | tee {{system,sites/blog,sites/shop/keys}}/file; echo new >~/source/new
+        ln -s sites/shop/system via; ln -s system roots; ln -s "$PWD/system" ~/back''')
+    s.user('''cd sites/shop; mkdir v1; ln -s v1 current; ln -s keys inner
+        ln -s ../../{system,system/file,system/missing,own} ../blog ../wiki ~/back .''')
+    listing = 'find . -name .coterie -prune -o -printf "%p %i %C@\\n"'
+    before = s.root(listing)
+    for link in 'file', 'missing':
+        assert f'give {s.d.mnt}/system/{link}' in s.root(f'coterie put sites/shop/{link}', 1)
+    for link in 'via', *(f'sites/shop/{name}' for name in ('system', 'blog', 'inner', 'back')):
+        for command in (f'coterie put {link}/file', f'coterie put {link}/new --if-absent',
+                        f'EDITOR="sed -i s/kept/edited/" coterie edit {link}/file',
+                        f'coterie apply ~/source --to {link} --delete',
+                        f'coterie apply ~/source --to {link} --dry-run'):
+            assert 'symlink' in s.root(command, 1)
+    eq(s.root(listing), before)
+    for link in 'roots', 'sites/shop/current', 'sites/shop/wiki', 'sites/shop/own':
+        s.root(f'coterie put {link}/put; coterie apply ~/source --to {link}/applied')
+    s.user('coterie put sites/shop/current/put')
+
+
+@test
 def nothing_from_before_the_hand_over_is_shown(t):
     s = Site(t)
     cases = {
