@@ -186,6 +186,11 @@ void exposure_add_any_file(struct exposure *x) {
                                                  .brings_content = true});
 }
 
+void exposure_add_present(struct exposure *x, const char *path, const struct txn_node *node) {
+        if (!S_ISDIR(node->mode)) /* else its default ACL is needed too */
+                present_learn(x->present, path, rights_of(x, node));
+}
+
 void exposure_add_origin(struct exposure *x, const char *source, const char *directory,
                          const struct txn_node *node) {
         const struct acl_file rights = rights_of(x, node);

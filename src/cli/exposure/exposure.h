@@ -47,6 +47,8 @@ struct exposure_change {
 };
 /* Copies what it needs. A later change of a path replaces the earlier one. */
 void exposure_add(struct exposure *x, struct exposure_change change);
+/* What a path has now, if the caller has read that anyway. It is then not read again. */
+void exposure_add_present(struct exposure *x, const char *path, const struct txn_node *node);
 /* A directory's state at the origin. Give at least those that will have another state here. */
 void exposure_add_origin(struct exposure *x, const char *source, const char *directory,
                          const struct txn_node *node);

@@ -142,6 +142,13 @@ static const struct known *look_up(struct present *p, const char *path) {
         return k;
 }
 
+void present_learn(struct present *p, const char *path, struct acl_file rights) {
+        const struct known k = {.rights = rights};
+
+        PRE(!S_ISDIR(rights.mode));
+        g_hash_table_replace(p->paths, g_strdup(path), g_memdup2(&k, sizeof(k)));
+}
+
 struct acl_file present_rights(struct present *p, const char *path) {
         return look_up(p, path)->rights;
 }

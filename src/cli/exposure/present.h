@@ -10,6 +10,9 @@ struct present;
 struct present *present_new(int top); /* the caller keeps the descriptor */
 void present_free(struct present *p);
 
+/* Saves reading a path that is no directory. The ACL must outlive `p`. */
+void present_learn(struct present *p, const char *path, struct acl_file rights);
+
 /* The results of these belong to `p`. A path that cannot be reached has mode 0. */
 struct acl_file present_rights(struct present *p, const char *path);
 /* Those of the top's parents as struct acl_file, from the top down. In a tree they end with its

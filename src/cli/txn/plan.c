@@ -171,6 +171,8 @@ static int compare(struct plan *p, const char *path, const struct txn_node *now,
                 g_ptr_array_add(p->items, x);
                 p->count++;
                 p->bytes += blob_size(x->entry.node.content);
+                if (p->options.on_change)
+                        p->options.on_change(p->options.ctx, path, now);
         }
         bool fits = p->count <= LIMIT_TXN_PATHS && p->bytes <= LIMIT_TXN_CONTENT;
         return fits || p->options.split ? 0 : too_large(p);

@@ -34,6 +34,8 @@ struct plan_options {
         path_test_fn spares;
         /* Nor are these, so deleting their directory fails with CTL_CONDITION; may be NULL. */
         path_test_fn keeps;
+        /* Told what the tree has at each path that is to change; may be NULL. */
+        void (*on_change)(void *ctx, const char *path, const struct txn_node *now);
         void *ctx;
 };
 struct plan;

@@ -133,6 +133,13 @@ static bool spares(void *apply, const char *path, bool is_directory) {
         return is_excluded(a, path, is_directory);
 }
 
+static void note_present(void *apply, const char *path, const struct txn_node *now) {
+        const struct apply *a = apply;
+
+        if (a->exposure) /* a plan that is being submitted may look for new paths */
+                exposure_add_present(a->exposure, path, now);
+}
+
 /* `path` is relative to the source, with a leading slash. */
 static int want(struct apply *a, struct default_acl *acl, const char *path,
                 struct mounted_walk *walk) {
@@ -257,10 +264,11 @@ static int run_round(struct apply *a) {
         CLEANUP(exposure_freep) struct exposure *exposure = exposure_new(a->cli, a->root, options);
 
         a->exposure = exposure;
-        a->plan =
-                plan_new(a->cli, a->root,
-                         (struct plan_options){
-                                 .times = arg_given(args, "--times"), .spares = spares, .ctx = a});
+        a->plan = plan_new(a->cli, a->root,
+                           (struct plan_options){.times = arg_given(args, "--times"),
+                                                 .spares = spares,
+                                                 .on_change = note_present,
+                                                 .ctx = a});
         int exit = make_plan(a) ?: check_plan(a);
         a->exposure = NULL;
         if (exit == 0)

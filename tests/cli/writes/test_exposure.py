@@ -405,3 +405,14 @@ def a_read_only_mount_stops_every_command(t):
                   ('revert', view, '--to', then)):
         eq(within(strict, *words), (0, False), words)
     eq(Path(d.mnt, 'app/f').read_text(), 'first\n')
+
+
+@test(programs=['strace'])
+def apply_reads_the_rights_of_a_file_once(t):
+    d, source, calls = t.daemon(), t.dir / 'source', t.dir / 'calls'
+    for text in 'created', 'replaced':
+        sh(source, f'echo {text} | tee page1 page2 >page3')
+        subprocess.run(['strace', '-e', 'trace=lgetxattr', '-o', calls,
+                        *argv(d, 'apply', source, '--to', d.mnt / 'app')], check=True,
+                       env={**os.environ, 'ASAN_OPTIONS': 'detect_leaks=0'}, capture_output=True)
+        eq([line for line in calls.read_text().splitlines() if '/page' in line], [], text)
