@@ -1,18 +1,9 @@
 /* expendable.c: see expendable.h. */
 #include "expendable.h"
 
-#include "core/rule.h"
 #include "core/rule_shape.h"
 
-#include <glib.h>
 #include <sys/stat.h>
-
-static void add_rule(void *shaper, struct op_name name, const char *text, size_t len) {
-        g_autofree char *name_copy = g_strndup(name.text, name.len);
-        g_autofree char *text_copy = g_strndup(text, len);
-
-        (void)rule_shaper_add(shaper, name_copy, text_copy); /* the tree has accepted it */
-}
 
 static bool is_expendable(const struct rule_shaper *rules, struct lazy_paths *lazy,
                           const struct tree *t, const struct discarded_item *item) {
@@ -25,11 +16,10 @@ static bool is_expendable(const struct rule_shaper *rules, struct lazy_paths *la
 
 bool expendable_keep_quietly(struct shared_state *state, struct lazy_paths *lazy,
                              struct discarded *list) {
-        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
         const struct tree *t = shared_state_read(state)->tree;
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_of_tree(t);
         bool alarms = false;
 
-        rule_each(t, add_rule, rules);
         for (struct discarded_item *item = list->items; item < list->items + list->n; item++) {
                 if (is_expendable(rules, lazy, t, item))
                         item->precaution = true;

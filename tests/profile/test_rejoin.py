@@ -206,3 +206,24 @@ def applying_all_conflicts_grants_no_access_to_another_guest(t):
         apply_all_conflicts(returning)
         eq(owners(forced, 104), [forced.name], 'the owner of guest 104')
         eq((forced.tree / 'user.cfg').read_text(), 'users', 'access to the wrong guest')
+
+
+@test(timeout=400)
+def applying_all_conflicts_brings_no_destroyed_guest_back(t):
+    with running(t, PAIR_AND_VOTER) as cluster:
+        forced, returning = prepare(cluster)
+        for number in 101, 102:
+            forced.write(guest(forced, number), 'memory: 1024')
+
+        def move_one_and_destroy_the_other():
+            move_guest(101, forced, returning)
+            returning.write(guest(returning, 101), 'memory: 2048')
+            (returning.tree / guest(forced, 102)).unlink()
+        take_turns(cluster, move_one_and_destroy_the_other)
+        (forced.tree / guest(forced, 101)).unlink()
+        (forced.tree / guest(forced, 102)).rename(forced.tree / guest(returning, 102))
+        cluster.boot(returning)
+        wait_writable(forced, returning)
+        apply_all_conflicts(returning)
+        eq((owners(forced, 101), owners(forced, 102)), ([], [returning.name]))
+        eq(records_on(returning), {guest(returning, 101), guest(returning, 102)})

@@ -5,12 +5,14 @@
 #include "folding.h"
 #include "history/session.h"
 #include "item.h"
+#include "unique.h"
 #include <fcntl.h>
 #include <sys/stat.h>
 
 struct later {
         const struct apply_target *target;
         const struct conflict_dir *dir;
+        struct unique_names *unique;
         struct session history;
         bool has_span;
         struct history_span span;
@@ -56,6 +58,7 @@ struct later *later_new(const struct apply_target *target, const struct conflict
 
         l->target = target;
         l->dir = dir;
+        l->unique = unique_names_new(target, dir);
         l->history = history_session(target->cli);
         l->comparisons = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, comparison_free);
         l->has_span = session_ask(&l->history, (const char *const[]){"known", "/"}, 2, true,
@@ -68,6 +71,7 @@ void later_free(struct later *l) {
         if (!l)
                 return;
         g_hash_table_unref(l->comparisons);
+        unique_names_free(l->unique);
         session_done(&l->history);
         free(l);
 }
@@ -251,6 +255,13 @@ struct hash128 later_state(const struct discarded_item *x) {
         return txn_node_state(&node);
 }
 
+/* The surviving tree had the file that this record moves, and a move is applied as a whole. */
+static bool has_lost_its_source(const struct later *l, const struct stored_conflict *s) {
+        const char *source = unique_names_source(l->unique, s);
+
+        return source && mounted_type(l->target->root, source) == 0;
+}
+
 struct later_look later_look(struct later *l, const struct stored_conflict *s,
                              struct discarded_item *ret_seen) {
         CLEANUP(conflict_item_done) struct discarded_item saved = {0};
@@ -261,7 +272,9 @@ struct later_look later_look(struct later *l, const struct stored_conflict *s,
         (void)apply_read_current(l->target, &s->record.item, &now);
         struct later_look look = {.state = later_state(&now)};
         look.is_in_tree = conflict_dir_read(l->dir, s, &saved) == 0 && is_in_tree(l, &saved, &now);
-        if (!look.is_in_tree)
+        if (!look.is_in_tree && has_lost_its_source(l, s))
+                look.change = LATER_CHANGED;
+        else if (!look.is_in_tree)
                 look.change = of_path(l, &s->record, s->record.item.path);
         *ret_seen = now;
         return look;

@@ -5,8 +5,9 @@
 
 struct unique_names {
         const struct apply_target *target;
-        GHashTable *open;    /* name -> GSList of the open entries that have it as a unique one */
-        GHashTable *holders; /* record -> path */
+        GHashTable *open;     /* name -> GSList of the open entries that have it as a unique one */
+        GHashTable *removals; /* name -> GSList of the open removals that have it */
+        GHashTable *holders;  /* record -> path */
 };
 
 static const char *name_of(const char *path) {
@@ -19,16 +20,21 @@ static void list_free(void *list) {
         g_slist_free(list);
 }
 
+static void index_by_name(GHashTable *by_name, struct stored_conflict *s) {
+        const char *name = name_of(s->record.item.path);
+        GSList *same = g_hash_table_lookup(by_name, name);
+
+        g_hash_table_steal(by_name, name);
+        g_hash_table_insert(by_name, (void *)(uintptr_t)name, g_slist_prepend(same, s));
+}
+
 static void index_if_unique(const struct unique_names *u, GHashTable *by_name,
                             struct stored_conflict *s) {
         const struct discarded_item *x = &s->record.item;
 
-        if (x->kind != DISCARDED_ENTRY ||
-            !rule_shaper_is_unique(u->target->rules, x->path, x->attr.mode))
-                return;
-        GSList *same = g_hash_table_lookup(by_name, name_of(x->path));
-        g_hash_table_steal(by_name, name_of(x->path));
-        g_hash_table_insert(by_name, (void *)(uintptr_t)name_of(x->path), g_slist_prepend(same, s));
+        if (x->kind == DISCARDED_ENTRY &&
+            rule_shaper_is_unique(u->target->rules, x->path, x->attr.mode))
+                index_by_name(by_name, s);
 }
 
 static bool clashes(const struct unique_names *u, const struct stored_conflict *s, const char *path,
@@ -45,11 +51,15 @@ struct unique_names *unique_names_new(const struct apply_target *target,
 
         u->target = target;
         u->open = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, list_free);
+        u->removals = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, list_free);
         u->holders = g_hash_table_new_full(NULL, NULL, NULL, g_free);
         for (guint i = 0; target->rules && i < dir->records->len; i++) {
                 struct stored_conflict *s = dir->records->pdata[i];
-                if (s->record.status == CONFLICT_OPEN)
-                        index_if_unique(u, u->open, s);
+                if (s->record.status != CONFLICT_OPEN)
+                        continue;
+                index_if_unique(u, u->open, s);
+                if (s->record.item.kind == DISCARDED_REMOVAL)
+                        index_by_name(u->removals, s);
         }
         return u;
 }
@@ -58,6 +68,7 @@ void unique_names_free(struct unique_names *u) {
         if (!u)
                 return;
         g_hash_table_unref(u->open);
+        g_hash_table_unref(u->removals);
         g_hash_table_unref(u->holders);
         free(u);
 }
@@ -95,6 +106,21 @@ struct stored_conflict *unique_names_destination(const struct unique_names *u,
                 /* Old records of removals do not have the type. */
                 if (clashes(u, s, x->path, x->attr.mode ?: s->record.item.attr.mode))
                         return l->data;
+        }
+        return NULL;
+}
+
+const char *unique_names_source(const struct unique_names *u, const struct stored_conflict *entry) {
+        const struct discarded_item *x = &entry->record.item;
+
+        if (x->kind != DISCARDED_ENTRY || !u->target->rules ||
+            !rule_shaper_is_unique(u->target->rules, x->path, x->attr.mode))
+                return NULL;
+        for (GSList *l = g_hash_table_lookup(u->removals, name_of(x->path)); l; l = l->next) {
+                const struct discarded_item *removal =
+                        &((const struct stored_conflict *)l->data)->record.item;
+                if (clashes(u, entry, removal->path, removal->attr.mode ?: x->attr.mode))
+                        return removal->path;
         }
         return NULL;
 }

@@ -21,3 +21,5 @@ const char *unique_names_holder(const struct unique_names *u, const struct store
 /* The open entry that gives the unique name of this removal to another path, or NULL. */
 struct stored_conflict *unique_names_destination(const struct unique_names *u,
                                                  const struct stored_conflict *removal);
+/* The path from which an open removal takes the unique name of this entry, or NULL. */
+const char *unique_names_source(const struct unique_names *u, const struct stored_conflict *entry);

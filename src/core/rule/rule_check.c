@@ -256,8 +256,8 @@ static void check_among_new_names(struct rule_check *c) {
         }
 }
 
-static bool stays(const struct rule_check *c, const struct entry *e) {
-        return e && !(c->leaving && g_hash_table_contains(c->leaving, e));
+static bool stays(GHashTable *leaving, const struct entry *e) {
+        return !leaving || !g_hash_table_contains(leaving, e);
 }
 
 static void check_against_dir(struct rule_check *c, const struct rule_pattern *p,
@@ -271,7 +271,7 @@ static void check_against_dir(struct rule_check *c, const struct rule_pattern *p
                         continue;
                 const struct entry *e =
                         entry_find(c->apply->t, dir->ino, w->name.text, w->name.len);
-                if (stays(c, e) && (type == 0 || type == (e->child->mode & S_IFMT)) &&
+                if (e && stays(c->leaving, e) && (type == 0 || type == (e->child->mode & S_IFMT)) &&
                     pattern_match(p->names[p->depth - 1], w->name)) {
                         refuse(c, -ENOTUNIQ);
                         c->refused_tag = w->tag;
@@ -280,7 +280,8 @@ static void check_against_dir(struct rule_check *c, const struct rule_pattern *p
 }
 
 /* Replaces the directories by their subdirectories that match. */
-static GPtrArray *descend(const struct rule_check *c, GPtrArray *dirs, struct op_name pattern) {
+static GPtrArray *descend(const struct tree *t, GHashTable *leaving, GPtrArray *dirs,
+                          struct op_name pattern) {
         GPtrArray *below = g_ptr_array_new();
         bool literal = pattern_is_literal(pattern);
 
@@ -288,13 +289,12 @@ static GPtrArray *descend(const struct rule_check *c, GPtrArray *dirs, struct op
                 const struct inode *dir = dirs->pdata[i];
                 const struct ordvec *entries = &dir->dir->entries;
                 const struct entry *e =
-                        literal ? entry_find(c->apply->t, dir->ino, pattern.text, pattern.len)
-                                : NULL;
-                if (stays(c, e) && inode_is_dir(e->child))
+                        literal ? entry_find(t, dir->ino, pattern.text, pattern.len) : NULL;
+                if (e && stays(leaving, e) && inode_is_dir(e->child))
                         g_ptr_array_add(below, e->child);
                 for (uint32_t j = entries->head; !literal && j < entries->end; j++) {
                         e = ordvec_at(entries, j);
-                        if (stays(c, e) && inode_is_dir(e->child) &&
+                        if (e && stays(leaving, e) && inode_is_dir(e->child) &&
                             pattern_match(pattern, entry_name(e)))
                                 g_ptr_array_add(below, e->child);
                 }
@@ -303,13 +303,31 @@ static GPtrArray *descend(const struct rule_check *c, GPtrArray *dirs, struct op
         return below;
 }
 
-/* One lookup in each directory that the pattern covers. There is no index to keep in step. */
-static void check_against_pattern(struct rule_check *c, const struct rule_pattern *p) {
+static GPtrArray *covered_dirs(const struct tree *t, GHashTable *leaving,
+                               const struct rule_pattern *p) {
         GPtrArray *dirs = g_ptr_array_new();
 
-        g_ptr_array_add(dirs, inode_find(c->apply->t, INO_ROOT));
+        g_ptr_array_add(dirs, inode_find(t, INO_ROOT));
         for (unsigned level = 0; level + 1 < p->depth; level++)
-                dirs = descend(c, dirs, p->names[level]);
+                dirs = descend(t, leaving, dirs, p->names[level]);
+        return dirs;
+}
+
+void rule_each_unique_dir(const struct tree *t, rule_dir_fn fn, void *ctx) {
+        for (unsigned i = 0; t->rules && i < t->rules->n_patterns; i++) {
+                const struct rule_pattern *p = &t->rules->patterns[i];
+                if (t->rules->lines[p->line].kind != RULE_UNIQUE)
+                        continue;
+                g_autoptr(GPtrArray) dirs = covered_dirs(t, nullptr, p);
+                for (unsigned k = 0; k < dirs->len; k++)
+                        fn(ctx, ((const struct inode *)dirs->pdata[k])->ino);
+        }
+}
+
+/* One lookup in each directory that the pattern covers. There is no index to keep in step. */
+static void check_against_pattern(struct rule_check *c, const struct rule_pattern *p) {
+        GPtrArray *dirs = covered_dirs(c->apply->t, c->leaving, p);
+
         for (unsigned i = 0; i < dirs->len && c->error == 0; i++)
                 check_against_dir(c, p, dirs->pdata[i]);
         g_ptr_array_unref(dirs);

@@ -3,6 +3,8 @@
 
 #include "rule_set.h"
 
+#include <glib.h>
+
 struct rule_shaper {
         struct xattrs *rules; /* as the root has them */
         struct rule_set *set; /* NULL: there are none */
@@ -31,6 +33,20 @@ errint_t rule_shaper_add(struct rule_shaper *s, const char *name, const char *te
         errint_t r = xattrs_set(&s->rules, xattr, text, strlen(text));
         free(steal_pointer(&s->set));
         return r < 0 ? r : rule_set_parse(s->rules, &s->set);
+}
+
+static void add_rule(void *shaper, struct op_name name, const char *text, size_t len) {
+        g_autofree char *name_copy = g_strndup(name.text, name.len);
+        g_autofree char *text_copy = g_strndup(text, len);
+
+        (void)rule_shaper_add(shaper, name_copy, text_copy); /* the tree has accepted it */
+}
+
+struct rule_shaper *rule_shaper_of_tree(const struct tree *t) {
+        struct rule_shaper *s = rule_shaper_new();
+
+        rule_each(t, add_rule, s);
+        return s;
 }
 
 errint_t rule_shape(struct rule_shaper *s, const char *path, struct txn_node *node) {

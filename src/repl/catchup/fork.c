@@ -272,10 +272,21 @@ bool fork_touched(const struct fork *f, uint64_t key) {
         return touches_after(&f->ours.state->lineage.touches, key, last_shared_seq(f));
 }
 
-bool fork_tracks(const struct fork *f, const struct attr *attr) {
-        const struct lineage *l = &f->ours.state->lineage;
+static bool has_touches_after(const struct lineage *l, uint64_t seq) {
+        return MAX_OF(l->base_seq, l->touches.dropped_seq) <= seq;
+}
 
-        return MAX_OF(l->base_seq, l->touches.dropped_seq) <= last_shared_seq(f) &&
+bool fork_both_may_have_touched(const struct fork *f, uint64_t key) {
+        const struct lineage *theirs = &f->theirs.state->lineage;
+        const bool they_touched = touches_after(&theirs->touches, key, f->shared_seq);
+
+        if (fork_touched(f, key))
+                return they_touched || !has_touches_after(theirs, f->shared_seq);
+        return they_touched && !has_touches_after(&f->ours.state->lineage, last_shared_seq(f));
+}
+
+bool fork_tracks(const struct fork *f, const struct attr *attr) {
+        return has_touches_after(&f->ours.state->lineage, last_shared_seq(f)) &&
                (attr->ino < f->ours.first_ino ||
                 (S_ISDIR(attr->mode) && attr->ino < f->shared_ino));
 }

@@ -64,6 +64,9 @@ bool fork_they_touched(const struct fork *f, uint64_t key);
 bool fork_they_left_name(const struct fork *f, uint64_t key, const struct attr *attr);
 /* Whether we touched this name or inode since the fork (core/touches.h). */
 bool fork_touched(const struct fork *f, uint64_t key);
+/* Whether both sides touched this name or inode. If one has forgotten some of its touches, those of
+ * the other are enough. */
+bool fork_both_may_have_touched(const struct fork *f, uint64_t key);
 /* Whether fork_touched knows all that we did to this inode and its names. */
 bool fork_tracks(const struct fork *f, const struct attr *attr);
 /* Whether an inode of theirs may be older than the fork. Unlike shared_ino, this needs no shared

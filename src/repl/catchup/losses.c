@@ -6,6 +6,7 @@
 #include "fork.h"
 
 #include "core/rule.h"
+#include "unique_losses.h"
 
 #include <string.h>
 #include <sys/stat.h>
@@ -461,6 +462,7 @@ struct discarded *losses_find(const struct fork *f) {
                                    visit_theirs, &w);
         }
         name_hard_links(&w);
+        unique_losses_find(f, w.list);
         free(w.links);
         free(w.dirs);
         return w.list;

@@ -52,6 +52,9 @@ errint_t rule_text_violations(const struct tree *t, const char *text, rule_viola
 bool rule_exists(const struct tree *t, const char *name);
 typedef void (*rule_fn)(void *ctx, struct op_name name, const char *text, size_t len);
 void rule_each(const struct tree *t, rule_fn fn, void *ctx); /* in byte order of names */
+typedef void (*rule_dir_fn)(void *ctx, uint64_t dir);
+/* Each directory in which a `unique` line covers any names, once for each such pattern. */
+void rule_each_unique_dir(const struct tree *t, rule_dir_fn fn, void *ctx);
 
 /* --- for files that have a name on one node only, which apply does not see yet */
 

@@ -3,8 +3,10 @@
 
 #include "core/txn.h"
 
+struct tree;
 struct rule_shaper;
 struct rule_shaper *rule_shaper_new(void);
+struct rule_shaper *rule_shaper_of_tree(const struct tree *t); /* with a copy of its rules */
 void rule_shaper_free(struct rule_shaper *s);
 DEFINE_FREEP(rule_shaper_free, struct rule_shaper)
 
