@@ -51,25 +51,31 @@ static void hook_conflict(void *ctx, const struct engine_conflict *lost) {
 static void hook_keep_conflicts(void *ctx) {
         conflicts_write(((struct daemon *)ctx)->conflicts);
 }
-static errint_t back_up_tree(struct daemon *d, struct position pos, enum save_backup backup) {
+static void back_up_tree(struct daemon *d, struct position pos) {
         const char *db = d->options->db.text;
-
-        if (backup == SAVE_NO_BACKUP)
-                return 0;
         errint_t r = discarded_tree_save(db, d->state, pos);
-        if (r < 0) /* the status has the error, but not this path */
-                log_warning("cannot back up this node's tree in %s" DISCARDED_SUFFIX ": %s", db, strerror(-r));
-        return backup == SAVE_BACKUP_REQUIRED ? r : 0;
-}
-static errint_t hook_save_discarded(void *ctx, const struct discarded *list, enum save_backup backup) {
-        struct daemon *d = ctx;
-        errint_t r = back_up_tree(d, list->pos, backup);
 
-        if (r == 0)
-                r = conflict_dir_save(d->options->db.text, list);
+        if (r < 0)
+                log_warning("cannot back up this node's tree in %s" DISCARDED_SUFFIX ": %s; its changes are saved as conflict records", db,
+                            strerror(-r));
+}
+static errint_t hook_save_discarded(void *ctx, const struct discarded *list, bool backup) {
+        struct daemon *d = ctx;
+        errint_t r = conflict_dir_save(d->options->db.text, list);
+
+        if (r == 0 && backup)
+                back_up_tree(d, list->pos);
         conflict_alarm_set_unsaved(d->admin.alarm, r < 0 ? list->n : 0);
         waker_wake(d->wake);
         return r;
+}
+static void hook_remove_backup(void *ctx, struct position pos) {
+        const char *db = ((struct daemon *)ctx)->options->db.text;
+
+        if (discarded_tree_remove(db, pos))
+                log_warning("removed the new backup in %s" DISCARDED_SUFFIX " to make room for the cluster's tree; this node's changes are "
+                            "saved as conflict records",
+                            db);
 }
 static errint_t hook_rebuild(void *ctx, const struct engine_rebuild *what, struct store **ret) {
         return healer_rebuild(((struct daemon *)ctx)->healer, what, ret);
@@ -197,6 +203,7 @@ void daemon_set_hooks(struct daemon *d) {
                                                            .conflict = hook_conflict,
                                                            .keep_conflicts = hook_keep_conflicts,
                                                            .save_discarded = hook_save_discarded,
+                                                           .remove_backup = hook_remove_backup,
                                                            .rebuild = hook_rebuild,
                                                            .changed = hook_changed,
                                                            .invalidate = hook_invalidate,

@@ -63,6 +63,26 @@ char *discarded_tree_newest(const char *db) {
         return list->len > 0 ? xstrdup(g_array_index(list, struct found, 0).path) : NULL;
 }
 
+static char *name_prefix(struct position pos) {
+        return g_strdup_printf("%" PRIu64 "-%" PRIu64 "-", pos.epoch, pos.seq);
+}
+
+bool discarded_tree_remove(const char *db, struct position pos) {
+        DISK_WAIT();
+        g_autofree char *directory = g_strconcat(db, DISCARDED_SUFFIX, nullptr);
+        g_autofree char *prefix = name_prefix(pos);
+        g_autoptr(GArray) list = list_backups(directory);
+
+        for (guint i = 0; i < list->len; i++) {
+                const char *path = g_array_index(list, struct found, i).path;
+                if (!g_str_has_prefix(strrchr(path, '/') + 1, prefix) || unlink(path) < 0)
+                        continue;
+                (void)io_flush_parent(AT_FDCWD, path); /* it only frees the blocks sooner */
+                return true;
+        }
+        return false;
+}
+
 /* A clock that was set back must not make the new one look old. */
 static void remove_oldest(const char *directory, const char *new_name) {
         DISK_WAIT();
@@ -156,9 +176,9 @@ static errint_t save_image(const char *directory, struct image *image) {
         image_info(image, &info);
         image_skip_holes(image);
         info.bytes -= info.holes;
+        g_autofree char *prefix = name_prefix(info.pos);
         g_autofree char *name =
-                g_strdup_printf("%" PRIu64 "-%" PRIu64 "-%08" PRIx32 FILE_SUFFIX, info.pos.epoch,
-                                info.pos.seq, (uint32_t)info.digest.lo);
+                g_strdup_printf("%s%08" PRIx32 FILE_SUFFIX, prefix, (uint32_t)info.digest.lo);
         errint_t r = begin_file(&f, dir, name);
         if (r == -EEXIST)
                 return 0;

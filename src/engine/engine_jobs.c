@@ -95,7 +95,11 @@ static errint_t replace_run(struct engine *e, struct store_job *job) {
                 return 0;
         const struct state *state = shared_state_read(e->config.state);
         job->seq = state->pos.seq;
-        return store->ops->replace(store, state, job->adopted, replace_captured, e);
+        const errint_t r = store->ops->replace(store, state, job->adopted, replace_captured, e);
+        if (disk_is_full(r) && e->store_work.backed_up.seq > 0 && e->hooks.remove_backup)
+                e->hooks.remove_backup(e->hooks.ctx, e->store_work.backed_up);
+        e->store_work.backed_up = (struct position){};
+        return r;
 }
 
 static errint_t keep_run(struct engine *e, struct store_job *job) {
@@ -139,7 +143,10 @@ static errint_t save_run(struct engine *e, struct store_job *job) {
         if (!e->hooks.save_discarded)
                 return -ENOSYS;
         const bool alarms = expendable_keep_quietly(e->config.state, e->lazy.paths, job->discarded);
-        return e->hooks.save_discarded(e->hooks.ctx, job->discarded, alarms ? job->backup : SAVE_NO_BACKUP);
+        const bool backup = alarms && job->backup;
+        if (backup)
+                e->store_work.backed_up = job->discarded->pos;
+        return e->hooks.save_discarded(e->hooks.ctx, job->discarded, backup);
 }
 
 static void save_done(struct engine *e, struct store_job *job, errint_t error) {

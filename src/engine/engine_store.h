@@ -36,7 +36,7 @@ struct store_job {
         uint64_t tag; /* replace: the serial of its invalidation; save: the machine's */
         struct store *rebuilt;
         struct discarded *discarded;  /* save */
-        enum save_backup backup;      /* save */
+        bool backup;                  /* save */
         uint8_t note[REPL_NOTE_SIZE]; /* note */
         bool flush;                   /* note */
         struct waiter *waiters;       /* checkpoint, set_level, found */
@@ -59,6 +59,8 @@ struct store_work {
         uint64_t flush_ns;      /* and how long it took */
 
         struct work_queue *database_jobs; /* the store's thread's own; NULL when that has ended */
+        struct position
+                backed_up; /* likewise: of the tree that is about to be replaced, or zeros */
 
         /* The runner's own: a job with is_database_work was started, and `done` is still to come.
          */

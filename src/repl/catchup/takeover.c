@@ -70,21 +70,14 @@ static void mark_built(struct repl *r) {
         catchup_step(r);
 }
 
-static enum save_backup backup_for(const struct repl *r, const struct fork *f) {
-        const struct change_id acked = election_acked(r);
-
-        if (r->healing || only_recent_differ(r, f))
-                return SAVE_NO_BACKUP;
-        return fork_lookup(f, &acked) == LINEAGE_LACKS ? SAVE_BACKUP_REQUIRED : SAVE_BACKUP_WANTED;
-}
-
 void takeover_begin(struct repl *r) {
         struct catchup *c = r->catchup;
         CLEANUP(fork_done) struct fork f;
 
         fork_find(r->state, &c->built, healing_is_incomplete(r), &f);
         healing_adjust_fork(r, &f);
-        const enum save_backup backup = backup_for(r, &f);
+        /* Not of a damaged tree, nor for the last operations, which never became stable. */
+        const bool backup = !r->healing && !only_recent_differ(r, &f);
         c->lost_ino = conflict_first_ino(r, &c->built);
         if (only_recent_differ(r, &f)) {
                 narrow_to_recent(r, &f);
@@ -122,8 +115,8 @@ void catchup_saved(struct repl *r, const struct repl_event *ev) {
         }
         c->save_failed = true;
         repl_set_reason(r,
-                        "cannot save the changes that the cluster lacks, with a backup of this "
-                        "node's tree: %s; free space on, or repair, the database's disk",
+                        "cannot save the changes that the cluster lacks: %s; free space in, or "
+                        "repair, the conflicts directory beside the database",
                         ev->saved.error);
         request_refuse(r, REFUSE_ALL, r->reason);
         c->faults++;

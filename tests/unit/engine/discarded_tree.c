@@ -73,6 +73,16 @@ START_TEST(only_a_few_stay) {
 }
 END_TEST
 
+START_TEST(only_the_named_one_is_removed) {
+        set_up();
+        ck_assert_int_eq(save_at(7), 0);
+        ck_assert_int_eq(save_at(70), 0);
+        ck_assert(discarded_tree_remove(db, (struct position){2, 7}));
+        ck_assert(!discarded_tree_remove(db, (struct position){2, 7}));
+        ck_assert_uint_eq(tear_down(), 1);
+}
+END_TEST
+
 START_TEST(an_abandoned_takeover_saves_nothing) {
         set_up();
         ck_assert_int_eq(discarded_tree_save(db, state, (struct position){2, 9}), 0);
@@ -92,7 +102,8 @@ END_TEST
 
 static Suite *suite(void) {
         const TTest *tests[] = {the_same_tree_is_written_once, only_a_few_stay,
-                                an_abandoned_takeover_saves_nothing, a_failure_is_returned};
+                                only_the_named_one_is_removed, an_abandoned_takeover_saves_nothing,
+                                a_failure_is_returned};
 
         return suite_of("discarded_tree", tests, ARRAY_LEN(tests));
 }
