@@ -96,17 +96,31 @@ static enum changed_since ask_lineage(const struct later *l, const char *path,
 }
 
 /* The history may know the state that the node has taken over by a later epoch. */
-static struct position in_history(const struct later *l, struct position of_survivor) {
+static const struct history_gap *takeover_at(const struct later *l, struct position of_survivor) {
         for (const struct history_gap *g = l->span.gaps; g < l->span.gaps + l->span.n_gaps; g++)
                 if (!g->patterns[0] && history_ends_at(g->to.pos, of_survivor))
-                        return g->to.pos;
-        return of_survivor;
+                        return g;
+        return NULL;
+}
+
+/* A takeover that was interrupted after it had saved the record is repeated with a later state. The
+ * history then never had the record's base, and what follows that number are the lost changes. */
+static const struct history_gap *repeated_takeover(const struct later *l,
+                                                   const struct conflict_record *r) {
+        if (r->sources || r->base.requested.sec != 0 || takeover_at(l, r->base.pos) ||
+            position_cmp(l->span.begin.pos, r->item.pos) > 0)
+                return NULL;
+        for (const struct history_gap *g = l->span.gaps; g < l->span.gaps + l->span.n_gaps; g++)
+                if (!g->patterns[0] && position_cmp(g->from.pos, r->item.pos) >= 0)
+                        return g->to.pos.seq > r->base.pos.seq ? g : NULL;
+        return NULL;
 }
 
 static const struct comparison *compare_with(struct later *l, struct position since) {
+        const struct history_gap *takeover = takeover_at(l, since);
         char text[POSITION_TEXT];
 
-        position_text(in_history(l, since), text);
+        position_text(takeover ? takeover->to.pos : since, text);
         struct comparison *c = g_hash_table_lookup(l->comparisons, text);
         if (c)
                 return c;
@@ -121,7 +135,9 @@ static const struct comparison *compare_with(struct later *l, struct position si
         return c;
 }
 
-static enum later_change after_position(struct later *l, const char *path, struct position since) {
+/* `unseen` is NULL, or the gap in which `since` lies. Only the lineage knows the rest of that. */
+static enum later_change after_position(struct later *l, const char *path, struct position since,
+                                        const struct history_gap *unseen) {
         const enum changed_since lineage = ask_lineage(l, path, since);
 
         if (lineage == SINCE_CHANGED)
@@ -129,8 +145,9 @@ static enum later_change after_position(struct later *l, const char *path, struc
         /* Settings have no versions, and a comparison may list its top without any. */
         if (path[0] != '/' || !path[1])
                 return lineage == SINCE_UNCHANGED ? LATER_NONE : LATER_UNKNOWN;
-        const struct comparison *c = compare_with(l, since);
-        const bool recorded = c->changes && !history_excludes(c->session.exclude, path) &&
+        const struct comparison *c = compare_with(l, unseen ? unseen->to.pos : since);
+        const bool recorded = c->changes && !unseen &&
+                              !history_excludes(c->session.exclude, path) &&
                               !session_excluded_since(&c->session, path);
         if (c->changes && g_tree_lookup(c->changes, path))
                 return LATER_CHANGED;
@@ -219,12 +236,13 @@ static enum later_change without_base(struct later *l, const struct conflict_rec
                                       const char *path) {
         /* The position of a failed request is one of the surviving history. */
         if (r->sources || (r->item.operation == OP_TXN && r->item.has_caller))
-                return after_position(l, path, r->item.pos);
+                return after_position(l, path, r->item.pos, NULL);
         const struct history_gap *takeover = find_takeover(l, r->item.pos);
         if (takeover)
-                return after_position(l, path, takeover->to.pos);
+                return after_position(l, path, takeover->to.pos, NULL);
         /* The sides met in a later epoch, but the winner's own change may be in one too. */
-        const enum later_change change = after_position(l, path, end_of_epoch(r->item.pos.epoch));
+        const enum later_change change =
+                after_position(l, path, end_of_epoch(r->item.pos.epoch), NULL);
         return change == LATER_CHANGED && r->item.contested ? LATER_UNKNOWN : change;
 }
 
@@ -234,7 +252,8 @@ static enum later_change of_path(struct later *l, const struct conflict_record *
                                  const char *path) {
         if (r->base.pos.epoch == 0)
                 return without_base(l, r, path);
-        const enum later_change change = after_position(l, path, r->base.pos);
+        const enum later_change change =
+                after_position(l, path, r->base.pos, repeated_takeover(l, r));
         if (change == LATER_CHANGED || r->base.requested.sec == 0)
                 return change;
         const enum later_change earlier = during_outage(l, r, path);
