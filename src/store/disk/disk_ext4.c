@@ -4,12 +4,14 @@
 #include <glib.h>
 #include <linux/capability.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 /* What the kernel keeps for itself by default: 2 %, up to this many clusters. */
 #define KERNEL_SHARE        50u
 #define KERNEL_CLUSTERS_MAX 4096u
+#define CLUSTER_BLOCKS_MAX  (1u << 20)
 
 errint_t disk_ext4_read(const char *path, const char *name, char *ret, size_t size) {
         char device[DISK_SYS_PATH], queue[DISK_SYS_PATH];
@@ -60,12 +62,36 @@ bool disk_ext4_grants_reserve(const struct disk_mount *mount) {
         return geteuid() == id_option(mount, ",resuid=") || has_sys_resource();
 }
 
+/* Above 1 with bigalloc. Only the superblock says so, which the daemon cannot read. But it is a
+ * power of two that divides the size of the filesystem and what each inode takes. If the result is
+ * too high, the caller counts less of the reserve. */
+static uint64_t blocks_per_cluster(const char *path, const struct statvfs *vfs) {
+        cleanup_free char *at = realpath(path, nullptr);
+        uint64_t multiples = vfs->f_blocks | CLUSTER_BLOCKS_MAX;
+        struct stat own, st;
+
+        if (!at || stat(at, &own) < 0)
+                return 1;
+        for (st = own; st.st_dev == own.st_dev && multiples % 2 == 0;) {
+                if (S_ISDIR(st.st_mode)) /* the size of a file changes too often */
+                        multiples |= (uint64_t)st.st_blocks * S_BLKSIZE / vfs->f_bsize;
+                char *slash = strrchr(at, '/');
+                if (!slash)
+                        break;
+                *slash = '\0';
+                if (stat(slash == at ? "/" : at, &st) < 0)
+                        break;
+        }
+        return multiples & -multiples;
+}
+
 uint64_t disk_ext4_free_blocks(const char *path, const struct statvfs *vfs) {
-        uint64_t kept = MIN_OF((uint64_t)vfs->f_blocks / KERNEL_SHARE, KERNEL_CLUSTERS_MAX);
+        const uint64_t cluster = blocks_per_cluster(path, vfs);
+        uint64_t kept = MIN_OF(vfs->f_blocks / KERNEL_SHARE, KERNEL_CLUSTERS_MAX * cluster);
         char text[32];
 
         if (disk_ext4_read(path, "reserved_clusters", text, sizeof(text)) == 0)
-                kept = strtoull(text, NULL, 10);
+                kept = strtoull(text, NULL, 10) * cluster;
         if (vfs->f_bfree < vfs->f_bavail + kept)
                 return vfs->f_bavail;
         return vfs->f_bfree - kept;

@@ -119,6 +119,19 @@ def reserved_blocks_count_if_the_kernel_gives_them(t):
 
 
 @test
+def the_kernels_own_clusters_are_no_room(t):
+    """With bigalloc, each of them has many blocks."""
+    image = t.image(size=4096 * MIB, mkfs_options=('-b', '4096', '-O', 'bigalloc', '-C', '65536'))
+    d = t.daemon(db=image.directory + '/tree.db', options=SMALL_LOG)
+    for _ in range(5):
+        (d.mnt / 'edited').write_bytes(os.urandom(100 * KIB))
+    d.sync(checkpoint=True)
+    leave_free(d.db.parent)
+    fails(errno.ENOSPC, (d.mnt / 'new').write_bytes, os.urandom(12 * MIB))
+    eq(d.counters()['history_pruned_by_size'], 0, 'versions that were pruned in vain')
+
+
+@test
 def a_start_fills_the_holes_of_a_sparse_copy(t):
     d = on_disk(t)
     (d.mnt / 'status').write_text('in the log')
