@@ -82,6 +82,22 @@ def another_file_takes_effect_even_if_it_has_the_same_bytes(t):
 
 
 @test
+def a_copy_that_is_moved_over_a_running_host_is_kept(t):
+    host = started_host(t)
+    wanted = []
+    for number in 1, 2:
+        wanted.append(save(host, number))
+        host.write('user.cfg', 'acknowledged')
+        host.run('sh', '-ec', f'mv {SAVED} {STATE}/new; mv {STATE}/new {DATABASE}')
+        host.stop()
+        eq(f'is kept as {DATABASE}-displaced-{number}' in host.log(), True, host.log())
+        eq((PLACED in start(host), (host.tree / 'user.cfg').read_text()), (False, 'acknowledged'))
+    for number in 1, 2:
+        host.stop()
+        restore(host, f'mv {DATABASE}-displaced-{number} {DATABASE}', wanted[number - 1])
+
+
+@test
 def a_crash_drops_nothing_whatever_happens_to_times_and_places(t):
     host = started_host(t)
     for number, command in enumerate((

@@ -15,12 +15,15 @@
  * - A crash leaves either the old files with the mark, or a repair that the next start completes.
  * - Rows of the history that cannot be read are left out.
  *
+ * A file that has taken the database's name gets a second one before step 5 (displaced.h).
+ *
  * An erasure takes the same steps after a checkpoint. The old files are sound, so it needs no mark,
  * and a failure up to step 3 does no harm. A later one makes the store damaged. The second half of
  * the new database id is a hash of the last request to forget, so the commit that removes the old
  * files also records that they are gone. */
 #include "base/hold.h"
 #include "content/content_move.h"
+#include "displaced.h"
 #include "file_watch.h"
 #include "history/repair/history_move.h"
 #include "home/home_move.h"
@@ -239,12 +242,25 @@ static errint_t checkpoint(struct sqlite_store *s, enum store_checkpoint_kind ki
         return r < 0 ? r : store_checkpoint_run(&s->base);
 }
 
+/* Somebody who has moved a backup to the database's name may have no other copy of it. */
+static void keep_displaced(struct sqlite_store *s) {
+        if (!s->scrub->watch || s->scrub->committed ||
+            file_watch_check(s->scrub->watch, WATCH_DATABASE, &(uint64_t){}) != -ESTALE)
+                return;
+        g_autofree char *kept = displaced_keep(s->path);
+        if (kept)
+                log_warning("store: the file that was put at %s has no effect, and is kept as %s; "
+                            "to restore it, stop the daemon first",
+                            s->path, kept);
+}
+
 static errint_t switch_names(struct sqlite_store *s, struct scrub_findings *ret_findings) {
         struct store_memory_access *memory = &s->scrub->memory;
         const struct scrub_expectation expected = {state_digest(memory->hold(memory->ctx)), memory};
 
         memory->release(memory->ctx);
         HOLD(&s->home_lock);
+        keep_displaced(s);
         errint_t r = exchange_commit(s->disk, s->path, EXCHANGE_REPAIR, &expected, ret_findings);
         cleanup_free char *located =
                 exchange_locate(s->disk, s->path, ""); /* even after an error */

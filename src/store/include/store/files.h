@@ -14,6 +14,7 @@
 #define REPAIR_SUFFIX                                                                              \
         "-repair" /* alone, or followed by the suffix of the file that it replaces                 \
                    */
+#define DISPLACED_SUFFIX "-displaced-" /* and a number; it is no file of the database */
 #define REPAIRED_SUFFIX  "-repaired"
 #define REPAIRS_SUFFIX   "-repairs"
 #define ASIDE_SUFFIX     "-aside"     /* a directory: store/exchange.h */
