@@ -7,7 +7,8 @@ import signal
 import subprocess
 
 import faults
-from copies import HURRY, STATE, checkpoints, copy, files, is_fresh, put, start_with, text
+from copies import (HURRY, STATE, checkpoints, copy, counter, files, is_fresh, put, start_with,
+                    text)
 from daemon import BIN, wait_until
 from filler import leave_free, release, runaway_writer
 from harness import at_most, eq, test
@@ -115,13 +116,70 @@ def a_slow_dump_that_succeeds_restores(t):
     eq(len(files(host)), 300, 'restored files')
 
 
-@test(programs=('sqlite3',))
-def a_reader_that_never_ends_holds_up_neither_writes_nor_the_stop(t):
-    host = started_host(t)
+@contextlib.contextmanager
+def endless_reader(host):
     with subprocess.Popen([*host.prefix, 'sqlite3', DATABASE], text=True, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE) as shell:
         print('BEGIN; SELECT count(*) FROM meta;', file=shell.stdin, flush=True)
         eq(shell.stdout.readline(), '1\n')
+        yield
+
+
+@contextlib.contextmanager
+def slow_dump(host):
+    """It stands still among the rows of the tree, and is loaded into SAVED at the end."""
+    for n in range(300):
+        host.write(f'{n}.conf', text(n, 400))
+    host.coterie('sync', '--checkpoint')
+    with subprocess.Popen([*host.prefix, 'sqlite3', DATABASE, '.dump'],
+                          stdout=subprocess.PIPE) as reader:
+        begin = reader.stdout.read(60000)
+        yield
+        host.path('/run/dump.sql').write_bytes(begin + reader.stdout.read())
+    host.run('sh', '-c', f'rm -f {SAVED}; sqlite3 {SAVED} </run/dump.sql')
+
+
+@test(programs=('sqlite3',))
+def a_dump_that_a_restart_has_torn_is_refused(t):
+    host = started_host(t)
+    with slow_dump(host):
+        edit(host, '299.conf', 'changed')
+        host.coterie('restart', '--within', '20s')
+    eq(host.coterie('check', SAVED, check=False).returncode, 1)
+    host.stop()
+    put(host, host.path(SAVED).read_bytes(), wipe=True)
+    eq(host.start('-l', check=False).returncode, 1)
+
+
+@test(programs=('sqlite3',))
+def a_dump_outlasts_restarts_while_nothing_changes(t):
+    host = started_host(t)
+    with slow_dump(host):
+        host.coterie('restart')
+        wait_until(lambda: counter(host, 'refreshes') > 0, PATIENCE, 'the refresh')
+    host.coterie('check', SAVED)
+    with slow_dump(host):
+        host.stop()
+        start_with(host, '')
+        wait_until(lambda: counter(host, 'refreshes') > 0, PATIENCE, 'the refresh')
+    host.coterie('check', SAVED)
+
+
+@test(programs=('sqlite3',))
+def a_reader_that_never_ends_spoils_no_other_copy(t):
+    """Neither of these changes fits into the tail."""
+    host = started_host(t)
+    with endless_reader(host):
+        host.coterie('set', 'history_versions_max=77')
+        edit(host, 'user.cfg', 'after a setting')
+        for number in range(6):
+            edit(host, f'{number}.conf', text(number, 400 * KIB))
+
+
+@test(programs=('sqlite3',))
+def a_reader_that_never_ends_holds_up_neither_writes_nor_the_stop(t):
+    host = started_host(t)
+    with endless_reader(host):
         for size, count in (MIB, 160), (2000, 4500):  # too much for the content file; for the log
             before = checkpoints(host)
             for number in range(count):

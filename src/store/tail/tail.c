@@ -88,10 +88,16 @@ static errint_t blank_unmarked(struct sqlite_store *s, const struct home_tail *t
 
 /* --- checkpoints */
 
+/* Every copy is then refused, also the one that a reader is making. */
+static bool is_stuck(struct sqlite_store *s) {
+        HOLD(&s->lock);
+        return s->copy.phase == COPY_STUCK;
+}
+
 bool tail_yields_to_readers(struct sqlite_store *s) {
         const uint64_t replaced = content_dead_bytes(s->content) + history_backlog(s->history).kept;
 
-        if (s->capture.kind != CHECKPOINT_NORMAL || replaced > REPLACED_MAX)
+        if (s->capture.kind != CHECKPOINT_NORMAL || replaced > REPLACED_MAX || is_stuck(s))
                 return false;
         return !store_needs_checkpoint(s, 0) && !store_must_wait(&s->base);
 }

@@ -30,7 +30,8 @@ void tail_done(struct tail *t);
 
 /* --- For checkpoints, under home_lock. */
 
-/* True: nothing waits for the running checkpoint, so it must not tear what sqlite3 reads. */
+/* True: neither writes nor copies need the running checkpoint, so it must not tear what sqlite3
+ * reads. */
 bool tail_yields_to_readers(struct sqlite_store *s);
 /* In the transaction that commits `meta`. */
 errint_t tail_empty(struct home *h, const struct home_meta *meta);

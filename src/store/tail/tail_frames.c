@@ -227,7 +227,7 @@ errint_t tail_each_frame(const struct home_tail *tail, const struct tail_base *b
                 return -EBADMSG;
         if (!has_head || h.version == 1)
                 return tail_v1_each_frame(tail->data, base, fn, ctx);
-        if (tail_header_is_later(&h, base))
+        if (tail_header_is_later(&h, base) && h.history != base->history)
                 return -EBADMSG;
         if (h.frame.number == TAIL_EMPTY || h.history != base->history)
                 return 0;

@@ -15,8 +15,9 @@
  * - The next cell has a mark with another tag. Its frame was not written, or not completely, and
  * the state before it counts.
  * - The next cell has a wrong checksum, and no such mark. It is damaged, and the copy is refused.
- * - A frame follows one that is missing, or the head has a later generation than the tables. The
- *   copy then lacks changes of unknown age, and is refused. */
+ * - A frame follows one that is missing, or the head has a later generation and another history
+ *   than the tables. The copy then lacks changes of unknown age, and is refused. A start raises the
+ *   generation too, but leaves the tables' tree as it is. */
 #pragma once
 
 #include "home/home_tail.h"
