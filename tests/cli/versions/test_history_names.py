@@ -1,27 +1,10 @@
 """A flood of unique names: what it writes, and that each of its versions is still found."""
-import contextlib
-import os
 import random
-import sqlite3
 
+from floods import BATCH, check_health, flooded, format_of, sql
 from harness import at_least, at_most, eq, test
-from history_queries import history, now, shown
+from history_queries import history, shown
 from versions import listing, refused
-
-BATCH = 1000
-
-
-def check_health(d, count):
-    """Returns the path of the last check, and a position at which it had its content."""
-    for number in range(count):
-        path = d.mnt / f'health/tmp.{random.getrandbits(48):012x}'
-        fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-        os.write(fd, b'ok\n')
-        os.close(fd)
-        at = now(d) if number == count - 1 else None
-        path.unlink()
-    d.sync(checkpoint=True)
-    return path, at
 
 
 def bytes_per_check(d):
@@ -32,21 +15,6 @@ def bytes_per_check(d):
     before = written()
     check_health(d, BATCH)
     return (written() - before) / BATCH
-
-
-def sql(d, statement, *values):
-    with contextlib.closing(sqlite3.connect(d.db)) as db, db:
-        return db.execute(statement, values).fetchall()
-
-
-def format_of(d):
-    return sql(d, "SELECT data FROM history_paths WHERE path = x''")[0][0][4]
-
-
-def flooded(t):
-    d = t.daemon()
-    (d.mnt / 'health').mkdir()
-    return d, [check_health(d, BATCH) for _ in range(4)]
 
 
 @test

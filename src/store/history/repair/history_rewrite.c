@@ -195,6 +195,14 @@ errint_t history_examine(struct history *h, bool suspect) {
         return 0;
 }
 
+/* Sound tables stay in use. While a salvage is pending, readers fail, and a checkpoint that cannot
+ * write it drops all versions. */
+static void cancel_downgrade(struct history *h, bool was_damaged) {
+        h->avoids_segments = false;
+        if (!was_damaged && h->salvage && h->salvage->faults == 0)
+                g_clear_pointer(&h->salvage, history_scan_free);
+}
+
 errint_t history_downgrade(struct history *h) {
         struct history_meta meta;
 
@@ -205,10 +213,15 @@ errint_t history_downgrade(struct history *h) {
         errint_t r = history_db_get_meta(h->config.home, &meta);
         if (r == -ENOENT || (r == 0 && !meta.has_segments))
                 return 0;
+        const bool was_damaged = history_needs_rewrite(h);
         r = h->config.repair(h->config.ctx);
         if (r == 0)
                 r = history_db_get_meta(h->config.home, &meta);
-        return r == 0 && meta.has_segments ? -EAGAIN : r;
+        if (r == 0 && meta.has_segments)
+                r = -EAGAIN;
+        if (r < 0)
+                cancel_downgrade(h, was_damaged);
+        return r;
 }
 
 bool history_needs_rewrite(const struct history *h) {
