@@ -241,9 +241,9 @@ void print_row(const struct cli *cli, const struct row *row) {
                 cli_print_json(o);
                 return;
         }
-        char position[POSITION_TEXT];
-        position_text(x->pos, position);
-        (void)printf("id         %s\nposition   %s\n", row->id, position);
+        char position[LISTED_POSITION_TEXT];
+        (void)printf("id         %s\nposition   %s\n", row->id,
+                     listed_position(x->pos, POSITION_IN_WORDS, position));
         (void)printf("kept       %s\npath       %s\noperation  %s\nstate      %s\n",
                      listed_time(row->record->saved.sec, saved), paths, op_kind_text(x->operation),
                      what);

@@ -150,7 +150,7 @@ def positions_have_one_form_on_a_terminal(t):
             assert re.search(f'position +{form}, ', text), text
     d = t.daemon()
     check(r'epoch \d+, sequence \d+', 'status')
-    check(r'\d+\.\d+', 'backup', '--replace', t.dir / 'backup')
+    check(r'\(\d+, \d+\)', 'backup', '--replace', t.dir / 'backup')
     d.stop()
     check(r'\(\d+, \d+\)', 'check', d.db)
 

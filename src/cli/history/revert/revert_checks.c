@@ -7,6 +7,8 @@
 #include "common/consent.h"
 #include "txn/read_only.h"
 
+#include <unistd.h>
+
 #define VERSIONS_PER_PATH 3u /* that the steps may add: a rename away, one back, and the rest */
 #define SMALL_SHARE       8u /* of history_bytes_max */
 
@@ -104,7 +106,9 @@ static int check_whole_saves(struct revert *r) {
 static void note_losses(const struct revert *r) {
         cleanup_free char *shown = session_shown(r->session, r->session->path);
 
-        if (!r->request->only && !r->request->confirmed && restoration_empties(&r->restoration))
+        /* Cron would mail it, although the revert has done what was asked. */
+        if (!r->request->only && !r->request->confirmed && isatty(STDERR_FILENO) &&
+            restoration_empties(&r->restoration))
                 (void)cli_fail(r->cli, 0,
                                "%s had no files at that time, so this deletes all of them", shown);
         if (!r->request->listed)
