@@ -73,7 +73,10 @@ static void run_metrics(struct ctl_call *c) {
 
 static void checkpoint_done(void *ctx, errint_t error) {
         struct ctl_call *c = ctx;
-        if (error < 0)
+        if (error == -EBUSY) /* the client asks again */
+                ctl_call_fail(c, CTL_CONDITION, "the changes are on disk, but not checkpointed: another program, such as sqlite3, is "
+                              "reading the database; end it, or raise --timeout");
+        else if (error < 0)
                 cluster_fail_call(targets_of(c)->cluster, c, error, "checkpoint");
         else
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);

@@ -46,7 +46,14 @@ static void wait_again(struct engine *e, struct waiter *waiters) {
 }
 
 static void postpone(struct engine *e, struct waiter *waiters) {
-        wait_again(e, waiters);
+        while (waiters) {
+                struct waiter *w = waiters;
+                waiters = steal_pointer(&w->next);
+                if (w->yields)
+                        waiters_done(w, -EBUSY);
+                else
+                        wait_again(e, w);
+        }
         if (!e->checkpoints.reader_told)
                 log_notice("store: a checkpoint waits for another program that is reading the "
                            "database");
@@ -235,6 +242,13 @@ static void checkpoint_call(struct engine *e, void *ctx) {
 
 void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx) {
         engine_post_queued_call(e, checkpoint_call, waiter_new(done, ctx));
+}
+
+void checkpoints_try(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx) {
+        struct waiter *w = waiter_new(done, ctx);
+
+        w->yields = true;
+        engine_post_queued_call(e, checkpoint_call, w);
 }
 
 void engine_checkpoint_up_to(struct engine *e, uint64_t seq,

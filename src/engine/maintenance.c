@@ -80,5 +80,5 @@ void engine_checkpoint_and_prune(struct engine *e, void (*done)(void *ctx, errin
         struct pruning_call *call = NEW(struct pruning_call);
 
         *call = (struct pruning_call){e, waiter_new(done, ctx)};
-        engine_checkpoint(e, checkpoint_done, call);
+        checkpoints_try(e, checkpoint_done, call);
 }

@@ -102,7 +102,7 @@ def a_slow_dump_that_succeeds_restores(t):
         dump = reader.stdout.read(60000)
         host.write('299.conf', 'changed')
         before = checkpoints(host)
-        with host.spawn(BIN / 'coterie', 'sync', '--checkpoint') as checkpoint:
+        with host.spawn(BIN / 'coterie', '--timeout=1h', 'sync', '--checkpoint') as checkpoint:
             for name in '299.conf', '298.conf':  # other copies stay current meanwhile
                 edit(host, name, 'changed again')
             eq((checkpoints(host), checkpoint.poll()), (before, None))
@@ -163,6 +163,17 @@ def a_dump_outlasts_restarts_while_nothing_changes(t):
         start_with(host, '')
         wait_until(lambda: counter(host, 'refreshes') > 0, PATIENCE, 'the refresh')
     host.coterie('check', SAVED)
+
+
+@test(programs=('sqlite3',))
+def a_checkpoint_on_request_gives_up_on_a_reader_and_names_it(t):
+    host = started_host(t)
+    with endless_reader(host):
+        edit(host, 'user.cfg', 'changed')
+        done = host.coterie('--timeout=2s', 'sync', '--checkpoint', check=False)
+        eq((done.returncode, 'is reading' in done.stderr), (1, True), done.stderr)
+        host.coterie('sync')
+    host.coterie('sync', '--checkpoint')
 
 
 @test(programs=('sqlite3',))

@@ -1,8 +1,10 @@
 /* sync.c: `coterie sync`. */
+#include "base/env.h"
 #include "commands.h"
 #include "common/progress.h"
 
 #define STATUS_TIMEOUT_MS 500u
+#define RETRY_MS          250u
 
 struct syncing {
         const struct cli *cli;
@@ -34,6 +36,24 @@ static void describe_sync(void *ctx, char buf[PROGRESS_TOLD]) {
                 (void)snprintf(buf, PROGRESS_TOLD, "%s written to the database", bytes);
 }
 
+/* A checkpoint would tear what another program is reading, and that one may never finish. */
+static int ask_for_checkpoint(const struct cli *cli) {
+        const uint64_t began_ms = env_now_ms();
+
+        for (;;) {
+                struct cli_problem p =
+                        cli_try(cli, 2, (const char *const[]){"sync", "checkpoint"}, nullptr);
+                if (p.exit != CTL_CONDITION)
+                        return cli_tell(cli, p);
+                if (env_now_ms() - began_ms >= cli->timeout_ms) {
+                        p.exit = CTL_FAILED;
+                        return cli_tell(cli, p);
+                }
+                (void)cli_drop(p);
+                g_usleep(RETRY_MS * G_TIME_SPAN_MILLISECOND);
+        }
+}
+
 static int cli_sync(struct cli *cli) {
         struct syncing s = {.cli = cli};
         const bool checkpoint = arg_given(&cli->args, "--checkpoint");
@@ -46,8 +66,8 @@ static int cli_sync(struct cli *cli) {
                 s.checkpoint = checkpoint;
                 progress_ask(describe_sync, &s);
         }
-        int exit =
-                cli_ask(cli, checkpoint ? 2 : 1, (const char *const[]){"sync", "checkpoint"}, NULL);
+        int exit = checkpoint ? ask_for_checkpoint(cli)
+                              : cli_ask(cli, 1, (const char *const[]){"sync"}, NULL);
         progress_end();
         return exit != 0 ? exit
                          : cli_done(cli, "all changes are on disk%s",
