@@ -175,8 +175,10 @@ def services_need_no_corosync(net, one, two, three):
 def a_stopped_service_stays_stopped(net, one, two, three):
     units = ' '.join(UNITS.values())
     two.run('systemctl stop ' + units)
+    two.run('systemctl reset-failed ' + units, None)  # a unit fails if it is slow to stop
     deploy(one, 'second')
-    assert two.run('systemctl is-active ' + units, None) == 'inactive\n' * len(UNITS)
+    states = two.run('systemctl is-active ' + units, None)
+    assert states == 'inactive\n' * len(UNITS), two.run('systemctl status ' + units, None)
     two.run('postfix status', 1)
     two.run('systemctl start ' + units)
     check_answers('second', one, two, three)
