@@ -94,6 +94,12 @@ def symlinks_and_definitions_of_0_3_are_converted(net, *nodes):
     nodes[1].run('coterie service wait haproxy; coterie service adopt haproxy --all')
     for node in nodes:
         node.run(f'test ! -L /etc/haproxy; diff -r /etc/haproxy {TREE}/haproxy')
+        # As NEWS says. The old command would start a service that was stopped on purpose.
+        node.run('''cd /etc/coterie/services.d
+            sed -Ei '/^(check|reload|on_failure) /d' haproxy.conf
+            grep -E '^(check|standby|reload|health) ' \
+                /usr/share/doc/coterie/examples/haproxy.conf >>haproxy.conf
+            systemctl restart coterie-service''')
 
 
 @test
@@ -175,7 +181,6 @@ def services_need_no_corosync(net, one, two, three):
 def a_stopped_service_stays_stopped(net, one, two, three):
     units = ' '.join(UNITS.values())
     two.run('systemctl stop ' + units)
-    two.run('systemctl reset-failed ' + units, None)  # a unit fails if it is slow to stop
     deploy(one, 'second')
     states = two.run('systemctl is-active ' + units, None)
     assert states == 'inactive\n' * len(UNITS), two.run('systemctl status ' + units, None)
