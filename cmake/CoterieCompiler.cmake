@@ -51,3 +51,6 @@ if(COTERIE_SANITIZE)
   add_compile_options(-fsanitize=${COTERIE_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${COTERIE_SANITIZE})
 endif()
+
+# Packages of debug symbols need this, and not every compiler adds it by default.
+add_link_options(LINKER:--build-id)
