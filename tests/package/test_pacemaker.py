@@ -176,8 +176,10 @@ def a_node_is_added(net: Network, one: Node, *_: Node) -> None:
     one.run(f'useradd -r -u 701 dns; install -o dns -m 600 /dev/null {TREE}/key')
     four.run('useradd -r -u 701 smtp')
     PAGE['Add a node'].blocks[0][-1] += ' --yes'  # the reader answers on a terminal
+    PAGE['Add a node'].blocks[0][-2] += ' || coterie cluster add four --force'
     with undisturbed(net, 'cat nginx-events'):
-        assert 'dns on this node, smtp on four' in follow('Add a node', 1, one)
+        said = follow('Add a node', 1, one)
+        assert 'dns on this node, smtp on four' in said and 'nothing was changed' in said, said
         PAGE['Add a node'].run_quoted(one, 'pcs constraint delete web-not-on-four')
     assert 'smtp on four' in one.run('coterie doctor', 1)
     one.run(f'chown root {TREE}/key; coterie doctor')
