@@ -218,7 +218,8 @@ def a_replaced_node_is_named_and_adopted(net, one, two, _):
     three, = net.install('three')
     servers.install_services(three, net.work / 'packages')
     one.wait_writable(2)
-    one.run('coterie cluster add ' + three.address)
+    assert 'bind on this node' in one.run('coterie cluster add ' + three.address, 1)
+    one.run(f'coterie cluster add {three.address} --force')
     for node in (one, three):
         eventually(node, 'coterie doctor | grep three', 'coterie service adopt nginx')
     assert 'three' in one.run('coterie service wait nginx', 1)
