@@ -66,7 +66,7 @@ START_TEST(refused_with_its_cause) {
         ck_assert_ptr_nonnull(strstr(READ("a = \xe2\x80\x9c/x\xe2\x80\x9d\n"), "1: typographic quotes"));
         ck_assert_ptr_nonnull(strstr(READ("\xff\xfe"
                                           "a\0=\0"),
-                                     "1: the file contains a NUL byte; save it as UTF-8"));
+                                     "1: the file is in UTF-16; save it as UTF-8"));
         ck_assert_ptr_nonnull(strstr(READ("a\0=\0"), "1: the file contains a NUL byte"));
 }
 END_TEST
