@@ -11,6 +11,8 @@
 #include "core/discarded.h"
 #include "core/state.h"
 
+#define FIRST_COOKIE 2u /* of tree_readdir, behind "." and ".." */
+
 /* Changes of one writer that the other side lacks. */
 struct fork_span {
         uint64_t from_ns, to_ns;

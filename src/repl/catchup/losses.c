@@ -11,8 +11,6 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define FIRST_COOKIE 2u /* behind "." and ".." */
-
 /* A path, with what each side has there. */
 struct path_pair {
         size_t parent;    /* index into the walk's directories */

@@ -8,8 +8,6 @@
 #include <glib.h>
 #include <sys/stat.h>
 
-#define FIRST_COOKIE 2u /* behind "." and ".." */
-
 /* A directory that can hold unique names, in one of the two trees. */
 struct home {
         const struct tree *tree;
