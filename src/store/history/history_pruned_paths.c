@@ -5,6 +5,7 @@
 
 void pruned_paths_done(struct pruned_paths *f) {
         g_clear_pointer(&f->paths, g_hash_table_unref);
+        f->lacks_uncommitted = false;
 }
 
 void pruned_paths_set_empty(struct pruned_paths *f) {
@@ -31,8 +32,13 @@ errint_t pruned_paths_load(struct pruned_paths *f, struct home *home,
         return r;
 }
 
-void pruned_paths_begin(struct pruned_paths *f) {
-        f->transaction++;
+void pruned_paths_settle(struct pruned_paths *f) {
+        if (f->lacks_uncommitted)
+                pruned_paths_done(f);
+}
+
+void pruned_paths_committed(struct pruned_paths *f) {
+        f->lacks_uncommitted = false;
 }
 
 void pruned_paths_note_put(struct pruned_paths *f, const char *path,
@@ -43,13 +49,17 @@ void pruned_paths_note_put(struct pruned_paths *f, const char *path,
         if (g_hash_table_size(f->paths) == PATHS_MAX)
                 pruned_paths_done(f);
         else
-                g_hash_table_insert(f->paths, g_strdup(path), GUINT_TO_POINTER(f->transaction));
+                (void)g_hash_table_add(f->paths, g_strdup(path)); /* it is new */
 }
 
-/* A floor from an earlier transaction would come back if this one failed. */
 void pruned_paths_note_delete(struct pruned_paths *f, const char *path) {
-        if (f->paths && GPOINTER_TO_UINT(g_hash_table_lookup(f->paths, path)) == f->transaction)
-                (void)g_hash_table_remove(f->paths, path); /* it is there */
+        if (f->paths && g_hash_table_remove(f->paths, path))
+                f->lacks_uncommitted = true;
+}
+
+void pruned_paths_note_drop(struct pruned_paths *f) {
+        pruned_paths_set_empty(f);
+        f->lacks_uncommitted = true;
 }
 
 bool pruned_paths_list(const struct pruned_paths *f, const char *top, GPtrArray *paths) {

@@ -1,5 +1,6 @@
 /* history_maintain.c: pruning in steps. The stored usage must always equal a count of the tables,
  * also after a power cut while flushes run beside those steps. */
+#include "history/history_private.h"
 #include "history/prune/history_contents.h"
 #include "history/repair/history_scan.h"
 #include "simdisk.h"
@@ -147,6 +148,23 @@ static void random_round(struct rig *r) {
                 drop_some_labels(r);
 }
 
+/* The set in memory is the one that a pass over the rows gives. */
+static void assert_pruned_paths(struct rig *r) {
+        static struct history_entry entry;
+        g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(free);
+        CLEANUP(pruned_paths_done) struct pruned_paths stored = {};
+
+        MUST(pruned_paths_load(&stored, STORE_OF(r->store)->home, &entry));
+        if (!pruned_paths_list(&store_history(r->store)->pruned_paths, "/", kept)) {
+                MUST(pruned_paths_load(&store_history(r->store)->pruned_paths,
+                                       STORE_OF(r->store)->home, &entry));
+                return;
+        }
+        ck_assert_uint_eq(kept->len, g_hash_table_size(stored.paths));
+        for (guint i = 0; i < kept->len; i++)
+                ck_assert(g_hash_table_contains(stored.paths, kept->pdata[i]));
+}
+
 START_TEST(the_usage_follows_random_operations) {
         const char *seeds = getenv("COTERIE_SEEDS");
 
@@ -161,6 +179,7 @@ START_TEST(the_usage_follows_random_operations) {
                         random_round(&r);
                         (void)maintain(r.store);
                         ck_assert_uint_le(assert_sound(&r), 64 * KIB);
+                        assert_pruned_paths(&r);
                 }
                 ck_assert_uint_gt(metric_get(&r.metrics, METRIC_HISTORY_PRUNED_BY_SIZE), 0);
                 rig_done(&r);

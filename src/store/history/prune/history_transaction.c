@@ -6,6 +6,7 @@
 
 errint_t history_drop_tables(struct history *h) {
         survey_free(steal_pointer(&h->survey));
+        pruned_paths_note_drop(&h->pruned_paths);
         h->abandons = h->pages_damaged;
         return h->abandons ? history_db_abandon(h->config.home) : history_db_drop(h->config.home);
 }
@@ -35,7 +36,7 @@ struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose)
         history_trim_unpacked(h, 0);
         p->avoids_segments = h->avoids_segments;
         p->pruned_paths = &h->pruned_paths;
-        pruned_paths_begin(p->pruned_paths);
+        pruned_paths_settle(p->pruned_paths);
         h->purpose = purpose;
         h->stored_after = 0;
         h->maintenance_after = MAINTENANCE_NONE;

@@ -42,6 +42,7 @@ void search_want_pruned(struct history_search *s, struct position after) {
         search_want_all(s);
         s->wants = SEARCH_PRUNED;
         s->after = after;
+        pruned_paths_settle(set);
         /* The search would read all rows anyway, and it meets the same error. */
         if (!set->paths && !s->top[1] && s->end_id != 0)
                 (void)pruned_paths_load(set, s->rows->home, &s->entry);

@@ -388,6 +388,7 @@ void history_committed(struct history *h, uint64_t tick) {
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
         atomic_store(&h->stored, h->stored_after);
         atomic_store(&h->maintenance, h->maintenance_after);
+        pruned_paths_committed(&h->pruned_paths);
         prune_report(h);
         g_clear_pointer(&h->salvage, history_scan_free);
         h->abandoned = h->abandoned || h->abandons;
