@@ -61,6 +61,7 @@
         X(LOCAL_MODE_COUNTS, "local-mode-counts", "a tree from local mode can win against a cluster that has written")                     \
         X(ABSENCE_UNNOTICED, "absence-unnoticed", "only a round shows a daemon that it was cut off, and a paused one has none")            \
         X(FEWEST_EXTRA_VOTES, "fewest-extra-votes", "the fewest extra votes count, even if a returning node's old tree names them")        \
+        X(TOKENS_UNNOTED, "tokens-unnoted", "no member announces its highest lease token")                                                 \
         X(EXPELS_NEEDED, "expels-needed", "a member counts as needed only for its votes, and not for its tree")                            \
         X(NO_RISE, "no-rise", "requests are sent although the tree is at an older feature level")                                          \
         X(LOCK_RELEASED_TOO_EARLY, "lock-released-too-early", "locks of members that have not joined the epoch yet are released")

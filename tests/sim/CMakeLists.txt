@@ -13,8 +13,8 @@ file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 add_executable(coterie-sim ${sources})
 target_link_libraries(coterie-sim PRIVATE coterie_repl_variants coterie_store coterie_fs coterie_memstore coterie_simdisk coterie_reftree PkgConfig::GLIB)
 target_link_options(coterie-sim PRIVATE -Wl,--wrap=getrandom) # sim.c
-foreach(function IN ITEMS catchup_begin choose election_encode_info expel_delivered fork_add_overlays join_persisted order_part
-    repl_step request_adopted request_applied state_apply synced_min_acked synced_min_medium view_begin view_deliver view_quorum
+foreach(function IN ITEMS catchup_begin choose election_encode_info election_leased expel_delivered fork_add_overlays join_persisted
+    order_part repl_step request_adopted request_applied state_apply synced_min_acked synced_min_medium view_begin view_deliver view_quorum
     vouch_doubt wire_joined_encode)
   target_link_options(coterie-sim PRIVATE -Wl,--wrap=${function}) # wrapped_variants.c
 endforeach()
@@ -110,6 +110,11 @@ add_test(NAME sim.hosts COMMAND coterie-sim --cluster hosts --seed 1 --count 400
 set_tests_properties(sim.hosts PROPERTIES LABELS full)
 sim_long(hosts NIGHTLY 3000 SOAK 30000
   OPTIONS --cluster hosts --count)
+add_test(NAME sim.tokens COMMAND coterie-sim --tokens --cluster all --seed 1 --count 100 --keep-going)
+add_test(NAME sim.tokens_hosts COMMAND coterie-sim --tokens --cluster hosts --seed 1 --count 100 --keep-going)
+set_tests_properties(sim.tokens sim.tokens_hosts PROPERTIES LABELS full)
+sim_long(tokens NIGHTLY 1000 SOAK 10000
+  OPTIONS --tokens --cluster hosts --count)
 add_test(NAME sim.flood COMMAND coterie-sim --flood --faults none --ticks 7000 --count 6 --keep-going)
 add_test(NAME sim.many COMMAND coterie-sim --nodes 32 --store mem --ticks 8000)
 add_test(NAME sim.hung_disk COMMAND coterie-sim --hung-disk --store mem --ticks 14000 --count 30 --keep-going)

@@ -52,6 +52,10 @@ void driver_submit(struct node *x, const struct op *op, void (*done)(void *ctx, 
         submit_copy(x, (struct request){.kind = REQUEST_OPERATION, .ret_number = ret_number}, op, done, ctx, NULL);
 }
 
+void driver_barrier(struct node *x, void (*done)(void *ctx, const struct op_result *result), void *ctx) {
+        submit_copy(x, (struct request){.kind = REQUEST_BARRIER}, NULL, done, ctx, NULL);
+}
+
 /* The request layer is linked as it ships, so its broken variants change what it submits. */
 static void break_adoption(struct op *op) {
         if (repl_variant(VARIANT_TEMP_WITHOUT_BYTES) && op->adopt.how == ADOPT_RENAME)

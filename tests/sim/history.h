@@ -7,13 +7,14 @@
 #include "node.h"
 
 struct record {
-        struct hash128 hash; /* state.history */
+        struct hash128 hash; /* of state.history and the sequence */
         struct record *parent;
         uint64_t seq, epoch;
         uint64_t applied_at; /* us, on the first node */
         struct op_origin origin;
         enum op_kind kind;
         bool changed, acked, digested;
+        bool is_leap; /* no operation: the sequence was raised (member/overtake.h) */
         bool early; /* its node has answered it, with acknowledge = local */
         struct hash128 digest; /* state_digest, once an undamaged node was there */
         uint8_t *head, *payload;
@@ -37,6 +38,7 @@ void history_start(struct node *x, const struct store_loaded *loaded, bool power
 void history_submitted(struct node *x, const struct op_origin *o, const void *head, size_t head_len, const struct op_payload *payload);
 void history_commit(struct node *x, const struct repl_effect *f);
 void history_reply(struct node *x, const struct request *q, const struct repl_effect *f);
+void history_leap(struct node *x);     /* before history_replace, if only the sequence has changed */
 void history_replace(struct node *x);  /* the state is another one now */
 void history_taken_over(struct node *x); /* and it is stored */
 void history_role(struct node *x);

@@ -16,7 +16,8 @@ static void check_reference(struct sim *s, const struct node *x) {
         char what[256];
 
         for (struct record *r = x->record; r; r = r->parent)
-                g_ptr_array_add(chain, r);
+                if (!r->is_leap)
+                        g_ptr_array_add(chain, r);
         for (guint k = chain->len; k-- > 0 && s->verdict == VERDICT_OK;) {
                 const struct record *r = chain->pdata[k];
                 cleanup_free void *scratch = NULL;

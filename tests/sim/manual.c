@@ -21,7 +21,7 @@ struct side {
         struct record *by_cluster;           /* the newest acknowledged one outside local mode */
         bool is_local;
         bool surely_runs, may_run;
-        uint64_t takeovers;
+        uint64_t takeovers, leaps;
 };
 
 struct probe_write {
@@ -131,7 +131,8 @@ void manual_move_made(struct manual *m, struct node *forced) {
                                             .is_local = x->local_mode.has_changed_tree,
                                             .surely_runs = takeovers_surely_runs(x),
                                             .may_run = takeovers_may_run(x),
-                                            .takeovers = x->takeovers};
+                                            .takeovers = x->takeovers,
+                                            .leaps = x->leaps};
                 m->sides[i].by_cluster = newest_acknowledged(
                         m->sides[i].is_local ? x->local_mode.before : x->record);
                 m->probes[i].succeeded = false;
@@ -354,6 +355,9 @@ static void check_undisturbed(const struct manual *m, struct meeting met) {
                                 s, VERDICT_SAFETY, "running",
                                 "node %u takes another tree over, although only its side is running",
                                 i + 1);
+                /* The request layer does not know these locks, so it releases them at a leap. */
+                if (s->nodes[i].leaps != m->sides[i].leaps)
+                        continue;
                 if (m->holders >> i & 1 && !holds_lock(&s->nodes[i]))
                         sim_violation(s, VERDICT_SAFETY, "running",
                                       "node %u loses its lock, although only its side is running",

@@ -108,7 +108,7 @@ struct node {
         uint64_t primary_epoch;
         uint64_t epoch;
         struct record *record; /* of the state */
-        uint64_t conflicts, takeovers;
+        uint64_t conflicts, takeovers, leaps;
 
         /* what a restart must find again */
         struct record *kept_written, *kept_flushed;
@@ -160,6 +160,7 @@ void driver_backend(struct node *x, struct fs_backend *ret);
 void driver_resend(struct node *x);
 /* An operation that is not the request layer's. */
 void driver_submit(struct node *x, const struct op *op, void (*done)(void *ctx, const struct op_result *result), void *ctx, uint64_t *ret_number);
+void driver_barrier(struct node *x, void (*done)(void *ctx, const struct op_result *result), void *ctx); /* likewise */
 void driver_refuse_waiting(struct node *x, errint_t error);
 void driver_clear(struct node *x); /* death: forgets everything planned */
 void request_free(struct request *q);

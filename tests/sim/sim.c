@@ -14,6 +14,7 @@
 #include "node.h"
 #include "simnet.h"
 #include "takeovers.h"
+#include "tokens.h"
 
 #include <endian.h>
 #include <stdarg.h>
@@ -235,6 +236,8 @@ void sim_run(struct sim *s, const struct sim_config *config) {
         }
         if (config->txn)
                 editors_start_transactions(s);
+        if (config->tokens)
+                s->tokens = tokens_start(s);
         if (config->flood)
                 s->flood = flood_start(s);
         run_until(s, s->config.ticks * SIM_MS);
@@ -267,6 +270,7 @@ void sim_done(struct sim *s) {
         cluster_faults_free(s->cluster_faults);
         administrator_free(s->administrator);
         free(s->flood);
+        free(s->tokens);
         free(s->cluster);
         for (size_t k = 0; k < s->queue->n; k++)
                 if (s->queue->heap[k].free_fn)

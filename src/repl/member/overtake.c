@@ -21,12 +21,10 @@ static bool another_vouches(const struct repl *r) {
 }
 
 /* To the driver, this is a takeover in which the tree stays the same. */
-static void leap(struct repl *r) {
+static void store_leap(struct repl *r, const char *why) {
         struct tree_usage usage;
 
-        origin_overtake(r->state, r->config.restored_floor);
-        r->config.restored_floor = 0;
-        repl_log(r, 5, "the tree was restored: going on at %" PRIu64 ", above all lease tokens",
+        repl_log(r, 5, "%s: going on at %" PRIu64 ", above all lease tokens", why,
                  r->state->pos.seq);
         stable_rebase(r, false);
         stable_move_barriers(r);
@@ -41,12 +39,40 @@ static void leap(struct repl *r) {
         r->persist_began = r->now;
 }
 
-/* Every holder of the state leaps, not only the best one. Else the others could begin the epoch. */
-bool overtake_if_restored(struct repl *r) {
+static bool overtakes_backup(const struct repl *r) {
         if (r->config.restored_floor <= r->state->pos.seq || r->config.overtakes_late ||
-            r->healing || !holds_chosen_state(r, repl_me(r)) || another_vouches(r))
+            another_vouches(r))
                 return false;
-        if (r->config.restored_copy && !r->choice.complete)
+        return !r->config.restored_copy || r->choice.complete;
+}
+
+static uint64_t highest_token(const struct repl *r) {
+        uint64_t token = 0;
+
+        for (size_t i = 0; i < r->n_members; i++) {
+                const struct member *m = &r->members[i];
+                if (m->in_round && m->aside == ASIDE_NO && m->election_info)
+                        token = MAX_OF(token, m->election_info->token);
+        }
+        return token;
+}
+
+static void leap(struct repl *r) {
+        if (overtakes_backup(r)) {
+                origin_overtake(r->state, MAX_OF(r->config.restored_floor, highest_token(r)));
+                r->config.restored_floor = 0;
+                store_leap(r, "the tree was restored");
+        } else {
+                r->state->pos.seq = highest_token(r);
+                store_leap(r, "the other side of a split has granted leases");
+        }
+}
+
+/* Every holder of the state leaps, not only the best one. Else the others could begin the epoch. */
+bool overtake_if_needed(struct repl *r) {
+        if (r->healing || !holds_chosen_state(r, repl_me(r)))
+                return false;
+        if (!overtakes_backup(r) && highest_token(r) <= r->state->pos.seq)
                 return false;
         if (!r->persisting) /* else the next round tries again */
                 leap(r);

@@ -1,4 +1,5 @@
-/* overtake.h: keeps lease tokens rising when a round chooses a restored state (core/origin.h).
+/* overtake.h: keeps lease tokens rising when a round chooses a restored state (core/origin.h), or
+ * the side of a split that has the lower sequence.
  *
  * A restored member cannot leap at its start: it would look newer than a cluster that still runs,
  * and the newest of several copies could no longer be told. So it waits for the choice. If its
@@ -11,12 +12,15 @@
  * another cluster, and so competes with nobody.
  *
  * A standalone node asks for that round only when it has an operation to send. Until then it shows
- * the backup's position and digest. */
+ * the backup's position and digest.
+ *
+ * After a split, the holders of the chosen state leap in the same way, to the highest token that a
+ * member announces. They keep their locks. Where no lease was taken, nobody leaps. */
 #pragma once
 
 #include "repl/repl.h"
 
 /* Called when r->best is known. True: this node must not join, and another round is coming. */
-bool overtake_if_restored(struct repl *r);
+bool overtake_if_needed(struct repl *r);
 /* Called in an active epoch. True: nothing may be sent, because another round is coming. */
 bool overtake_before_sending(struct repl *r);

@@ -3,6 +3,7 @@
 #include "direct.h"
 #include "early.h"
 #include "member/debt.h"
+#include "member/election.h"
 #include "machine.h"
 #include "rise.h"
 
@@ -85,6 +86,8 @@ static void conclude(struct repl *r, const struct op *op, struct opbuf *b, const
                 q->early = false;
         if (r->changes.n_locks > 0)
                 direct_awaited_by_any(r);
+        if (op->kind == OP_LEASE_TAKE && result->error == 0)
+                election_leased(r->election, result->ino);
         stable_push(r, b, changed, ends_our_wait(r), urgency, state_digest(r->state));
         donor_applied(r);
         if (op_is_lock(op->kind))

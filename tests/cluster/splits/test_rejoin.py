@@ -1,8 +1,10 @@
 """What nodes keep when they meet again, and what it costs to apply their lost changes."""
+import fcntl
 import json
+import subprocess
 
 from cluster import FACTOR, TWO_NODE, Running, on
-from harness import at_most, eq, test
+from harness import at_least, at_most, eq, test
 
 FORGETFUL_SECONDS = 1
 OPTIONS = [f'--forgetful-wait={FORGETFUL_SECONDS}s']
@@ -93,3 +95,49 @@ def the_loser_of_a_split_keeps_its_history(c):
     c.write(1, 'app.conf', 'workers = 9')
     c.coterie(2, 'undo', '/mnt/app.conf', '--yes')
     eq(c.read(1, 'app.conf'), 'workers = 4')
+
+
+def take_token(c, node):
+    return int(c.coterie(node, 'lock', 'job', '--', 'printenv', 'COTERIE_LOCK_TOKEN').stdout)
+
+
+@test
+@on(TWO_NODE)
+def tokens_rise_when_the_side_with_fewer_operations_stays(c):
+    """The running side raises its sequence, and its programs notice nothing of that."""
+    c.write(1, 'app.conf', 'before')
+    before = now(c, 1)
+    c.script('partition', 1, 2)
+    c.wait_primary([1, 2], 40, synced=1)
+    for number in range(60):
+        c.write(2, 'of-node-2', str(number))
+    highest = take_token(c, 2)
+    c.shutdown(2)
+    c.write(1, 'app.conf', 'running')
+    at_most(take_token(c, 1), highest - 30, 'the token of the running side')
+
+    command = [c.bin / 'coterie', 'lock', 'service', '--', 'sh', '-c', 'echo held; cat']
+    with (subprocess.Popen([*c.enter(1), *command], stdin=subprocess.PIPE,
+                           stdout=subprocess.PIPE) as holder,
+          open(c.mnt(1) / 'journal', 'w') as journal):
+        eq(holder.stdout.readline(), b'held\n')
+        fcntl.flock(journal, fcntl.LOCK_EX)
+        print('first', file=journal, flush=True)
+        c.script('heal')
+        c.boot(2)
+        c.wait_primary([1, 2], 60, synced=2)
+        for node in 1, 2:
+            token = take_token(c, node)
+            at_least(token, highest + 1, f'the token of node {node}')
+            highest = token
+        eq(c.inside(2, 'flock', '-n', '/mnt/journal', 'true', check=False).returncode, 1)
+        print('second', file=journal, flush=True)
+    eq(holder.returncode, 0, 'the status of the holder of a lease')
+    eq(c.read(2, 'journal'), 'first\nsecond\n')
+    c.script('kill', 1, 'daemon')
+    c.boot(1)
+    c.wait_primary([1, 2], 60, synced=2)
+    at_least(take_token(c, 1), highest + 1, 'the token after a crash')
+    eq(c.coterie(1, 'show', '/mnt/app.conf', '--at', before).stdout, 'before')
+    c.coterie(1, 'undo', '/mnt/app.conf', '--yes')
+    eq(c.read(2, 'app.conf'), 'before')

@@ -158,6 +158,75 @@ START_TEST(the_running_node_keeps_its_tree) {
 }
 END_TEST
 
+/* Returns the token. A client learns it only after a barrier. */
+static uint64_t take_lease(struct hcluster *c, size_t i, const char *name) {
+        struct op op = {.kind = OP_LEASE_TAKE,
+                        .lease_take = {.name = {name, strlen(name)}, .owner = 1, .ttl_ms = 30000}};
+        const uint64_t request = hc_submit(c, i, &op, (struct op_payload){});
+
+        hc_settle(c);
+        hc_ok(c, i, request);
+        const uint64_t token = hc_reply(c, i, request)->result.ino;
+        const uint64_t barrier = hc_barrier(c, i);
+        hc_settle(c);
+        hc_ok(c, i, barrier);
+        return token;
+}
+
+static size_t count_leases(const struct hcluster *c, size_t i) {
+        struct locks_usage usage;
+
+        locks_usage(c->nodes[i].state.locks, &usage);
+        return usage.leases;
+}
+
+START_TEST(tokens_rise_when_the_shorter_history_stays) {
+        const size_t running = (size_t)_i, returning = 1 - running;
+        struct hcluster c;
+
+        start_pair(&c);
+        work_apart(&c, returning);
+        hc_work(&c, returning, 20, "more");
+        const uint64_t highest = take_lease(&c, returning, "there");
+        ck_assert_uint_lt(take_lease(&c, running, "here"), highest);
+        reboot(&c, returning);
+        view(&c, BOTH);
+        ck_assert_uint_eq(count_leases(&c, running), 1);
+        ck_assert_uint_gt(take_lease(&c, returning, "next"), highest);
+        meet_and_keep(&c, "few0");
+}
+END_TEST
+
+START_TEST(tokens_rise_after_a_side_that_only_took_leases) {
+        struct hcluster c;
+        uint64_t highest = 0;
+
+        start_pair(&c);
+        view(&c, HC_SET(1));
+        work_alone(&c, 0, 1, "few");
+        for (char name[] = "a"; name[0] < 'k'; name[0]++)
+                highest = take_lease(&c, 1, name);
+        view(&c, BOTH);
+        ck_assert_uint_gt(take_lease(&c, 0, "next"), highest);
+        meet_and_keep(&c, "few0");
+}
+END_TEST
+
+START_TEST(the_sequence_stays_unless_a_token_is_above_it) {
+        struct hcluster c;
+
+        start_pair(&c);
+        (void)take_lease(&c, 0, "before");
+        work_apart(&c, 0);
+        hc_work(&c, 0, 20, "more");
+        const uint64_t longer = c.nodes[0].state.pos.seq;
+        reboot(&c, 0);
+        view(&c, BOTH);
+        ck_assert_uint_lt(c.nodes[1].state.pos.seq, longer - 20);
+        meet_and_keep(&c, "few0");
+}
+END_TEST
+
 START_TEST(a_running_node_that_is_only_behind_catches_up) {
         struct hcluster c;
 
@@ -348,6 +417,9 @@ Suite *suite_sides(void) {
         tcase_add_loop_test(t, beside_version_0_9_a_plain_majority_goes_by_the_epoch, 1, 3);
         tcase_add_loop_test(t, beside_version_0_9_nobody_counts_the_running, 1, 3);
         tcase_add_loop_test(t, the_running_node_keeps_its_tree, 0, 6);
+        tcase_add_loop_test(t, tokens_rise_when_the_shorter_history_stays, 0, 2);
+        tcase_add_test(t, tokens_rise_after_a_side_that_only_took_leases);
+        tcase_add_test(t, the_sequence_stays_unless_a_token_is_above_it);
         tcase_add_test(t, a_running_node_that_is_only_behind_catches_up);
         tcase_add_test(t, without_a_running_node_more_operations_stay);
         tcase_add_loop_test(t, two_running_nodes_beat_one, 0, 2);
