@@ -91,6 +91,7 @@ static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         store_replaced(engine_store(d->engine),
                        &(struct replacement){REPLACED_BY_TAKEOVER, old, engine_state(d->engine)});
         fs_replaced(d->fs, old, lost_ino);
+        fuse_edge_replaced(atomic_load(&d->edge), old->tree, engine_state(d->engine)->tree);
         images_replaced(d->admin.images);
         extension_replaced(&d->extension);
         feed_replaced(d->feed, engine_position(d->engine));

@@ -8,6 +8,7 @@
 #include "cache/notify.h"
 #include "hold.h"
 #include "cache/pause.h"
+#include "cache/refresh.h"
 #include "replay.h"
 #include "cache/revalidate.h"
 
@@ -361,6 +362,11 @@ void fuse_edge_set_patience(struct fuse_edge *e, uint64_t ms) {
 
 bool fuse_edge_knows(const struct fuse_edge *e, uint64_t ino) {
         return notify_knows(e->notify, ino);
+}
+
+void fuse_edge_replaced(struct fuse_edge *e, const struct tree *old, const struct tree *now) {
+        if (e)
+                refresh_replaced(e->refresher, old, now);
 }
 
 void fuse_edge_invalidate_all(struct fuse_edge *e, void (*done)(void *ctx, uint64_t seq), void *ctx) {

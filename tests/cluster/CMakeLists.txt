@@ -17,9 +17,10 @@ set_tests_properties(cluster.repeats_checker PROPERTIES LABELS quick TIMEOUT 60)
 add_library(clockjump MODULE clockjump.c)
 target_link_libraries(clockjump PRIVATE ${CMAKE_DL_LIBS})
 add_library(slowflush MODULE membership/slowflush.c)
+add_library(slowstat MODULE caching/slowstat.c)
 add_library(heapfigures MODULE workloads/heapfigures.c)
 target_link_libraries(heapfigures PRIVATE PkgConfig::ZSTD)
-set_target_properties(clockjump slowflush heapfigures PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+set_target_properties(clockjump slowflush slowstat heapfigures PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 
 coterie_python_tests()
 

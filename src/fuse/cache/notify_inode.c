@@ -90,14 +90,15 @@ void notify_doubts(struct notify *n) {
                 queue_add(&n->doubts, queue_take(&again, &again.head));
 }
 
-static bool refresh(struct notify *n, uint64_t ino) {
-        return atomic_load(&n->recovering) || (ino != INO_ROOT && !known_has(n->known, ino)) || refresh_inode(n->edge->refresher, ino);
+static bool refresh(struct notify *n, uint64_t ino, bool has_changed) {
+        return atomic_load(&n->recovering) || (ino != INO_ROOT && !known_has(n->known, ino)) ||
+               refresh_inode(n->edge->refresher, ino, has_changed);
 }
 
 /* If the kernel cannot be made to fetch the attributes, a lookup brings them to calls by name. */
 static void forget_attributes(struct notify *n, struct batch *b, const struct task *t) {
         notify_inode_surely(n, b, t->ino, t->offset, t->length);
-        if (t->rights && !refresh(n, t->ino) && b)
+        if (t->rights && !refresh(n, t->ino, true) && b)
                 plan_lookup(n, b, t->ino);
 }
 
@@ -105,7 +106,7 @@ static void forget_attributes(struct notify *n, struct batch *b, const struct ta
 
 static void forget_one(void *ctx, uint64_t ino) {
         notify_inode_surely(ctx, NULL, ino, 0, 0);
-        (void)refresh(ctx, ino); /* else the request layer still refuses a former owner */
+        (void)refresh(ctx, ino, false); /* else the request layer still refuses a former owner */
 }
 
 static void forget_all(struct notify *n, struct batch *b) {

@@ -18,20 +18,21 @@
 #define HELPER       REFRESH_THREADS /* its place in `threads` */
 #define WALK_RETRIES 100u
 #define POLL_US      100
-#define WAIT_US      1000000 /* for the helper */
+#define WAIT_US      1000000 /* for the helper to finish the next changed inode */
 #define BLOCKED_US   10000   /* likewise, while a waiting request holds a lock */
 
 struct refresher {
         struct fuse_edge *edge;
-        struct known *known; /* marks the inodes that the helper could not refresh */
+        struct known *known; /* marks the inodes that a takeover or the helper has left stale */
         _Atomic int32_t threads[HELPER + 1];
         _Atomic unsigned n_threads;
         _Atomic int32_t on_old_path; /* the helper's thread, during walk_old_path */
         _Atomic bool no_handles;
         _Atomic bool helping, late; /* the helper runs; nobody waits for it any more */
+        _Atomic uint64_t progress;  /* counts the changed inodes that it has finished */
         pthread_mutex_t lock;       /* guards the rest, and changes of `helping` */
-        GQueue queue;               /* inodes for the helper */
-        GHashTable *queued;         /* the same, as a set */
+        GQueue changed, others;     /* inodes for the helper, which takes them in this order */
+        GHashTable *queued;         /* both, as a set */
         uint64_t current;
 };
 
@@ -213,14 +214,17 @@ static void *helper_main(void *arg) {
 
         own_working_directory(r);
         (void)pthread_mutex_lock(&r->lock);
-        while (r->queue.head) {
-                const uint64_t ino = r->current = *(uint64_t *)g_queue_pop_head(&r->queue);
+        while (r->changed.head || r->others.head) {
+                GQueue *queue = r->changed.head ? &r->changed : &r->others;
+                const uint64_t ino = r->current = *(uint64_t *)g_queue_pop_head(queue);
                 (void)g_hash_table_remove(r->queued, &ino);
                 (void)pthread_mutex_unlock(&r->lock);
                 if (hold_begin_notify(r->edge->hold)) {
                         known_set_stale(r->known, ino, !help(r, ino, &retries));
                         hold_end_notify(r->edge->hold);
                 }
+                if (queue == &r->changed)
+                        r->progress++;
                 (void)pthread_mutex_lock(&r->lock);
         }
         r->current = 0;
@@ -229,7 +233,7 @@ static void *helper_main(void *arg) {
         return NULL;
 }
 
-static void enqueue(struct refresher *r, uint64_t ino) {
+static void enqueue(struct refresher *r, uint64_t ino, GQueue *queue) {
         (void)pthread_mutex_lock(&r->lock);
         if (!r->helping) {
                 r->late = false;
@@ -238,8 +242,8 @@ static void enqueue(struct refresher *r, uint64_t ino) {
         if (!r->helping) {
                 known_set_stale(r->known, ino, true);
         } else if (!g_hash_table_contains(r->queued, &ino)) {
-                g_queue_push_tail(&r->queue, g_memdup2(&ino, sizeof(ino)));
-                (void)g_hash_table_add(r->queued, r->queue.tail->data);
+                g_queue_push_tail(queue, g_memdup2(&ino, sizeof(ino)));
+                (void)g_hash_table_add(r->queued, queue->tail->data);
         }
         (void)pthread_mutex_unlock(&r->lock);
         has_queued = true;
@@ -256,7 +260,28 @@ bool refresh_is_pending(struct refresher *r, uint64_t ino) {
         return pending || known_is_stale(r->known, ino);
 }
 
-bool refresh_inode(struct refresher *r, uint64_t ino) {
+struct comparison {
+        struct known *known;
+        const struct tree *old, *now;
+};
+
+static void mark_if_changed(void *comparison, uint64_t ino) {
+        const struct comparison *c = comparison;
+        struct attr old, now;
+
+        if (tree_getattr(c->old, ino, &old) == 0 && tree_getattr(c->now, ino, &now) == 0 &&
+            (old.mode != now.mode || old.uid != now.uid || old.gid != now.gid))
+                known_set_stale(c->known, ino, true);
+}
+
+void refresh_replaced(struct refresher *r, const struct tree *old, const struct tree *now) {
+        struct comparison c = {r->known, old, now};
+
+        mark_if_changed(&c, INO_ROOT);
+        known_each(r->known, mark_if_changed, &c);
+}
+
+bool refresh_inode(struct refresher *r, uint64_t ino, bool has_changed) {
         struct fuse_edge *e = r->edge;
         struct fs_entry now;
 
@@ -266,8 +291,12 @@ bool refresh_inode(struct refresher *r, uint64_t ino) {
                 return false;
         const bool done = refresh_by_handle(r, ino, false);
         hold_end_notify(e->hold);
-        if (!done)
-                enqueue(r, ino);
+        if (done)
+                known_set_stale(r->known, ino, false);
+        else if (has_changed || known_is_stale(r->known, ino))
+                enqueue(r, ino, &r->changed);
+        else
+                enqueue(r, ino, &r->others);
         return done;
 }
 
@@ -277,9 +306,14 @@ void refresh_done(struct refresher *r) {
         if (!has_queued)
                 return;
         has_queued = false;
-        for (const int64_t began = g_get_monotonic_time(); r->helping && !r->late;
-             g_usleep(POLL_US))
-                if (g_get_monotonic_time() - began >
-                    (edge_req_holds(r->edge, 0) ? BLOCKED_US : WAIT_US))
+        uint64_t seen = r->progress;
+        for (int64_t since = g_get_monotonic_time(); r->helping && !r->late; g_usleep(POLL_US)) {
+                const int64_t limit = edge_req_holds(r->edge, 0) ? BLOCKED_US : WAIT_US;
+                if (seen != r->progress) {
+                        seen = r->progress;
+                        since = g_get_monotonic_time();
+                } else if (g_get_monotonic_time() - since > limit) {
                         r->late = true;
+                }
+        }
 }

@@ -27,9 +27,13 @@ bool refresher_is_caller(const struct refresher *r, int32_t pid);
 /* Any thread. No pause may hold up that thread's requests. */
 bool refresher_passes_pauses(const struct refresher *r, int32_t pid);
 
-/* Waits for a worker. False: the kernel may still have other values than the tree. */
-bool refresh_inode(struct refresher *r, uint64_t ino);
-/* After a series of those. Until then, the mount is busy. Waits a bounded time for the helper. */
+/* Under the state's lock, before all inodes are refreshed: those that differ will come first. */
+void refresh_replaced(struct refresher *r, const struct tree *old, const struct tree *now);
+/* Waits for a worker. Without `has_changed`, the inode is only one of all that the kernel knows.
+ * False: the kernel may still have other values than the tree. */
+bool refresh_inode(struct refresher *r, uint64_t ino, bool has_changed);
+/* After a series of those. Until then, the mount is busy. Waits for the helper, but only a bounded
+ * time for each changed inode, and for all the others together. */
 void refresh_done(struct refresher *r);
 /* Any thread. The helper has not refreshed the inode, so the kernel's checks cannot be trusted. */
 bool refresh_is_pending(struct refresher *r, uint64_t ino);

@@ -61,6 +61,8 @@ void fuse_edge_drop_pages(struct fuse_edge *e, uint64_t ino, void (*done)(void *
  * if more is said. Between start and stop, from any thread. */
 void fuse_edge_set_patience(struct fuse_edge *e, uint64_t ms);
 bool fuse_edge_knows(const struct fuse_edge *e, uint64_t ino); /* the kernel was told of it, or is about to be, and has not forgotten it */
+/* With the state's lock: another tree was taken over, and fuse_edge_invalidate_all follows. e may be NULL. */
+void fuse_edge_replaced(struct fuse_edge *e, const struct tree *old, const struct tree *now);
 void fuse_edge_invalidate_all(struct fuse_edge *e, void (*done)(void *ctx, uint64_t seq), void *ctx);
 /* A file to which a byte is written to end the connection, whoever uses it: all calls on the mount fail with ENOTCONN from then on. It works
  * from any process, after this one has died as well. Needs CAP_SYS_ADMIN, or fusectl at /sys/fs/fuse/connections. */
