@@ -1,7 +1,7 @@
 """Feature levels and splits in a new cluster, beside the real programs of the last release."""
 from cluster import TWO_NODE, on
 from harness import eq, test
-from upgrades import ALL, released, restart, settle, start_released
+from upgrades import ALL, build_release, install, released, restart, settle, start_released
 
 TOKEN_MS = 1000
 
@@ -38,3 +38,26 @@ def changes_that_lose_against_the_last_release_are_saved(c):
     c.coterie(2, 'conflicts', 'apply', '--all')
     found = (c.read(1, 'mine'), c.read(1, 'conf'))
     assert found == ('mine', 'theirs'), found
+
+
+@test(timeout=240)
+@on(TWO_NODE)
+def both_sides_of_a_split_are_still_running_after_an_upgrade(c):
+    """So the side with more operations stays, although only the other one has written since."""
+    installed = c.dir.parent / 'installed'
+    install(build_release(c), installed)
+    with released(c, installed):
+        c.down()
+        c.up()
+    c.script('partition', 1, 2)
+    c.wait_primary([1, 2], 60, 1)
+    for i in range(20):
+        c.write(1, f'many{i}', '')
+    install(c.bin, installed)
+    for node in 1, 2:
+        c.coterie(node, 'restart', '--within', 120)
+    c.wait_primary([1, 2], 60, 1)
+    c.write(2, 'few', '')
+    c.script('heal')
+    c.wait_primary([1, 2], 60, 2)
+    eq([(c.mnt(2) / name).exists() for name in ('many19', 'few')], [True, False])
