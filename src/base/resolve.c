@@ -22,6 +22,7 @@ struct walk {
          * whose target may have no path. Only when opening. */
         size_t fixed;
         bool opening;
+        GPtrArray *links; /* for the guard; NULL without one */
         char *why;
 };
 
@@ -67,6 +68,11 @@ static errint_t may_follow(const struct walk *w) {
         return -EACCES;
 }
 
+/* It goes by the letters, as no component that the walk has added is a symlink. */
+static char *absolute(const struct walk *w) {
+        return g_canonicalize_filename(w->done->str, nullptr);
+}
+
 /* Looks at the last component of w->done. *ret_target is set for a symlink to follow.
  * -ESTALE: it was removed or replaced meanwhile. */
 static errint_t examine(struct walk *w, const char *rest, char **ret_target) {
@@ -96,6 +102,8 @@ static errint_t examine(struct walk *w, const char *rest, char **ret_target) {
         }
         if (o->on_symlink)
                 o->on_symlink(o->ctx, path, rest);
+        if (w->links)
+                g_ptr_array_add(w->links, absolute(w));
         errint_t r = may_follow(w);
         if (r < 0)
                 return r == -ENOENT ? -ESTALE : r;
@@ -144,6 +152,20 @@ static errint_t walk(struct walk *w, const char *path) {
         return path[0] ? 0 : -ENOENT;
 }
 
+static errint_t walk_guarded(struct walk *w, const char *path) {
+        const struct resolve_guard guard = w->options.guard;
+        g_autoptr(GPtrArray) links = g_ptr_array_new_with_free_func(g_free);
+
+        w->links = guard.allows ? links : nullptr;
+        const errint_t r = walk(w, path);
+        w->links = nullptr;
+        if (r < 0 || !guard.allows || links->len == 0)
+                return r;
+        g_autofree char *end = absolute(w);
+        g_ptr_array_add(links, nullptr);
+        return guard.allows(guard.ctx, (char **)links->pdata, end, w->why) ? 0 : -EACCES;
+}
+
 static errint_t explain(errint_t error, char *why) {
         if (error < 0 && !why[0])
                 (void)g_strlcpy(why, strerror(-error), RESOLVE_WHY);
@@ -158,7 +180,7 @@ errint_t resolve_path(const char *path, struct resolve_options options, char **r
 
         why[0] = '\0';
         if (r == 0)
-                r = walk(&w, path);
+                r = walk_guarded(&w, path);
         if (r == 0)
                 *ret = xstrdup(done->str);
         return explain(r, why);
@@ -186,16 +208,23 @@ static errint_t open_walked(const struct walk *w, int flags, mode_t mode, int *r
 
 errint_t resolve_open(const char *path, int flags, mode_t mode, int *ret_fd,
                       char why[RESOLVE_WHY]) {
+        return resolve_open_guarded(path, flags, mode, (struct resolve_guard){}, ret_fd, why);
+}
+
+errint_t resolve_open_guarded(const char *path, int flags, mode_t mode, struct resolve_guard guard,
+                              int *ret_fd, char why[RESOLVE_WHY]) {
         const bool exclusive = (flags & O_CREAT) && (flags & O_EXCL);
         g_autoptr(GString) done = g_string_new(path[0] == '/' ? "" : ".");
-        struct walk w = {.options = {.missing = true, .keep_last = exclusive || flags & O_NOFOLLOW},
+        struct walk w = {.options = {.missing = true,
+                                     .keep_last = exclusive || flags & O_NOFOLLOW,
+                                     .guard = guard},
                          .done = done,
                          .fixed = done->len,
                          .opening = true,
                          .why = why};
 
         why[0] = '\0';
-        errint_t r = walk(&w, path);
+        errint_t r = walk_guarded(&w, path);
         return explain(r < 0 ? r : open_walked(&w, flags | O_CLOEXEC, mode, ret_fd), why);
 }
 

@@ -2,6 +2,7 @@
 #include "commands.h"
 #include "common/pager.h"
 #include "common/progress.h"
+#include "txn/delegated.h"
 
 #include "base/child.h"
 #include "base/nearest.h"
@@ -62,6 +63,7 @@ static int run_parsed(struct cli *cli, const struct arguments *global) {
         cli->run_dir = arg_text(global, "--run-dir") ?: default_run_dir(own_run_dir);
         cli->run_dir_given = arg_given(global, "--run-dir");
         cli->timeout_ms = arg_number(global, "--timeout");
+        cli->write_guard = delegated_guard(cli);
         cli->no_pager = arg_given(global, "--no-pager");
         color_init((enum color_mode)arg_number(global, "--color"));
         cli->json = cli->json || cli->args.json;

@@ -431,8 +431,10 @@ static errint_t open_target(struct extraction *x) {
         char why[RESOLVE_WHY];
         bool created = false;
         const char *path = x->options->directory;
-        errint_t r = x->options->dry_run ? resolve_open(path, O_DIRECTORY, 0, &x->root, why)
-                                         : inode_open_path(path, &x->root, &created, why);
+        const struct resolve_guard guard = x->options->guard;
+        errint_t r = x->options->dry_run
+                             ? resolve_open_guarded(path, O_DIRECTORY, 0, guard, &x->root, why)
+                             : inode_open_path(path, guard, &x->root, &created, why);
         if (r == -ENOENT && x->options->dry_run)
                 return 0;
         if (r < 0) {

@@ -380,28 +380,29 @@ errint_t inode_install(int dir, const char *temporary, const char *name,
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): once for each missing component */
-errint_t inode_open_path(const char *path, int *ret_fd, bool *ret_created, char why[RESOLVE_WHY]) {
+errint_t inode_open_path(const char *path, struct resolve_guard guard, int *ret_fd,
+                         bool *ret_created, char why[RESOLVE_WHY]) {
         const struct inode_spec spec = {.attr = {.mode = S_IFDIR, .uid = geteuid()}};
         g_autofree char *name = g_path_get_basename(path);
         const char *last = g_strrstr(path, name);
         cleanup_fd int dir = -1;
         struct inode_id id = INODE_ANY;
-        errint_t r = resolve_open(path, O_RDONLY | O_DIRECTORY, 0, ret_fd, why);
+        errint_t r = resolve_open_guarded(path, O_RDONLY | O_DIRECTORY, 0, guard, ret_fd, why);
 
         *ret_created = false;
         if (r != -ENOENT || !last || !op_name_valid(name, strlen(name)))
                 return r;
         g_autofree char *parent =
                 last == path ? g_strdup(".") : g_strndup(path, (size_t)(last - path));
-        r = resolve_open(parent, O_PATH | O_DIRECTORY, 0, &dir, why);
+        r = resolve_open_guarded(parent, O_PATH | O_DIRECTORY, 0, guard, &dir, why);
         if (r == -ENOENT)
-                r = inode_open_path(parent, &dir, ret_created, why);
+                r = inode_open_path(parent, guard, &dir, ret_created, why);
         if (r < 0)
                 return r;
         r = inode_create(dir, name, &spec, &id);
         *ret_created = r == 0;
         if (r == -EEXIST)
-                return resolve_open(path, O_RDONLY | O_DIRECTORY, 0, ret_fd, why);
+                return resolve_open_guarded(path, O_RDONLY | O_DIRECTORY, 0, guard, ret_fd, why);
         int fd = r < 0 ? r : inode_open(dir, name, O_RDONLY | O_DIRECTORY, id);
         if (fd < 0)
                 (void)g_strlcpy(why, inode_strerror(fd), RESOLVE_WHY);

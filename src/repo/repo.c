@@ -279,15 +279,15 @@ static errint_t open_directory(struct repo *r, bool create) {
         char why[RESOLVE_WHY];
         bool created = false;
         struct stat st;
-        errint_t error = create ? inode_open_path(r->path, &r->fd, &created, why)
-                                : resolve_open(r->path, O_RDONLY | O_DIRECTORY, 0, &r->fd, why);
+        errint_t error = create ? inode_open_path(r->path, r->hooks.guard, &r->fd, &created, why)
+                                : resolve_open_guarded(r->path, O_RDONLY | O_DIRECTORY, 0,
+                                                       r->hooks.guard, &r->fd, why);
         if (error < 0 && create)
                 return repo_fail(r, error, "cannot create %s: %s", r->shown, why);
         if (error < 0)
                 return repo_fail(r, error, "cannot open the repository %s: %s%s", r->shown, why,
                                  error == -ENOENT ? "; " CHECK_MOUNT
-                                 : error == -EACCES &&
-                                                 !resolve_refuses(r->path, (char[RESOLVE_WHY]){0})
+                                 : strcmp(why, strerror(EACCES)) == 0
                                          ? "; only its owner can read it"
                                          : "");
         if (fstat(r->fd, &st) < 0)

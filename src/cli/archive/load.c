@@ -68,7 +68,7 @@ static int load(struct cli *cli, int *fd, const char *file, const char *into, bo
 
         if (tree_mount_holds(into))                       /* the checks need its present state */
                 (void)cli_drop(submit_try_catch_up(cli)); /* best effort */
-        if (resolve_open(into, O_PATH | O_DIRECTORY, 0, &root, why) < 0)
+        if (resolve_open_guarded(into, O_PATH | O_DIRECTORY, 0, cli->write_guard, &root, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", into, why);
         /* Without a tree, the lookup of any name gives EIO. */
         if (faccessat(root, ".load", F_OK, 0) < 0 && errno == EIO)

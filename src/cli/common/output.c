@@ -48,7 +48,7 @@ int output_begin(const struct cli *cli, struct io_file *f, const char *path,
         cleanup_fd int dir = -1;
         struct stat st;
 
-        if (resolve_open(parent, O_PATH | O_DIRECTORY, 0, &dir, why) < 0)
+        if (resolve_open_guarded(parent, O_PATH | O_DIRECTORY, 0, cli->write_guard, &dir, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", path, why);
         if (options.exclusive && fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) == 0)
                 return cli_fail(cli, CTL_FAILED, "%s already exists%s", path, remedy);

@@ -351,7 +351,7 @@ static int cli_bench(struct cli *cli) {
                 return cli_bad_value(cli, "--size", size, "a size from 1 to 64M, or a range such as 1K..64K");
         char why[RESOLVE_WHY];
         cleanup_fd int dir = -1;
-        if (resolve_open(b.dir, O_PATH, 0, &dir, why) < 0)
+        if (resolve_open_guarded(b.dir, O_PATH, 0, cli->write_guard, &dir, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", b.dir, why);
         b.dir_fd = dir;
         if (fstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))

@@ -186,9 +186,9 @@ static int apply_begin(const struct cli *cli, struct apply *a, const char *path)
 
         if (link && st.st_uid != 0 && st.st_uid != geteuid())
                 return cli_fail(cli, CTL_FAILED, "%s is another user's symlink; name its target instead", path);
-        errint_t error = resolve_path(path, (struct resolve_options){.missing = true, .keep_last = !link}, &real, why);
+        errint_t error = resolve_path(path, (struct resolve_options){.missing = true, .keep_last = !link, .guard = cli->write_guard}, &real, why);
         g_autofree char *parent = error < 0 ? NULL : g_path_get_dirname(real);
-        if (error < 0 || resolve_open(parent, O_PATH | O_DIRECTORY, 0, &dir, why) < 0)
+        if (error < 0 || resolve_open_guarded(parent, O_PATH | O_DIRECTORY, 0, cli->write_guard, &dir, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", path, why);
         const char *name = strrchr(real, '/') + 1;
         cleanup_fd int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
@@ -224,7 +224,7 @@ static int measure(struct cli *cli, const char *path, double seconds, struct pro
         cleanup_fd int dir = -1;
         CLEANUP(scratch_leave) struct scratch scratch = {0};
 
-        if (resolve_open(path, O_PATH | O_DIRECTORY, 0, &dir, why) < 0)
+        if (resolve_open_guarded(path, O_PATH | O_DIRECTORY, 0, cli->write_guard, &dir, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", path, why);
         errint_t error = scratch_enter(&scratch, dir, name);
         if (error == 0)

@@ -156,6 +156,7 @@ static int restore_files(struct repo_session *s, const struct backup *b, struct 
         CLEANUP(lock_filter_freep)
         struct lock_filter *locks = lock_filter_new(s->cli, arg_text(s->args, "--to"));
         struct extract_options options = {.directory = arg_text(s->args, "--to"),
+                                          .guard = s->cli->write_guard,
                                           .paths = (const char *const *)paths->pdata,
                                           .n_paths = paths->len,
                                           .overwrite = arg_given(s->args, "--overwrite"),

@@ -17,10 +17,10 @@ static char *stream_name(const char *path, const char *dash) {
         return strcmp(path, "-") == 0 ? xstrdup(dash) : cli_shown(path);
 }
 
-static errint_t open_stream(const char *path, int flags, int dash, int *ret,
-                            char why[RESOLVE_WHY]) {
+static errint_t open_stream(const char *path, int flags, struct resolve_guard guard, int dash,
+                            int *ret, char why[RESOLVE_WHY]) {
         if (strcmp(path, "-") != 0)
-                return resolve_open(path, flags | O_NOCTTY, 0600, ret, why);
+                return resolve_open_guarded(path, flags | O_NOCTTY, 0600, guard, ret, why);
         *ret = dup(dash);
         (void)g_strlcpy(why, strerror(errno), RESOLVE_WHY);
         return *ret < 0 ? -EBADF : 0;
@@ -61,7 +61,7 @@ int stream_target_open(const struct cli *cli, const char *target, bool overwrite
         flags |= S_ISLNK(own.st_mode) ? 0 : O_NOFOLLOW;
         char why[RESOLVE_WHY];
         cleanup_fd int fd = -1;
-        if (open_stream(target, O_WRONLY | flags, STDOUT_FILENO, &fd, why) < 0)
+        if (open_stream(target, O_WRONLY | flags, cli->write_guard, STDOUT_FILENO, &fd, why) < 0)
                 return cli_fail(cli, CTL_FAILED, "cannot write to %s: %s", name, why);
         struct stat now;
         if (!dash && exists &&
@@ -163,7 +163,7 @@ int repo_command_import(struct repo_session *s) {
         struct export_counts c = {0};
         struct stat st;
 
-        if (open_stream(source, O_RDONLY, STDIN_FILENO, &fd, why) < 0)
+        if (open_stream(source, O_RDONLY, (struct resolve_guard){}, STDIN_FILENO, &fd, why) < 0)
                 return cli_fail(s->cli, CTL_FAILED, "cannot read %s: %s", name, why);
         if (isatty(fd))
                 return cli_fail(s->cli, CTL_USAGE,

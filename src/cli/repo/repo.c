@@ -55,12 +55,21 @@ static enum repo_sync sync_level(const struct arguments *a) {
         return (enum repo_sync)arg_number(a, "--sync-level");
 }
 
+static bool changes_repository(int (*command)(struct repo_session *s)) {
+        return command == repo_command_init || command == repo_command_backup ||
+               command == repo_command_import || command == repo_command_prune ||
+               command == repo_command_forget;
+}
+
 static int run(struct repo_session *s, int (*command)(struct repo_session *s)) {
         struct repo_hooks hooks = {.interrupted = interrupted,
                                    .warn = warn,
                                    .progress = progress_done,
                                    .accepts_open = accepts_open,
                                    .ctx = s->cli};
+
+        if (changes_repository(command))
+                hooks.guard = s->cli->write_guard;
         CLEANUP(repo_freep) struct repo *repo = repo_new(s->args->words[0], &hooks);
         CLEANUP(chunks_freep) struct chunks *chunks = chunks_new(repo, sync_level(s->args));
         s->repo = repo;

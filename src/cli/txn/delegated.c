@@ -1,6 +1,8 @@
 /* delegated.c: see delegated.h. */
 #include "delegated.h"
 
+#include "mounted/binds.h"
+#include "mounted/links.h"
 #include "mounted/mounted.h"
 #include "submit.h"
 
@@ -51,51 +53,121 @@ static uint32_t forced_owner(struct rule_shaper *rules, const char *path) {
         return node.uid;
 }
 
-/* What does not exist yet counts as its directory does. */
-static bool belongs_to(struct rule_shaper *rules, int root, const char *path, uint32_t uid) {
-        g_autofree char *directory = g_path_get_dirname(path);
-        const char *existing = mounted_type(root, path) != 0 ? path : directory;
-        CLEANUP(mounted_state_done) struct mounted_state state = {};
+/* The mount and the rules of the daemon that the command speaks to. */
+struct grants {
+        const char *mountpoint;
+        struct rule_shaper *rules;
+};
 
-        if (forced_owner(rules, path) == uid)
+/* For a resolved path, also in a bind mount; NULL outside the tree. */
+static char *path_in_tree(const struct grants *g, const char *whole) {
+        g_autofree char *translated = binds_translate(g->mountpoint, whole);
+
+        return g_strdup(resolve_below(g->mountpoint, translated));
+}
+
+/* What does not exist yet counts as the nearest directory above it does. */
+static bool belongs_to(const struct grants *g, const char *whole, uint32_t uid) {
+        g_autofree char *path = path_in_tree(g, whole), *existing = g_strdup(whole);
+        struct stat st;
+
+        if (path && forced_owner(g->rules, path) == uid)
                 return true;
-        return mounted_read(root, existing, &state) == 0 && state.node.uid == uid;
+        while (lstat(existing, &st) < 0) {
+                char *slash = strrchr(existing, '/');
+                if ((errno != ENOENT && errno != ENOTDIR) || slash == existing)
+                        return false;
+                *slash = '\0';
+        }
+        return st.st_uid == uid;
 }
 
 /* The rules tell whose a link is. The link itself may have been moved away since it was read. */
-static const char *find_link_outwards(struct rule_shaper *rules, int root, const GPtrArray *links,
-                                      const char *path) {
-        for (guint i = 0; i < links->len; i++) {
-                g_autofree char *directory = g_path_get_dirname(links->pdata[i]);
-                const uint32_t uid = forced_owner(rules, directory);
-                if (uid != 0 && uid != geteuid() && !belongs_to(rules, root, path, uid))
-                        return links->pdata[i];
+static const char *find_link_outwards(const struct grants *g, char *const *links, const char *end) {
+        for (char *const *link = links; *link; link++) {
+                g_autofree char *directory = g_path_get_dirname(*link);
+                g_autofree char *path = path_in_tree(g, directory);
+                const uint32_t uid = path ? forced_owner(g->rules, path) : 0;
+                if (uid != 0 && uid != geteuid() && !belongs_to(g, end, uid))
+                        return *link;
         }
         return nullptr;
 }
 
-static int check_links(const struct cli *cli, int root, const GPtrArray *links, const char *path) {
-        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
-        json_auto_t *status = nullptr;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+/* A user can replace the directories above a link, but not the root of the mount. */
+static bool is_in_any_tree(const char *link) {
+        g_autofree char *above = g_strdup(link);
 
+        for (char *slash; (slash = strrchr(above, '/')) != above;) {
+                *slash = '\0';
+                if (tree_mount_holds(above))
+                        return true;
+        }
+        return false;
+}
+
+/* A command that only opens a directory needs no daemon, unless another user has made the link. */
+static struct cli_problem without_daemon(struct cli_problem p, char *const *links) {
+        for (char *const *link = links; *link; link++)
+                if (is_in_any_tree(*link) && links_is_foreign(*link))
+                        return p;
+        (void)cli_drop(p); /* it is none then */
+        return CLI_NO_PROBLEM;
+}
+
+static struct cli_problem try_links(const struct cli *cli, char *const *links, const char *end) {
+        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
+        cleanup_free char *mountpoint = nullptr;
+        json_auto_t *status = nullptr;
+        cleanup_fd int root = -1;
+        bool in_tree = false;
+
+        for (char *const *link = links; *link && !in_tree; link++)
+                in_tree = is_in_any_tree(*link);
+        if (!in_tree || delegated_user(cli)) /* a member has only its own rights */
+                return CLI_NO_PROBLEM;
+        struct cli_problem p = cli_try_json(cli, 1, (const char *const[]){"status"}, &status);
+        if (p.exit != 0)
+                return without_daemon(p, links);
         /* Without that group, nothing is handed over. */
-        if (exit != 0 || !cli_text(status, "control_group")[0])
-                return exit;
-        exit = submit_load_rules(cli, rules);
-        if (exit != 0)
-                return exit;
-        const char *link = find_link_outwards(rules, root, links, path);
+        if (!cli_text(status, "control_group")[0] ||
+            !tree_mount_open(cli_text(status, "mountpoint"), &mountpoint, &root))
+                return p;
+        p = submit_try_rules(cli, rules);
+        if (p.exit != 0)
+                return p;
+        const char *link = find_link_outwards(&(struct grants){mountpoint, rules}, links, end);
         if (!link)
-                return 0;
+                return p;
+        cleanup_free char *shown_link = cli_shown(link), *shown_end = cli_shown(end);
+        return cli_problem(CTL_FAILED,
+                           "the symlink %s is another user's, and leads to a path that is not; "
+                           "nothing was changed; to write there, give %s",
+                           shown_link, shown_end);
+}
+
+struct cli_problem delegated_try_links(const struct cli *cli, int root, const GPtrArray *links,
+                                       const char *path) {
+        g_autoptr(GPtrArray) whole = g_ptr_array_new_with_free_func(g_free);
         g_autofree char *mountpoint = tree_mount_path(root);
-        g_autofree char *whole_link = g_build_filename(mountpoint, link, nullptr);
-        g_autofree char *whole_path = g_build_filename(mountpoint, path, nullptr);
-        cleanup_free char *shown_link = cli_shown(whole_link), *shown_path = cli_shown(whole_path);
-        return cli_fail(cli, CTL_FAILED,
-                        "the symlink %s is another user's, and leads to a path that is not; "
-                        "nothing was changed; to write there, give %s",
-                        shown_link, shown_path);
+        g_autofree char *end = g_build_filename(mountpoint, path, nullptr);
+
+        for (guint i = 0; i < links->len; i++)
+                g_ptr_array_add(whole, g_build_filename(mountpoint, links->pdata[i], nullptr));
+        g_ptr_array_add(whole, nullptr);
+        return try_links(cli, (char **)whole->pdata, end);
+}
+
+static bool allows(const void *cli, char *const *links, const char *end, char why[RESOLVE_WHY]) {
+        const struct cli_problem p = try_links(cli, links, end);
+
+        if (p.exit != 0 && p.text)
+                (void)g_strlcpy(why, p.text, RESOLVE_WHY);
+        return cli_drop(p) == 0;
+}
+
+struct resolve_guard delegated_guard(const struct cli *cli) {
+        return (struct resolve_guard){allows, cli};
 }
 
 int delegated_open_path(const struct cli *cli, const char *argument,
@@ -106,8 +178,8 @@ int delegated_open_path(const struct cli *cli, const char *argument,
 
         options.links = links;
         int exit = tree_path_open(cli, argument, options, &root, &path);
-        if (exit == 0 && links->len > 0 && !delegated_user(cli)) /* the daemon judges a member */
-                exit = check_links(cli, root, links, path);
+        if (exit == 0)
+                exit = cli_tell(cli, delegated_try_links(cli, root, links, path));
         if (exit != 0)
                 return exit;
         *ret_root = steal_fd(&root);

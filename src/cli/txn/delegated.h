@@ -19,7 +19,14 @@ struct cli_problem delegated_try_path(const struct cli *cli, int root, const cha
                                       enum delegated_use use);
 #define delegated_check_path(cli, ...) cli_tell(cli, delegated_try_path(cli, __VA_ARGS__))
 
-/* tree_path_open for a path that is to be written. A symlink in a directory that was handed over is
- * the user's choice, so this refuses one that leads to something which is not that user's. */
+/* A symlink in a directory that was handed over is the user's choice. So the following refuse one
+ * that leads to something which is not that user's. They are for paths that are to be written. */
+
+/* For a path that may lie anywhere. It asks the daemon only about a link in a tree. */
+struct resolve_guard delegated_guard(const struct cli *cli);
+/* For the results of tree_path_try. */
+struct cli_problem delegated_try_links(const struct cli *cli, int root, const GPtrArray *links,
+                                       const char *path);
+/* tree_path_open with that check. */
 int delegated_open_path(const struct cli *cli, const char *argument,
                         struct tree_path_options options, int *ret_root, char **ret_path);

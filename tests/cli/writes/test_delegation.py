@@ -221,6 +221,75 @@ def a_users_symlink_does_not_lead_root_outside(t):
     s.user('coterie put sites/shop/current/put')
 
 
+def commands_that_write(directory):
+    return [f'coterie load ~/tree.tar --into {directory} --merge',
+            f'coterie repo restore ~/repo latest /source --to {directory} --overwrite',
+            f'coterie repo restore ~/repo latest /source --to {directory}/not/yet',
+            f'coterie backup {directory}/file --replace',
+            f'coterie dump {directory}/dump',
+            f'coterie repo export ~/repo {directory}/stream',
+            f'coterie repo metrics ~/repo --to {directory}/metrics',
+            f'coterie bench stream {directory}/bench --max-bytes 256K',
+            f'coterie bench write {directory} --max-bytes 64K']
+
+
+def commands_that_write_outside_a_tree(directory):
+    return [f'coterie repo restore ~/repo latest --db {directory}/first.db',
+            f'coterie restore ~/tree.backup --db {directory}/second.db',
+            f'coterie repo init {directory}/repo',
+            f'coterie repo backup {directory}/old']
+
+
+def site_with_archives(t):
+    s = Site(t).grant()
+    s.root(f'''mkdir source system ~/outside; install -d -o {USER} ~/own; echo new >source/new
+        chown -R {USER}:{USER} source
+        coterie backup ~/tree.backup; tar cf ~/tree.tar source
+        coterie repo init ~/repo; chown {USER}:{USER} .; coterie repo backup ~/repo; chown 0:0 .
+        cp -a ~/repo ~/outside/old; cp -a ~/repo ~/own/old; chown -R {USER} ~/own
+        echo old >system/file; echo kept >system/file; ln -s system roots''')
+    s.user('''cd sites/shop; mkdir v1; ln -s v1 current; ln -s ../../system ~/outside ~/own .
+        ln -s ../../system/missing dangling''')
+    return s
+
+
+@test
+def no_command_of_root_writes_behind_a_users_symlink(t):
+    s = site_with_archives(t)
+    s.root('''ln -s "$PWD/sites/shop/system" ~/via
+        mkdir ~/local "$COTERIE_SERVICES_DIR"; echo new >~/local/file
+        printf 'path = %s\\nreload = true\\n' "$PWD/sites/shop/system/adopted" \\
+            >"$COTERIE_SERVICES_DIR/web.conf"''')
+    listing = '''find . ~/outside -name .coterie -prune -o -printf "%p %i %C@\\n"
+        coterie history system/file'''
+    before = s.root(listing)
+    commands = ['coterie history forget sites/shop/system/file',
+                'coterie service adopt web ~/local --yes',
+                'coterie repo restore ~/repo latest --to sites/shop/dangling',
+                'coterie repo restore ~/repo latest --to sites/shop/system --dry-run',
+                'coterie probe-sync sites/shop/outside --seconds 1',
+                'coterie probe-sync ~ --seconds 1 --apply sites/shop/system/file']
+    commands += commands_that_write_outside_a_tree('sites/shop/outside')
+    for link in 'sites/shop/system', 'sites/shop/outside', '~/via':
+        commands += commands_that_write(link)
+    eq([command for command in commands
+        if "is another user's" not in s.root(f'! {command}', None)], [])
+    eq(s.root(listing), before)
+    s.root('coterie repo list sites/shop/outside/old')
+
+
+@test
+def root_still_writes_behind_harmless_symlinks(t):
+    s = site_with_archives(t)
+    for link in 'roots', 'sites/shop/current', 'sites/shop/own':
+        s.root('\n'.join(commands_that_write(link)))
+    s.root('\n'.join(commands_that_write_outside_a_tree('sites/shop/own')))
+    s.root('coterie history forget roots/file; coterie history forget sites/shop/current/file')
+    s.root('coterie --run-dir ~/none load ~/tree.tar --into roots --merge')
+    s.root('''coterie rule remove shop; coterie load ~/tree.tar --into sites/shop/outside --merge
+        coterie history forget sites/shop/system/file''')
+
+
 @test
 def nothing_from_before_the_hand_over_is_shown(t):
     s = Site(t)

@@ -2,6 +2,7 @@
  * that directory are never followed. A file appears with all its content or not at all. */
 #pragma once
 
+#include "base/resolve.h"
 #include "repo/snapshot.h"
 
 /* A path as the backup has it, with the owner that it will get. */
@@ -14,12 +15,13 @@ struct extract_path {
 };
 
 struct extract_options {
-        const char *directory;    /* made if it is missing */
-        const char *const *paths; /* in the tree, each with all below it */
-        size_t n_paths;           /* 0: all */
-        bool overwrite;           /* else an existing file ends it before anything is written */
-        bool owner_names;         /* owners get the ids that their names have here */
-        bool dry_run;             /* only lists and counts; reads no content */
+        const char *directory;      /* made if it is missing */
+        struct resolve_guard guard; /* of the way there */
+        const char *const *paths;   /* in the tree, each with all below it */
+        size_t n_paths;             /* 0: all */
+        bool overwrite;             /* else an existing file ends it before anything is written */
+        bool owner_names;           /* owners get the ids that their names have here */
+        bool dry_run;               /* only lists and counts; reads no content */
         void (*listed)(const struct snapshot *s, size_t file, bool existed); /* may be NULL */
         bool (*skips)(void *filter, const char *path, bool is_directory);    /* may be NULL */
         void *filter;

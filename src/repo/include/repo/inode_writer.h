@@ -74,8 +74,10 @@ errint_t inode_remove(int dir, const char *name); /* also an empty directory */
 bool inode_has_entries(int dir); /* false if it cannot be read */
 /* Returns a descriptor, or -errno. */
 int inode_open(int dir, const char *name, int flags, struct inode_id id);
-/* Opens a directory as resolve_open does. What is missing of the path is created, and private. */
-errint_t inode_open_path(const char *path, int *ret_fd, bool *ret_created, char why[RESOLVE_WHY]);
+/* Opens a directory as resolve_open_guarded does. What is missing of the path is created, and
+ * private. */
+errint_t inode_open_path(const char *path, struct resolve_guard guard, int *ret_fd,
+                         bool *ret_created, char why[RESOLVE_WHY]);
 
 const char *inode_step_text(enum inode_step step); /* such as "set the owner" */
 const char *inode_strerror(errint_t error);

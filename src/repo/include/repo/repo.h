@@ -5,6 +5,7 @@
  * header says otherwise. One thread per repository. */
 #pragma once
 
+#include "base/resolve.h"
 #include "base/sha256.h"
 
 #define REPO_VERSION 1u
@@ -34,6 +35,7 @@ struct repo_hooks {
          * -ECANCELED, and no line. */
         bool (*accepts_open)(void *ctx, int directory);
         void *ctx;
+        struct resolve_guard guard; /* of the way to the repository */
 };
 
 struct repo;
