@@ -49,7 +49,7 @@ static void postpone(struct engine *e, struct waiter *waiters) {
         while (waiters) {
                 struct waiter *w = waiters;
                 waiters = steal_pointer(&w->next);
-                if (w->yields)
+                if (w->gives_up && w->gives_up(w->ctx))
                         waiters_done(w, -EBUSY);
                 else
                         wait_again(e, w);
@@ -244,10 +244,11 @@ void engine_checkpoint(struct engine *e, void (*done)(void *ctx, errint_t error)
         engine_post_queued_call(e, checkpoint_call, waiter_new(done, ctx));
 }
 
-void checkpoints_try(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx) {
+void engine_try_checkpoint(struct engine *e, bool (*gives_up)(void *ctx),
+                           void (*done)(void *ctx, errint_t error), void *ctx) {
         struct waiter *w = waiter_new(done, ctx);
 
-        w->yields = true;
+        w->gives_up = gives_up;
         engine_post_queued_call(e, checkpoint_call, w);
 }
 

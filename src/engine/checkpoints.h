@@ -8,7 +8,7 @@
  * A refresh (store/whole.h) takes its turn with the checkpoints, and may become one. A checkpoint
  * that would tear what another program is reading is postponed, and its waiters go on waiting.
  *
- * The runner alone calls these functions, unless they say otherwise. */
+ * The runner alone calls these functions. Other threads use engine_checkpoint. */
 #pragma once
 
 #include "engine/engine.h"
@@ -28,7 +28,5 @@ struct checkpoints {
 void checkpoints_start(struct engine *e, enum store_checkpoint_kind kind);
 /* Begins a checkpoint if one is due, and otherwise a refresh or a step of maintenance. */
 void checkpoints_settle(struct engine *e);
-/* Any thread. As engine_checkpoint, but `done` gets -EBUSY if the checkpoint is postponed. */
-void checkpoints_try(struct engine *e, void (*done)(void *ctx, errint_t error), void *ctx);
 /* The database has everything up to seq. */
 void engine_checkpointed(struct engine *e, uint64_t seq);

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "engine/note.h"
+#include "store/whole.h"
 
 #include <malloc.h>
 #include <stdio.h>
@@ -318,9 +319,14 @@ errint_t engine_scrub(struct engine *e, const struct scrub_request *request,
 
 static errint_t stop_cleanly(struct engine *e) {
         struct store *store = e->config.store;
+
+        if (e->repair && whole_stop_beside_reader(store)) {
+                log_notice("store: another program is reading the database, so it is closed "
+                           "without a checkpoint, and the next start replays the log");
+                return 0;
+        }
         errint_t r = store->ops->checkpoint_prepare(store, shared_state_read(e->config.state),
                                                     CHECKPOINT_CLEAN_STOP);
-
         shared_state_done_read(e->config.state);
         return r < 0 ? r : store->ops->checkpoint_run(store);
 }

@@ -48,7 +48,7 @@ struct waiter {
         void *ctx;
         /* A checkpoint that has this operation is enough. UINT64_MAX: it must begin later. */
         uint64_t seq;
-        bool yields; /* to a reader of the database: it gets -EBUSY instead of waiting for that */
+        bool (*gives_up)(void *ctx); /* see engine_try_checkpoint; may be nullptr */
 };
 
 /* Only engine_store.c changes it, once the engine is made. */

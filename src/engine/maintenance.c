@@ -61,6 +61,11 @@ struct pruning_call {
         struct waiter *waiter;
 };
 
+static bool call_gives_up(void *ctx) {
+        (void)ctx;
+        return true;
+}
+
 /* After a success, this is called by the runner. */
 static void checkpoint_done(void *ctx, errint_t error) {
         cleanup_free struct pruning_call *call = ctx;
@@ -80,5 +85,5 @@ void engine_checkpoint_and_prune(struct engine *e, void (*done)(void *ctx, errin
         struct pruning_call *call = NEW(struct pruning_call);
 
         *call = (struct pruning_call){e, waiter_new(done, ctx)};
-        checkpoints_try(e, checkpoint_done, call);
+        engine_try_checkpoint(e, call_gives_up, checkpoint_done, call);
 }

@@ -7,12 +7,13 @@ import signal
 import subprocess
 
 import faults
-from copies import (HURRY, STATE, checkpoints, copy, counter, files, is_fresh, put, start_with,
-                    text)
+import releases
+from copies import (HURRY, ONLY_TIMER, PLACED, STATE, checkpoints, copy, counter, files, is_fresh,
+                    put, serves, start_with, text)
 from daemon import BIN, wait_until
 from filler import leave_free, release, runaway_writer
 from harness import at_most, eq, test
-from hosts import DATABASE, PATIENCE, Host
+from hosts import DATABASE, PATIENCE, Host, Network
 
 GUESTS = 'nodes/alder/qemu-server'
 SAVED = '/run/saved.db'
@@ -140,11 +141,14 @@ def slow_dump(host):
 
 
 @test(programs=('sqlite3',))
-def a_dump_that_a_restart_has_torn_is_refused(t):
-    host = started_host(t)
+def a_dump_that_a_stop_has_torn_is_refused(t):
+    """The tail cannot hold a setting, and config.db must have it after the stop."""
+    host = started_host(t, ONLY_TIMER)
     with slow_dump(host):
-        edit(host, '299.conf', 'changed')
-        host.coterie('restart', '--within', '20s')
+        host.write('299.conf', 'changed')
+        host.coterie('set', 'history_versions_max=77')
+        host.stop()
+        start_with(host, '')
     eq(host.coterie('check', SAVED, check=False).returncode, 1)
     host.stop()
     put(host, host.path(SAVED).read_bytes(), wipe=True)
@@ -163,6 +167,106 @@ def a_dump_outlasts_restarts_while_nothing_changes(t):
         start_with(host, '')
         wait_until(lambda: counter(host, 'refreshes') > 0, PATIENCE, 'the refresh')
     host.coterie('check', SAVED)
+
+
+@test(programs=('sqlite3',))
+def a_restart_neither_waits_for_a_dump_nor_tears_it(t):
+    host = started_host(t)
+    with slow_dump(host):
+        for number in range(3):
+            host.write('299.conf', f'changed {number}')
+            wanted = files(host)
+            host.coterie('restart', '--within', '1h')
+            eq(files(host) == wanted, True)
+            edit(host, '298.conf', text(number, 40000))
+        wanted = files(host)
+    host.stop()
+    put(host, host.path(SAVED).read_bytes(), wipe=True)
+    serves(host, wanted)
+
+
+@test(programs=('sqlite3',))
+def a_dump_that_stands_in_a_long_tail_keeps_its_changes(t):
+    """It has read the first row of the tail, and the frames go on in the second."""
+    host = started_host(t, HURRY)
+    for number in range(7):
+        edit(host, f'{number}.conf', text(number, 100 * KIB))
+    wanted = files(host)
+    with subprocess.Popen([*host.prefix, 'sqlite3', DATABASE, '.dump'],
+                          stdout=subprocess.PIPE) as reader:
+        dump = b''
+        while b'INSERT INTO tail' not in dump:
+            dump += reader.stdout.read(4096)
+        host.coterie('restart')
+        edit(host, '0.conf', 'changed')
+        host.path('/run/dump.sql').write_bytes(dump + reader.stdout.read())
+    host.run('sh', '-c', f'sqlite3 {SAVED} </run/dump.sql')
+    host.stop()
+    put(host, host.path(SAVED).read_bytes(), wipe=True)
+    serves(host, wanted)
+
+
+@test(programs=('sqlite3',))
+def a_stop_leaves_a_dump_whole_and_the_file_current(t):
+    host = started_host(t, ONLY_TIMER)
+    with slow_dump(host):
+        for number in range(3):
+            host.write('299.conf', text(number, 40000))
+            wanted = files(host)
+            host.stop()
+            eq(start_with(host, ONLY_TIMER).stderr, '')
+            eq(files(host) == wanted, True)
+        host.stop()
+    for saved in copy(host), host.path(SAVED).read_bytes():
+        put(host, saved, wipe=True)
+        serves(host, wanted)
+
+
+@test(programs=('sqlite3',))
+def a_restore_takes_effect_after_a_stop_beside_a_reader(t):
+    host = started_host(t, ONLY_TIMER)
+    host.write('user.cfg', 'saved')
+    host.coterie('sync', '--checkpoint')
+    wanted, saved = files(host), copy(host)
+    with endless_reader(host):
+        host.write('user.cfg', 'a mistake')
+        host.stop()
+    put(host, saved)
+    serves(host, wanted)
+
+
+@test(programs=('sqlite3',), timeout=600)
+def a_member_that_stopped_beside_a_reader_vouches_after_a_reboot(t):
+    """Two members of three, of which one has forgotten, would wait for the third."""
+    alder, birch, cedar = Network(t.dir).start_from_sample()
+    with slow_dump(alder):
+        alder.write('299.conf', 'changed')
+        alder.coterie('restart', '--within', '1h')
+        edit(alder, '298.conf', 'changed')
+        alder.stop()
+    alder.coterie('check', SAVED)
+    birch.stop()
+    cedar.stop()
+    (t.dir / 'boot_id').write_text('00000000-0000-0000-0000-000000000001\n')
+    alder.run('mount', '--bind', t.dir / 'boot_id', '/proc/sys/kernel/random/boot_id')
+    alder.run('rm', '-r', '/run/coterie')
+    for host in alder, birch:
+        host.start()
+    alder.wait_quorate()
+    eq((alder.tree / '298.conf').read_text(), 'changed')
+    eq('does not vouch' in alder.log(), False, alder.log())
+
+
+@test(programs=('sqlite3',), timeout=900)
+def the_last_release_goes_on_after_a_stop_beside_a_reader(t):
+    old = releases.programs(BIN.parent)
+    host = started_host(t)
+    with endless_reader(host):
+        host.write('user.cfg', text(0))
+        wanted = files(host)
+        host.stop()
+    eq(PLACED in host.run(old / 'coteried-pmxcfs', '-l').stderr, False)
+    eq(files(host) == wanted, True)
 
 
 @test(programs=('sqlite3',))

@@ -206,9 +206,8 @@ void whole_prepare_refresh(struct store *store, const struct state *state) {
 }
 
 /* -EMSGSIZE: it does not fit into `room`. */
-static errint_t encode_frame(const struct tail *t, size_t room, struct enc *e) {
+static errint_t encode_frame(const struct tail *t, size_t body_max, size_t room, struct enc *e) {
         const struct enc *rows = &t->refresh.rows;
-        const size_t body_max = t->refresh.anew ? room : BODY_MAX;
         struct tail_frame frame = {.number = t->written.frames + 1, .raw_len = rows->len};
         cleanup_free uint8_t *body = xmalloc(body_max);
         const struct zstd_prefix prefix = {t->prefix.data, t->prefix.len};
@@ -247,6 +246,15 @@ static errint_t begin_frames(struct sqlite_store *s) {
         return home_read_tail_prefix(s->home, &t->prefix);
 }
 
+/* A dump reads the rows one after the other. If a long frame overwrote those that it has not read
+ * yet, it would lack the former frames there, and still pass for sound. */
+static bool may_be_long(struct sqlite_store *s, const struct home_tail *tail) {
+        const struct tail_base base = tail_base_of(&s->meta);
+
+        return s->tail.refresh.anew &&
+               !(tail_frames_leave_first_row(tail, &base) && home_is_being_read(s->home));
+}
+
 static errint_t append(struct sqlite_store *s) {
         struct tail *t = &s->tail;
         CLEANUP(home_tail_done) struct home_tail tail = {0};
@@ -262,8 +270,9 @@ static errint_t append(struct sqlite_store *s) {
         if (r == 0 && t->written.frames == 0)
                 r = begin_frames(s);
         const size_t offset = (1 + t->written.cells) * TAIL_CELL;
+        const size_t room = tail.size - offset;
         if (r == 0)
-                r = encode_frame(t, tail.size - offset, &frame);
+                r = encode_frame(t, may_be_long(s, &tail) ? room : BODY_MAX, room, &frame);
         if (r == 0)
                 r = write_at(s, &frame, offset);
         if (r == 0 && t->written.frames == 0)
@@ -308,4 +317,48 @@ errint_t whole_run_refresh(struct store *store) {
         }
         refresh_done(&s->tail.refresh);
         return r;
+}
+
+/* --- a stop */
+
+static bool takes_refreshes(struct sqlite_store *s) {
+        HOLD(&s->lock);
+        return s->copy.wanted && store_usable(s) == 0;
+}
+
+static bool has_reader(struct sqlite_store *s) {
+        HOLD(&s->home_lock);
+        return home_is_being_read(s->home);
+}
+
+static errint_t refresh_from_memory(struct sqlite_store *s) {
+        const struct store_memory_access *memory = &s->scrub->memory;
+
+        whole_prepare_refresh(&s->base, memory->hold(memory->ctx));
+        memory->release(memory->ctx);
+        errint_t r = refresh(s);
+        refresh_done(&s->tail.refresh);
+        return r;
+}
+
+bool whole_stop_beside_reader(struct store *store) {
+        struct sqlite_store *s = STORE_OF(store);
+        uint64_t seq = 0;
+
+        if (!takes_refreshes(s) || !has_reader(s))
+                return false;
+        errint_t r = refresh_from_memory(s);
+        if (r < 0) {
+                (void)move(s, COPY_CHECKPOINT_FAILED); /* as if it had given way to the reader */
+                r = refresh_from_memory(s);
+        }
+        if (r == 0) /* without this record, a copy that is put in place could be ignored */
+                r = store_log_refresh(s, s->pos.seq);
+        if (r == 0)
+                r = store_barrier(store, &seq);
+        if (r == 0) /* the log is complete, so the node need not doubt it after a reboot */
+                r = store_mark_level(s, true);
+        HOLD(&s->lock);
+        s->stopped = r == 0;
+        return s->stopped;
 }

@@ -22,12 +22,11 @@ static bool load_with_tail(struct home *h, struct home_meta *meta, uint64_t hash
         return loaded.faults == 0;
 }
 
-bool tail_take_if_ahead(struct sqlite_store *s, struct state *state) {
+bool tail_take(struct sqlite_store *s, struct state *state) {
         struct home_meta meta = s->meta;
         struct state later;
 
-        if (tail_last_seq(s->home, &meta) <= state->pos.seq ||
-            !load_with_tail(s->home, &meta, tree_hash_seed_of(state->tree), &later))
+        if (!load_with_tail(s->home, &meta, tree_hash_seed_of(state->tree), &later))
                 return false;
         s->promised = MAX_OF(s->promised, meta.promised);
         s->adopted = MAX_OF(s->adopted, meta.adopted);

@@ -9,7 +9,7 @@
 
 struct sqlite_store;
 
-/* While opening, after the replay. If the tail has a later state that is sound, it replaces
- * `state`, and the next checkpoint writes all of it. Otherwise nothing changes, whatever the tail
- * holds. */
-bool tail_take_if_ahead(struct sqlite_store *s, struct state *state);
+/* While opening, after a replay that has ended before the tail does. If the tail's state is sound,
+ * it replaces `state`, and the next checkpoint writes all of it. Otherwise nothing changes,
+ * whatever the tail holds. */
+bool tail_take(struct sqlite_store *s, struct state *state);

@@ -99,6 +99,13 @@ bool tail_head_says(const uint8_t *head, const struct tail_base *base, enum tail
                (status == TAIL_EMPTY || h.history == base->history);
 }
 
+bool tail_frames_leave_first_row(const struct home_tail *tail, const struct tail_base *base) {
+        const uint8_t *last = tail->data + (HOME_TAIL_ROW / TAIL_CELL * TAIL_CELL);
+
+        return tail_head_says(tail->data, base, TAIL_HAS_FRAMES) &&
+               u32_at(last) == tag_of(tail->data + TAIL_HEADER_SIZE);
+}
+
 /* --- frames */
 
 static void begin_cipher(struct chacha_ctx *cipher, const uint8_t key[TAIL_KEY_SIZE],

@@ -50,6 +50,8 @@ void tail_blank_encode(struct enc *e);
 bool tail_head_says(const uint8_t *head, const struct tail_base *base, enum tail_status status);
 /* False: a frame that ends before this cell, or is torn in it, would be taken for a damaged one. */
 bool tail_cell_is_marked(const uint8_t *cell);
+/* True: the head's frames go on in the second row. */
+bool tail_frames_leave_first_row(const struct home_tail *tail, const struct tail_base *base);
 
 /* Calls `fn` for the frames of `base`, in order, until it fails. It reads version 1 too.
  * -EBADMSG: the copy must be refused, see above. -ESTALE: its status is TAIL_STALE. -ENOTSUP: it

@@ -75,6 +75,7 @@ struct store_loaded {
         bool waits_for_room; /* opened without writing, as after a rescue that found the disk full. Neither the state nor a cluster id that
                               * is set meanwhile is durable before a rescue succeeds */
         uint64_t replayed;  /* operations */
+        bool beyond_tail;   /* a copy of the database alone would lack some of them */
         bool from_tail;     /* the log ended before the database's tail, whose state was taken without its operations */
         uint64_t promised, adopted;
         uint8_t cluster_id[CLUSTER_ID_SIZE]; /* zeros: none yet */
