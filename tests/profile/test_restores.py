@@ -1,4 +1,6 @@
 """A config.db that is put in place after a crash takes effect, although the other files stay."""
+import errno
+import itertools
 import json
 import os
 import random
@@ -95,6 +97,80 @@ def a_copy_that_is_moved_over_a_running_host_is_kept(t):
     for number in 1, 2:
         host.stop()
         restore(host, f'mv {DATABASE}-displaced-{number} {DATABASE}', wanted[number - 1])
+
+
+def new_files(host, *suffixes):
+    """Returns their contents by suffix."""
+    moved = {suffix: os.urandom(5000) for suffix in suffixes}
+    for suffix, data in moved.items():
+        host.path(f'{STATE}/new{suffix}').write_bytes(data)
+    return moved
+
+
+def stop_under(host, moved, number):
+    """Moves the files over the running ones, and expects them under that number."""
+    host.write('user.cfg', f'acknowledged {number}')
+    pid = host.pid()
+    faults.before(host.node)
+    os.kill(pid, signal.SIGSTOP)
+    for suffix in moved:
+        host.path(f'{STATE}/new{suffix}').rename(host.path(DATABASE + suffix))
+    os.kill(pid, signal.SIGCONT)
+    host.stop()
+    for suffix, data in moved.items():
+        kept = f'{DATABASE}-displaced-{number}{suffix}'
+        eq(host.path(kept).read_bytes() == data, True, kept)
+        eq(f'is kept as {kept};' in host.log(), True, host.log())
+    eq((PLACED in start(host), (host.tree / 'user.cfg').read_text()),
+       (False, f'acknowledged {number}'))
+
+
+@test
+def the_tenth_file_that_is_moved_over_a_running_host_is_kept(t):
+    host = started_host(t)
+    for number in range(1, 10):
+        host.path(f'{DATABASE}-displaced-{number}').write_text('earlier')
+    stop_under(host, new_files(host, ''), 10)
+    eq(host.path(f'{DATABASE}-displaced-9').read_text(), 'earlier')
+
+
+@test
+def a_moved_file_that_can_get_no_further_link_is_kept(t):
+    host = started_host(t)
+    moved, new, links = new_files(host, ''), host.path(STATE + '/new'), host.path(STATE + '/links')
+    links.mkdir()
+    try:
+        for number in itertools.count():
+            os.link(new, links / str(number))
+    except OSError as error:
+        eq(error.errno, errno.EMLINK)
+    stop_under(host, moved, 1)
+
+
+@test
+def a_log_and_contents_that_are_moved_with_a_database_are_kept_with_it(t):
+    host = started_host(t)
+    host.path(f'{DATABASE}-displaced-1').write_text('earlier')
+    stop_under(host, new_files(host, '', '-oplog', '-content'), 2)
+
+
+@test
+def a_file_that_is_moved_there_during_the_repair_is_kept(t):
+    host = Host(t.dir)
+    host.run('env', 'COTERIE_FAILPOINTS=history.scrub=EIO@1+', 'COTERIE_PAUSE_DIR=/run',
+             daemon.BIN / 'coteried-pmxcfs', '-l')
+    host.coterie('sync', '--checkpoint')
+    moved, pause = new_files(host, ''), host.path('/run/history.scrub')
+    pause.touch()
+    before = host.log().count('history.scrub')
+    faults.before(host.node)
+    host.path(DATABASE).unlink()
+    with host.spawn(daemon.BIN / 'coterie', 'scrub'):
+        wait_until(lambda: host.log().count('history.scrub') > before, PATIENCE, 'the reading back')
+        host.path(STATE + '/new').rename(host.path(DATABASE))
+        pause.unlink()
+    host.stop()
+    eq(host.path(DATABASE + '-displaced-1').read_bytes() == moved[''], True)
 
 
 @test

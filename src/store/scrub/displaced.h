@@ -1,10 +1,12 @@
-/* displaced.h (private to store): keeps a file that somebody has put at the name of a running
- * database, since the repair is about to take that name back.
+/* displaced.h (private to store): keeps the files that somebody has put at the names of a running
+ * database, since the repair is about to take those names back. They may be the only backup.
  *
- * The file gets a hard link, PATH-displaced-N, which takes no room from the repair. Nothing reads
- * or removes such a file, so their number is limited. Any thread. */
+ * They are kept as the database PATH-displaced-N, which takes no room from the repair. Nothing
+ * reads or removes them. Any thread. */
 #pragma once
 
-/* Returns the new name, for g_free. nullptr: the file has one from an earlier attempt, or cannot
- * get one. The caller flushes the directory. */
-char *displaced_keep(const char *db);
+#include "base/base.h"
+
+/* `suffixes` names the files, and ends with nullptr. It logs each new name. After an error, the
+ * files must not be replaced. The caller flushes the directory. */
+errint_t displaced_keep(const char *db, const char *const *suffixes);

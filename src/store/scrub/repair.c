@@ -15,7 +15,7 @@
  * - A crash leaves either the old files with the mark, or a repair that the next start completes.
  * - Rows of the history that cannot be read are left out.
  *
- * A file that has taken the database's name gets a second one before step 5 (displaced.h).
+ * Files that have taken the store's names are kept in step 5 (displaced.h), or that step fails.
  *
  * An erasure takes the same steps after a checkpoint. The old files are sound, so it needs no mark,
  * and a failure up to step 3 does no harm. A later one makes the store damaged. The second half of
@@ -76,11 +76,45 @@ static errint_t check_room(struct sqlite_store *s) {
         return r == 0 && info.fs_free < needed ? -ENOSPC : r;
 }
 
-static errint_t prepare(struct sqlite_store *s) {
-        errint_t r = exchange_begin(s->disk, s->path, EXCHANGE_REPAIR);
+/* After the commit, the watch does not know the new files that are in place already. */
+static bool is_displaced(struct sqlite_store *s, enum watched_file file, const char *suffix) {
+        struct file_watch *w = s->scrub->watch;
 
+        if (!w || file_watch_check(w, file, &(uint64_t){}) != -ESTALE)
+                return false;
+        cleanup_free char *located = exchange_locate(s->disk, s->path, suffix);
+        return !s->scrub->committed || strcmp(located, file_watch_path(w, file)) != 0;
+}
+
+static errint_t keep_displaced(struct sqlite_store *s) {
+        static const char *const suffixes[] = {[WATCH_DATABASE] = "",
+                                               [WATCH_LOG] = OPLOG_SUFFIX,
+                                               [WATCH_CONTENT] = CONTENT_SUFFIX};
+        const char *displaced[ARRAY_LEN(suffixes) + 1] = {};
+        size_t n = 0;
+
+        for (enum watched_file file = 0; file < ARRAY_LEN(suffixes); file++)
+                if (is_displaced(s, file, suffixes[file]))
+                        displaced[n++] = suffixes[file];
+        return n > 0 ? displaced_keep(s->path, displaced) : 0;
+}
+
+/* The files of the last commit are at their names. */
+static void watch_new_files(struct sqlite_store *s) {
+        if (s->scrub->watch)
+                file_watch_reset(s->scrub->watch);
+        s->scrub->committed = false;
+}
+
+static errint_t prepare(struct sqlite_store *s) {
+        errint_t r = s->scrub->committed ? keep_displaced(s) : 0;
+
+        if (r == 0)
+                r = exchange_begin(s->disk, s->path, EXCHANGE_REPAIR);
         if (r < 0)
                 return r;
+        if (s->scrub->committed) /* exchange_begin has completed that exchange */
+                watch_new_files(s);
         store_check_ballast(s);
         return check_room(s);
 }
@@ -242,29 +276,20 @@ static errint_t checkpoint(struct sqlite_store *s, enum store_checkpoint_kind ki
         return r < 0 ? r : store_checkpoint_run(&s->base);
 }
 
-/* Somebody who has moved a backup to the database's name may have no other copy of it. */
-static void keep_displaced(struct sqlite_store *s) {
-        if (!s->scrub->watch || s->scrub->committed ||
-            file_watch_check(s->scrub->watch, WATCH_DATABASE, &(uint64_t){}) != -ESTALE)
-                return;
-        g_autofree char *kept = displaced_keep(s->path);
-        if (kept)
-                log_warning("store: the file that was put at %s has no effect, and is kept as %s; "
-                            "to restore it, stop the daemon first",
-                            s->path, kept);
-}
-
 static errint_t switch_names(struct sqlite_store *s, struct scrub_findings *ret_findings) {
         struct store_memory_access *memory = &s->scrub->memory;
         const struct scrub_expectation expected = {state_digest(memory->hold(memory->ctx)), memory};
 
         memory->release(memory->ctx);
         HOLD(&s->home_lock);
-        keep_displaced(s);
-        errint_t r = exchange_commit(s->disk, s->path, EXCHANGE_REPAIR, &expected, ret_findings);
+        errint_t r = keep_displaced(s); /* now, since a start would complete the commit */
+        if (r == 0)
+                r = exchange_commit(s->disk, s->path, EXCHANGE_REPAIR, &expected, ret_findings);
         cleanup_free char *located =
                 exchange_locate(s->disk, s->path, ""); /* even after an error */
         s->scrub->committed = s->scrub->committed || strcmp(located, s->path) != 0;
+        if (r == 0) /* again, since reading the new files back may have taken long */
+                r = keep_displaced(s);
         r = next_step(r);
         if (r == 0)
                 r = exchange_finish(s->disk, s->path, false);
@@ -276,9 +301,7 @@ static errint_t switch_names(struct sqlite_store *s, struct scrub_findings *ret_
         home_renamed(s->home, s->path);
         s->home_doubtful = true; /* SQLite knows the journal by its old name */
         r = next_step(store_fresh_home(s));
-        if (s->scrub->watch)
-                file_watch_reset(s->scrub->watch);
-        s->scrub->committed = false;
+        watch_new_files(s);
         return r < 0 ? r : exchange_unmark(s->disk, s->path, EXCHANGE_REPAIR);
 }
 
