@@ -71,10 +71,14 @@ static void run_metrics(struct ctl_call *c) {
 
 /* --- sync */
 
+static bool is_impatient(void *call) {
+        return ctl_call_is_impatient(call);
+}
+
 static void checkpoint_done(void *ctx, errint_t error) {
         struct ctl_call *c = ctx;
-        if (error == -EBUSY) /* the client asks again */
-                ctl_call_fail(c, CTL_CONDITION, "the changes are on disk, but not checkpointed: another program, such as sqlite3, is "
+        if (error == -EBUSY)
+                ctl_call_fail(c, CTL_FAILED, "the changes are on disk, but not checkpointed: another program, such as sqlite3, is "
                               "reading the database; end it, or raise --timeout");
         else if (error < 0)
                 cluster_fail_call(targets_of(c)->cluster, c, error, "checkpoint");
@@ -89,7 +93,7 @@ static void barrier_done(void *ctx, const struct op_result *result) {
         else if (fs_take_loss(targets_of(c)->fs, FS_WHOLE_TREE))
                 ctl_call_fail(c, CTL_FAILED, "changes that were acknowledged locally are lost; see `coterie conflicts`");
         else if (ctl_call_count(c) > 0)
-                engine_checkpoint_and_prune(targets_of(c)->cluster->engine, checkpoint_done, c);
+                engine_checkpoint_and_prune(targets_of(c)->cluster->engine, is_impatient, checkpoint_done, c);
         else
                 ctl_call_reply(c, CTL_OK, "", NULL, 0);
 }

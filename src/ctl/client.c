@@ -2,6 +2,7 @@
 #include "ctl/client.h"
 
 #include "base/attachment.h"
+#include "base/env.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -93,7 +94,7 @@ static errint_t receive_answer(int fd, uint8_t **ret_memory, struct ctl_answer *
         return 0;
 }
 
-errint_t ctl_next(int fd, struct ctl_result *ret) {
+static errint_t next_reply(int fd, uint64_t patient_until_ms, struct ctl_result *ret) {
         for (;;) {
                 cleanup_free uint8_t *memory = NULL;
                 struct ctl_answer a;
@@ -101,12 +102,22 @@ errint_t ctl_next(int fd, struct ctl_result *ret) {
 
                 if (error < 0)
                         return error;
+                if (a.type == CTL_WAIT && env_now_ms() >= patient_until_ms)
+                        (void)shutdown(fd, SHUT_WR); /* else the next receive fails */
                 if (a.type == CTL_WAIT)
                         continue;
                 *ret = (struct ctl_result){
                         .status = a.status, .message = copy_text(a.message, a.message_len), .body = copy_text(a.body, a.len), .len = a.len};
                 return 0;
         }
+}
+
+errint_t ctl_next(int fd, struct ctl_result *ret) {
+        return next_reply(fd, UINT64_MAX, ret);
+}
+
+errint_t ctl_next_within(int fd, uint64_t patience_ms, struct ctl_result *ret) {
+        return next_reply(fd, env_now_ms() + patience_ms, ret);
 }
 
 errint_t ctl_send_attached(int fd, size_t n, const char *const *words, int attached) {

@@ -37,6 +37,7 @@ struct client {
         uint64_t idle_ms;  /* since when, if it is */
         uint64_t told_ms;  /* of a busy one: when it heard of us last */
         bool polls;        /* its last command was one that readers may use */
+        struct ctl_call *patient; /* root's call that is under way, until it becomes impatient */
         struct ctl_call *queued; /* of a reader: waits for its turn, its data, and the readers' thread */
 };
 
@@ -49,6 +50,7 @@ struct ctl_call {
         const struct ctl_command *command;
         uint64_t number; /* in the order of arrival */
         int attached;
+        _Atomic bool impatient;
         bool needs_turn, has_turn; /* see ctl_command.delegates */
         uint8_t *data;
         size_t data_len;
@@ -104,6 +106,10 @@ const uint8_t *ctl_call_data(const struct ctl_call *c, size_t *ret_len) {
         return c->data;
 }
 
+bool ctl_call_is_impatient(const struct ctl_call *c) {
+        return atomic_load(&c->impatient);
+}
+
 void ctl_call_deny(struct ctl_call *c) {
         ctl_call_fail(c, CTL_FAILED, "permission denied: members of the control group cannot use this command (run as root)");
 }
@@ -150,7 +156,13 @@ static void call_free(struct ctl_call *c) {
 
 /* --- clients */
 
+static void client_lose_patience(struct client *c) {
+        if (c->patient)
+                atomic_store(&steal_pointer(&c->patient)->impatient, true);
+}
+
 static void client_close(struct client *c) {
+        client_lose_patience(c);
         if (c->fd >= 0)
                 cleanup_fdp_(&c->attached);
         cleanup_fdp_(&c->fd);
@@ -167,6 +179,7 @@ static void client_answer(struct client *c, const struct enc *reply, bool closin
         c->out_len = reply->len;
         c->out_at = 0;
         c->busy = false;
+        c->patient = nullptr;
         c->closing = closing;
         c->begun_ms = env_monotonic_ms(env_system());
 }
@@ -274,6 +287,7 @@ static void run_request(struct ctl_server *s, struct client *c, struct ctl_reque
         }
         struct ctl_call *call = NEW(struct ctl_call);
         *call = (struct ctl_call){.server = s, .client = c->id, .peer = c->peer, .request = *request, .attached = steal_fd(&c->attached)};
+        c->patient = c->peer.reader ? nullptr : call;
         c->busy = true;
         c->begun_ms = 0;
         c->told_ms = env_monotonic_ms(env_system());
@@ -490,6 +504,7 @@ static bool drain(struct ctl_server *s, struct poll_set *p, uint64_t now) {
         s->drained = paused && no_reader_runs;
         for (struct client *c = s->clients; paused && c < s->clients + CTL_CLIENTS_MAX; c++) {
                 uint64_t at = c->fd >= 0 ? closes_at_ms(s, c) : UINT64_MAX;
+                client_lose_patience(c);
                 if (now >= at)
                         client_close(c);
                 else if (at != UINT64_MAX)
@@ -523,7 +538,7 @@ static void gather(struct ctl_server *s, struct poll_set *p, bool stopping) {
                 if (c->begun_ms != 0)
                         wake_after(p, c->begun_ms + CTL_IDLE_MS - now);
                 p->of[p->n] = c;
-                p->fds[p->n++] = (struct pollfd){.fd = c->fd, .events = (short)(c->out ? POLLOUT : c->busy || stopping ? 0 : POLLIN)};
+                p->fds[p->n++] = (struct pollfd){.fd = c->fd, .events = (short)(c->out ? POLLOUT : c->patient ? POLLRDHUP : c->busy || stopping ? 0 : POLLIN)};
         }
         p->of[p->n] = NULL;
         p->fds[p->n++] = (struct pollfd){.fd = accepts && may_accept(s, p, now) ? s->listener : -1, .events = POLLIN};
@@ -539,6 +554,8 @@ static void serve(struct ctl_server *s, struct poll_set *p) {
                         continue;
                 if (c->out)
                         client_write(c);
+                else if (c->busy && p->fds[i].revents == POLLRDHUP)
+                        client_lose_patience(c);
                 else if (c->busy)
                         client_close(c); /* POLLHUP: nobody waits for the answer */
                 else

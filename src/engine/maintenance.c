@@ -59,11 +59,13 @@ void maintenance_abandon(struct engine *e) {
 struct pruning_call {
         struct engine *engine;
         struct waiter *waiter;
+        bool (*gives_up)(void *ctx);
 };
 
 static bool call_gives_up(void *ctx) {
-        (void)ctx;
-        return true;
+        const struct pruning_call *call = ctx;
+
+        return call->gives_up(call->waiter->ctx);
 }
 
 /* After a success, this is called by the runner. */
@@ -80,10 +82,10 @@ static void checkpoint_done(void *ctx, errint_t error) {
         answer_if_within_limits(e);
 }
 
-void engine_checkpoint_and_prune(struct engine *e, void (*done)(void *ctx, errint_t error),
-                                 void *ctx) {
+void engine_checkpoint_and_prune(struct engine *e, bool (*gives_up)(void *ctx),
+                                 void (*done)(void *ctx, errint_t error), void *ctx) {
         struct pruning_call *call = NEW(struct pruning_call);
 
-        *call = (struct pruning_call){e, waiter_new(done, ctx)};
+        *call = (struct pruning_call){e, waiter_new(done, ctx), gives_up};
         engine_try_checkpoint(e, call_gives_up, checkpoint_done, call);
 }

@@ -280,6 +280,39 @@ def a_checkpoint_on_request_gives_up_on_a_reader_and_names_it(t):
     host.coterie('sync', '--checkpoint')
 
 
+@contextlib.contextmanager
+def waiting_checkpoint(host, programs):
+    host.write('user.cfg', 'changed')
+    with host.spawn(programs / 'coterie', '--timeout=1h', 'sync', '--checkpoint') as command:
+        wait_until(lambda: 'waits for another program' in host.log(), PATIENCE, 'the first attempt')
+        edit(host, 'user.cfg', 'changed again')
+        try:
+            yield command
+            command.wait(PATIENCE)
+        finally:
+            command.kill()
+
+
+@test(programs=('sqlite3',), timeout=900)
+def a_checkpoint_that_the_last_release_asks_for_waits_for_a_reader(t):
+    old = releases.programs(BIN.parent)
+    host = started_host(t)
+    with contextlib.ExitStack() as reader:
+        reader.enter_context(endless_reader(host))
+        with waiting_checkpoint(host, old) as command:
+            eq(command.poll(), None)
+            reader.close()
+    eq(command.returncode, 0)
+
+
+@test(programs=('sqlite3',))
+def a_checkpoint_that_waits_for_a_reader_holds_up_no_restart(t):
+    host = started_host(t)
+    with endless_reader(host), waiting_checkpoint(host, BIN) as command:
+        host.coterie('restart', '--within', '1h')
+    eq((command.returncode, 'is reading' in host.output.read_text()), (1, True))
+
+
 @test(programs=('sqlite3',))
 def a_reader_that_never_ends_spoils_no_other_copy(t):
     """Neither of these changes fits into the tail."""

@@ -1,10 +1,8 @@
 /* sync.c: `coterie sync`. */
-#include "base/env.h"
 #include "commands.h"
 #include "common/progress.h"
 
 #define STATUS_TIMEOUT_MS 500u
-#define RETRY_MS          250u
 
 struct syncing {
         const struct cli *cli;
@@ -36,22 +34,20 @@ static void describe_sync(void *ctx, char buf[PROGRESS_TOLD]) {
                 (void)snprintf(buf, PROGRESS_TOLD, "%s written to the database", bytes);
 }
 
-/* A checkpoint would tear what another program is reading, and that one may never finish. */
-static int ask_for_checkpoint(const struct cli *cli) {
-        const uint64_t began_ms = env_now_ms();
+/* A checkpoint waits for a program that is reading the database, and that one may never finish. */
+static int ask(const struct cli *cli, bool checkpoint) {
+        CLEANUP(ctl_result_done) struct ctl_result r = {};
+        cleanup_fd int fd = -1;
+        errint_t error = ctl_connect(cli->run_dir, cli->timeout_ms, &fd);
 
-        for (;;) {
-                struct cli_problem p =
-                        cli_try(cli, 2, (const char *const[]){"sync", "checkpoint"}, nullptr);
-                if (p.exit != CTL_CONDITION)
-                        return cli_tell(cli, p);
-                if (env_now_ms() - began_ms >= cli->timeout_ms) {
-                        p.exit = CTL_FAILED;
-                        return cli_tell(cli, p);
-                }
-                (void)cli_drop(p);
-                g_usleep(RETRY_MS * G_TIME_SPAN_MILLISECOND);
-        }
+        if (error == 0)
+                error = ctl_send(fd, checkpoint ? 2 : 1,
+                                 (const char *const[]){"sync", "checkpoint"});
+        if (error == 0)
+                error = ctl_next_within(fd, cli->timeout_ms, &r);
+        if (error < 0)
+                return cli_fail_asking(cli, error);
+        return r.status == CTL_OK ? 0 : cli_fail(cli, (int)r.status, "%s", r.message);
 }
 
 static int cli_sync(struct cli *cli) {
@@ -66,8 +62,7 @@ static int cli_sync(struct cli *cli) {
                 s.checkpoint = checkpoint;
                 progress_ask(describe_sync, &s);
         }
-        int exit = checkpoint ? ask_for_checkpoint(cli)
-                              : cli_ask(cli, 1, (const char *const[]){"sync"}, NULL);
+        int exit = ask(cli, checkpoint);
         progress_end();
         return exit != 0 ? exit
                          : cli_done(cli, "all changes are on disk%s",

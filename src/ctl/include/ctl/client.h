@@ -24,3 +24,5 @@ errint_t ctl_send_attached(int fd, size_t n, const char *const *words, int attac
 errint_t ctl_send_data(int fd, size_t n, const char *const *words, const void *data, size_t len);
 /* The next reply, where a request has more than one. */
 errint_t ctl_next(int fd, struct ctl_result *ret);
+/* The same, but after that time the call becomes impatient (ctl/server.h). It still gets its reply, and no further request can follow. */
+errint_t ctl_next_within(int fd, uint64_t patience_ms, struct ctl_result *ret);

@@ -28,6 +28,9 @@ struct ctl_peer { /* who connected */
 struct ctl_peer ctl_call_peer(const struct ctl_call *c);
 int ctl_call_attachment(const struct ctl_call *c); /* the descriptor that came with the request, borrowed; -1: none */
 const uint8_t *ctl_call_data(const struct ctl_call *c, size_t *ret_len); /* see takes_data; borrowed; NULL: none */
+/* Of root's call: it should not go on waiting for what may never come. Its client has left or has shut down its sending side, or the server is
+ * paused. Any thread. */
+bool ctl_call_is_impatient(const struct ctl_call *c);
 void ctl_call_deny(struct ctl_call *c); /* answers that readers may not ask this */
 /* Exactly once per call, from any thread; the call is gone then. body may be NULL. message: one line, "" for none. */
 void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *message, const void *body, size_t len);
