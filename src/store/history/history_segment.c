@@ -101,6 +101,7 @@ struct segment *segment_new(uint32_t number, const char *first_path) {
         struct segment *s = segment_between(number, first_path, first_path);
 
         s->filter = xcalloc(FILTER_WORDS, sizeof(*s->filter));
+        s->filter_words = FILTER_WORDS;
         return s;
 }
 
@@ -126,14 +127,18 @@ static void drop_buffer(struct segment *s) {
         s->is_exact = false;
 }
 
+void segment_end_pass(struct segment *s) {
+        drop_buffer(s);
+        g_clear_pointer(&s->bound, g_free);
+}
+
 void segment_free(void *segment) {
         struct segment *s = segment;
 
-        drop_buffer(s);
+        segment_end_pass(s);
         free(s->filter);
         g_free(s->lowest);
         g_free(s->highest);
-        g_free(s->bound);
         free(s);
 }
 
@@ -153,29 +158,45 @@ struct segment_probe segment_probe_of(const char *path) {
         return p;
 }
 
-static void filter_add(uint64_t *filter, const char *path) {
+static void filter_add(uint64_t *filter, size_t words, const char *path) {
         const struct segment_probe p = segment_probe_of(path);
 
         for (size_t i = 0; i < ARRAY_LEN(p.words); i++)
-                filter[p.words[i]] |= p.masks[i];
+                filter[p.words[i] & (words - 1)] |= p.masks[i];
 }
 
-errint_t segment_load_filter(struct home *h, struct segment *s) {
-        if (s->filter)
+/* Thinned segments can be many, so they get twice the bits per row. */
+static size_t words_for(size_t rows) {
+        size_t words = 2;
+
+        while (words < FILTER_WORDS && words < rows / 2)
+                words *= 2;
+        return words;
+}
+
+errint_t segment_load_filter(struct home *h, struct segment *s, size_t capacity) {
+        uint64_t full[FILTER_WORDS] = {};
+        size_t rows = 0;
+
+        if (s->filter && s->filter_words >= words_for(capacity))
                 return 0;
-        cleanup_free uint64_t *filter = xcalloc(FILTER_WORDS, sizeof(*filter));
         QUERY(q, h, NEXT_SEGMENTED);
         bind_key(&q, s->number, "");
-        for (s->rows = 0;; s->rows++) {
+        for (;; rows++) {
                 cleanup_free struct segment_row *row = nullptr;
                 const errint_t r = fetch_own_row(&q, s, &row);
                 if (r == -ENOENT)
                         break;
                 if (r < 0)
                         return r;
-                filter_add(filter, row->path);
+                filter_add(full, FILTER_WORDS, row->path);
         }
-        s->filter = steal_pointer(&filter);
+        free(s->filter);
+        s->rows = rows;
+        s->filter_words = words_for(MAX_OF(rows, capacity));
+        s->filter = xcalloc(s->filter_words, sizeof(*s->filter));
+        for (size_t i = 0; i < FILTER_WORDS; i++)
+                s->filter[i & (s->filter_words - 1)] |= full[i];
         return 0;
 }
 
@@ -210,7 +231,7 @@ errint_t segment_put(struct home *h, struct segment *s, const char *path,
         const errint_t r = run(&q);
         if (r < 0 || !is_new)
                 return r;
-        filter_add(s->filter, path);
+        filter_add(s->filter, s->filter_words, path);
         s->rows++;
         if (strcmp(path, s->lowest) < 0)
                 set_text(&s->lowest, path);
@@ -225,9 +246,12 @@ errint_t segment_delete(struct home *h, struct segment *s, const char *path) {
         drop_buffer(s);
         bind_key(&q, s->number, path);
         const errint_t r = run(&q);
-        if (r == 0)
-                s->rows--;
-        return r;
+        if (r < 0)
+                return r;
+        s->rows--;
+        if (words_for(s->rows) <= s->filter_words / 4) /* the next lookup reads a smaller one */
+                free(steal_pointer(&s->filter));
+        return 0;
 }
 
 /* --- in the order of paths */

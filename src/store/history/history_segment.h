@@ -14,8 +14,9 @@ struct segment_row {
 };
 
 struct segment {
-        uint64_t *filter; /* NULL: not read yet */
-        size_t rows;      /* known once it has a filter */
+        uint64_t *filter;    /* NULL: not read yet, or dropped for being too large */
+        size_t filter_words; /* a power of two */
+        size_t rows;         /* known once it has had a filter */
         uint32_t number;
         char *lowest, *highest; /* no path lies outside these; deletions do not move them */
         /* All its rows after `read_from`, up to the last of these: */
@@ -34,15 +35,18 @@ struct segment_probe {
 };
 struct segment_probe segment_probe_of(const char *path);
 static inline bool segment_may_have(const struct segment *s, const struct segment_probe *p) {
-        return (s->filter[p->words[0]] & p->masks[0]) == p->masks[0] &&
-               (s->filter[p->words[1]] & p->masks[1]) == p->masks[1];
+        const size_t last = s->filter_words - 1;
+
+        return (s->filter[p->words[0] & last] & p->masks[0]) == p->masks[0] &&
+               (s->filter[p->words[1] & last] & p->masks[1]) == p->masks[1];
 }
 
 struct segment *segment_new(uint32_t number, const char *first_path); /* it is not stored yet */
 /* The stored one with the lowest number of at least that. -ENOENT: there is none. */
 errint_t segment_load(struct home *h, uint32_t number, struct segment **ret);
 void segment_free(void *segment);
-errint_t segment_load_filter(struct home *h, struct segment *s); /* unless it has one */
+/* Unless it has one. It gets room for `capacity` rows, or for the present ones if they are more. */
+errint_t segment_load_filter(struct home *h, struct segment *s, size_t capacity);
 
 /* With `ret` NULL, only whether it has the row. -ENOENT: it has not. */
 errint_t segment_get(struct home *h, const struct segment *s, const char *path,
@@ -55,3 +59,4 @@ errint_t segment_delete(struct home *h, struct segment *s, const char *path);
 /* Its first row above `after`, valid until the next call for this segment. -ENOENT: it has none. */
 errint_t segment_next(struct home *h, struct segment *s, const char *after,
                       const struct segment_row **ret);
+void segment_end_pass(struct segment *s); /* frees what that has read ahead, and the bound */

@@ -99,7 +99,7 @@ static errint_t search(struct home *h, const struct segments *x, const char *pat
                 struct segment *s = x->all->pdata[i];
                 if ((s->filter && !segment_may_have(s, &probe)) || !spans(s, path))
                         continue;
-                errint_t r = segment_load_filter(h, s);
+                errint_t r = segment_load_filter(h, s, 0);
                 if (r == 0)
                         r = segment_may_have(s, &probe) ? segment_get(h, s, path, nullptr)
                                                         : -ENOENT;
@@ -191,7 +191,7 @@ errint_t segments_expect(struct home *h, size_t rows, size_t capacity) {
         if (!last)
                 return home_exec(h, "CREATE TABLE IF NOT EXISTS history_segments"
                                     "(key BLOB PRIMARY KEY, data BLOB) WITHOUT ROWID");
-        r = segment_load_filter(h, last);
+        r = segment_load_filter(h, last, capacity);
         x->last_is_closed = last->rows + rows > capacity;
         return r;
 }
@@ -284,7 +284,7 @@ errint_t segments_next(struct home *h, char cursor[LIMIT_PATH + 1], const char *
                 if (r == 0)
                         set_bound(s, row->path, true);
                 else
-                        (void)g_ptr_array_remove_index_fast(x->heap, 0);
+                        segment_end_pass(g_ptr_array_steal_index_fast(x->heap, 0));
                 sift_down(x->heap, 0);
         }
         return -ENOENT;

@@ -9,6 +9,8 @@
 
 #include "base/log.h"
 
+#include <malloc.h>
+
 #define NAMES 600u
 
 static struct bed bed;
@@ -119,6 +121,35 @@ START_TEST(they_are_one_table_through_changes_and_rollbacks) {
 }
 END_TEST
 
+/* Most names of a flood are pruned early. The few that stay keep each segment in use for long. */
+START_TEST(a_thinned_segment_keeps_little_memory) {
+        enum { SEGMENTS = 200, ROWS = 100, KEPT = 4 };
+        struct home *home = begin();
+        char cursor[LIMIT_PATH + 1] = "";
+        unsigned found = 0;
+
+        for (unsigned i = 0; i < SEGMENTS * ROWS; i++) {
+                g_autofree char *path = g_strdup_printf("/d/%03u.%03u", i % ROWS, i / ROWS);
+                if (i % ROWS == 0)
+                        OK(segments_expect(home, SEGMENT_ROWS, SEGMENT_ROWS));
+                entry = (struct history_entry){.deleted = true, .n = 1, .refs = {{i + 1, 60}}};
+                OK(history_db_put_entry(home, path, &entry, true));
+        }
+        for (unsigned i = KEPT * SEGMENTS; i < SEGMENTS * ROWS; i++) {
+                g_autofree char *path = g_strdup_printf("/d/%03u.%03u", i / SEGMENTS, i % SEGMENTS);
+                OK(history_db_delete_entry(home, path));
+        }
+        ck_assert_int_eq(history_db_get_entry(home, "/d/001.x", &entry), -ENOENT);
+        while (segments_next(home, cursor, nullptr, &entry) == 0)
+                found++;
+        ck_assert_uint_eq(found, KEPT * SEGMENTS);
+        const size_t with_index = mallinfo2().uordblks;
+        home->history_index_free(steal_pointer(&home->history_index));
+        ck_assert_uint_le(with_index - mallinfo2().uordblks, SEGMENTS * 300);
+        end(home);
+}
+END_TEST
+
 static void append_hex(GString *text, const void *p, size_t n) {
         for (size_t i = 0; i < n; i++)
                 g_string_append_printf(text, "%02x", ((const uint8_t *)p)[i]);
@@ -168,6 +199,7 @@ END_TEST
 
 static Suite *history_segments_suite(void) {
         const TTest *const tests[] = {they_are_one_table_through_changes_and_rollbacks,
+                                      a_thinned_segment_keeps_little_memory,
                                       the_bytes_are_those_of_the_golden_file,
                                       a_damaged_key_hides_no_row};
 
