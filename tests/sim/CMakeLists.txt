@@ -112,7 +112,9 @@ sim_long(hosts NIGHTLY 3000 SOAK 30000
   OPTIONS --cluster hosts --count)
 add_test(NAME sim.tokens COMMAND coterie-sim --tokens --cluster all --seed 1 --count 100 --keep-going)
 add_test(NAME sim.tokens_hosts COMMAND coterie-sim --tokens --cluster hosts --seed 1 --count 100 --keep-going)
-set_tests_properties(sim.tokens sim.tokens_hosts PROPERTIES LABELS full)
+# The quorum of the round that follows a leap needs the losing member as a survivor.
+add_test(NAME sim.tokens_survivor COMMAND coterie-sim --tokens --cluster hosts --seed 421)
+set_tests_properties(sim.tokens sim.tokens_hosts sim.tokens_survivor PROPERTIES LABELS full)
 sim_long(tokens NIGHTLY 1000 SOAK 10000
   OPTIONS --tokens --cluster hosts --count)
 add_test(NAME sim.flood COMMAND coterie-sim --flood --faults none --ticks 7000 --count 6 --keep-going)

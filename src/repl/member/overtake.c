@@ -68,13 +68,20 @@ static void leap(struct repl *r) {
         }
 }
 
-/* Every holder of the state leaps, not only the best one. Else the others could begin the epoch. */
+/* Version 0.9.0, which lacks this flag, does not leap. */
+static bool best_will_leap(const struct repl *r) {
+        return highest_token(r) > r->best.seq && r->best.flags & STATE_COUNTS_RUNNING;
+}
+
+/* Every holder of the state leaps, not only the best one. Else the others could begin the epoch.
+ * The other members wait: one that began to catch up would no longer count as a survivor, and the
+ * next round might lack a quorum. */
 bool overtake_if_needed(struct repl *r) {
-        if (r->healing || !holds_chosen_state(r, repl_me(r)))
+        const bool holds = !r->healing && holds_chosen_state(r, repl_me(r));
+
+        if (!best_will_leap(r) && !(holds && overtakes_backup(r)))
                 return false;
-        if (!overtakes_backup(r) && highest_token(r) <= r->state->pos.seq)
-                return false;
-        if (!r->persisting) /* else the next round tries again */
+        if (holds && !r->persisting) /* else the next round tries again */
                 leap(r);
         view_ask_round(r, ROUND_QUORUM);
         return true;
