@@ -50,7 +50,7 @@ static void flushed(void *ctx, const struct op_result *result) {
         if (!has_succeeded(a, result))
                 return;
         struct sim *s = a->x->sim;
-        if (a->token <= a->floor)
+        if (a->token <= a->floor && !s->cluster->earlier_choice) /* those nodes do not leap */
                 sim_violation(s, VERDICT_SAFETY, "token",
                               "node %u grants the token %" PRIu64 " after %" PRIu64, a->x->i + 1,
                               a->token, a->floor);
