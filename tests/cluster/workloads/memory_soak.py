@@ -29,6 +29,8 @@ KIB, MIB = 1 << 10, 1 << 20
 SETTINGS = ('history_bytes_max=4M', 'log_entries_max=64', 'temp_names=*.tmp')
 # A round has some 1,500 operations, and the smallest allocation takes 32 bytes.
 GROWTH_PER_ROUND_MAX = 4 * KIB
+# The slowest to fill are the 4,096 touches of the lineage, and the free runs of the content file.
+CALM_ROUNDS = 70
 ZSTD_MAX = 3 * MIB  # two idle contexts. They grow and shrink in steps, so they are counted apart
 OVERHEAD_MAX = 2 * MIB  # data of the libraries, and free parts of the heap's pages
 
@@ -117,6 +119,15 @@ class Soak:
         print(self.rounds, operations, *(size // KIB for size in sizes), *counts, flush=True)
         return Sample(*sizes, *counts)
 
+    def warm_up(self, faults):
+        """Fills the tables that have a limit. Rounds without a fault do most of that sooner."""
+        for _ in range(CALM_ROUNDS):
+            self.rounds += 1
+            self.work('calm')
+            if self.rounds % 2 == 0:
+                self.c.coterie(1, 'sync', '--checkpoint')
+        self.run(faults)
+
     def run(self, faults, leak_bytes=0):
         """Returns a sample for each fault."""
         samples = []
@@ -165,5 +176,5 @@ def assert_level(c, samples):
 def soak_of(c):
     if not hasattr(c, 'soak') or c.soak.pid != daemon_pid(c):
         c.soak = Soak(c)
-        c.soak.run(WITH_TAKEOVER * 2)  # until the rings and the history are full
+        c.soak.warm_up(WITH_TAKEOVER)
     return c.soak
