@@ -9,8 +9,8 @@
  * history_db.h presents all of them as one table. For that, the connection keeps in memory:
  *
  * - the lowest and the highest path of each segment, read at the start;
- * - a Bloom filter of a segment's paths, read when a lookup first falls between those two, and again
- *   in a smaller size when most of its rows are gone;
+ * - a Bloom filter of a segment's paths, read when a lookup first falls between those two, and
+ *   again in a smaller size when most of its rows are gone;
  * - the next few rows of each segment, to go through all of them in the order of paths.
  *
  * All of that is derived from the table, and is dropped after a rollback. The caller holds
