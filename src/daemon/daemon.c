@@ -186,7 +186,7 @@ static void daemon_set_patience(void *ctx, uint64_t ack_timeout_ms) {
         struct daemon *d = ctx;
         struct fuse_edge *edge = atomic_load(&d->edge);
         if (edge)
-                fuse_edge_set_patience(edge, ack_timeout_ms / 10);
+                fuse_edge_set_ack_timeout(edge, ack_timeout_ms);
 }
 
 struct fuse_edge_config daemon_edge_config(struct daemon *d) {

@@ -356,8 +356,8 @@ void fuse_edge_invalidate_inode(struct fuse_edge *e, uint64_t ino) {
         notify_inode(e->notify, ino, 0);
 }
 
-void fuse_edge_set_patience(struct fuse_edge *e, uint64_t ms) {
-        notify_set_patience(e->notify, ms);
+void fuse_edge_set_ack_timeout(struct fuse_edge *e, uint64_t ms) {
+        notify_set_ack_timeout(e->notify, ms);
 }
 
 bool fuse_edge_knows(const struct fuse_edge *e, uint64_t ino) {

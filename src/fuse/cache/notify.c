@@ -22,8 +22,9 @@ uint64_t notify_patience_ns(const struct notify *n, uint64_t usual_ns) {
         return vexed != 0 && notify_now_ns() - vexed < NOTIFY_VEXED_NS ? MIN_OF(usual_ns, patience) : patience;
 }
 
-void notify_set_patience(struct notify *n, uint64_t ms) {
-        atomic_store(&n->patience_ns, MIN_OF(ms * UINT64_C(1000000), NOTIFY_PATIENCE_NS));
+void notify_set_ack_timeout(struct notify *n, uint64_t ms) {
+        atomic_store(&n->ack_timeout_ms, ms);
+        atomic_store(&n->patience_ns, MIN_OF(ms / 10 * UINT64_C(1000000), NOTIFY_PATIENCE_NS));
 }
 
 void notify_vexed(struct notify *n, uint64_t waited_ns) {

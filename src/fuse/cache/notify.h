@@ -32,7 +32,7 @@
 #include "edge.h"
 
 struct notify *notify_start(struct fuse_edge *e);
-void notify_set_patience(struct notify *n, uint64_t ms); /* less than NOTIFY_PATIENCE_NS, if it is less */
+void notify_set_ack_timeout(struct notify *n, uint64_t ms); /* see fuse_edge_set_ack_timeout */
 void notify_stop(struct notify *n); /* everything pending is called done; no thread is left. The session's requests must be answered */
 void notify_free(struct notify *n);
 uint64_t notify_generation(const struct notify *n); /* grows with every change set; >= 1 */

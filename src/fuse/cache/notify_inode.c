@@ -179,6 +179,13 @@ static void run_batch(struct notify *n, struct batch *b) {
                         forget_attributes(n, b, t);
 }
 
+/* The other members wait for a change, and expel a node that takes too long. No write waits for a takeover. */
+static int64_t refresh_deadline_us(const struct notify *n, const struct batch *b) {
+        if (b && b->everything)
+                return INT64_MAX;
+        return g_get_monotonic_time() + (int64_t)atomic_load(&n->ack_timeout_ms) * G_TIME_SPAN_MILLISECOND / 2;
+}
+
 void *notify_inode_main(void *arg) {
         struct notify *n = arg;
         refresher_join(n->edge->refresher);
@@ -190,11 +197,12 @@ void *notify_inode_main(void *arg) {
                         continue;
                 }
                 (void)pthread_mutex_unlock(&n->lock);
+                const int64_t patient_until_us = refresh_deadline_us(n, t->batch);
                 if (t->batch)
                         run_batch(n, t->batch);
                 else
                         forget_attributes(n, NULL, t);
-                refresh_done(n->edge->refresher);
+                refresh_done(n->edge->refresher, patient_until_us);
                 if (t->done)
                         t->done(t->ctx);
                 (void)pthread_mutex_lock(&n->lock);

@@ -16,7 +16,7 @@
 #define NAME_THREADS 4u
 #define NOTIFY_NAME_WAIT_NS UINT64_C(5000000) /* a name that takes longer may be held up: see notify.h */
 #define NOTIFY_ROUNDABOUT_NS UINT64_C(100000000) /* one that takes longer may be held up by way of several locks */
-#define NOTIFY_PATIENCE_NS UINT64_C(500000000) /* nothing waits longer for a process that does not run, whatever notify_set_patience says */
+#define NOTIFY_PATIENCE_NS UINT64_C(500000000) /* nothing waits longer for a process that does not run, whatever notify_set_ack_timeout says */
 #define NOTIFY_VEXED_NS UINT64_C(5000000000) /* when that was in vain, nothing waits for one for so long */
 #define NOTIFY_REPLAY_NS UINT64_C(2000000000) /* how long a moved directory waits for an idle herald */
 
@@ -88,7 +88,7 @@ struct notify {
         struct known *known;
         struct expired *expired;
         _Atomic uint64_t generation, seq;
-        _Atomic uint64_t patience_ns;
+        _Atomic uint64_t patience_ns, ack_timeout_ms;
         _Atomic bool recovering;   /* from a crash: no request is answered yet, and all inodes are invalidated afterwards */
         _Atomic uint64_t vexed_ns; /* when somebody was waited for in vain; 0: never */
         _Atomic uint64_t lost_ns;  /* for so long the monitor did not get to look */

@@ -301,7 +301,7 @@ bool refresh_inode(struct refresher *r, uint64_t ino, bool has_changed) {
 }
 
 /* The request whose lock the helper needs may be waiting for this thread. */
-void refresh_done(struct refresher *r) {
+void refresh_done(struct refresher *r, int64_t patient_until_us) {
         leave_mount();
         if (!has_queued)
                 return;
@@ -309,10 +309,11 @@ void refresh_done(struct refresher *r) {
         uint64_t seen = r->progress;
         for (int64_t since = g_get_monotonic_time(); r->helping && !r->late; g_usleep(POLL_US)) {
                 const int64_t limit = edge_req_holds(r->edge, 0) ? BLOCKED_US : WAIT_US;
-                if (seen != r->progress) {
+                const int64_t now = g_get_monotonic_time();
+                if (seen != r->progress && now + limit <= patient_until_us) {
                         seen = r->progress;
-                        since = g_get_monotonic_time();
-                } else if (g_get_monotonic_time() - since > limit) {
+                        since = now;
+                } else if (now - since > limit) {
                         r->late = true;
                 }
         }

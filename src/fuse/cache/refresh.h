@@ -32,8 +32,8 @@ void refresh_replaced(struct refresher *r, const struct tree *old, const struct 
 /* Waits for a worker. Without `has_changed`, the inode is only one of all that the kernel knows.
  * False: the kernel may still have other values than the tree. */
 bool refresh_inode(struct refresher *r, uint64_t ino, bool has_changed);
-/* After a series of those. Until then, the mount is busy. Waits for the helper, but only a bounded
- * time for each changed inode, and for all the others together. */
-void refresh_done(struct refresher *r);
+/* After a series of those. Until then, the mount is busy. Waits a bounded time for the helper, and
+ * longer while that finishes changed inodes, up to that time of the monotonic clock. */
+void refresh_done(struct refresher *r, int64_t patient_until_us);
 /* Any thread. The helper has not refreshed the inode, so the kernel's checks cannot be trusted. */
 bool refresh_is_pending(struct refresher *r, uint64_t ino);

@@ -1,10 +1,11 @@
-"""A node reports a change as done only when its kernel has all the new owners, however long it
-takes to fetch them."""
+"""A node reports a change as done only when its kernel has all the new owners, unless the others
+would stop waiting for it."""
 import contextlib
 import os
 
 from harness import eq, test
 from syscalls import as_user
+from upgrades import daemon_log
 
 PRELOAD = 'libslowstat.so'
 # The herald's calls would refresh some of the files by chance.
@@ -18,6 +19,15 @@ def make_files(c, directory, count):
     paths = [f'{directory}/{number}' for number in range(count)]
     for path in paths:
         (c.mnt(1) / path).touch()
+    return paths
+
+
+def make_deployed_files(c, directory, count):
+    """Node 1 has the same files below /run."""
+    paths, run = make_files(c, directory, count), c.mnt(1).parent / 'run'
+    (run / directory).mkdir()
+    for path in paths:
+        (run / path).touch()
     return paths
 
 
@@ -42,12 +52,7 @@ def given_away(c, paths):
 
 @test
 def after_a_transaction(c):
-    paths = make_files(c, 'site', 200)
-    source = c.mnt(1).parent / 'run/site'
-    source.mkdir()
-    for path in paths:
-        (source.parent / path).touch()
-    with given_away(c, paths):
+    with given_away(c, make_deployed_files(c, 'site', 200)):
         c.coterie(1, 'apply', '/run/site', '--to', '/mnt/site', '--owner', f'{OWNER}:0')
 
 
@@ -68,4 +73,19 @@ def after_catching_up_by_difference(c):
             c.wait_primary((1, 3), 60, synced=2)
         c.script('heal')
         c.wait_primary(ALL, 60, synced=3)
-    assert 'by difference' in (c.mnt(2).parent / 'run/coterie/coteried.log').read_text()
+    assert 'by difference' in daemon_log(c, 2)
+
+
+@test
+def the_wait_gets_no_node_expelled(c):
+    """Refreshing these takes longer than the others wait."""
+    def expulsions():
+        return sum(daemon_log(c, node).count('expel') for node in ALL)
+
+    for path in make_deployed_files(c, 'large', 600):
+        (c.mnt(2) / path).stat()
+    for node in ALL:
+        c.coterie(node, 'set', 'ack_timeout=10s')
+    before = expulsions()
+    c.coterie(1, '--timeout', 60, 'apply', '/run/large', '--to', '/mnt/large', '--owner', OWNER)
+    eq(expulsions(), before, 'lines about an expulsion')

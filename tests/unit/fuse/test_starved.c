@@ -150,7 +150,7 @@ END_TEST
 
 /* Nobody waits so long that the cluster gives this node up: what is told is over before the caller is let go. */
 START_TEST(patience_is_what_the_cluster_has) {
-        fuse_edge_set_patience(f.edge, 60);
+        fuse_edge_set_ack_timeout(f.edge, 600);
         pid_t client = held_and_applied();
         uint64_t began = notify_now_ns(), seq = remote_file("remote");
         ck_assert(fixture_wait_clear(&f, seq, HANGS_MS));

@@ -57,9 +57,9 @@ void fuse_edge_changed(struct fuse_edge *e, const struct change_set *changes, ui
 void fuse_edge_invalidate_inode(struct fuse_edge *e, uint64_t ino);
 /* The same, then done is called from the notification pool. It waits behind no name. Without an edge, done is called at once. */
 void fuse_edge_drop_pages(struct fuse_edge *e, uint64_t ino, void (*done)(void *ctx), void *ctx);
-/* How long a change set, and with it the cluster, waits at most for a process that keeps a lock of the kernel's and does not run; 500 ms, also
- * if more is said. Between start and stop, from any thread. */
-void fuse_edge_set_patience(struct fuse_edge *e, uint64_t ms);
+/* A change set, and with it the cluster, waits a tenth of this and at most 500 ms for a process that keeps a lock of the kernel's and does not
+ * run, and half of it for the kernel to fetch many new owners. Between start and stop, from any thread. */
+void fuse_edge_set_ack_timeout(struct fuse_edge *e, uint64_t ms);
 bool fuse_edge_knows(const struct fuse_edge *e, uint64_t ino); /* the kernel was told of it, or is about to be, and has not forgotten it */
 /* With the state's lock: another tree was taken over, and fuse_edge_invalidate_all follows. e may be NULL. */
 void fuse_edge_replaced(struct fuse_edge *e, const struct tree *old, const struct tree *now);
