@@ -176,5 +176,5 @@ def assert_level(c, samples):
 def soak_of(c):
     if not hasattr(c, 'soak') or c.soak.pid != daemon_pid(c):
         c.soak = Soak(c)
-        c.soak.warm_up(WITH_TAKEOVER)
+        c.soak.warm_up(WITH_TAKEOVER * 2)
     return c.soak

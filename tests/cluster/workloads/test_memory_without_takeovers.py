@@ -13,6 +13,6 @@ def memory_levels_off(c):
     (c.mnt(1) / 'empty').mkdir()
     for i in range(NAMES_TO_FILL_CACHE):  # the work would take a day for that
         (c.mnt(1) / 'empty' / f'{i:0250}').exists()
-    soak.warm_up(WITHOUT_TAKEOVER)
+    soak.warm_up(WITHOUT_TAKEOVER * 2)
     assert_level(c, soak.run(WITHOUT_TAKEOVER * 3))
     c.notes.append(f"catch-ups by difference: {soak.catch_ups('difference')}")
