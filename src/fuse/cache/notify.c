@@ -16,19 +16,22 @@ uint64_t notify_watched_ns(const struct notify *n) {
         return notify_now_ns() - atomic_load(&n->lost_ns);
 }
 
+uint64_t notify_full_patience_ns(const struct notify *n) {
+        return MIN_OF(atomic_load(&n->ack_timeout_ms) / 10 * UINT64_C(1000000), NOTIFY_PATIENCE_NS);
+}
+
 uint64_t notify_patience_ns(const struct notify *n, uint64_t usual_ns) {
         uint64_t vexed = atomic_load(&n->vexed_ns);
-        uint64_t patience = atomic_load(&n->patience_ns);
+        uint64_t patience = notify_full_patience_ns(n);
         return vexed != 0 && notify_now_ns() - vexed < NOTIFY_VEXED_NS ? MIN_OF(usual_ns, patience) : patience;
 }
 
 void notify_set_ack_timeout(struct notify *n, uint64_t ms) {
         atomic_store(&n->ack_timeout_ms, ms);
-        atomic_store(&n->patience_ns, MIN_OF(ms / 10 * UINT64_C(1000000), NOTIFY_PATIENCE_NS));
 }
 
 void notify_vexed(struct notify *n, uint64_t waited_ns) {
-        if (waited_ns >= atomic_load(&n->patience_ns))
+        if (waited_ns >= notify_full_patience_ns(n))
                 atomic_store(&n->vexed_ns, notify_now_ns());
 }
 
@@ -346,7 +349,7 @@ struct notify *notify_start(struct fuse_edge *e) {
         e->refresher = refresher_new(e, n->known);
         n->expired = expired_new(e);
         atomic_init(&n->generation, 1);
-        atomic_init(&n->patience_ns, NOTIFY_PATIENCE_NS);
+        atomic_init(&n->ack_timeout_ms, 10 * NOTIFY_PATIENCE_NS / 1000000);
         (void)pthread_mutex_init(&n->lock, NULL);
         (void)pthread_cond_init(&n->inode_work, NULL);
         (void)pthread_cond_init(&n->name_work, NULL);

@@ -88,7 +88,7 @@ struct notify {
         struct known *known;
         struct expired *expired;
         _Atomic uint64_t generation, seq;
-        _Atomic uint64_t patience_ns, ack_timeout_ms;
+        _Atomic uint64_t ack_timeout_ms;
         _Atomic bool recovering;   /* from a crash: no request is answered yet, and all inodes are invalidated afterwards */
         _Atomic uint64_t vexed_ns; /* when somebody was waited for in vain; 0: never */
         _Atomic uint64_t lost_ns;  /* for so long the monitor did not get to look */
@@ -117,6 +117,7 @@ uint64_t notify_now_ns(void);
 uint64_t notify_watched_ns(const struct notify *n);
 /* How long a process that does not run is waited for: `usual_ns` when that was in vain lately. */
 uint64_t notify_patience_ns(const struct notify *n, uint64_t usual_ns);
+uint64_t notify_full_patience_ns(const struct notify *n); /* as if no wait had been in vain */
 void notify_vexed(struct notify *n, uint64_t waited_ns); /* it was in vain */
 void queue_init(struct queue *q);
 void queue_add(struct queue *q, struct task *t);

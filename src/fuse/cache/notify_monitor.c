@@ -55,7 +55,7 @@ static bool is_blocked(const struct slot *s) {
 }
 
 static bool needs_pause(struct notify *n, const struct lane_snapshot *v) {
-        if (v->wants_pause && v->waited_ns < atomic_load(&n->patience_ns) &&
+        if (v->wants_pause && v->waited_ns < notify_full_patience_ns(n) &&
             retries_running(n->edge->retries, v->dir, notify_now_ns()) &&
             !edge_req_holds(n->edge, v->dir))
                 return false;
