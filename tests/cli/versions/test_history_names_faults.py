@@ -180,6 +180,34 @@ def a_flipped_bit_gives_no_wrong_answer(t):
         ends_sound(d)
 
 
+def link_first_child_twice(db, page):
+    """Makes the last pointer of an interior page of SQLite equal to its first."""
+    with open(db, 'r+b') as f:
+        start = (page - 1) * PAGE
+        content = os.pread(f.fileno(), PAGE, start)
+        cell = int.from_bytes(content[12:14], 'big')
+        os.pwrite(f.fileno(), content[cell:cell + 4], start + 8)
+
+
+@test(timeout=600)
+def a_page_that_is_linked_twice_is_repaired(t):
+    d, checks = flooded(t, options=OPTIONS)
+    d.stop()
+    roots = sql(d, "SELECT name, pageno FROM dbstat WHERE name GLOB 'history_*'"
+                   " AND path = '/' AND pagetype = 'internal'")
+    eq({'history_segments', 'history_versions'} <= dict(roots).keys(), True, roots)
+    shutil.copytree(d.db.parent, t.dir / 'saved')
+    for table, page in roots:
+        shutil.copytree(t.dir / 'saved', d.db.parent, dirs_exist_ok=True)
+        link_first_child_twice(d.db, page)
+        d.start().coterie('scrub')
+        for path, at in checks:
+            done = d.coterie('show', path, '--at', at, check=False)
+            eq(done.stdout == 'ok\n' or 'damaged' in done.stderr, True, (table, done))
+        eq(shown(d, *check_health(d, 50)), b'ok\n')
+        ends_sound(d)
+
+
 @test(timeout=600)
 def forgotten_contents_are_erased_also_after_a_kill(t):
     d, checks = flooded(t, options=OPTIONS)

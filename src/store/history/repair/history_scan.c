@@ -70,7 +70,17 @@ static void path_free(void *path) {
         free(path);
 }
 
-/* A checkpoint that missed a row because of its damaged key has made a second one. */
+static void drop_repeated_refs(struct scanned_path *p) {
+        guint kept = 0;
+
+        for (guint i = 0; i < p->n_refs; i++)
+                if (kept == 0 || p->refs[i].id != p->refs[kept - 1].id)
+                        p->refs[kept++] = p->refs[i];
+        p->n_refs = kept;
+}
+
+/* A checkpoint that missed a row because of its damaged key has made a second one. A damaged
+ * pointer to a page can show a row twice. */
 static void add_path(struct history_scan *scan, const char *path, const struct history_entry *x) {
         struct scanned_path *p = g_hash_table_lookup(scan->paths, path);
 
@@ -88,6 +98,7 @@ static void add_path(struct history_scan *scan, const char *path, const struct h
         memcpy(p->refs + p->n_refs, x->refs, x->n * sizeof(*p->refs));
         p->n_refs += x->n;
         qsort(p->refs, p->n_refs, sizeof(*p->refs), by_id);
+        drop_repeated_refs(p);
 }
 
 void history_scan_each_path(const struct history_scan *s, GTraverseFunc visit, void *ctx) {
