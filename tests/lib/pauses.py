@@ -3,7 +3,8 @@ from contextlib import contextmanager
 
 from daemon import wait_until
 
-NAMES = ('history.prune', 'history.forget', 'history.read', 'history.scrub', 'store.content.sync')
+NAMES = ('history.prune', 'history.forget', 'history.read', 'history.view', 'history.scrub',
+         'store.content.sync')
 
 
 def environment(directory):

@@ -265,8 +265,6 @@ errint_t history_rows_each(struct history_rows *r, const struct history_selectio
         for (guint i = 0; error == 0 && i < ids->len; i++) {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 const struct named_id *named = &g_array_index(ids, struct named_id, i);
-                if (which->end_id > 0 && named->id >= which->end_id)
-                        break;
                 error = history_rows_get(r, named->id, &row);
                 if (error == 0)
                         fn(ctx, named->path, &row);

@@ -86,7 +86,6 @@ errint_t history_rows_find_position(struct history_rows *r, uint64_t end_id, str
 struct history_selection {
         const char *directory;  /* only its entries */
         history_entry_fn wants; /* only these paths; it gets the same context */
-        uint64_t end_id;        /* only versions below it */
         uint64_t most;          /* with more rows and versions, the result is -E2BIG */
 };
 /* Calls `fn` for the selected versions, oldest first. */

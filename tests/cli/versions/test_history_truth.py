@@ -1,14 +1,26 @@
 """`coterie show` gives what a file had, or refuses. The shared checks meet these cases only
 by chance."""
+import itertools
+import os
+import random
+import subprocess
+from contextlib import contextmanager
+
+import pauses
+from daemon import BIN
 from harness import eq, test
-from history_queries import now
+from history_queries import SEEDS, now
 
 
-def check_answer(d, path, at, content):
-    done = d.coterie('show', path, '--at', at, check=False)
+def check_result(done, content):
+    eq('damaged' in done.stderr, False, done.stderr)
     is_refused = done.returncode != 0 and 'did not exist at that time' not in done.stderr
     if not is_refused:
         eq(done.stdout or done.stderr, content, 'what the history says')
+
+
+def check_answer(d, path, at, content):
+    check_result(d.coterie('show', path, '--at', at, check=False), content)
 
 
 @test
@@ -92,3 +104,115 @@ def a_name_is_denied_only_where_no_pruned_save_can_have_used_it(t):
     check_answer(d, temporary, in_use, 'saved')
     refusal = d.coterie('show', temporary, '--at', free, check=False).stderr
     eq('did not exist at that time' in refusal, True, refusal)
+
+
+@test
+def a_folded_save_does_not_hide_a_gap_of_its_temporary_name(t):
+    d = t.daemon()
+    d.coterie('set', 'history_versions_max=5')
+    temporary, elsewhere = d.mnt / 'tmp', d.mnt / 'directory/file'
+    elsewhere.parent.mkdir()
+    facts = []
+    for number in range(30):
+        temporary.write_text('has versions of its own')
+        facts.append((now(d), 'has versions of its own'))
+        temporary.rename(elsewhere)
+        path = d.mnt / f'file{number}'
+        path.write_text('old')
+        temporary.write_text('is folded')
+        temporary.rename(path)
+    d.sync(checkpoint=True)
+    for at, content in facts:
+        check_answer(d, temporary, at, content)
+
+
+def save_often(d, path, count, through=None):
+    """Returns the positions at which the written file had each content, and these contents."""
+    facts = []
+    for _ in range(count):
+        content = f'after {now(d)}'
+        (through or path).write_text(content)
+        facts.append((now(d), content))
+        if through:
+            through.rename(path)
+    return facts
+
+
+@contextmanager
+def question_under_way(t, d, path, at, content):
+    """The daemon begins to answer `coterie show` before the block, and goes on after it."""
+    def begin():
+        return subprocess.Popen([BIN / 'coterie', '--run-dir', d.run_dir, 'show', path, '--at', at],
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    with pauses.paused(t.dir, d.log, 'history.view', begin) as command:
+        yield
+    output, errors = command.communicate()
+    check_result(subprocess.CompletedProcess(command.args, command.returncode, output, errors),
+                 content)
+
+
+def ask_during_checkpoints(t, temporary_name):
+    """Each checkpoint thins stored versions together with ones from before or after the
+    question."""
+    d = t.daemon(start=False)
+    d.start(env={**os.environ, **pauses.environment(t.dir)})
+    d.coterie('set', 'history_versions_max=8')
+    for number, before, rounds in itertools.product((2, 9), (0, 30), (1, 12)):
+        path = d.mnt / f'{number}-{before}-{rounds}' / 'file'
+        path.parent.mkdir()
+        path.touch()
+        temporary = temporary_name and path.with_name(temporary_name)
+        at, content = save_often(d, path, 12, temporary)[number]
+        if not temporary:
+            path.unlink()
+        d.sync(checkpoint=True)
+        save_often(d, path, before, temporary)
+        with question_under_way(t, d, temporary or path, at, content):
+            for _ in range(rounds):
+                save_often(d, path, 24 // rounds, temporary)
+                d.sync(checkpoint=True)
+
+
+@test(tier='standard')
+def a_checkpoint_that_thins_a_path_misleads_no_question_under_way(t):
+    ask_during_checkpoints(t, None)
+
+
+@test(tier='standard')
+def a_checkpoint_that_thins_a_neighbor_denies_no_temporary_file(t):
+    ask_during_checkpoints(t, 'tmp')
+
+
+def use_temporary_name(rng, temporary, text):
+    """One step of a program that saves files, or leaves its temporary file behind."""
+    if not temporary.exists() or rng.random() < 0.2:
+        temporary.write_text(text)
+    elif rng.random() < 0.1:
+        temporary.unlink()
+    else:
+        names = ['busy', 'directory/file', f'quiet{rng.randrange(8)}']
+        temporary.rename(temporary.parent / rng.choice(names))
+
+
+@test(tier='standard', timeout=900)
+def model_a_temporary_name_gets_its_content_or_a_refusal(t):
+    for seed in range(SEEDS):
+        d, rng, facts = t.daemon(f'd{seed}'), random.Random(seed), []
+        d.coterie('set', f'history_versions_max={rng.choice([3, 5, 8, 16])}')
+        temporary = d.mnt / 'tmp'
+        (d.mnt / 'directory').mkdir()
+        for step in range(150):
+            use_temporary_name(rng, temporary, f'step {step}')
+            facts.append((now(d), temporary.read_text() if temporary.exists() else None))
+            if rng.random() < 0.04:
+                d.sync(checkpoint=True)
+            elif rng.random() < 0.02:
+                d.kill()
+                d.start()
+        for at, content in facts:
+            done = d.coterie('show', temporary, '--at', at, check=False)
+            if content is None:
+                eq(done.returncode, 1, f'seed {seed}, at {at}')
+            else:
+                check_result(done, content)
+        d.stop()

@@ -218,6 +218,7 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         r = take_snapshot(v, &age);
         if (r < 0)
                 return r;
+        failpoint_pause("history.view");
         g_ptr_array_sort(v->pending, pending_by_path); /* stable */
         v->search.history = h;
         v->search.rows = &v->stored;
@@ -277,6 +278,8 @@ static void unfold_row(void *view, const char *path, const struct history_row *r
 
         if (row->version.what == VERSION_LOST && strcmp(path, v->top) != 0)
                 note_pruned_neighbor(v, row->version.at.pos);
+        if (row->id >= v->end_id)
+                return; /* it counts only as the end of a gap; see find_late_gap */
         if (gaps_is_placeholder(&row->version))
                 g_hash_table_insert(v->gap_ends, g_strdup(path),
                                     g_memdup2(&row->version.at, sizeof(row->version.at)));
@@ -302,8 +305,7 @@ errint_t history_view_unfold(struct history_view *v) {
         HOLD(v->history->config.home_lock);
         const bool is_known = v->pending->len > 0 ||
                               history_db_get_entry(v->stored.home, v->top, &v->search.entry) == 0;
-        struct history_selection neighbors = {
-                .directory = directory, .wants = see_neighbor, .end_id = v->end_id};
+        struct history_selection neighbors = {.directory = directory, .wants = see_neighbor};
         if (is_known && !v->is_small)
                 neighbors.most = NEIGHBORS_MAX;
         errint_t r = history_rows_each(&v->stored, &neighbors, unfold_row, v);
@@ -501,7 +503,11 @@ static bool wants_earlier(const struct collection *c) {
 
 /* False: no older one is wanted. */
 static bool take(struct collection *c, const struct history_version *version) {
-        if (position_cmp(version->at.pos, c->forgotten) <= 0 || c->saves == c->view->versions_max) {
+        /* The version that follows such a gap came after the snapshot. */
+        const bool is_last_gap = gaps_is_placeholder(version) && c->view->versions->len == 0;
+
+        if (position_cmp(version->at.pos, c->forgotten) <= 0 || c->saves == c->view->versions_max ||
+            is_last_gap) {
                 c->floor = version->at;
                 return false;
         }
@@ -512,13 +518,22 @@ static bool take(struct collection *c, const struct history_version *version) {
         return true;
 }
 
+/* Whether the oldest version so far ends a gap. */
+static bool is_in_gap(const struct collection *c) {
+        const GArray *taken = c->view->versions;
+
+        return taken->len > 0 &&
+               gaps_is_placeholder(&g_array_index(taken, struct history_version, taken->len - 1));
+}
+
+/* Those in a gap are left out, as they would deny the path's own versions between them. */
 static bool take_unfolded(struct collection *c, struct position after) {
         for (; c->unfolded > 0; c->unfolded--) {
                 const struct history_version version =
                         pending_version(c->view->unfolded->pdata[c->unfolded - 1]);
                 if (position_cmp(version.at.pos, after) <= 0)
                         break;
-                if (!take(c, &version))
+                if (!is_in_gap(c) && !take(c, &version))
                         return false;
         }
         return true;
@@ -541,14 +556,43 @@ static bool is_too_old(const struct collection *c, uint64_t id) {
                v->forgets->len == 0 && c->saves < v->versions_max && !wants_earlier(c);
 }
 
+/* A checkpoint since the snapshot can have made a gap that begins among the view's stored versions
+ * and ends after them. If it has not, *ret stays as it is. */
+static errint_t find_late_gap(struct history_view *v, struct history_version *ret) {
+        CLEANUP(history_row_done) struct history_row row = {};
+        const struct history_entry *x = &v->search.entry;
+        size_t first_late = x->n;
+
+        while (first_late > 0 && x->refs[first_late - 1].id >= v->end_id)
+                first_late--;
+        if (first_late == x->n)
+                return 0;
+        const errint_t r = history_rows_get(&v->stored, x->refs[first_late].id, &row);
+        if (r == 0 && gaps_is_placeholder(&row.version))
+                *ret = gaps_placeholder(&row.version); /* which points to nothing in the row */
+        return r == -ENOENT ? -EBADMSG : r;
+}
+
+/* False: no older one is wanted. */
+static bool collect_pending(struct collection *c, guint from, guint to,
+                            const struct history_version *late_gap) {
+        while (to-- > from) {
+                const struct history_version version = pending_version(c->view->pending->pdata[to]);
+                if (position_cmp(version.at.pos, late_gap->at.pos) <= 0)
+                        break;
+                if (!collect(c, &version))
+                        return false;
+        }
+        return !gaps_is_placeholder(late_gap) || collect(c, late_gap);
+}
+
 static errint_t collect_all(struct collection *c, guint from, guint to) {
         struct history_view *v = c->view;
+        struct history_version late_gap = {};
+        const errint_t error = find_late_gap(v, &late_gap);
 
-        while (to-- > from) {
-                const struct history_version version = pending_version(v->pending->pdata[to]);
-                if (!collect(c, &version))
-                        return 0;
-        }
+        if (error < 0 || !collect_pending(c, from, to, &late_gap))
+                return error;
         for (size_t i = v->search.entry.n; i-- > 0;) {
                 struct history_row row = {0};
                 if (v->search.entry.refs[i].id >= v->end_id)
