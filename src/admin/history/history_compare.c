@@ -64,6 +64,11 @@ static void put_present(struct query *q, const char *path) {
         shared_state_done_read(q->sources->state);
 }
 
+/* A folded save tells what its temporary name had, but not for how long that was free before. */
+static bool may_hide_earlier_use(const struct history_version *first, const struct moment *m) {
+        return first->in_gap && first->was.mode == 0 && first->at.pos.seq != m->at.pos.seq + 1;
+}
+
 static void put_state(struct query *q, const struct history_path *p, const struct moment *m) {
         const struct history_version *first = NULL;
         bool known = m->present || !query_is_pruned(p, m);
@@ -78,6 +83,7 @@ static void put_state(struct query *q, const struct history_path *p, const struc
                 known = known && (first->what == VERSION_LOST || !(first->what & VERSION_TOO_DEEP));
         }
         known = known && !(first && (first->what == VERSION_LOST || history_follows_gap(first)));
+        known = known && !(first && may_hide_earlier_use(first, m));
         /* Of a scratch file, only what an earlier release has recorded is known. */
         if (!first && !m->present && strcmp(p->path, q->top) == 0 && !S_ISDIR(q->live.mode))
                 known = known && !scratch_matches(p->path);

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import pauses
 from daemon import BIN
 from harness import eq, test
-from history_queries import SEEDS, now
+from history_queries import SEEDS, now, shown
 
 
 def check_result(done, content):
@@ -112,18 +112,20 @@ def a_folded_save_does_not_hide_a_gap_of_its_temporary_name(t):
     d.coterie('set', 'history_versions_max=5')
     temporary, elsewhere = d.mnt / 'tmp', d.mnt / 'directory/file'
     elsewhere.parent.mkdir()
-    facts = []
+    own, folded = [], []
     for number in range(30):
         temporary.write_text('has versions of its own')
-        facts.append((now(d), 'has versions of its own'))
+        own.append(now(d))
         temporary.rename(elsewhere)
         path = d.mnt / f'file{number}'
         path.write_text('old')
         temporary.write_text('is folded')
+        folded.append(now(d))
         temporary.rename(path)
     d.sync(checkpoint=True)
-    for at, content in facts:
-        check_answer(d, temporary, at, content)
+    for at in own:
+        check_answer(d, temporary, at, 'has versions of its own')
+    eq({shown(d, temporary, at) for at in folded}, {b'is folded'})
 
 
 def save_often(d, path, count, through=None):

@@ -487,6 +487,7 @@ struct collection {
         struct history_mark floor;
         uint64_t saves; /* that are complete */
         guint unfolded; /* that are left */
+        bool in_gap;    /* the oldest of the path's own versions so far ends a gap */
 };
 
 /* Whether the save before the oldest version so far is wanted; see history_view_look_back. */
@@ -518,22 +519,14 @@ static bool take(struct collection *c, const struct history_version *version) {
         return true;
 }
 
-/* Whether the oldest version so far ends a gap. */
-static bool is_in_gap(const struct collection *c) {
-        const GArray *taken = c->view->versions;
-
-        return taken->len > 0 &&
-               gaps_is_placeholder(&g_array_index(taken, struct history_version, taken->len - 1));
-}
-
-/* Those in a gap are left out, as they would deny the path's own versions between them. */
 static bool take_unfolded(struct collection *c, struct position after) {
         for (; c->unfolded > 0; c->unfolded--) {
-                const struct history_version version =
+                struct history_version version =
                         pending_version(c->view->unfolded->pdata[c->unfolded - 1]);
                 if (position_cmp(version.at.pos, after) <= 0)
                         break;
-                if (!is_in_gap(c) && !take(c, &version))
+                version.in_gap = c->in_gap;
+                if (!take(c, &version))
                         return false;
         }
         return true;
@@ -543,6 +536,7 @@ static bool collect(struct collection *c, const struct history_version *version)
         if (!take_unfolded(c, version->at.pos) || !take(c, version))
                 return false;
         c->saves += version->step_back == 0;
+        c->in_gap = gaps_is_placeholder(version);
         return true;
 }
 

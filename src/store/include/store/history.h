@@ -46,6 +46,7 @@ struct history_version {
         const uint8_t *temp_states;
         size_t temp_states_len;
         bool content_damaged; /* not encoded; see history_view_verify_contents */
+        bool in_gap;          /* not encoded: it was unfolded from within a gap of its path */
 };
 
 static inline bool history_same_process(const struct history_version *a,
