@@ -14,6 +14,7 @@ import daemon
 from daemon import wait_until, waits_in
 from harness import eq, group_options, test
 from inotify_watch import IN_CLOSE_WRITE, Watch
+from observation import FACTOR
 from syscalls import link_fd
 
 group_options(__name__, tier='standard', labels=['asan'])
@@ -309,7 +310,7 @@ def a_program_that_cannot_start_changes_nothing(t):
         installed.install(content)
         refused(installed, held, why)
     installed.install(b'#!/bin/sh\nexec sleep 1000\n')
-    refused(installed, held, 'did not respond in time', '--within', '1')
+    refused(installed, held, 'did not respond in time', '--within', '%.0f' % FACTOR)
     installed.repair()
     installed.d.coterie('restart')
     held.check()
