@@ -95,7 +95,8 @@ struct grant grant_examine(const struct tree *t, unsigned index, char *top) {
                 }
                 stamp_numbers(&g.stamp, &dir->ino, 1);
         }
-        stamp_numbers(&g.stamp, &(uint64_t){grant_owner(t->rules, index)}, 1);
+        const uint64_t owner = grant_owner(t->rules, index);
+        stamp_numbers(&g.stamp, &owner, 1);
         stamp_rules(&g, t->rules);
         return g;
 }

@@ -84,6 +84,7 @@ static enum verdict publish_first(struct attempt *a, struct temp *e) {
 
 static enum verdict adopt(struct attempt *a, struct temp *e, enum adopt_how how) {
         struct fs_guard *guard = steal_pointer(&a->guard);
+        struct path_use *use = steal_pointer(&a->use);
 
         temp_adopt(a->fs, a->state, e,
                    &(struct temp_target){.how = how,
@@ -93,7 +94,7 @@ static enum verdict adopt(struct attempt *a, struct temp *e, enum adopt_how how)
                                          .time = a->now,
                                          .reply = a->reply,
                                          .guard = guard,
-                                         .use = steal_pointer(&a->use)});
+                                         .use = use});
         return VERDICT_SENT;
 }
 
