@@ -327,8 +327,10 @@ static enum later_change of_folded(struct later *l, const struct folded_path *p)
                 const struct stored_conflict *s = g_hash_table_lookup(l->dir->open, paths[i]);
                 const enum later_change own = of_path(l, &p->summary, paths[i]);
                 const enum later_change other = s ? of_stored(l, s) : LATER_NONE;
-                worst = MAX_OF(worst, own);
-                worst = MAX_OF(worst, other);
+                if (own > worst)
+                        worst = own;
+                if (other > worst)
+                        worst = other;
         }
         return worst != LATER_NONE && folded_is_in_tree(l, p) ? LATER_NONE : worst;
 }

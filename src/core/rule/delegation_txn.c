@@ -91,7 +91,7 @@ void delegation_readable_xattrs(const uint8_t *xattrs, size_t len, struct enc *e
 static enum delegation_verdict judge_top(const struct txn_entry *e, const struct inode *top) {
         if (e->action == TXN_DELETE || (e->action == TXN_PUT && !S_ISDIR(e->node.mode)))
                 return DELEGATION_LOSES_TOP;
-        if (e->set & TXN_SET_XATTRS && top->xattrs)
+        if (e->set & TXN_SET_XATTRS && top && top->xattrs)
                 return judge_xattrs(top->xattrs->data, top->xattrs->len, top->mode);
         return DELEGATION_PERMITTED;
 }
