@@ -27,7 +27,7 @@ shell() {
 
 # The commands of the build, but for the compiler and what they would write.
 clang() {
-  need clang-19
+  need clang-22
   python3 - "$source" "$build" <<'END' | xargs -0 -P "$(nproc)" -n 1 bash -c || bad=1
 import json, re, shlex, sys
 for entry in json.load(open(sys.argv[2] + '/compile_commands.json')):
@@ -43,7 +43,7 @@ for entry in json.load(open(sys.argv[2] + '/compile_commands.json')):
         if word in words:
             at = words.index(word)
             del words[at:at + 2]
-    sys.stdout.write('cd %s && clang-19 -fsyntax-only %s\0' % (shlex.quote(entry['directory']), shlex.join(words)))
+    sys.stdout.write('cd %s && clang-22 -fsyntax-only %s\0' % (shlex.quote(entry['directory']), shlex.join(words)))
 END
 }
 

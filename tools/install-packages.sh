@@ -11,13 +11,13 @@ build="build-essential ninja-build pkg-config libfuse3-dev fuse3 libsqlite3-dev 
 quick="acl attr binutils ccache e2fsprogs fish iproute2 kmod procps rsync util-linux zsh zstd"
 standard="ca-certificates corosync curl nftables nginx strace systemd xfsprogs"
 # package.examples downloads the packages that contain services, and installs them only in its own machines.
-# Debian 12 and 13 both have LLVM 19; other versions format and warn differently.
+# Debian 12 and 13 both have LLVM 22; other versions format and warn differently.
 full="bindfs bpftrace corosync-qdevice corosync-qnetd git gnuplot-nox haproxy jq libacl1-dev man-db prometheus psmisc util-linux-extra
       ansible-core augeas-tools busybox cpio db-util ed fontconfig gawk gdbmtool gnupg inotify-tools liblockfile-bin lmdb-utils logrotate lsof lsyncd mercurial
       moreutils nano openssh-client openssh-server openssl patch perl quilt rcs stow subversion sudo time tree ucf unison unzip vim-tiny zip
       apache2-bin apache2-data apache2-utils bind9-host bind9-utils dbus
       age btrfs-progs bzip2 certbot cron pebble restic rrdcached rrdtool xz-utils
-      clang-19 clang-format-19 clang-tidy-19 flake8 libnghttp2-dev mypy shellcheck"
+      clang-22 clang-format-22 clang-tidy-22 flake8 libnghttp2-dev mypy shellcheck"
 nightly="cppcheck lintian mmdebstrap qemu-system-x86 spin"
 
 wanted=$build

@@ -25,7 +25,7 @@ ROOTS = ('.ci', 'bench', 'cmake', 'docs', 'src', 'systemd', 'tests', 'tools')
 INPUT_DATA = ('tests/data', 'tests/fuzz/corpus')
 SUFFIXES = {'.c': 'c', '.h': 'c', '.py': 'python', '.sh': 'shell'}
 LINTERS = ('clang-format', 'clang-tidy', 'flake8', 'mypy', 'shellcheck')
-CLANG_FORMAT, CLANG_TIDY = 'clang-format-19', 'clang-tidy-19'
+CLANG_FORMAT, CLANG_TIDY = 'clang-format-22', 'clang-tidy-22'
 TIDY_BATCH = 16  # files per process; starting one costs more than checking most headers
 # All checks run, but the analyzer follows fewer paths per function (its default: 225,000 nodes).
 SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=3000')

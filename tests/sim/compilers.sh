@@ -5,7 +5,7 @@ set -u
 sim=$1 source=$3 dir=$4
 case $("$2" --version) in
 *clang*) other=gcc ;;
-*) other=clang-19 ;;
+*) other=clang-22 ;;
 esac
 command -v "$other" >/dev/null || { echo "skipped: $other is not installed"; exit 77; }
 unset CFLAGS

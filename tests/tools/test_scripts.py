@@ -103,8 +103,8 @@ class Lint(Project):
                         PATH=f'{self.root}/bin:{os.environ["PATH"]}')
             return log.read_text().count('tests/a.c')
 
-        log, tidy = self.root / 'log', shutil.which('clang-tidy-19')
-        self.write('bin/clang-tidy-19', f'#!/bin/sh\necho "$@" >>{log}; exec {tidy} "$@"\n')
+        log, tidy = self.root / 'log', shutil.which('clang-tidy-22')
+        self.write('bin/clang-tidy-22', f'#!/bin/sh\necho "$@" >>{log}; exec {tidy} "$@"\n')
         self.write('tests/a.c', '#include "b.h"\nnumber x;\n')
         self.write('tests/b.h', '#include "c.h"\n')
         self.write('tests/c.h', 'typedef int number;\n')

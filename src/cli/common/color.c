@@ -17,9 +17,9 @@ void color_init(enum color_mode mode) {
 }
 
 const char *color_on(enum color color) {
-        static const char *const codes[] = {
-                [COLOR_NONE] = "",          [COLOR_BOLD] = "\033[1m",    [COLOR_RED] = "\033[31m",
-                [COLOR_GREEN] = "\033[32m", [COLOR_YELLOW] = "\033[33m", [COLOR_CYAN] = "\033[36m"};
+        static const char *const codes[] = {[COLOR_NONE] = "",           [COLOR_BOLD] = "\033[1m",
+                                            [COLOR_RED] = "\033[31m",    [COLOR_GREEN] = "\033[32m",
+                                            [COLOR_YELLOW] = "\033[33m", [COLOR_CYAN] = "\033[36m"};
 
         return wanted ? codes[color] : "";
 }

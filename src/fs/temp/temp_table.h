@@ -8,7 +8,7 @@
 #define TEMP_NUMBERS           128u  /* inode numbers are reserved in batches of this size */
 #define TEMP_RETRY_MS          1000u /* between attempts to publish */
 #define TEMP_BACKOFF_DOUBLINGS 6u    /* that doubles with each refusal, so many times at most */
-#define TEMP_ASIDE_MS          60000u /* how long the name leads to a closed file that was set aside */
+#define TEMP_ASIDE_MS 60000u /* how long the name leads to a closed file that was set aside */
 
 enum temp_state {
         TEMP_LOCAL,

@@ -189,8 +189,8 @@ static enum retry_risk least_risk(const struct paused *d, enum pause_selection s
  * the lock. It is never let through: it may be a new path walk, which would use the stale name. */
 static void take(struct pauses *p, struct paused *d, uint64_t before_ns,
                  enum pause_selection selection, GQueue *ready) {
-        static const uint64_t min_wait_ns[] = {
-                [RETRY_SECOND] = UINT64_C(100000000), [RETRY_NOT_HOLDER] = UINT64_C(500000000)};
+        static const uint64_t min_wait_ns[] = {[RETRY_SECOND] = UINT64_C(100000000),
+                                               [RETRY_NOT_HOLDER] = UINT64_C(500000000)};
         uint64_t now = env_monotonic_ns(env_system()), restarted_ns = d->restarted_ns;
         bool anonymous_due = now - p->anonymous_ns >= ANONYMOUS_NS;
         enum retry_risk least = least_risk(d, selection);

@@ -10,9 +10,9 @@
 
 #include "base/base.h"
 
-#define RETRY_NS        UINT64_C(1000000000) /* how long a thread is taken to be in its second try */
-#define RETRY_WALK_NS   UINT64_C(200000000)  /* how long that is taken to need until its lookup */
-#define RETRY_FINISH_NS UINT64_C(20000000)   /* and from there to its end */
+#define RETRY_NS      UINT64_C(1000000000) /* how long a thread is taken to be in its second try */
+#define RETRY_WALK_NS UINT64_C(200000000)  /* how long that is taken to need until its lookup */
+#define RETRY_FINISH_NS UINT64_C(20000000) /* and from there to its end */
 
 /* Whether a restart may make a call fail. */
 enum retry_risk {

@@ -225,7 +225,7 @@ START_TEST(a_transaction_is_judged_by_its_result) {
                 TRANSACT(&f, put("/a", DIR_MODE), put("/a/1", FILE_MODE), put("/b", DIR_MODE)),
                 -ENOTUNIQ);
         ck_assert_uint_eq(f.result.offset, 2);
-        ck_assert_int_eq(TRANSACT(&f, put("/a", DIR_MODE), put("/a/1", FILE_MODE), delete ("/b/1")),
+        ck_assert_int_eq(TRANSACT(&f, put("/a", DIR_MODE), put("/a/1", FILE_MODE), delete("/b/1")),
                          0);
         fixture_done(&f);
 }

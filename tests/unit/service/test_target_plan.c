@@ -112,7 +112,7 @@ START_TEST(local_changes_are_changed_removed_or_new) {
 
         for (guint i = 0; i < changes->len; i++) {
                 const struct target_change *c = &g_array_index(changes, struct target_change, i);
-                g_string_append_printf(text, "%c%s", "~-+"[c->kind], c -> path + sizeof(ROOT));
+                g_string_append_printf(text, "%c%s", "~-+"[c->kind], c->path + sizeof(ROOT));
         }
         ck_assert_str_eq(text->str, "~a-b+c~f");
 }
