@@ -6,6 +6,7 @@ endif()
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(CoterieCompiler)   # language level, warnings, sanitizers
+include(CoterieHarden)     # fortified calls, zeroed variables, read-only relocations
 include(CoterieCache)      # objects that are shared between clones
 include(CoterieOptimize)   # coterie_optimize(): link-time optimization of the daemons
 include(CoteriePrecompile) # coterie_precompile(): precompiled system headers

@@ -1,6 +1,6 @@
 # Language, warnings and sanitizers, for every target alike.
 set(oldest_GNU 16)
-set(oldest_Clang 19)
+set(oldest_Clang 22)
 if(CMAKE_C_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_C_COMPILER_ID}}")
   message(FATAL_ERROR "Coterie needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, but "
     "${CMAKE_C_COMPILER} is version ${CMAKE_C_COMPILER_VERSION}. Name a newer compiler in CC, and "
@@ -42,7 +42,7 @@ endif()
 add_compile_definitions(_GNU_SOURCE _FILE_OFFSET_BITS=64)
 add_compile_options(
   -Wall -Wextra -Wconversion -Wshadow -Wmissing-prototypes -Wstrict-prototypes -Wformat=2 -Wundef -Wpointer-arith -Wwrite-strings
-  -Wno-sign-conversion -Wno-missing-field-initializers -fno-common -fstack-protector-strong
+  -Wno-sign-conversion -Wno-missing-field-initializers -fno-common
   -Werror=incompatible-pointer-types -Werror=return-type)
 if(COTERIE_WERROR)
   add_compile_options(-Werror)

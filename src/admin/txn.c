@@ -55,7 +55,7 @@ static const char *explain_condition(enum txn_condition condition) {
 }
 
 static const char *explain(errint_t error, const struct txn_entry *e) {
-        switch (error) {
+        switch ((int)error) {
         case -ECANCELED:
                 return explain_condition(e->condition);
         case -ENOTEMPTY:

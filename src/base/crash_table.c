@@ -22,7 +22,7 @@
 
 struct crash_record {
         _Atomic uint64_t head;
-        _Atomic uint64_t words[];
+        _Atomic uint64_t words[]; /* no COUNTED_BY: their number is a bit field of `head` */
 };
 
 struct crash_table {

@@ -23,7 +23,7 @@ static void read_boot_id(char *buf, size_t size) {
 }
 
 static const char *database_remedy(errint_t error, bool looks) {
-        switch (error) {
+        switch ((int)error) {
         case -ENOENT:
                 return looks ? "; --read-only does not create one" : "; create its directory first";
         case -EACCES:

@@ -12,7 +12,8 @@
 
 struct line {
         enum log_level level;
-        char text[];
+        size_t size;
+        char text[] COUNTED_BY(size);
 };
 
 static struct work_queue *queue; /* made before it is first switched on, and never freed */
@@ -44,7 +45,7 @@ static bool add_line(enum log_level level, const char *line) {
         }
         const size_t size = strlen(line) + 1;
         struct line *copy = xmalloc(sizeof(*copy) + size);
-        copy->level = level;
+        *copy = (struct line){.level = level, .size = size};
         memcpy(copy->text, line, size);
         (void)atomic_fetch_add(&waiting, 1);
         if (work_queue_add(queue, copy) == 0)

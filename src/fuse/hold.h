@@ -54,7 +54,7 @@ struct held_request {
         struct crash_table *table;
         struct crash_record *record;
         size_t len;
-        uint8_t bytes[];
+        uint8_t bytes[] COUNTED_BY(len);
 };
 /* The held requests, oldest first. The caller owns the array, and frees it when they are handled.
  */

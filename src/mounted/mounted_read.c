@@ -214,7 +214,8 @@ static struct mounted_entry *entry_new(const char *directory, const char *name) 
         const size_t len = strlen(path);
         struct mounted_entry *x = xcalloc(1, sizeof(*x) + len + 1);
 
-        memcpy(x->path, path, len + 1);
+        x->path_size = len + 1;
+        memcpy(x->path, path, x->path_size);
         x->name = x->path + len - strlen(name);
         return x;
 }

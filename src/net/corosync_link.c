@@ -332,7 +332,7 @@ static errint_t join_group(struct corosync_link *l, const char *group) {
 }
 
 static const char *reason_of(errint_t e) {
-        switch (e) {
+        switch ((int)e) {
         case -EACCES:
                 if (geteuid() == 0) /* corosync admits root, but only root can give it the files of the connection */
                         return "no permission to open corosync's files in /dev/shm: if corosync runs as another user, add "

@@ -14,7 +14,7 @@
 struct message {
         struct message *next;
         size_t len;
-        uint8_t data[];
+        uint8_t data[] COUNTED_BY(len);
 };
 
 /* Never waits. False: the message must be queued; the thread then deals with whatever error there

@@ -14,7 +14,7 @@ struct cached {
         struct repo_id id;
         GList link; /* in `order` */
         size_t len;
-        uint8_t data[];
+        uint8_t data[] COUNTED_BY(len);
 };
 
 struct chunk_cache {

@@ -25,7 +25,7 @@ static GBytes *snapshot(struct service *s) {
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, MIB);
-        service_versions(s, &e);
+        POST(service_versions(s, &e) == 0);
         check_json(&e);
         size_t versions = e.len;
         logbook_json(s->logbook, 0, "", &e);

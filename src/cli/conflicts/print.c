@@ -23,7 +23,7 @@ char *quoted(const char *text) {
 }
 
 const char *error_text(errint_t error) {
-        switch (error) {
+        switch ((int)error) {
         case -ENOTEMPTY:
                 return "the directory is not empty; move its files away, or drop the record";
         case -ENOTDIR:

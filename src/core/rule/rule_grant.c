@@ -110,8 +110,10 @@ struct grant_stamps *grant_stamps_of(const struct tree *t) {
                 if (!top)
                         continue;
                 const struct grant g = grant_examine(t, i, top);
-                if (g.verdict == DELEGATION_PERMITTED)
-                        all->items[all->n++] = g.stamp;
+                if (g.verdict != DELEGATION_PERMITTED)
+                        continue;
+                all->n++;
+                all->items[all->n - 1] = g.stamp;
         }
         return all;
 }

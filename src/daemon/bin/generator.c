@@ -235,7 +235,7 @@ static void generate_tree(struct generator *g, const char *name, const char *ser
         /* The first is the units' StateDirectory=. */
         const char *paths[] = {"/var/lib/coterie", o.db.text, o.log_file.text, parent};
 
-        write_dependencies(g, name, service, paths, G_N_ELEMENTS(paths));
+        write_dependencies(g, name, service, paths, ARRAY_LEN(paths));
         write_mount(g, service, config, mountpoint);
 }
 

@@ -22,7 +22,7 @@ struct kept_reply {
         bool holds_lock;
         errint_t error;
         size_t len;
-        char data[];
+        char data[] COUNTED_BY(len);
 };
 struct transaction {
         uint64_t seq;

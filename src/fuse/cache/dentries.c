@@ -24,7 +24,8 @@ struct entry {
         struct dentry_value value;
         struct crash_record *record;
         GList link; /* in `directories` or `oldest` */
-        char text[];
+        size_t len;
+        char text[] COUNTED_BY(len);
 };
 struct contention {
         uint64_t dir, until_ms;
@@ -45,7 +46,8 @@ struct dentry_op {
         int32_t pid;
         struct mark marks[2]; /* of `from` and `to` */
         GList link;           /* in `renames` */
-        char text[];
+        size_t len;           /* of both names */
+        char text[] COUNTED_BY(len);
 };
 struct dentries {
         bool shared;
@@ -150,7 +152,7 @@ static void put(struct dentries *d, const struct key *key, struct dentry_value v
                 unlist(d, e);
         } else {
                 e = xmalloc(sizeof(*e) + key->name.len);
-                *e = (struct entry){.key = *key, .link.data = e};
+                *e = (struct entry){.key = *key, .link.data = e, .len = key->name.len};
                 e->key.name.text = memcpy(e->text, key->name.text, key->name.len);
                 (void)g_hash_table_add(d->entries, e);
                 const struct crash_item item = {
@@ -460,8 +462,12 @@ static void rename_begin(struct dentries *d, struct dentry_op *op) {
 struct dentry_op *dentries_op_begin(struct dentries *d, enum dentry_op_kind kind,
                                     struct dentry_name name, struct dentry_name to, int32_t pid) {
         struct dentry_op *op = xmalloc(sizeof(*op) + name.len + to.len);
-        *op = (struct dentry_op){
-                .table = d, .kind = kind, .since = d->clock, .pid = pid, .link.data = op};
+        *op = (struct dentry_op){.table = d,
+                                 .kind = kind,
+                                 .since = d->clock,
+                                 .pid = pid,
+                                 .link.data = op,
+                                 .len = name.len + to.len};
         name.text = memcpy(op->text, name.text, name.len);
         op->from = key_of(d, name);
         if (is_rename(op)) {

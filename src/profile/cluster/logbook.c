@@ -15,7 +15,7 @@ struct item {
         size_t size;
         struct enc json; /* of the entry, once a reply has had it */
         bool unsent;
-        char texts[];
+        char texts[] COUNTED_BY(size);
 };
 
 struct logbook {
@@ -59,9 +59,9 @@ static struct item *item_new(const struct log_entry *x) {
         size_t fixed = ENTRY_OVERHEAD + node + user + tag + 4;
         size_t text = strnlen(x->text, LOG_TEXT_MAX - fixed);
         struct item *item = xcalloc(1, sizeof(*item) + fixed + text);
-        char *at = item->texts;
 
         item->size = fixed + text;
+        char *at = item->texts;
         enc_init(&item->json, LOGBOOK_BYTES);
         item->entry = *x;
         item->entry.node = keep(&at, x->node, node);

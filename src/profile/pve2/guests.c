@@ -28,7 +28,8 @@ struct guest {
         uint64_t version;
         uint64_t ino, change_seq;
         struct blob *content;
-        char path[];
+        size_t path_size;
+        char path[] COUNTED_BY(path_size);
 };
 
 struct guests {
@@ -81,6 +82,7 @@ static void put(struct guests *g, const struct tree *t, const char *path, struct
         x->ino = a->ino;
         x->change_seq = a->change_seq;
         (void)tree_content(t, a->ino, &x->content); /* it was just found */
+        x->path_size = size;
         memcpy(x->path, path, size);
         g_hash_table_insert(g->by_id, GUINT_TO_POINTER(place.id), x);
         g->changed = true;

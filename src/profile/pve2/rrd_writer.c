@@ -20,9 +20,9 @@
 #define WARN_EVERY_MS   60000u
 
 struct job {
-        size_t size;
+        size_t size;       /* of key and value */
         const char *value; /* follows the key */
-        char key[];
+        char key[] COUNTED_BY(size);
 };
 
 struct rrd_writer {
@@ -124,7 +124,7 @@ static struct job *next_job(struct rrd_writer *w, bool *ret_overflowed) {
                 (void)pthread_cond_wait(&w->changed, &w->lock);
         if (w->running || env_monotonic_ms(env_system()) < w->drain_until_ms)
                 job = g_queue_pop_head(&w->jobs);
-        w->bytes -= job ? job->size : 0;
+        w->bytes -= job ? sizeof(*job) + job->size : 0;
         *ret_overflowed = w->overflowed;
         w->overflowed = false;
         return job;
@@ -178,7 +178,7 @@ void rrd_writer_add(void *writer, const char *key, const char *value) {
                 w->overflowed = true;
         } else if (w->running) {
                 struct job *job = xmalloc(size);
-                job->size = size;
+                job->size = key_size + value_size;
                 memcpy(job->key, key, key_size);
                 job->value = memcpy(job->key + key_size, value, value_size);
                 g_queue_push_tail(&w->jobs, job);

@@ -18,7 +18,8 @@ struct copy {
 struct name_patch {
         uint64_t parent;
         struct record_entry entry; /* ino 0: the name is gone */
-        char text[];
+        size_t len;
+        char text[] COUNTED_BY(len);
 };
 
 /* A directory whose names are being walked, or merged with patches. */
@@ -247,7 +248,7 @@ static void patch_inode(struct treecopy *s, const struct tree *t, uint64_t ino) 
 static void patch_name(struct treecopy *s, const struct tree *t, const struct change *c) {
         struct name_patch *p = xmalloc(sizeof(*p) + c->name_len);
 
-        *p = (struct name_patch){.parent = c->parent, .entry.len = c->name_len};
+        *p = (struct name_patch){.parent = c->parent, .entry.len = c->name_len, .len = c->name_len};
         p->entry.name = memcpy(p->text, c->name, c->name_len);
         const struct name_patch *old = g_tree_lookup(s->names, p);
         if (old)

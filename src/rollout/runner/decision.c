@@ -85,7 +85,8 @@ struct runner_standing decision_after(struct runner_standing s, const struct fac
                 s.health = s.health == HEALTH_FAILS_RELOAD ? s.health : HEALTH_SOUND;
                 break;
         case EVENT_UNHEALTHY_BEFORE:
-                s.health = MAX_OF(s.health, f->isolated ? HEALTH_DOWN : HEALTH_SUSPECT);
+                const enum health least = f->isolated ? HEALTH_DOWN : HEALTH_SUSPECT;
+                s.health = MAX_OF(s.health, least);
                 s.tried = false;
                 break;
         case EVENT_RELOADING:

@@ -458,7 +458,7 @@ static char *locate(const char *target, const char *mountpoint, char **ret) {
         g_autofree char *state = target_state_directory("");
         cleanup_free char *definitions = realpath(definitions_directory(), NULL);
         const char *const reserved[] = {mountpoint, state, definitions ?: state};
-        for (size_t i = 0; i < G_N_ELEMENTS(reserved); i++)
+        for (size_t i = 0; i < ARRAY_LEN(reserved); i++)
                 if (resolve_below(reserved[i], *ret) || path_is_below(reserved[i], *ret))
                         return disk_refusal(
                                 target,

@@ -36,18 +36,25 @@ struct pending {
         struct pending_content *content; /* NULL: none */
         struct history_ref ref;          /* the checkpoint's own; id 0: in no entry */
         struct queue_key queue;          /* likewise */
-        uint32_t len;                    /* of the encoded version, which follows the path */
+        uint32_t size;                   /* of the path, and the encoded version after it */
         uint16_t what, path_len;
         bool continues;     /* a save */
         bool too_old;       /* for the limit of its path; the checkpoint's own */
         uint8_t fate;       /* enum thin_fate; likewise */
         bool borrows, held; /* see history_contents.h */
-        char path[];        /* empty: it is excluded, and the version only carries a content */
+        /* Empty: it is excluded, and the version only carries a content. */
+        char path[] COUNTED_BY(size);
 };
+
+/* The length of the encoded version. */
+static inline size_t pending_len(const struct pending *p) {
+        return p->size - p->path_len - 1;
+}
+
 static inline struct dec pending_encoded(const struct pending *p) {
         struct dec d;
 
-        dec_init(&d, p->path + p->path_len + 1, p->len);
+        dec_init(&d, p->path + p->path_len + 1, pending_len(p));
         return d;
 }
 static inline struct history_version pending_version(const struct pending *p) {

@@ -379,7 +379,8 @@ struct replacement {
         uint64_t id;
         size_t record_len, inlined_len;
         struct queue_key queue;
-        uint8_t bytes[]; /* both, and the path */
+        size_t size;
+        uint8_t bytes[] COUNTED_BY(size); /* both, and the path */
 };
 
 /* r->scratch has the row's record. */
@@ -392,7 +393,8 @@ static errint_t add_replacement(struct history_rows *r, const struct history_row
         if (r->scratch.err < 0)
                 return r->scratch.err;
         struct replacement *x = xmalloc(sizeof(*x) + r->scratch.len);
-        *x = (struct replacement){row->id, row->record_len, inlined_len, row->label.queue};
+        *x = (struct replacement){row->id, row->record_len, inlined_len, row->label.queue,
+                                  r->scratch.len};
         memcpy(x->bytes, r->scratch.data, r->scratch.len);
         if (!r->replacements)
                 r->replacements = g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);

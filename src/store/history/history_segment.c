@@ -58,6 +58,7 @@ static errint_t fetch_row(struct query *q, struct segment_row **ret) {
             history_value_unseal(value, len, crc32c(0, key, key_len)).err < 0)
                 return -EBADMSG;
         struct segment_row *row = xmalloc(sizeof(*row) + key_len + 1 + len);
+        row->size = key_len + 1 + len;
         memcpy(row->key, key, key_len);
         row->key[key_len] = '\0';
         row->path = row->key + SEGMENT_DIGITS;

@@ -10,7 +10,8 @@ struct segment_row {
         const char *path; /* within `key` */
         const uint8_t *value;
         size_t len;
-        char key[]; /* and then the value */
+        size_t size;
+        char key[] COUNTED_BY(size); /* and then the value */
 };
 
 struct segment {

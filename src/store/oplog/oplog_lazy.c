@@ -22,7 +22,7 @@ static void encode_header(const struct oplog_lazy *z, uint64_t offset, uint8_t *
 struct addition {
         uint64_t offset, seq;
         size_t len;
-        uint8_t data[];
+        uint8_t data[] COUNTED_BY(len);
 };
 
 /* A copy, because appends go on meanwhile. NULL: the pending records must not wait. */

@@ -80,7 +80,7 @@ static void begin(uint32_t mode) {
 }
 
 static char letter(errint_t result) {
-        switch (result) {
+        switch ((int)result) {
         case 0:
                 return '.';
         case -EACCES:

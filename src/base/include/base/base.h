@@ -11,14 +11,31 @@
 #include <stdlib.h>
 #include <sys/types.h>
 
-typedef int errint_t;
+/* An int whose value the caller must use or cast to void. Do not give the enum a fixed type: GCC
+ * then ignores the attribute. */
+typedef enum [[nodiscard]] errint {
+        ERRINT_LOWEST = INT32_MIN,
+        ERRINT_HIGHEST = INT32_MAX
+} errint_t;
 
-#define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
+#define ARRAY_LEN(a) _Countof(a)
+/* For a flexible array: `member` is its number of elements, and must be set before it is used.
+ * Fortified calls and UBSan then check accesses against it. */
+#define COUNTED_BY(member) __attribute__((counted_by(member)))
 /* NOLINTNEXTLINE(bugprone-casting-through-void) */
 #define CONTAINER_OF(ptr, type, member) ((type *)(void *)((char *)(ptr) - offsetof(type, member)))
 
-#define MIN_OF(a, b) ((a) < (b) ? (a) : (b))
-#define MAX_OF(a, b) ((a) > (b) ? (a) : (b))
+/* These evaluate each argument once, so they are no constant expressions. The counter gives the
+ * variables of nested calls different names. */
+#define MIN_OF(a, b) PICK_(a, <, b, __COUNTER__)
+#define MAX_OF(a, b) PICK_(a, >, b, __COUNTER__)
+#define PICK_(a, op, b, n) PICK_NUMBERED_(a, op, b, n)
+#define PICK_NUMBERED_(a, op, b, n)                                                                \
+        ({                                                                                         \
+                auto const left_##n = (a);                                                         \
+                auto const right_##n = (b);                                                        \
+                left_##n op right_##n ? left_##n : right_##n;                                      \
+        })
 
 /* Assertions that stay in release builds. PRE: what the caller owes. POST: what this function owes. Both abort. */
 __attribute__((cold)) _Noreturn void base_assert_fail(const char *what, const char *expr, const char *file, int line);

@@ -47,7 +47,7 @@ struct grant {
 /* The stamps of all grants that are in force. One allocation, for free(). */
 struct grant_stamps {
         size_t n;
-        struct hash128 items[];
+        struct hash128 items[] COUNTED_BY(n);
 };
 struct grant_stamps *grant_stamps_of(const struct tree *t);
 

@@ -43,7 +43,8 @@ struct mounted_entry {
         uint64_t ino;
         bool is_directory;
         const char *name; /* points into path */
-        char path[];
+        size_t path_size;
+        char path[] COUNTED_BY(path_size);
 };
 errint_t mounted_list(int root, const char *path, GPtrArray **ret_entries);
 

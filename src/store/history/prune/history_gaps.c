@@ -12,7 +12,7 @@ struct history_version gaps_placeholder(const struct history_version *v) {
                 .node = v->node,
                 .caller = v->caller,
                 .what = VERSION_LOST,
-                .was = {.mode = S_IFREG, .ino = v->was.ino, .size = MAX(v->was.size, 1)}};
+                .was = {.mode = S_IFREG, .ino = v->was.ino, .size = MAX_OF(v->was.size, 1)}};
 }
 
 /* No earlier state of the path is known, and only this version says so. */

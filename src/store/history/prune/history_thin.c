@@ -34,10 +34,10 @@ static void credit_runs(const struct thin_step *steps, size_t n, bool by_job, st
                 if (end + 1 < n && a.person == b.person && (!by_job || a.job == b.job))
                         continue;
                 const double ns =
-                        MIN((double)steps[end - 1].ns - (double)steps[begin].ns, CREDIT_NS);
-                ret[previous].ns = MAX(ret[previous].ns, ns);
-                ret[begin].ns = MAX(ret[begin].ns, ns);
-                ret[end].ns = MAX(ret[end].ns, ns);
+                        MIN_OF((double)steps[end - 1].ns - (double)steps[begin].ns, CREDIT_NS);
+                ret[previous].ns = MAX_OF(ret[previous].ns, ns);
+                ret[begin].ns = MAX_OF(ret[begin].ns, ns);
+                ret[end].ns = MAX_OF(ret[end].ns, ns);
                 ret[begin].begins_last_run |= end + 1 == n;
                 previous = begin;
                 begin = end;
@@ -59,9 +59,9 @@ static size_t count_versions(const struct choice *c, bool complete) {
 
 static double worth(const struct choice *c, size_t k) {
         const struct save *s = &c->kept[k];
-        const double lasted = MAX(s->to - s->from, 0), age = c->kept[c->n - 1].from - s->to;
+        const double lasted = MAX_OF(s->to - s->from, 0), age = c->kept[c->n - 1].from - s->to;
         const struct credit credit = c->credits[s->first];
-        const double sum = OWN_WEIGHT * (lasted + credit.ns) + MAX(s[1].from - s[-1].to, 0);
+        const double sum = OWN_WEIGHT * (lasted + credit.ns) + MAX_OF(s[1].from - s[-1].to, 0);
         const bool stood = lasted >= STOOD_NS && BURST_FACTOR * lasted >= age;
 
         return stood || credit.begins_last_run ? BEFORE_BURST * sum

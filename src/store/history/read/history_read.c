@@ -122,9 +122,9 @@ static errint_t copy_version(void *view, struct pending *p) {
         }
         if (p->path_len == 0 || !history_path_within(p->path, v->top))
                 return 0;
-        struct pending *copy = xmalloc(sizeof(*p) + p->path_len + 1 + p->len);
-        *copy = (struct pending){.at = p->at, .len = p->len, .path_len = p->path_len};
-        memcpy(copy->path, p->path, p->path_len + 1u + p->len);
+        struct pending *copy = xmalloc(sizeof(*p) + p->size);
+        *copy = (struct pending){.at = p->at, .size = p->size, .path_len = p->path_len};
+        memcpy(copy->path, p->path, p->size);
         g_ptr_array_add(v->pending, copy);
         return 0;
 }

@@ -12,7 +12,7 @@
 /* --- versions */
 
 uint64_t pending_memory(const struct pending *p) {
-        return sizeof(*p) + p->path_len + p->len + ALLOCATION;
+        return sizeof(*p) + p->size + ALLOCATION;
 }
 
 /* The file no longer has the path. */
@@ -29,7 +29,7 @@ struct pending *pending_new(const char *path, const struct history_version *v, s
         struct pending *p = xmalloc(sizeof(*p) + path_len + 1 + e->len);
         *p = (struct pending){.at = v->at,
                               .ino = v->was.ino,
-                              .len = (uint32_t)e->len,
+                              .size = (uint32_t)(path_len + 1 + e->len),
                               .what = (uint16_t)v->what,
                               .continues = v->step_back > 0,
                               .borrows = v->was.size > 0 && leaves(v->what),

@@ -32,7 +32,7 @@ static bool find_creation(const struct batch *b, const char *path, const struct 
                 const struct pending *p = b->versions->pdata[i];
                 if (strcmp(p->path, path) != 0)
                         continue;
-                bytes += p->len;
+                bytes += pending_len(p);
                 if (p->content || bytes > TEMP_BYTES || p->what & VERSION_REPLACED ||
                     p->at.pos.epoch != now.pos.epoch)
                         return false;

@@ -163,11 +163,11 @@ static struct scanned_block *take_block(struct scanner *s, const struct history_
         struct dec d;
 
         le_put(key, row->number, sizeof(key));
+        b->len = row->len;
         memcpy(b->value, row->value, row->len);
         const bool corrected = history_value_correct(key, sizeof(key), b->value, row->len);
         dec_init(&d, key, sizeof(key));
         b->key = dec_u64(&d);
-        b->len = row->len;
         if (history_block_decode(b->key, b->value, b->len, ret) == 0) {
                 if (corrected)
                         FAULT(s, "block %ju is damaged, but can be corrected", (uintmax_t)b->key);

@@ -40,7 +40,7 @@ struct scanned_version {
 struct scanned_block {
         uint64_t key;
         size_t len;
-        uint8_t value[];
+        uint8_t value[] COUNTED_BY(len);
 };
 
 struct scanned_place {
