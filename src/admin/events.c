@@ -31,11 +31,11 @@ static bool is_withheld(const struct scope *s, const struct feed_event *ev) {
         const struct delegation *d = scope_delegation(s);
         const bool names_all =
                 ev->kind == FEED_WRITE || ev->kind == FEED_ATTR || ev->kind == FEED_XATTR;
-        struct history_mark floor;
+        struct history_mark start;
 
         for (size_t i = 0; i < delegation_count(d); i++)
                 if (delegation_grant(d, i)->verdict == DELEGATION_PERMITTED &&
-                    (!scope_floor(s, i, &floor) || position_cmp(ev->pos, floor.pos) <= 0))
+                    (!scope_grant_start(s, i, &start) || position_cmp(ev->pos, start.pos) <= 0))
                         return true;
         if (ev->n_paths == 0)
                 return ev->dir || ev->links > 0 || ev->kind == FEED_DELETE;

@@ -1,9 +1,9 @@
 /* origin.c: see core/origin.h. */
 #include "core/origin.h"
 
-#define FLOOR_SINCE_US INT64_C(1735689600000000) /* 2025-01-01 */
-#define FLOOR_STEP_US  10                        /* no tree keeps up one operation per step */
-#define FLOOR_MAX      (INT64_C(1) << 52)        /* readers of JSON count exactly up to 2^53 */
+#define BOUND_SINCE_US INT64_C(1735689600000000) /* 2025-01-01 */
+#define BOUND_STEP_US  10                        /* no tree keeps up one operation per step */
+#define BOUND_MAX      (INT64_C(1) << 52)        /* readers of JSON count exactly up to 2^53 */
 
 void origin_begin_import(struct state *s, uint64_t pmxcfs_version) {
         s->pos = ORIGIN_IMPORTED;
@@ -28,14 +28,14 @@ bool origin_was_served(const struct state *s, uint64_t adopted) {
         return adopted > 0 || s->pos.seq > 1;
 }
 
-uint64_t origin_floor(int64_t now_us) {
-        if (now_us < FLOOR_SINCE_US)
+uint64_t origin_seq_bound(int64_t now_us) {
+        if (now_us < BOUND_SINCE_US)
                 return 0;
-        return (uint64_t)MIN_OF((now_us - FLOOR_SINCE_US) / FLOOR_STEP_US, FLOOR_MAX);
+        return (uint64_t)MIN_OF((now_us - BOUND_SINCE_US) / BOUND_STEP_US, BOUND_MAX);
 }
 
-void origin_overtake(struct state *s, uint64_t floor) {
-        s->pos.seq = MAX_OF(s->pos.seq, floor);
+void origin_overtake(struct state *s, uint64_t min_seq) {
+        s->pos.seq = MAX_OF(s->pos.seq, min_seq);
         locks_free(s->locks);
         s->locks = locks_new();
 }

@@ -207,7 +207,7 @@ void daemon_note_restore(struct daemon *d, struct repl_config *config) {
                                 is_copy_of_member(d, config->note) && was_served(d);
         config->overtakes_late = standalone;
         if (config->restored_copy || is_restored(d))
-                config->restored_floor = origin_floor(g_get_real_time());
+                config->restored_floor = origin_seq_bound(g_get_real_time());
 }
 
 /* Where two clusters have equal votes, the lower id is the cluster (repl/member/choose.c): so the

@@ -3,7 +3,7 @@
  *
  * Checked: what is decoded encodes to something that decodes again; a patch between the input's
  * halves gives the first from the second; a flipped bit in a block is corrected. */
-#include "history/history_floors.h"
+#include "history/grant_starts.h"
 #include "history/history_format.h"
 #include "history/history_usage.h"
 #include "history/prune/history_patches.h"
@@ -115,18 +115,18 @@ static void check_usage(const uint8_t *data, size_t size) {
         POST(history_usage_decode(e.data, e.len, &usage, &meta_crc) == 0);
 }
 
-static void check_floors(const uint8_t *data, size_t size) {
-        cleanup_free struct history_floors *floors = NULL, *again = NULL;
+static void check_grant_starts(const uint8_t *data, size_t size) {
+        cleanup_free struct grant_starts *starts = NULL, *again = NULL;
         const struct position end = {data[1 % size], data[2 % size]};
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, HISTORY_VALUE_MAX);
         sealed(&e, 0, data, size);
-        if (history_floors_decode(e.data, e.len, end, &floors) < 0)
+        if (grant_starts_decode(e.data, e.len, end, &starts) < 0)
                 return;
         enc_reset(&e);
-        history_floors_encode(floors, end, &e);
-        POST(history_floors_decode(e.data, e.len, end, &again) == 0);
+        grant_starts_encode(starts, end, &e);
+        POST(grant_starts_decode(e.data, e.len, end, &again) == 0);
 }
 
 static void check_labels(const uint8_t *data, size_t size) {
@@ -188,7 +188,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_values(data, size);
         check_timeline(data, size);
         check_usage(data, size);
-        check_floors(data, size);
+        check_grant_starts(data, size);
         check_labels(data, size);
         check_patches(data, size);
         check_join(data, size);

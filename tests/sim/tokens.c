@@ -20,7 +20,7 @@ struct tokens {
 struct attempt {
         struct node *x;
         uint64_t life, epoch;
-        uint64_t floor, token;
+        uint64_t learned, token;
 };
 
 static uint64_t highest_learned(const struct node *x) {
@@ -50,10 +50,10 @@ static void flushed(void *ctx, const struct op_result *result) {
         if (!has_succeeded(a, result))
                 return;
         struct sim *s = a->x->sim;
-        if (a->token <= a->floor && !s->cluster->earlier_choice) /* those nodes do not leap */
+        if (a->token <= a->learned && !s->cluster->earlier_choice) /* those nodes do not leap */
                 sim_violation(s, VERDICT_SAFETY, "token",
                               "node %u grants the token %" PRIu64 " after %" PRIu64, a->x->i + 1,
-                              a->token, a->floor);
+                              a->token, a->learned);
         s->tokens->learned[a->x->i] = (struct learned){a->token, a->life};
 }
 
@@ -74,7 +74,7 @@ static void take(struct node *x) {
                 .lease_take = {.name = {name, strlen(name)}, .owner = 1, .ttl_ms = TTL_MS}};
         struct attempt *a = NEW(struct attempt);
 
-        *a = (struct attempt){x, x->life, x->epoch, .floor = highest_learned(x)};
+        *a = (struct attempt){x, x->life, x->epoch, .learned = highest_learned(x)};
         driver_submit(x, &op, taken, a, nullptr);
 }
 

@@ -16,7 +16,7 @@ struct scope {
         struct {
                 bool known;
                 struct history_mark since;
-        } floors[RULE_PATTERNS_MAX];
+        } starts[RULE_PATTERNS_MAX];
 };
 
 struct scope *scope_new(struct shared_state *state, struct history *history, uint32_t uid) {
@@ -29,8 +29,8 @@ struct scope *scope_new(struct shared_state *state, struct history *history, uin
         shared_state_done_read(state);
         for (size_t i = 0; i < delegation_count(s->delegation); i++) {
                 const struct grant *g = delegation_grant(s->delegation, i);
-                s->floors[i].known = g->verdict == DELEGATION_PERMITTED &&
-                                     history_floor(history, g->stamp, &s->floors[i].since);
+                s->starts[i].known = g->verdict == DELEGATION_PERMITTED &&
+                                     history_grant_start(history, g->stamp, &s->starts[i].since);
         }
         return s;
 }
@@ -45,35 +45,35 @@ const struct delegation *scope_delegation(const struct scope *s) {
         return s->delegation;
 }
 
-bool scope_floor(const struct scope *s, size_t grant, struct history_mark *ret) {
-        if (s->floors[grant].known)
-                *ret = s->floors[grant].since;
-        return s->floors[grant].known;
+bool scope_grant_start(const struct scope *s, size_t grant, struct history_mark *ret) {
+        if (s->starts[grant].known)
+                *ret = s->starts[grant].since;
+        return s->starts[grant].known;
 }
 
 bool scope_shows(const struct scope *s, const char *path, size_t len, struct position pos) {
         g_autofree char *whole = g_strndup(path, len);
         const struct judgement j = delegation_judge(s->delegation, whole);
-        struct history_mark floor;
+        struct history_mark start;
 
-        return j.verdict == DELEGATION_PERMITTED && scope_floor(s, j.grant, &floor) &&
-               position_cmp(pos, floor.pos) > 0;
+        return j.verdict == DELEGATION_PERMITTED && scope_grant_start(s, j.grant, &start) &&
+               position_cmp(pos, start.pos) > 0;
 }
 
 /* The history lags behind the tree by at most one operation. So a grant that was changed and then
- * restored has a new floor, or none. */
+ * restored has a new start, or none. */
 bool scope_still_holds(const struct scope *s) {
         CLEANUP(scope_freep) struct scope *now = scope_new(s->state, s->history, s->uid);
 
         if (delegation_count(now->delegation) != delegation_count(s->delegation))
                 return false;
         for (size_t i = 0; i < delegation_count(s->delegation); i++) {
-                if (!s->floors[i].known)
+                if (!s->starts[i].known)
                         continue;
-                if (!now->floors[i].known ||
+                if (!now->starts[i].known ||
                     !hash128_equal(delegation_grant(now->delegation, i)->stamp,
                                    delegation_grant(s->delegation, i)->stamp) ||
-                    position_cmp(now->floors[i].since.pos, s->floors[i].since.pos) != 0)
+                    position_cmp(now->starts[i].since.pos, s->starts[i].since.pos) != 0)
                         return false;
         }
         return true;

@@ -15,7 +15,7 @@ DEFINE_FREEP(scope_free, struct scope)
 
 const struct delegation *scope_delegation(const struct scope *s);
 /* Since when the user may see that grant's paths. False: it is not in force, or not yet known. */
-bool scope_floor(const struct scope *s, size_t grant, struct history_mark *ret);
+bool scope_grant_start(const struct scope *s, size_t grant, struct history_mark *ret);
 /* Whether the user may see what the operation at that position did to the path. */
 bool scope_shows(const struct scope *s, const char *path, size_t len, struct position pos);
 /* Ask this after reading anything for the user. If not, root has changed a grant meanwhile, and

@@ -30,8 +30,8 @@ struct query {
         /* For a member of the control group; see history_scope.h. */
         struct scope *scope;
         GArray *shown; /* the versions of the last path */
-        bool begins_at_floor;
-        bool compares; /* a state before a grant's floor must then count as unknown */
+        bool begins_at_grant;
+        bool compares; /* a state before a grant's start must then count as unknown */
         struct moment from, to;
         struct history_mark merged; /* a floor of the top that another row has; zeros: none */
         bool with_temporaries;

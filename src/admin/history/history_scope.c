@@ -16,47 +16,47 @@ static struct judgement judge(const struct query *q, const char *path) {
         return delegation_judge(scope_delegation(q->scope), directory);
 }
 
-/* The earliest floor of the grants below the top. False: there is none. */
-static bool find_floor_below(const struct query *q, struct history_mark *ret) {
+/* The earliest start of the grants below the top. False: there is none. */
+static bool find_start_below(const struct query *q, struct history_mark *ret) {
         const struct delegation *d = scope_delegation(q->scope);
         bool found = false;
 
         for (size_t i = 0; txn_path_check(q->top) == 0 && i < delegation_count(d); i++) {
-                struct history_mark floor;
+                struct history_mark start;
                 if (!history_path_within(delegation_grant(d, i)->top, q->top) ||
-                    !scope_floor(q->scope, i, &floor))
+                    !scope_grant_start(q->scope, i, &start))
                         continue;
-                if (!found || position_cmp(floor.pos, ret->pos) < 0)
-                        *ret = floor;
+                if (!found || position_cmp(start.pos, ret->pos) < 0)
+                        *ret = start;
                 found = true;
         }
         return found;
 }
 
-static void begin_at(struct query *q, struct history_mark floor) {
-        q->begins_at_floor = position_cmp(floor.pos, q->span.begin.pos) > 0;
-        if (q->begins_at_floor)
-                history_span_begin_at(&q->span, floor);
+static void begin_at(struct query *q, struct history_mark start) {
+        q->begins_at_grant = position_cmp(start.pos, q->span.begin.pos) > 0;
+        if (q->begins_at_grant)
+                history_span_begin_at(&q->span, start);
 }
 
 bool query_scope_open(struct query *q) {
         q->scope = scope_new(q->sources->state, q->sources->history, ctl_call_peer(q->call).uid);
         q->shown = g_array_new(FALSE, FALSE, sizeof(struct history_version));
         const struct judgement j = delegation_judge(scope_delegation(q->scope), q->top);
-        struct history_mark floor;
+        struct history_mark start;
 
-        if (j.verdict == DELEGATION_NO_RULE && find_floor_below(q, &floor)) {
+        if (j.verdict == DELEGATION_NO_RULE && find_start_below(q, &start)) {
                 q->live.xattrs_len = 0; /* the user may have no right to read that directory */
         } else if (j.verdict != DELEGATION_PERMITTED) {
                 scope_refuse(q->call, scope_delegation(q->scope), q->top, q->top, j);
                 return false;
-        } else if (!scope_floor(q->scope, j.grant, &floor)) {
+        } else if (!scope_grant_start(q->scope, j.grant, &start)) {
                 return fail_changed(q);
         }
         /* The top's present state was read before the scope. */
-        if (position_cmp(floor.pos, history_position(q->span.end.pos, q->live_pos)) > 0)
+        if (position_cmp(start.pos, history_position(q->span.end.pos, q->live_pos)) > 0)
                 return fail_changed(q);
-        begin_at(q, floor);
+        begin_at(q, start);
         return true;
 }
 
@@ -65,7 +65,7 @@ bool query_scope_permits(const struct query *q, const char *path) {
                 return true;
         const struct judgement j = delegation_judge(scope_delegation(q->scope), path);
         return j.verdict == DELEGATION_PERMITTED &&
-               scope_floor(q->scope, j.grant, &(struct history_mark){0});
+               scope_grant_start(q->scope, j.grant, &(struct history_mark){0});
 }
 
 bool query_scope_holds(struct query *q) {
@@ -112,13 +112,13 @@ static void hide_other_name(const struct query *q, const char *path, struct hist
         v->other_len = v->temp_states_len = 0;
 }
 
-static void show_since(struct query *q, struct history_mark floor, struct history_path *p) {
+static void show_since(struct query *q, struct history_mark start, struct history_path *p) {
         const bool by_damage = query_floor_is_damage(q, p);
 
         g_array_set_size(q->shown, 0);
         for (size_t i = 0; i < p->n; i++) {
                 struct history_version v = p->versions[i];
-                if (position_cmp(v.at.pos, floor.pos) <= 0)
+                if (position_cmp(v.at.pos, start.pos) <= 0)
                         continue;
                 hide_other_name(q, p->path, &v);
                 g_array_append_val(q->shown, v);
@@ -126,12 +126,12 @@ static void show_since(struct query *q, struct history_mark floor, struct histor
         p->versions = (const void *)q->shown->data;
         p->n = q->shown->len;
         /* A floor makes a query name the path, which may have been gone before the user came. */
-        if (position_cmp(p->floor.pos, floor.pos) <= 0 ||
+        if (position_cmp(p->floor.pos, start.pos) <= 0 ||
             (by_damage && p->n == 0 && strcmp(p->path, q->top) != 0))
                 p->floor = (struct history_mark){0};
         if (q->compares && p->n > 0 && p->floor.pos.seq == 0 &&
-            position_cmp(floor.pos, q->span.begin.pos) > 0)
-                p->floor = floor; /* of one among several grants */
+            position_cmp(start.pos, q->span.begin.pos) > 0)
+                p->floor = start; /* of one among several grants */
 }
 
 /* A lost version has the position of the next sound one, so it may be from before the hand-over. */
@@ -155,13 +155,14 @@ errint_t query_scope_next(struct query *q, const char *cursor, struct position a
         if (position_cmp(after, q->span.begin.pos) < 0)
                 after = q->span.begin.pos;
         for (;;) {
-                struct history_mark floor;
+                struct history_mark start;
                 errint_t r = history_view_next(q->view, at->str, after, ret);
                 if (r < 0)
                         return r;
                 const struct judgement j = judge(q, ret->path);
-                if (j.verdict == DELEGATION_PERMITTED && scope_floor(q->scope, j.grant, &floor)) {
-                        show_since(q, floor, ret);
+                if (j.verdict == DELEGATION_PERMITTED &&
+                    scope_grant_start(q->scope, j.grant, &start)) {
+                        show_since(q, start, ret);
                         return may_be_unknown_to_user(q, ret) ? -EBADMSG : 0;
                 }
                 g_string_assign(at, ret->path);

@@ -1,7 +1,7 @@
 /* history_scope.h (private to admin): what a query shows to a member of the control group.
  *
  * The top must be a permitted path, or a directory above a grant, of which only the permitted paths
- * below it are shown. For the user, the history begins at the grant's floor. */
+ * below it are shown. For the user, the history begins at the grant's start. */
 #pragma once
 
 #include "history_page.h"

@@ -16,7 +16,7 @@ static bool refuse_before(struct query *q) {
         ctl_call_fail(q->call, CTL_FAILED,
                       "that is before %s, which begins at %s (%s); "
                       "`coterie history` lists the positions since then",
-                      q->begins_at_floor ? "your part of this node's history"
+                      q->begins_at_grant ? "your part of this node's history"
                                          : "this node's history",
                       position, utc_text(begin.time.sec, utc));
         return false;
@@ -61,7 +61,7 @@ static bool resolve_time(struct query *q, struct timestamp time, bool counted, b
                 r = history_view_position(q->view, &last, &last_pos);
         if (r < 0)
                 return query_fail(q->call, r);
-        if (position_cmp(ret->at.pos, begin.pos) < 0) /* a user's floor need not have a version */
+        if (position_cmp(ret->at.pos, begin.pos) < 0) /* a grant's start need not have a version */
                 ret->at.pos = begin.pos;
         if (position_cmp(last_pos, begin.pos) < 0)
                 last_pos = begin.pos;

@@ -86,7 +86,7 @@ char *database_inspect(const char *path, struct database_facts *ret) {
 }
 
 static errint_t overtake_old_cluster(struct offline *o) {
-        origin_overtake(&o->state, origin_floor(g_get_real_time()));
+        origin_overtake(&o->state, origin_seq_bound(g_get_real_time()));
         return o->store->ops->replace(o->store, &o->state, o->loaded.adopted, NULL, NULL);
 }
 

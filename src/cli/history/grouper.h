@@ -19,7 +19,8 @@ struct piece {
         GHashTable *saved;        /* the paths that have a content from this piece */
         bool in_place;            /* all rows are */
         bool in_git;              /* it has renamed a file in .git, as git does with its locks */
-        struct position floor;    /* where the process's previous piece ended; zeros: it has none */
+        struct position
+                previous_end; /* where the process's previous piece ended; zeros: it has none */
         struct user_change *change; /* NULL if it left nothing different */
         enum role role;
         unsigned more_processes;
@@ -32,7 +33,7 @@ struct grouper {
         GHashTable *passing; /* the rows of files that one process has both made and removed */
 };
 
-struct piece *piece_new(struct grouper *g, struct position floor); /* `g` owns it */
+struct piece *piece_new(struct grouper *g, struct position previous_end); /* `g` owns it */
 void piece_add(const struct grouper *g, struct piece *p, struct row *row);
 bool piece_has_result(const struct grouper *g, const struct piece *p);
 /* Adds one piece for each command that has several, and empties those. */

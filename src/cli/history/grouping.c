@@ -113,7 +113,7 @@ static void find_passing(struct grouper *g, const GPtrArray *rows) {
 
 /* --- pieces */
 
-struct piece *piece_new(struct grouper *g, struct position floor) {
+struct piece *piece_new(struct grouper *g, struct position previous_end) {
         struct piece *p = NEW(struct piece);
 
         *p = (struct piece){.rows = g_ptr_array_new(),
@@ -121,7 +121,7 @@ struct piece *piece_new(struct grouper *g, struct position floor) {
                             .last = g_hash_table_new(g_str_hash, g_str_equal),
                             .saved = g_hash_table_new(g_str_hash, g_str_equal),
                             .in_place = true,
-                            .floor = floor};
+                            .previous_end = previous_end};
         g_ptr_array_add(g->pieces, p);
         return p;
 }
@@ -411,12 +411,13 @@ static void assign(const struct grouper *g, struct grouping *ret, struct piece *
         c->processes += 1 + p->more_processes;
         if (!c->first || is_later(c->first, first_of(p)))
                 c->first = first_of(p);
-        c->continues = c->continues || p->floor.seq != 0;
+        c->continues = c->continues || p->previous_end.seq != 0;
         for (guint i = 0; i < p->rows->len; i++) {
                 struct row *row = p->rows->pdata[i];
                 struct position before = version_before(&row->version);
-                if (g_hash_table_contains(g->passing, row) && position_cmp(before, p->floor) < 0)
-                        before = p->floor; /* after separate_reuse, it is only a lower bound */
+                if (g_hash_table_contains(g->passing, row) &&
+                    position_cmp(before, p->previous_end) < 0)
+                        before = p->previous_end; /* only a lower bound after separate_reuse */
                 g_hash_table_insert(ret->owners, row, c);
                 if (position_cmp(before, c->before) < 0)
                         c->before = before;

@@ -57,7 +57,7 @@ static guint join_command(struct grouper *g, const GPtrArray *job, guint begin) 
         }
         if (end == begin + 1)
                 return end;
-        struct piece *whole = piece_new(g, ((struct piece *)job->pdata[begin])->floor);
+        struct piece *whole = piece_new(g, ((struct piece *)job->pdata[begin])->previous_end);
         whole->more_processes = g_hash_table_size(pids) - 1;
         g_ptr_array_sort(rows, by_row);
         for (guint i = 0; i < rows->len; i++)

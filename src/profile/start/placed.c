@@ -114,7 +114,7 @@ static errint_t stage_copy(const struct state *state, const struct store_loaded 
  * The import has no cluster, so its higher sequence cannot win against a tree. */
 static errint_t restage_as_restored(struct state *state) {
         store_files_remove(STAGED, ~0u);
-        origin_overtake(state, origin_floor(g_get_real_time()));
+        origin_overtake(state, origin_seq_bound(g_get_real_time()));
         return stage_copy(state, &(struct store_loaded){.adopted = state->pos.epoch});
 }
 

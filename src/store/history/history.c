@@ -186,8 +186,8 @@ void history_capture(struct history *h, struct position pos) {
         h->captured_settings = history_holds_limits(h->holds, h->settings);
         timeline_free(h->captured_timeline);
         h->captured_timeline = timeline_copy(h->timeline);
-        history_floors_free(h->captured_floors);
-        h->captured_floors = history_floors_copy(h->floors);
+        grant_starts_free(h->captured_grant_starts);
+        h->captured_grant_starts = grant_starts_copy(h->grant_starts);
         timeline_trim(h->timeline, h->captured_settings.history_age_max);
         h->urgent = h->fresh = false;
 }
@@ -199,11 +199,11 @@ bool history_hold(struct history *h, const char *path, bool held) {
         return history_holds_set(h->holds, path, held);
 }
 
-bool history_floor(struct history *h, struct hash128 stamp, struct history_mark *ret) {
+bool history_grant_start(struct history *h, struct hash128 stamp, struct history_mark *ret) {
         if (!h)
                 return false;
         HOLD(&h->lock);
-        return history_floors_find(h->floors, stamp, ret);
+        return grant_starts_find(h->grant_starts, stamp, ret);
 }
 
 uint64_t history_size(struct history *h) {

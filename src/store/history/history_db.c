@@ -235,9 +235,10 @@ errint_t history_db_put_timeline(struct home *h, struct position end, const stru
         return run(&q);
 }
 
-/* --- the floors. Few trees have any, so these statements are not kept. */
+/* --- the starts of grants. Few trees have any, so these statements are not kept. */
 
-errint_t history_db_get_floors(struct home *h, struct position end, struct history_floors **ret) {
+errint_t history_db_get_grant_starts(struct home *h, struct position end,
+                                     struct grant_starts **ret) {
         CLEANUP(statement_end) sqlite3_stmt *st = NULL;
         struct query q = {.home = h};
         size_t n = 0;
@@ -251,11 +252,11 @@ errint_t history_db_get_floors(struct home *h, struct position end, struct histo
         if (r < 0)
                 return r;
         const void *p = column(&q, 0, &n);
-        return history_floors_decode(p, n, end, ret);
+        return grant_starts_decode(p, n, end, ret);
 }
 
-errint_t history_db_put_floors(struct home *h, struct position end,
-                               const struct history_floors *floors) {
+errint_t history_db_put_grant_starts(struct home *h, struct position end,
+                                     const struct grant_starts *starts) {
         CLEANUP(enc_done) struct enc e = {0};
         CLEANUP(statement_end) sqlite3_stmt *st = NULL;
         struct query q = {.home = h};
@@ -266,7 +267,7 @@ errint_t history_db_put_floors(struct home *h, struct position end,
                 q.error = prepare(h, "INSERT OR REPLACE INTO history_floors VALUES(0, ?1)", &st);
         q.st = st;
         enc_init(&e, HISTORY_VALUE_MAX);
-        history_floors_encode(floors, end, &e);
+        grant_starts_encode(starts, end, &e);
         bind_value(&q, &e);
         return run(&q);
 }

@@ -2,7 +2,7 @@
  * home_lock, and has begun a transaction for whatever writes. */
 #pragma once
 
-#include "history_floors.h"
+#include "grant_starts.h"
 #include "history_usage.h"
 #include "home/home.h"
 
@@ -44,10 +44,11 @@ bool history_db_has_timeline(struct home *h);
 errint_t history_db_get_timeline(struct home *h, struct position *ret_end, struct timeline **ret);
 errint_t history_db_put_timeline(struct home *h, struct position end, const struct timeline *t);
 
-/* The floors' table is optional. Errors as history_floors_decode; -ENOENT. */
-errint_t history_db_get_floors(struct home *h, struct position end, struct history_floors **ret);
-errint_t history_db_put_floors(struct home *h, struct position end,
-                               const struct history_floors *floors);
+/* The table history_floors is optional. Errors as grant_starts_decode; -ENOENT. */
+errint_t history_db_get_grant_starts(struct home *h, struct position end,
+                                     struct grant_starts **ret);
+errint_t history_db_put_grant_starts(struct home *h, struct position end,
+                                     const struct grant_starts *starts);
 
 /* The rows of paths, wherever they lie (history_segments.h). -ENOENT: there is no such row. */
 errint_t history_db_get_entry(struct home *h, const char *path, struct history_entry *ret);

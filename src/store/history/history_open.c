@@ -46,14 +46,15 @@ static errint_t load(struct history *h, struct position pos, struct history_meta
         return r == -EBADMSG || r == -EIO ? load_damaged(h, pos, meta) : r;
 }
 
-/* Stored floors count only if nothing has happened since they were written. A release without them
+/* Stored starts count only if nothing has happened since they were written. A release without them
  * may have run meanwhile. */
-static void load_floors(struct history *h, const struct tree *tree, bool has_tables) {
+static void load_grant_starts(struct history *h, const struct tree *tree, bool has_tables) {
         cleanup_free struct grant_stamps *stamps = grant_stamps_of(tree);
 
-        if (!has_tables || history_db_get_floors(h->config.home, h->end.pos, &h->floors) < 0)
-                h->floors = history_floors_new();
-        history_floors_update(h->floors, stamps, h->end);
+        if (!has_tables ||
+            history_db_get_grant_starts(h->config.home, h->end.pos, &h->grant_starts) < 0)
+                h->grant_starts = grant_starts_new();
+        grant_starts_update(h->grant_starts, stamps, h->end);
 }
 
 errint_t history_open(const struct history_config *config, const struct state *state,
@@ -91,7 +92,7 @@ errint_t history_open(const struct history_config *config, const struct state *s
         atomic_store(&h->stored, r == 0 ? meta.count : h->unowned);
         if (r < 0)
                 history_reset(h);
-        load_floors(h, state->tree, r == 0 && !h->salvage);
+        load_grant_starts(h, state->tree, r == 0 && !h->salvage);
         if (!h->unowned)
                 history_load_timeline(h, r == 0 ? &meta.span : NULL);
         *ret = h;
@@ -125,8 +126,8 @@ void history_close(struct history *h) {
         timeline_free(h->timeline);
         timeline_free(h->captured_timeline);
         timeline_free(h->stored_timeline);
-        history_floors_free(h->floors);
-        history_floors_free(h->captured_floors);
+        grant_starts_free(h->grant_starts);
+        grant_starts_free(h->captured_grant_starts);
         history_holds_free(h->holds);
         enc_done(&h->version);
         enc_done(&h->temp_states);

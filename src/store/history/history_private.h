@@ -5,7 +5,7 @@
 #pragma once
 
 #include "base/hold.h"
-#include "history_floors.h"
+#include "grant_starts.h"
 #include "history_holds.h"
 #include "history_pruned_paths.h"
 #include "history_rows.h"
@@ -122,7 +122,7 @@ struct history {
         struct timeline *timeline;
         struct timeline *later_skews; /* until replay reaches them; NULL: none */
         struct skew_reports *skew_reports;
-        struct history_floors *floors;
+        struct grant_starts *grant_starts;
         GPtrArray *batches;              /* oldest first; the last one is open */
         struct enc version, temp_states; /* buffers, kept between operations */
         struct saves *saves;
@@ -134,7 +134,7 @@ struct history {
         GPtrArray *captured; /* the first of `batches` */
         struct settings captured_settings;
         struct timeline *captured_timeline;
-        struct history_floors *captured_floors;
+        struct grant_starts *captured_grant_starts;
 
         /* protected by home_lock: */
         bool unowned;   /* the tables' extents are not marked as used */

@@ -413,7 +413,7 @@ def a_list_of_contents_has_only_what_the_user_may_see(t):
 
 
 @test
-def the_floor_lasts_while_the_node_can_tell(t):
+def a_grants_start_lasts_while_the_node_can_tell(t):
     s = Site(t).grant()
     s.user('echo one >sites/shop/file')
     show = f'coterie show sites/shop/file --at {s.now()}'

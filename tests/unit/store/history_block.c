@@ -1,7 +1,7 @@
 /* history_block.c: the checks in a block of versions: their bytes, and what they save. */
 #include "core/clusterlog.h"
 #include "core/conflict_record.h"
-#include "history/history_floors.h"
+#include "history/grant_starts.h"
 #include "history/history_format.h"
 #include "history/prune/history_gaps.h"
 #include "unit.h"
@@ -211,52 +211,52 @@ START_TEST(the_usage_has_the_bytes_of_the_golden_file_and_a_checksum) {
 }
 END_TEST
 
-static void update_floors(struct history_floors *f, uint64_t first, size_t n, uint64_t seq) {
+static void update_starts(struct grant_starts *f, uint64_t first, size_t n, uint64_t seq) {
         cleanup_free struct grant_stamps *stamps =
                 xcalloc(1, sizeof(*stamps) + n * sizeof(stamps->items[0]));
 
         for (; stamps->n < n; stamps->n++)
                 stamps->items[stamps->n] = (struct hash128){first + stamps->n, 77};
-        history_floors_update(f, stamps, (struct history_mark){{3, seq}, {1700000000, 5}});
+        grant_starts_update(f, stamps, (struct history_mark){{3, seq}, {1700000000, 5}});
 }
 
-static uint64_t floor_of(const struct history_floors *f, uint64_t stamp) {
+static uint64_t start_seq_of(const struct grant_starts *f, uint64_t stamp) {
         struct history_mark mark = {0};
 
-        (void)history_floors_find(f, (struct hash128){stamp, 77}, &mark);
+        (void)grant_starts_find(f, (struct hash128){stamp, 77}, &mark);
         return mark.pos.seq;
 }
 
-START_TEST(a_floor_stays_only_without_a_break) {
-        cleanup_free struct history_floors *f = history_floors_new();
+START_TEST(a_grant_start_stays_only_without_a_break) {
+        cleanup_free struct grant_starts *f = grant_starts_new();
 
-        update_floors(f, 1, 2, 10);
-        update_floors(f, 2, 2, 20);
-        ck_assert_uint_eq(floor_of(f, 1), 0);
-        update_floors(f, 1, 3, 30);
-        ck_assert(floor_of(f, 1) == 30 && floor_of(f, 2) == 10 && floor_of(f, 3) == 20);
+        update_starts(f, 1, 2, 10);
+        update_starts(f, 2, 2, 20);
+        ck_assert_uint_eq(start_seq_of(f, 1), 0);
+        update_starts(f, 1, 3, 30);
+        ck_assert(start_seq_of(f, 1) == 30 && start_seq_of(f, 2) == 10 && start_seq_of(f, 3) == 20);
 }
 END_TEST
 
-START_TEST(floors_have_the_bytes_of_the_golden_file_and_hold_at_one_position) {
-        cleanup_free struct history_floors *f = history_floors_new(), *read = NULL;
+START_TEST(grant_starts_have_the_bytes_of_the_golden_file_and_hold_at_one_position) {
+        cleanup_free struct grant_starts *f = grant_starts_new(), *read = NULL;
         const struct position end = {3, 900};
         CLEANUP(enc_done) struct enc e;
 
-        update_floors(f, 1, 1, 10);
-        update_floors(f, 1, 2, 800);
+        update_starts(f, 1, 1, 10);
+        update_starts(f, 1, 2, 800);
         enc_init(&e, HISTORY_VALUE_MAX);
-        history_floors_encode(f, end, &e);
+        grant_starts_encode(f, end, &e);
         assert_golden(&e, unit_data("history/floors-1.hex"));
-        ck_assert_int_eq(history_floors_decode(e.data, e.len, (struct position){3, 901}, &read),
+        ck_assert_int_eq(grant_starts_decode(e.data, e.len, (struct position){3, 901}, &read),
                          -ESTALE);
         for (size_t at = 0; at < e.len; at++) {
                 e.data[at] ^= 1;
-                ck_assert_int_eq(history_floors_decode(e.data, e.len, end, &read), -EBADMSG);
+                ck_assert_int_eq(grant_starts_decode(e.data, e.len, end, &read), -EBADMSG);
                 e.data[at] ^= 1;
         }
-        ck_assert_int_eq(history_floors_decode(e.data, e.len, end, &read), 0);
-        ck_assert(floor_of(read, 1) == 10 && floor_of(read, 2) == 800);
+        ck_assert_int_eq(grant_starts_decode(e.data, e.len, end, &read), 0);
+        ck_assert(start_seq_of(read, 1) == 10 && start_seq_of(read, 2) == 800);
 }
 END_TEST
 
@@ -290,8 +290,8 @@ static Suite *history_block_suite(void) {
                 a_gap_has_the_bytes_of_the_golden_file,
                 labels_have_the_bytes_of_the_golden_file,
                 random_labels_come_back,
-                a_floor_stays_only_without_a_break,
-                floors_have_the_bytes_of_the_golden_file_and_hold_at_one_position,
+                a_grant_start_stays_only_without_a_break,
+                grant_starts_have_the_bytes_of_the_golden_file_and_hold_at_one_position,
                 the_usage_has_the_bytes_of_the_golden_file_and_a_checksum,
                 a_damaged_byte_costs_one_content_or_is_refused};
 

@@ -2,7 +2,7 @@
  *
  * Lease tokens are sequence numbers, and the old cluster went on after the backup. Only the clock
  * bounds how far it got. So before a restored state grants a lease, it *overtakes* that cluster:
- * its sequence leaps to a floor that follows from the time. A restore itself does not do that,
+ * its sequence leaps to a bound that follows from the time. A restore itself does not do that,
  * since its result has the backup's digest and may join the old cluster. */
 #pragma once
 
@@ -19,6 +19,6 @@ bool origin_is_import(const struct state *s, uint64_t *ret_version);
 /* Whether a daemon has served this state, which is stored with the epoch `adopted`. */
 bool origin_was_served(const struct state *s, uint64_t adopted);
 /* A sequence that no tree has reached at this time, in microseconds since 1970. */
-uint64_t origin_floor(int64_t now_us);
+uint64_t origin_seq_bound(int64_t now_us);
 /* Also drops the locks: their holders are not in the new cluster. Store the whole state next. */
-void origin_overtake(struct state *s, uint64_t floor);
+void origin_overtake(struct state *s, uint64_t min_seq);

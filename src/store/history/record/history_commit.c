@@ -359,8 +359,8 @@ static errint_t put(struct history *h) {
                 r = apply_limits(h, p, p->meta.next_id - first_id);
         if (r == 0 && on)
                 r = history_db_put_timeline(p->home, last->end.pos, h->captured_timeline);
-        if (r == 0 && on && history_floors_count(h->captured_floors) > 0)
-                r = history_db_put_floors(p->home, last->end.pos, h->captured_floors);
+        if (r == 0 && on && grant_starts_count(h->captured_grant_starts) > 0)
+                r = history_db_put_grant_starts(p->home, last->end.pos, h->captured_grant_starts);
         return r == 0 && on ? pruning_end(h, p) : r;
 }
 

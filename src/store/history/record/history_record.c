@@ -332,7 +332,7 @@ void history_record_end(struct history *h, const struct store_record *r) {
         finish_contents(h, &r->changes->versions, pos);
         h->end = (struct history_mark){pos, h->stamp};
         if (r->changes->versions.grants)
-                history_floors_update(h->floors, r->changes->versions.grants, h->end);
+                grant_starts_update(h->grant_starts, r->changes->versions.grants, h->end);
         if (batch_current(h)->move)
                 (void)batch_close(h);
         if (r->op->kind == OP_SETTING && r->changes->n > 0) {
@@ -370,12 +370,12 @@ static struct position end_of_gap(const struct history *h, struct position pos, 
 }
 
 /* Nobody knows what the grants were in between. */
-static void restart_floors(struct history *h, const struct tree *tree) {
+static void reset_grant_starts(struct history *h, const struct tree *tree) {
         cleanup_free struct grant_stamps *stamps = grant_stamps_of(tree);
 
-        history_floors_free(h->floors);
-        h->floors = history_floors_new();
-        history_floors_update(h->floors, stamps, h->end);
+        grant_starts_free(h->grant_starts);
+        h->grant_starts = grant_starts_new();
+        grant_starts_update(h->grant_starts, stamps, h->end);
 }
 
 void history_replaced(struct history *h, const struct replacement *what, uint64_t promised) {
@@ -394,7 +394,7 @@ void history_replaced(struct history *h, const struct replacement *what, uint64_
                 to.pos = end_of_gap(h, now->pos, promised);
         h->end = to;
         h->fresh = false;
-        restart_floors(h, now->tree);
+        reset_grant_starts(h, now->tree);
         saves_end_all(h->saves);
         g_hash_table_remove_all(h->unneeded);
         if (!goes_on) {

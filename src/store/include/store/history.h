@@ -130,7 +130,7 @@ bool history_hold(struct history *h, const char *path, bool held);
 /* Since when this node knows the grant with that stamp (core/delegation.h) to have been in force
  * without a break. False: it is not, as far as operations are recorded. It waits for no disk, and
  * also works while history is off. */
-bool history_floor(struct history *h, struct hash128 stamp, struct history_mark *ret);
+bool history_grant_start(struct history *h, struct hash128 stamp, struct history_mark *ret);
 /* About what counts against history_bytes_max, with the versions that wait for a checkpoint. */
 uint64_t history_size(struct history *h);
 

@@ -1,40 +1,40 @@
-/* history_floors.c: see history_floors.h. */
-#include "history_floors.h"
+/* grant_starts.c: see grant_starts.h. */
+#include "grant_starts.h"
 #include "history_format.h"
 
-#define FLOORS_VERSION 1u
+#define GRANT_STARTS_VERSION 1u
 
-struct floor {
+struct grant_start {
         struct hash128 stamp;
         struct history_mark since;
 };
 
-struct history_floors {
+struct grant_starts {
         size_t n;
-        struct floor items[RULE_PATTERNS_MAX];
+        struct grant_start items[RULE_PATTERNS_MAX];
 };
 
-struct history_floors *history_floors_new(void) {
-        return NEW(struct history_floors);
+struct grant_starts *grant_starts_new(void) {
+        return NEW(struct grant_starts);
 }
 
-struct history_floors *history_floors_copy(const struct history_floors *f) {
-        struct history_floors *copy = history_floors_new();
+struct grant_starts *grant_starts_copy(const struct grant_starts *f) {
+        struct grant_starts *copy = grant_starts_new();
 
         *copy = *f;
         return copy;
 }
 
-void history_floors_free(struct history_floors *f) {
+void grant_starts_free(struct grant_starts *f) {
         free(f);
 }
 
-size_t history_floors_count(const struct history_floors *f) {
+size_t grant_starts_count(const struct grant_starts *f) {
         return f->n;
 }
 
-bool history_floors_find(const struct history_floors *f, struct hash128 stamp,
-                         struct history_mark *ret) {
+bool grant_starts_find(const struct grant_starts *f, struct hash128 stamp,
+                       struct history_mark *ret) {
         for (size_t i = 0; i < f->n; i++) {
                 if (hash128_equal(f->items[i].stamp, stamp)) {
                         *ret = f->items[i].since;
@@ -44,22 +44,22 @@ bool history_floors_find(const struct history_floors *f, struct hash128 stamp,
         return false;
 }
 
-void history_floors_update(struct history_floors *f, const struct grant_stamps *stamps,
-                           struct history_mark now) {
-        cleanup_free struct history_floors *before = history_floors_copy(f);
+void grant_starts_update(struct grant_starts *f, const struct grant_stamps *stamps,
+                         struct history_mark now) {
+        cleanup_free struct grant_starts *before = grant_starts_copy(f);
 
         PRE(stamps->n <= ARRAY_LEN(f->items));
         f->n = stamps->n;
         for (size_t i = 0; i < f->n; i++) {
                 f->items[i].stamp = stamps->items[i];
-                if (!history_floors_find(before, stamps->items[i], &f->items[i].since))
+                if (!grant_starts_find(before, stamps->items[i], &f->items[i].since))
                         f->items[i].since = now;
         }
 }
 
-void history_floors_encode(const struct history_floors *f, struct position end, struct enc *e) {
+void grant_starts_encode(const struct grant_starts *f, struct position end, struct enc *e) {
         enc_u32(e, 0);
-        enc_u8(e, FLOORS_VERSION);
+        enc_u8(e, GRANT_STARTS_VERSION);
         enc_varint(e, end.epoch);
         enc_varint(e, end.seq);
         for (size_t i = 0; i < f->n; i++) {
@@ -69,9 +69,9 @@ void history_floors_encode(const struct history_floors *f, struct position end, 
         history_value_seal(e, 0);
 }
 
-errint_t history_floors_decode(const void *p, size_t n, struct position end,
-                               struct history_floors **ret) {
-        cleanup_free struct history_floors *f = history_floors_new();
+errint_t grant_starts_decode(const void *p, size_t n, struct position end,
+                             struct grant_starts **ret) {
+        cleanup_free struct grant_starts *f = grant_starts_new();
         struct dec d = history_value_unseal(p, n, 0);
         const unsigned version = dec_u8(&d);
         struct position covered;
@@ -82,7 +82,7 @@ errint_t history_floors_decode(const void *p, size_t n, struct position end,
                 f->items[f->n].stamp = dec_hash128(&d);
                 f->items[f->n].since = history_mark_decode(&d);
         }
-        if (d.err != 0 || dec_left(&d) > 0 || version != FLOORS_VERSION)
+        if (d.err != 0 || dec_left(&d) > 0 || version != GRANT_STARTS_VERSION)
                 return -EBADMSG;
         if (position_cmp(covered, end) != 0)
                 return -ESTALE;
