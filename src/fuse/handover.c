@@ -43,11 +43,11 @@ bool fuse_edge_is_notifying(struct fuse_edge *e) {
 }
 
 bool fuse_edge_freeze(struct fuse_edge *e) {
-        return !fuse_edge_is_notifying(e) && hold_close_gate(e->hold);
+        return !fuse_edge_is_notifying(e) && hold_suspend_notify(e->hold);
 }
 
 void fuse_edge_continue(struct fuse_edge *e) {
-        hold_open_gate(e->hold);
+        hold_resume_notify(e->hold);
         hold_set(e->hold, false);
         fuse_edge_release(e);
 }

@@ -6,7 +6,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-enum gate { GATE_OPEN, GATE_CLOSED, GATE_ENDED };
+enum notify_mode { NOTIFY_ALLOWED, NOTIFY_SUSPENDED, NOTIFY_ENDED };
 
 struct hold {
         struct crash_table *table;
@@ -14,12 +14,12 @@ struct hold {
         _Atomic unsigned handling;
         _Atomic unsigned n_waiting; /* written under lock */
         pthread_mutex_t lock;       /* guards the rest */
-        pthread_cond_t opened;
+        pthread_cond_t mode_changed;
         GPtrArray *held;
         GTree *waiting; /* copies of requests, by their number */
         GQueue changes; /* empty unless a worker is changing */
         unsigned changing;
-        enum gate gate;
+        enum notify_mode notify_mode;
         unsigned notifying;
         bool lost, passes_writes;
 };
@@ -59,7 +59,7 @@ struct hold *hold_new(struct crash_table *table) {
 
         h->table = table;
         (void)pthread_mutex_init(&h->lock, NULL);
-        (void)pthread_cond_init(&h->opened, NULL);
+        (void)pthread_cond_init(&h->mode_changed, NULL);
         h->held = requests_new();
         h->waiting = g_tree_new_full(compare_unique, NULL, NULL, free);
         return h;
@@ -70,7 +70,7 @@ void hold_free(struct hold *h) {
                 return;
         g_ptr_array_unref(h->held);
         g_tree_destroy(h->waiting);
-        (void)pthread_cond_destroy(&h->opened);
+        (void)pthread_cond_destroy(&h->mode_changed);
         (void)pthread_mutex_destroy(&h->lock);
         free(h);
 }
@@ -207,13 +207,13 @@ bool hold_is_handling(struct hold *h) {
 
 bool hold_begin_notify(struct hold *h) {
         lock(h);
-        while (h->gate == GATE_CLOSED)
-                (void)pthread_cond_wait(&h->opened, &h->lock);
-        bool open = h->gate == GATE_OPEN;
-        h->notifying += open;
-        h->lost = h->lost || !open;
+        while (h->notify_mode == NOTIFY_SUSPENDED)
+                (void)pthread_cond_wait(&h->mode_changed, &h->lock);
+        bool allowed = h->notify_mode == NOTIFY_ALLOWED;
+        h->notifying += allowed;
+        h->lost = h->lost || !allowed;
         unlock(h);
-        return open;
+        return allowed;
 }
 
 void hold_end_notify(struct hold *h) {
@@ -237,28 +237,28 @@ bool hold_is_notifying(struct hold *h) {
         return any;
 }
 
-bool hold_close_gate(struct hold *h) {
+bool hold_suspend_notify(struct hold *h) {
         lock(h);
         bool idle = h->notifying == 0;
         if (idle)
-                h->gate = GATE_CLOSED;
+                h->notify_mode = NOTIFY_SUSPENDED;
         unlock(h);
         return idle;
 }
 
-static void set_gate(struct hold *h, enum gate gate) {
+static void set_notify_mode(struct hold *h, enum notify_mode notify_mode) {
         lock(h);
-        h->gate = gate;
-        (void)pthread_cond_broadcast(&h->opened);
+        h->notify_mode = notify_mode;
+        (void)pthread_cond_broadcast(&h->mode_changed);
         unlock(h);
 }
 
-void hold_open_gate(struct hold *h) {
-        set_gate(h, GATE_OPEN);
+void hold_resume_notify(struct hold *h) {
+        set_notify_mode(h, NOTIFY_ALLOWED);
 }
 
 void hold_end(struct hold *h) {
-        set_gate(h, GATE_ENDED);
+        set_notify_mode(h, NOTIFY_ENDED);
 }
 
 bool hold_lost_notification(struct hold *h) {

@@ -5,7 +5,7 @@
  * are answered. A successor handles both kinds anew; the kernel matches replies by their number.
  *
  * A thread that is blocked in a notification would keep the process from executing another
- * program, so notifications pass a gate that closes only while none is in the kernel.
+ * program, so notifications are suspended, which succeeds only while none is in the kernel.
  *
  * A worker that handles a change may have to wait for the disk. So only some workers do that at a
  * time, and further changes are queued for them, while the other workers go on serving reads.
@@ -34,9 +34,9 @@ void hold_leave(struct hold *h, enum hold_verdict verdict);
 bool hold_is_on(const struct hold *h);
 void hold_track(struct hold *h, const struct fuse_in_header *in);
 void hold_answered(struct hold *h, uint64_t unique);
-/* Writes a notification. Waits while the gate is closed; -ENODEV after hold_end. */
+/* Writes a notification. Waits while they are suspended; -ENODEV after hold_end. */
 errint_t hold_notify(struct hold *h, int fd, const struct iovec *iov, int n);
-/* The same gate around any other call that waits in the mount. False after hold_end. */
+/* The same around any other call that waits in the mount. False after hold_end. */
 bool hold_begin_notify(struct hold *h);
 void hold_end_notify(struct hold *h);
 
@@ -61,8 +61,8 @@ struct held_request {
 GPtrArray *hold_take(struct hold *h);
 bool hold_is_handling(struct hold *h); /* a request of a kind that is held is being handled */
 bool hold_is_notifying(struct hold *h);
-bool hold_close_gate(struct hold *h); /* false: a notification is in the kernel */
-void hold_open_gate(struct hold *h);
+bool hold_suspend_notify(struct hold *h); /* false: a notification is in the kernel */
+void hold_resume_notify(struct hold *h);
 void hold_end(struct hold *h);
 bool hold_lost_notification(struct hold *h);
 

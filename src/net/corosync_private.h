@@ -7,7 +7,7 @@
  * Lock order: link_lock, then send_lock, then lock. */
 #pragma once
 
-#include "callback_gate.h"
+#include "callback_relay.h"
 #include "corosync_info.h"
 #include "corosync_link.h"
 #include "corosync_send.h"
@@ -18,8 +18,8 @@
 
 struct net_corosync {
         struct net net;
-        struct callback_gate gate;
-        struct net_handler handler; /* through the gate */
+        struct callback_relay relay;
+        struct net_handler handler; /* through the relay */
         char group[CPG_MAX_NAME_LENGTH];
         pthread_t thread;
         bool started, abandoned; /* abandoned: the thread did not end, and keeps this struct */

@@ -308,7 +308,7 @@ static bool join_thread(struct net_corosync *c) {
                 until.tv_sec += END_WAIT_MS / 1000;
                 if (pthread_timedjoin_np(c->thread, NULL, &until) == 0)
                         return true;
-        } while (!callback_gate_close(&c->gate));
+        } while (!callback_relay_close(&c->relay));
         log_warning("corosync is not responding: leaving the cluster without waiting for it");
         (void)pthread_detach(c->thread); /* started once, not joined */
         return false;
@@ -355,7 +355,7 @@ static int dispatch_past_gate(struct net_corosync *c) {
         errint_t e = 0;
         unsigned i = 0;
 
-        c->link.handler = &c->gate.target;
+        c->link.handler = &c->relay.target;
         do
                 e = link_dispatch(&c->link, i == 0 ? LINK_CPG | LINK_QUORUM : LINK_CPG);
         while (e == 0 && ++i < STAND_IN_BATCH && io_is_readable(c->link.cpg_fd, 0));
@@ -429,7 +429,7 @@ struct net *net_corosync_new(const struct net_corosync_config *config, const str
 
         PRE(strlen(config->group) > 0 && strlen(config->group) < sizeof c->group);
         c->net.ops = &corosync_ops;
-        c->handler = callback_gate_init(&c->gate, handler);
+        c->handler = callback_relay_init(&c->relay, handler);
         c->nodes_changed = config->nodes_changed;
         c->nodes_ctx = config->ctx;
         c->network = config->network;

@@ -48,7 +48,7 @@ static void add_record(struct survey *v, const struct stored_conflict *s) {
                 if (g_hash_table_add(v->directories, g_strdup(above->pdata[i])))
                         add_directory(v, above->pdata[i]);
         const bool has_content =
-                gate_read_seen(v->run, s, &now) == 0 && blob_equal(now.content, item.content);
+                policy_read_seen(v->run, s, &now) == 0 && blob_equal(now.content, item.content);
         exposure_add(v->exposure,
                      (struct exposure_change){.path = path,
                                               .node = item_to_node(&item),

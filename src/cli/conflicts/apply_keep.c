@@ -43,7 +43,7 @@ void keep_in_advance(const struct run *run) {
                 const struct stored_conflict *s = run->records->pdata[i];
 
                 progress_done(i);
-                if (gate_is_due(run, s) && gate_read_seen(run, s, &old) == 0 &&
+                if (policy_is_due(run, s) && policy_read_seen(run, s, &old) == 0 &&
                     old.kind != DISCARDED_REMOVAL && apply_read_wanted(run, s, &wanted) == 0 &&
                     !conflict_item_same(&old, &wanted) &&
                     !conflict_dir_holds(run->dir, &old, CONFLICT_REPLACED)) {

@@ -1,6 +1,6 @@
 /* apply_run.h: one run of `conflicts apply`, which the files apply*.c share. Main thread only.
  *
- * apply_gate.c decides what may be applied, before any change. apply_keep.c saves what will be
+ * apply_policy.c decides what may be applied, before any change. apply_keep.c saves what will be
  * replaced. apply.c then goes through the records in order, and hands them to apply_txn.c. */
 #pragma once
 
@@ -29,23 +29,24 @@ struct run {
 errint_t apply_read_wanted(const struct run *run, const struct stored_conflict *s,
                            struct discarded_item *ret);
 
-/* --- apply_gate.c */
+/* --- apply_policy.c */
 
 /* Looks at the tree, and refuses or asks. In bulk, it takes locks out of the chosen records, and
  * adds them to `locks`. Returns 0 if the run may go on, and else an exit status. */
-int gate_check(struct run *run, GPtrArray *locks);
-bool gate_holds_back(const struct run *run, const struct stored_conflict *s);
-void gate_report(struct run *run, const struct stored_conflict *s); /* why it is held back */
+int policy_check(struct run *run, GPtrArray *locks);
+bool policy_holds_back(const struct run *run, const struct stored_conflict *s);
+void policy_report(struct run *run, const struct stored_conflict *s); /* why it is held back */
 /* In bulk, only the state that was found to be unchanged may be replaced. Otherwise -EEXIST. */
-errint_t gate_check_replaceable(const struct run *run, const struct stored_conflict *s,
-                                const struct discarded_item *old);
+errint_t policy_check_replaceable(const struct run *run, const struct stored_conflict *s,
+                                  const struct discarded_item *old);
 /* The record's path as the look found it, if that is still in memory, and else as it is now. Reads
  * of the mount are most of what a record costs. */
-errint_t gate_read_seen(const struct run *run, const struct stored_conflict *s,
-                        struct discarded_item *ret);
+errint_t policy_read_seen(const struct run *run, const struct stored_conflict *s,
+                          struct discarded_item *ret);
 /* The open record that removes the path, or NULL. */
-struct stored_conflict *gate_removal_of(const struct run *run, const char *path);
-bool gate_is_due(const struct run *run, const struct stored_conflict *s); /* this run applies it */
+struct stored_conflict *policy_removal_of(const struct run *run, const char *path);
+bool policy_is_due(const struct run *run,
+                   const struct stored_conflict *s); /* this run applies it */
 
 /* --- apply_keep.c */
 

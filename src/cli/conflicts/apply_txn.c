@@ -81,12 +81,12 @@ static errint_t add_step(struct run *run, struct step step, const struct discard
 static errint_t add_displaced(struct run *run, const char *path, GArray *steps) {
         CLEANUP(conflict_item_done) struct discarded_item old = {0};
         const struct discarded_item nothing = {.kind = DISCARDED_REMOVAL};
-        struct stored_conflict *removal = gate_removal_of(run, path);
+        struct stored_conflict *removal = policy_removal_of(run, path);
         errint_t r = item_read(run->target->root, path, &old);
 
         if (r < 0 || old.kind != DISCARDED_ENTRY)
                 return r;
-        r = gate_check_replaceable(run, removal, &old);
+        r = policy_check_replaceable(run, removal, &old);
         return r < 0 ? r : add_step(run, (struct step){.record = removal}, &nothing, &old, steps);
 }
 
@@ -99,7 +99,7 @@ static errint_t add_holder(struct run *run, const char *holder, GArray *steps) {
                 const struct stored_conflict *s = run->records->pdata[i];
                 const struct discarded_item *x = &s->record.item;
                 if (x->kind == DISCARDED_REMOVAL && path_is_below(x->path, holder) &&
-                    gate_is_due(run, s))
+                    policy_is_due(run, s))
                         r = add_displaced(run, x->path, steps);
         }
         return r;
@@ -231,10 +231,10 @@ static uint64_t queue(struct run *run, struct stored_conflict *s, GArray *steps)
         const guint first = steps->len;
 
         if (apply_read_wanted(run, s, &x) < 0 || !txn_can_put(&x) ||
-            gate_read_seen(run, s, &old) < 0)
+            policy_read_seen(run, s, &old) < 0)
                 return 0;
         const bool same = conflict_item_same(&old, &x);
-        if (!same && gate_check_replaceable(run, s, &old) < 0)
+        if (!same && policy_check_replaceable(run, s, &old) < 0)
                 return 0;
         if (same && (x.kind == DISCARDED_REMOVAL || S_ISDIR(x.attr.mode) || old.attr.nlink > 1))
                 return 0; /* nothing to do, or not for a transaction */

@@ -1,4 +1,4 @@
-/* apply_gate.c: what `conflicts apply` holds back, refuses, or asks about; see apply_run.h. */
+/* apply_policy.c: what `conflicts apply` holds back, refuses, or asks about; see apply_run.h. */
 #include "apply_check.h"
 #include "apply_run.h"
 
@@ -68,8 +68,8 @@ static void look_at_all(struct run *run) {
         }
 }
 
-errint_t gate_read_seen(const struct run *run, const struct stored_conflict *s,
-                        struct discarded_item *ret) {
+errint_t policy_read_seen(const struct run *run, const struct stored_conflict *s,
+                          struct discarded_item *ret) {
         const struct discarded_item *seen = g_hash_table_lookup(run->seen, s);
 
         if (!seen)
@@ -78,14 +78,14 @@ errint_t gate_read_seen(const struct run *run, const struct stored_conflict *s,
         return 0;
 }
 
-bool gate_holds_back(const struct run *run, const struct stored_conflict *s) {
+bool policy_holds_back(const struct run *run, const struct stored_conflict *s) {
         const struct later_look *look = g_hash_table_lookup(run->looks, s);
 
         return look &&
                (look->change != LATER_NONE || s->record.item.certainty == CERTAINTY_ESTIMATED);
 }
 
-void gate_report(struct run *run, const struct stored_conflict *s) {
+void policy_report(struct run *run, const struct stored_conflict *s) {
         const struct later_look *look = g_hash_table_lookup(run->looks, s);
 
         run->exit = s->record.item.certainty == CERTAINTY_ESTIMATED
@@ -93,21 +93,21 @@ void gate_report(struct run *run, const struct stored_conflict *s) {
                             : print_held_back(run->target->cli, &s->record, look->change);
 }
 
-errint_t gate_check_replaceable(const struct run *run, const struct stored_conflict *s,
-                                const struct discarded_item *old) {
+errint_t policy_check_replaceable(const struct run *run, const struct stored_conflict *s,
+                                  const struct discarded_item *old) {
         const struct later_look *look = g_hash_table_lookup(run->looks, s);
 
         return !look || hash128_equal(look->state, later_state(old)) ? 0 : -EEXIST;
 }
 
-bool gate_is_due(const struct run *run, const struct stored_conflict *s) {
+bool policy_is_due(const struct run *run, const struct stored_conflict *s) {
         return g_hash_table_contains(run->chosen, s) && !s->record.incomplete &&
-               !gate_holds_back(run, s);
+               !policy_holds_back(run, s);
 }
 
 /* --- unique names */
 
-struct stored_conflict *gate_removal_of(const struct run *run, const char *path) {
+struct stored_conflict *policy_removal_of(const struct run *run, const char *path) {
         struct stored_conflict *s = g_hash_table_lookup(run->dir->open, path);
 
         return s && s->record.item.kind == DISCARDED_REMOVAL ? s : NULL;
@@ -117,7 +117,7 @@ static bool all_are_due_below(const struct run *run, const char *directory) {
         for (guint i = 0; i < run->dir->records->len; i++) {
                 const struct stored_conflict *s = run->dir->records->pdata[i];
                 if (s->record.status == CONFLICT_OPEN &&
-                    path_is_below(s->record.item.path, directory) && !gate_is_due(run, s))
+                    path_is_below(s->record.item.path, directory) && !policy_is_due(run, s))
                         return false;
         }
         return true;
@@ -126,9 +126,9 @@ static bool all_are_due_below(const struct run *run, const char *directory) {
 /* The path that has the record's unique name, unless this run moves the file from there. */
 static const char *rival_of(const struct run *run, const struct stored_conflict *s) {
         const char *holder = unique_names_holder(run->unique, s);
-        const struct stored_conflict *removal = holder ? gate_removal_of(run, holder) : NULL;
+        const struct stored_conflict *removal = holder ? policy_removal_of(run, holder) : NULL;
 
-        if (!removal || !gate_is_due(run, removal))
+        if (!removal || !policy_is_due(run, removal))
                 return holder;
         if (S_ISDIR(s->record.item.attr.mode) &&
             !(all_are_due_below(run, holder) && all_are_due_below(run, s->record.item.path)))
@@ -191,7 +191,7 @@ static int refuse_undecided(const struct run *run) {
                         counted(n, "path", "paths").text);
 }
 
-int gate_check(struct run *run, GPtrArray *locks) {
+int policy_check(struct run *run, GPtrArray *locks) {
         g_autoptr(GPtrArray) due = g_ptr_array_new();
         const bool in_bulk = run->target->in_bulk;
 
@@ -209,7 +209,7 @@ int gate_check(struct run *run, GPtrArray *locks) {
                 return exit;
         for (size_t i = 0; i < run->records->len; i++) {
                 struct stored_conflict *s = run->records->pdata[i];
-                if (s->record.item.kind != DISCARDED_SETTING && gate_is_due(run, s))
+                if (s->record.item.kind != DISCARDED_SETTING && policy_is_due(run, s))
                         g_ptr_array_add(due, s);
         }
         return due->len > 0 ? apply_check(run, due) : 0;
