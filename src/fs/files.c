@@ -1,7 +1,7 @@
 /* files.c: open files. */
 #include "call/admit.h"
 #include "internal.h"
-#include "lock/survivors.h"
+#include "lock/prior_holders.h"
 #include "write/flight.h"
 #include "write/page_merge.h"
 
@@ -424,7 +424,7 @@ void fs_release(struct fs *fs, uint64_t ino, uint64_t fh, struct fs_reply *r) {
         writers_released(h);
         mapping_released(h);
         locks_released(h);
-        survivors_released(h);
+        prior_holders_released(h);
         handle_unref(h);
         r->ops->err(r, 0);
 }

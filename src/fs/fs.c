@@ -6,7 +6,7 @@
 #include "lock/reclaim.h"
 #include "lock/rule_locks.h"
 #include "lock/strays.h"
-#include "lock/survivors.h"
+#include "lock/prior_holders.h"
 #include "write/content_flight.h"
 
 #include "base/log.h"
@@ -84,7 +84,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         reclaims_ask(fs);
         strays_release(fs);
         path_uses_tick(fs, now_ms);
-        survivors_tick(fs, now_ms);
+        prior_holders_tick(fs, now_ms);
         temp_tick(fs, now_ms);
         budget_log(fs->budget, now_ms);
         (void)pthread_mutex_lock(&fs->dirty_lock);

@@ -96,9 +96,9 @@ static enum changed_since ask_lineage(const struct later *l, const char *path,
 }
 
 /* The history may know the state that the node has taken over by a later epoch. */
-static const struct history_gap *takeover_at(const struct later *l, struct position of_survivor) {
+static const struct history_gap *takeover_at(const struct later *l, struct position taken_over) {
         for (const struct history_gap *g = l->span.gaps; g < l->span.gaps + l->span.n_gaps; g++)
-                if (!g->patterns[0] && history_ends_at(g->to.pos, of_survivor))
+                if (!g->patterns[0] && history_ends_at(g->to.pos, taken_over))
                         return g;
         return NULL;
 }

@@ -2,7 +2,7 @@
 #include "fs/refused.h"
 
 #include "internal.h"
-#include "survivors.h"
+#include "prior_holders.h"
 
 static void add(struct fs *fs, GArray *list, struct fs_fenced f) {
         const struct fs_process p = process_with(fs, f.pid);
@@ -70,6 +70,6 @@ size_t fs_list_fenced(struct fs *fs, struct fs_fenced **ret) {
 }
 
 bool fs_review_fenced(struct fs *fs) {
-        survivors_review(fs, NULL);
+        prior_holders_review(fs, NULL);
         return grants_any_inherited(fs);
 }

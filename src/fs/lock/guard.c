@@ -3,8 +3,8 @@
 
 #include "core/mapping_claim.h"
 #include "internal.h"
+#include "prior_holders.h"
 #include "reclaim.h"
-#include "survivors.h"
 
 struct fs_guard {
         struct fs *fs;
@@ -54,7 +54,7 @@ static struct fs_guard *guard_new(struct fs *fs, uint64_t ino, const struct hand
         if (!may_claim && !grants_any(fs))
                 return NULL;
         ancestry_of(fs, grants_any(fs) ? pid : 0, &caller);
-        survivors_review(fs, &caller);
+        prior_holders_review(fs, &caller);
         GArray *locks = g_array_new(FALSE, FALSE, sizeof(struct lock_id));
         const struct state *s = shared_state_read(fs->config.state);
         (void)pthread_mutex_lock(&fs->handles_lock);

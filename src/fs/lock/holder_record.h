@@ -1,4 +1,4 @@
-/* holder_record.h: what the next daemon finds of one grant if this one crashes (survivors.h).
+/* holder_record.h: what the next daemon finds of one grant if this one crashes (prior_holders.h).
  *
  * Each range of the grant has a slot of fs_backend.record_holder. This module remembers what the
  * slots hold, and writes only those that change.

@@ -1,5 +1,5 @@
-/* survivors.c: see survivors.h. */
-#include "survivors.h"
+/* prior_holders.c: see prior_holders.h. */
+#include "prior_holders.h"
 
 #include "base/log.h"
 #include "internal.h"
@@ -63,7 +63,7 @@ static bool has_closed(struct fs *fs, const struct lost_grant *g, const void *ca
                b->holder_has_closed(b->ctx, g->who.locker, g->id.ino, has_lost_handle(fs, g, NULL));
 }
 
-void survivors_review(struct fs *fs, const struct ancestry *caller) {
+void prior_holders_review(struct fs *fs, const struct ancestry *caller) {
         forget_if(fs, has_closed, caller);
 }
 
@@ -74,7 +74,7 @@ static bool was_last_handle(struct fs *fs, const struct lost_grant *g, const voi
                !has_lost_handle(fs, g, h);
 }
 
-void survivors_released(const struct handle *h) {
+void prior_holders_released(const struct handle *h) {
         if (h->crash.error < 0)
                 forget_if(h->node->fs, was_last_handle, h);
 }
@@ -84,7 +84,7 @@ static bool has_exited(struct fs *fs, const struct lost_grant *g, const void *un
         return process_with(fs, g->who.locker).exited;
 }
 
-void survivors_tick(struct fs *fs, uint64_t now_ms) {
+void prior_holders_tick(struct fs *fs, uint64_t now_ms) {
         forget_if(fs, has_exited, NULL);
         if (grants_any_inherited(fs))
                 backend_of(fs)->arm(backend_of(fs)->ctx, now_ms + EXIT_CHECK_MS);

@@ -1,4 +1,4 @@
-/* survivors.h: processes that held a lock or lease when an earlier daemon ended.
+/* prior_holders.h: processes that held a lock or lease when an earlier daemon ended.
  *
  * Each has a lost grant (grants.h), and so is fenced, until it exits or closes the lock's
  * descriptor. If the mount was taken over, that descriptor is a lost handle, whose release arrives
@@ -12,7 +12,7 @@
 #include "grants.h"
 
 /* Ends the fences that no longer apply, among those that cover the caller; NULL: among all. */
-void survivors_review(struct fs *fs, const struct ancestry *caller);
-void survivors_released(const struct handle *h);
+void prior_holders_review(struct fs *fs, const struct ancestry *caller);
+void prior_holders_released(const struct handle *h);
 /* Forgets those that have exited. Else a process that gets the same id would be fenced. */
-void survivors_tick(struct fs *fs, uint64_t now_ms);
+void prior_holders_tick(struct fs *fs, uint64_t now_ms);
