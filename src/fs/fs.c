@@ -98,7 +98,7 @@ void fs_tick(struct fs *fs, uint64_t now_ms) {
         if (next != 0)
                 backend_of(fs)->arm(backend_of(fs)->ctx, next);
         else
-                content_spare_drop(fs); /* nobody writes */
+                content_room_drop(fs); /* nobody writes */
 }
 
 static void finish_shutdown(struct gate *g, errint_t error) {
@@ -149,7 +149,7 @@ void fs_free(struct fs *fs) {
                 g_hash_table_destroy(fs->shards[i].nodes);
                 (void)pthread_mutex_destroy(&fs->shards[i].lock);
         }
-        content_spare_drop(fs);
+        content_room_drop(fs);
         g_hash_table_destroy(fs->waiting);
         g_slist_free_full(fs->resumed_truncations, free);
         if (fs->resumed_waits)

@@ -193,11 +193,11 @@ json_t *paths_linked(const struct definition *d, const char *mountpoint) {
         return set;
 }
 
-json_int_t paths_spared(const struct definition *d, const char *mountpoint, const json_t *paths,
-                        const json_t *good_links) {
+json_int_t paths_not_to_revert(const struct definition *d, const char *mountpoint,
+                               const json_t *paths, const json_t *good_links) {
         json_auto_t *named = NULL;
         g_autoptr(GHashTable) own = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-        json_int_t spared = 0;
+        json_int_t bits = 0;
 
         for (guint i = 0; i < d->paths->len; i++)
                 links_reach(mountpoint, d->paths->pdata[i], d->n_targets > 0, own);
@@ -206,7 +206,7 @@ json_int_t paths_spared(const struct definition *d, const char *mountpoint, cons
                 bool known = json_is_true(json_object_get(good_links, path_at(paths, i)));
                 for (size_t k = 0; k < json_array_size(named); k++)
                         known = known || covers(path_at(named, k), path_at(paths, i));
-                spared |= (json_int_t)(!known || !links_reached(own, path_at(paths, i))) << i;
+                bits |= (json_int_t)(!known || !links_reached(own, path_at(paths, i))) << i;
         }
-        return spared;
+        return bits;
 }

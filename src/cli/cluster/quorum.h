@@ -20,7 +20,7 @@ struct quorum_outlook quorum_under(const struct where *w, const struct conf *was
 /* Whether two_node would give each of more than two nodes a quorum by itself. */
 bool quorum_can_split(const struct conf *c);
 /* The votes beyond a quorum, without those of nodes that have no daemon. Negative: too few. */
-int64_t quorum_spare_votes(const struct where *w, const struct conf *c);
+int64_t quorum_surplus_votes(const struct where *w, const struct conf *c);
 /* The nodes of `c` that are not members, as operands for a command line. The caller frees it. */
 char *quorum_absent_nodes(const struct where *w, const struct conf *c);
 

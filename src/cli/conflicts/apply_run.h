@@ -50,7 +50,7 @@ bool policy_is_due(const struct run *run,
 
 /* --- apply_keep.c */
 
-/* Keeps all versions in a few files, which spares keep_one two flushes per path. Errors are left
+/* Keeps all versions in a few files, which saves keep_one two flushes per path. Errors are left
  * for keep_one to meet again and report. */
 void keep_in_advance(const struct run *run);
 errint_t keep_one(struct run *run, const struct discarded_item *old);

@@ -179,8 +179,8 @@ static bool is_written(const struct folded_file *f) {
 
 /* A new file without a write never empties an existing one: the write may have had no record,
  * and O_CREAT may have opened that very file. */
-static errint_t spare_existing(const struct derivation *d, const struct folded_file *f,
-                               struct conflict_record *record) {
+static errint_t keep_existing(const struct derivation *d, const struct folded_file *f,
+                              struct conflict_record *record) {
         CLEANUP(conflict_item_done) struct discarded_item now = {0};
         errint_t r = read_original(d, f->place->key, &now);
 
@@ -220,7 +220,7 @@ static errint_t file_state(const struct derivation *d, const struct folded_file 
                 x->kind = DISCARDED_ENTRY;
                 r = (f->maker->op.kind == OP_CREATE ? created : adopted)(&f->maker->op, x);
                 if (r == 0 && S_ISREG(x->attr.mode) && !is_written(f) && f->place->key[0] == '/')
-                        r = spare_existing(d, f, record);
+                        r = keep_existing(d, f, record);
         }
         if (r < 0)
                 return r;

@@ -135,17 +135,17 @@ static gboolean holds(const void *directory, const void *path) {
  * release, was no part of the good state, and stays. Should the service still fail, the next revert
  * restores what the symlink leads to then. */
 static int plan_paths(struct rollback *r, const json_t *paths, uint64_t left_alone) {
-        g_autoptr(GPtrArray) spared = g_ptr_array_new_with_free_func(g_free);
+        g_autoptr(GPtrArray) link_targets = g_ptr_array_new_with_free_func(g_free);
         int exit = 0;
 
         for (size_t i = 0; exit == 0 && i < json_array_size(paths); i++) {
                 const char *path = json_string_value(json_array_get(paths, i));
                 const size_t planned = plan_count(r->plan);
                 if (!((left_alone >> (i % 64)) & 1) &&
-                    !g_ptr_array_find_with_equal_func(spared, path, holds, NULL))
+                    !g_ptr_array_find_with_equal_func(link_targets, path, holds, NULL))
                         exit = compare_path(r, path, plan_restoration);
                 if (plan_count(r->plan) > planned)
-                        g_ptr_array_add(spared, target_of(r->view, path));
+                        g_ptr_array_add(link_targets, target_of(r->view, path));
         }
         return exit;
 }
@@ -274,7 +274,7 @@ static int revert(struct rollback *r) {
         r->planned = planned;
         r->paths = paths;
         r->direct = failure->paths.direct;
-        exit = exit ?: plan_paths(r, paths, failure->spared);
+        exit = exit ?: plan_paths(r, paths, failure->not_to_revert);
         if (exit != 0)
                 return exit;
         const struct paths_digests now = paths_read(v->root, &failure->paths, NULL);

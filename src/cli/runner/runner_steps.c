@@ -227,8 +227,8 @@ static void describe(void *worker, struct failure *f) {
 
         REPORT_SET(f->name, view_node_name(&w->view, f->node));
         f->author = last_author(w);
-        f->spared = (uint64_t)paths_spared(w->definition, w->view.mountpoint, paths,
-                                           w->reporter.good_links);
+        f->not_to_revert = (uint64_t)paths_not_to_revert(w->definition, w->view.mountpoint, paths,
+                                                         w->reporter.good_links);
 }
 
 static void note_good(void *worker) {

@@ -88,16 +88,16 @@ errint_t link_adapt(const char *top, const char *path, bool inner_too, struct tx
 
 void link_respell(const char *path, const struct txn_node *node) {
         g_autofree char *old = g_file_read_link(path, NULL),
-                        *spare = joined(path, DISK_WORK "-link");
+                        *scratch = joined(path, DISK_WORK "-link");
         char text[LIMIT_PATH + 1] = "";
 
         if (!old || !S_ISLNK(node->mode) || !node->content)
                 return;
         (void)blob_read(node->content, 0, text, LIMIT_PATH);
         if (strcmp(old, text) != 0 && link_texts_agree(path, old, text) &&
-            disk_remove(spare) == 0 && disk_create(spare, node) == 0 &&
-            disk_rename(spare, path, 0) < 0)
-                (void)disk_remove(spare);
+            disk_remove(scratch) == 0 && disk_create(scratch, node) == 0 &&
+            disk_rename(scratch, path, 0) < 0)
+                (void)disk_remove(scratch);
 }
 
 bool link_texts_agree(const char *path, const char *a, const char *b) {

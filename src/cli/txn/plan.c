@@ -187,8 +187,8 @@ static int delete_path(struct plan *p, const char *path, uint32_t *ret_mode) {
         return exit ?: compare(p, path, &now.node, &(struct txn_node){0});
 }
 
-static bool is_spared(const struct plan *p, const struct mounted_entry *e) {
-        return p->options.spares && p->options.spares(p->options.ctx, e->path, e->is_directory);
+static bool is_protected(const struct plan *p, const struct mounted_entry *e) {
+        return p->options.protects && p->options.protects(p->options.ctx, e->path, e->is_directory);
 }
 
 static int enter(const struct plan *p, struct mounted_walk *walk, const char *directory) {
@@ -197,13 +197,13 @@ static int enter(const struct plan *p, struct mounted_walk *walk, const char *di
         return r < 0 ? fail_reading(p, directory, r) : 0;
 }
 
-/* *ret_path is a spared entry at any depth of the directory, or NULL. g_free it. */
-static int find_spared(const struct plan *p, const char *path, char **ret_path) {
+/* *ret_path is a protected entry at any depth of the directory, or NULL. g_free it. */
+static int find_protected(const struct plan *p, const char *path, char **ret_path) {
         CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = p->root};
         const struct mounted_entry *e = NULL;
-        int exit = p->options.spares ? enter(p, &walk, path) : 0;
+        int exit = p->options.protects ? enter(p, &walk, path) : 0;
 
-        while (exit == 0 && (e = mounted_walk_next(&walk)) && !is_spared(p, e))
+        while (exit == 0 && (e = mounted_walk_next(&walk)) && !is_protected(p, e))
                 exit = e->is_directory ? enter(p, &walk, e->path) : 0;
         if (exit == 0 && e)
                 *ret_path = g_strdup(e->path);
@@ -213,7 +213,7 @@ static int find_spared(const struct plan *p, const char *path, char **ret_path) 
 static bool is_never_deleted(void *plan, const char *path, bool is_directory) {
         const struct plan_options *o = &((const struct plan *)plan)->options;
 
-        return (o->spares && o->spares(o->ctx, path, is_directory)) ||
+        return (o->protects && o->protects(o->ctx, path, is_directory)) ||
                (o->keeps && o->keeps(o->ctx, path, is_directory));
 }
 
@@ -224,14 +224,14 @@ static int prune(struct plan *p, const char *path) {
         for (const struct mounted_entry *e; exit == 0 && (e = mounted_walk_next(&walk));) {
                 g_autofree char *parent = g_path_get_dirname(e->path);
                 uint32_t mode = e->is_directory ? S_IFDIR : 0;
-                g_autofree char *spared = NULL;
+                g_autofree char *protected_path = NULL;
                 const bool stays = read_set_has(p->read, e->path);
                 if (is_never_deleted(p, e->path, e->is_directory))
                         continue;
                 /* A directory that goes was searched already. */
                 if (!stays && e->is_directory && !g_hash_table_contains(p->gone, parent))
-                        exit = find_spared(p, e->path, &spared);
-                if (!stays && !spared && exit == 0)
+                        exit = find_protected(p, e->path, &protected_path);
+                if (!stays && !protected_path && exit == 0)
                         exit = delete_path(p, e->path, &mode);
                 if (S_ISDIR(mode) && exit == 0)
                         exit = enter(p, &walk, e->path);
@@ -267,15 +267,15 @@ int plan_want(struct plan *p, const char *path, const struct txn_node *node) {
 
 int plan_want_instead(struct plan *p, const char *path, const struct txn_node *now,
                       const struct txn_node *node) {
-        g_autofree char *spared = NULL;
+        g_autofree char *protected_path = NULL;
         int exit = compare(p, path, now, node);
 
         if (exit != 0 || !S_ISDIR(now->mode) || S_ISDIR(node->mode))
                 return exit;
-        exit = find_spared(p, path, &spared);
-        if (exit != 0 || !spared)
+        exit = find_protected(p, path, &protected_path);
+        if (exit != 0 || !protected_path)
                 return exit != 0 ? exit : prune(p, path);
-        cleanup_free char *name = cli_shown(strrchr(spared, '/') + 1);
+        cleanup_free char *name = cli_shown(strrchr(protected_path, '/') + 1);
         g_autofree char *why = g_strdup_printf(
                 "replacing this directory would delete a %s in it; move that away first", name);
         return submit_fail_path(p->cli, CTL_FAILED, path, why);

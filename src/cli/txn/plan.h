@@ -31,7 +31,7 @@ struct plan_options {
         bool is_step; /* of a larger plan, which looks for overlapping changes itself */
         bool revokes; /* files are replaced with TXN_REVOKE */
         /* These are never deleted, nor are the directories that hold them; may be NULL. */
-        path_test_fn spares;
+        path_test_fn protects;
         /* Nor are these, so deleting their directory fails with CTL_CONDITION; may be NULL. */
         path_test_fn keeps;
         /* Told what the tree has at each path that is to change; may be NULL. */
@@ -56,8 +56,8 @@ int plan_keep(struct plan *p, const char *path);
 /* Nobody else may change the path or anything below it, apart from what `ignores` matches. That
  * may be NULL, and gets options.ctx. */
 void plan_cover(struct plan *p, const char *path, path_test_fn ignores);
-/* After all plan_want: deletes what is below `path` and was not wanted, except for spared entries
- * and the directories that hold them. */
+/* After all plan_want: deletes what is below `path` and was not wanted, except for protected
+ * entries and the directories that hold them. */
 int plan_prune(struct plan *p, const char *path);
 
 /* A change that the caller makes itself; it is counted, and printed first. `from` may be NULL. */

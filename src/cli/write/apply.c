@@ -123,7 +123,7 @@ static bool is_excluded(const struct apply *a, const char *path, bool is_directo
         return false;
 }
 
-static bool spares(void *apply, const char *path, bool is_directory) {
+static bool protects(void *apply, const char *path, bool is_directory) {
         const struct apply *a = apply;
 
         if (!path_is_below(path, a->target))
@@ -266,7 +266,7 @@ static int run_round(struct apply *a) {
         a->exposure = exposure;
         a->plan = plan_new(a->cli, a->root,
                            (struct plan_options){.times = arg_given(args, "--times"),
-                                                 .spares = spares,
+                                                 .protects = protects,
                                                  .on_change = note_present,
                                                  .ctx = a});
         int exit = make_plan(a) ?: check_plan(a);
@@ -318,7 +318,7 @@ static bool repeats_target(const struct apply *a, const char *pattern) {
                mounted_type(a->root, twice) == 0 && access(in_source, F_OK) < 0;
 }
 
-/* As in rsync, a leading slash means the top of the copy. A whole path would spare nothing. */
+/* As in rsync, a leading slash means the top of the copy. A whole path would match nothing. */
 static int refuse_whole_paths(const struct apply *a) {
         g_autofree char *mountpoint = tree_mount_path(a->root);
 

@@ -297,7 +297,7 @@ static void repeat_queued_requests(struct fs *fs, struct lock_id id) {
                         request_repeat_when_granted(q);
 }
 
-/* A record lock must not vouch for shared memory that this node has lost. */
+/* A record lock must not cover shared memory that this node has lost. */
 static bool is_usable(struct fs *fs, struct lock_id id) {
         return id.flock || is_claim(id) || mapping_check_lock(fs, id.ino) == 0;
 }

@@ -30,7 +30,7 @@ bool reclaims_have(struct fs *fs, struct lock_id id);      /* the same with hand
 void reclaims_changed(struct fs *fs, const struct change_set *changes); /* after each operation */
 void reclaims_review(struct fs *fs); /* gives up those whose holders can no longer use them */
 
-/* Until the node is next primary, it cannot vouch for its locks. The state's lock is held. */
+/* Until the node is next primary, it cannot be sure of its locks. The state's lock is held. */
 void reclaims_lose_track(struct fs *fs, const struct tree *t);
 void reclaims_primary(struct fs *fs);
 void reclaims_ask(struct fs *fs); /* for all that are pending, now or on the timer */

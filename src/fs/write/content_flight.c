@@ -33,7 +33,7 @@ static void room_give(struct fs *fs, struct room *room) {
         large_buffer_free(keep ? atomic_exchange(&fs->spare, room) : room);
 }
 
-void content_spare_drop(struct fs *fs) {
+void content_room_drop(struct fs *fs) {
         free(atomic_exchange(&fs->spare, NULL));
 }
 

@@ -81,7 +81,7 @@ struct payload {
 errint_t content_payload(const struct content_flight *c, struct op *op, struct payload *ret);
 void payload_done(struct fs *fs, struct payload *p);
 /* Frees the buffer that payload_done keeps for the next large payload. */
-void content_spare_drop(struct fs *fs);
+void content_room_drop(struct fs *fs);
 
 /* Ends CONTENT_PENDING. The state's write lock may be held. */
 void content_settle(struct content_flight *c, errint_t error);

@@ -19,7 +19,7 @@ static void check_state(const struct repl *r, enum refusal before) {
                 INVARIANT(r->refusing == REFUSE_ALL);
 }
 
-/* A stall spares the requests that have no caller, and may leave the node in REFUSING with them. */
+/* A stall keeps the requests that have no caller, and may leave the node in REFUSING with them. */
 static void check_waiting(const struct repl *r, enum refusal refused) {
         if (refused == REFUSE_NONE)
                 return;

@@ -354,7 +354,7 @@ errint_t disk_remove_all(const char *directory) {
         return disk_scan(directory, &scan) ?: remove_gone(directory, scan, NULL);
 }
 
-static errint_t mirror_path(const char *from, const char *to, const char *spare, uint64_t was,
+static errint_t mirror_path(const char *from, const char *to, const char *scratch, uint64_t was,
                             uint64_t *is) {
         const uint64_t there = identity(disk_stat(to));
         DISK_STATE(directory);
@@ -365,12 +365,12 @@ static errint_t mirror_path(const char *from, const char *to, const char *spare,
                 errint_t r = disk_read(from, &directory);
                 return S_ISDIR(directory.node.mode) ? disk_create(to, &directory.node) : r;
         }
-        errint_t r = disk_remove(spare) ?: disk_link(from, spare);
-        *is = r == 0 ? identity(disk_stat(spare)) : was; /* it may have changed since the scan */
-        return r ?: disk_rename(spare, to, there ? 0 : RENAME_NOREPLACE);
+        errint_t r = disk_remove(scratch) ?: disk_link(from, scratch);
+        *is = r == 0 ? identity(disk_stat(scratch)) : was; /* it may have changed since the scan */
+        return r ?: disk_rename(scratch, to, there ? 0 : RENAME_NOREPLACE);
 }
 
-errint_t disk_mirror(const char *from, const char *to, const char *spare, GTree **base) {
+errint_t disk_mirror(const char *from, const char *to, const char *scratch, GTree **base) {
         g_autoptr(GTree) old = g_steal_pointer(base);
         errint_t r = disk_scan(from, base);
 
@@ -382,7 +382,7 @@ errint_t disk_mirror(const char *from, const char *to, const char *spare, GTree 
                         continue;
                 g_autofree char *a = g_strconcat(from, relative, NULL);
                 g_autofree char *b = g_strconcat(to, relative, NULL);
-                r = mirror_path(a, b, spare, scanned(old, relative), g_tree_node_value(at));
+                r = mirror_path(a, b, scratch, scanned(old, relative), g_tree_node_value(at));
                 if (r == -ENOENT || r == -EEXIST) /* another program was faster */
                         r = 0;
         }

@@ -30,7 +30,7 @@
 struct site {
         const struct target_write *write;
         GTree *installed, *wanted;
-        char *root, *work, *copy, *spare; /* the last two are in `work` */
+        char *root, *work, *copy, *scratch; /* the last two are in `work` */
         const struct target_step *steps;
         size_t n_steps;
         GPtrArray *unflushed; /* saved files and their directories */
@@ -161,7 +161,7 @@ static errint_t mirror_until_quiet(const struct site *s, GTree **base) {
         for (const uint64_t end = env_now_ms() + PATIENCE_MS; env_now_ms() < end;) {
                 g_autoptr(GTree) before = g_tree_ref(*base);
                 g_usleep(QUIET_MS * 1000);
-                errint_t r = disk_mirror(s->root, s->copy, s->spare, base);
+                errint_t r = disk_mirror(s->root, s->copy, s->scratch, base);
                 if (r < 0 || is_same_scan(before, *base))
                         return r;
         }
@@ -169,12 +169,12 @@ static errint_t mirror_until_quiet(const struct site *s, GTree **base) {
 }
 
 static errint_t exchange(const struct site *s, GTree **base) {
-        errint_t r = disk_mirror(s->root, s->copy, s->spare, base);
+        errint_t r = disk_mirror(s->root, s->copy, s->scratch, base);
 
         r = r ?: flush_directories(s->copy, *base);
         r = r ?: mirror_until_quiet(s, base);
         r = r ?: disk_rename(s->copy, s->root, RENAME_EXCHANGE);
-        r = r ?: disk_mirror(s->copy, s->root, s->spare, base);
+        r = r ?: disk_mirror(s->copy, s->root, s->scratch, base);
         return r ?: disk_flush(s->work) ?: disk_flush_parent(s->root);
 }
 
@@ -428,7 +428,7 @@ static bool cannot_exchange(errint_t r) {
 
 static char *change_at_once(const struct site *s, GTree *touched) {
         g_autoptr(GTree) base = NULL;
-        errint_t r = disk_mirror(s->root, s->copy, s->spare, &base);
+        errint_t r = disk_mirror(s->root, s->copy, s->scratch, &base);
         g_autofree char *marker = marker_of(s, s->copy);
         char *problem = r == 0 ? change_copy(s) : NULL;
 
@@ -495,7 +495,7 @@ static void site_free(void *site) {
         g_free(s->root);
         g_free(s->work);
         g_free(s->copy);
-        g_free(s->spare);
+        g_free(s->scratch);
         g_free(s);
 }
 
@@ -511,7 +511,7 @@ static struct site *site_new(struct site s, const char *root) {
         s.root = g_strdup(root);
         s.work = hashed_name(inside ? root : parent, DISK_WORK, root);
         s.copy = g_strconcat(s.work, "/copy", NULL);
-        s.spare = g_strconcat(s.work, "/spare", NULL);
+        s.scratch = g_strconcat(s.work, "/spare", NULL);
         return g_memdup2(&s, sizeof(s));
 }
 

@@ -13,7 +13,7 @@
 #define LATEST_SET ASIDE_SUFFIX "/latest"
 #define OLDEST_SET ASIDE_SUFFIX "/oldest"
 
-#define SPARE_BYTES MIB /* for the journal, and for what the cluster has written since */
+#define MARGIN_BYTES MIB /* for the journal, and for what the cluster has written since */
 
 /* A place is appended to PATH. One below PATH-aside is a directory, which holds the files. */
 static const struct places {
@@ -101,7 +101,7 @@ bool exchange_healing_fits(struct disk *disk, const char *db, uint64_t log_size)
                         allocated(disk, db, REPAIR_SUFFIX, exchanged[i]) +
                         (drops_latest ? allocated(disk, db, LATEST_SET, exchanged[i]) : 0);
         return room >= allocated(disk, db, "", "") + allocated(disk, db, "", CONTENT_SUFFIX) +
-                               log_size + SPARE_BYTES;
+                               log_size + MARGIN_BYTES;
 }
 
 /* What cannot be removed makes the creation of the new files fail. */

@@ -14,7 +14,7 @@ enum queue_kind {
         QUEUE_SMALL = 1,
         QUEUE_MEDIUM = 2,
         QUEUE_LARGE = 3,
-        QUEUE_SPARED = 4, /* its versions keep the label "small"; see history_usage_queue_of */
+        QUEUE_PROMOTED = 4, /* its versions keep the label "small"; see history_usage_queue_of */
 };
 
 struct queue_key {

@@ -1,6 +1,6 @@
 /* history_pruned_paths.h (private to store): which paths have lost versions. Pure.
  *
- * Even a listing of the newest few versions names all of those paths. This set spares it a pass
+ * Even a listing of the newest few versions names all of those paths. This set saves it a pass
  * over the other rows. It exists only in memory, and may have more paths than it needs. It is
  * unknown after a start, once it has grown too large, and after a failed transaction that took
  * paths from it; a reader then fills it again. The caller holds home_lock. */

@@ -40,7 +40,7 @@ void history_usage_check(const struct history_usage *u) {
                 return;
         for (guint i = 0; i < u->queues->len; i++) {
                 const struct queue_key key = queue_at(u, i)->key;
-                INVARIANT(key.kind != QUEUE_NONE && key.kind <= QUEUE_SPARED);
+                INVARIANT(key.kind != QUEUE_NONE && key.kind <= QUEUE_PROMOTED);
                 INVARIANT(i == 0 || is_before(queue_at(u, i - 1)->key, key));
         }
         INVARIANT(u->counted_to >= 1);
@@ -77,10 +77,10 @@ struct queue_key history_usage_queue_of(const struct history_usage *u, struct qu
                                         uint64_t id) {
         if (label.kind != QUEUE_SMALL)
                 return label;
-        const struct history_queue *spared =
-                history_usage_find(u, (struct queue_key){label.uid, QUEUE_SPARED});
-        if (spared && id <= spared->newest)
-                return spared->key;
+        const struct history_queue *promoted =
+                history_usage_find(u, (struct queue_key){label.uid, QUEUE_PROMOTED});
+        if (promoted && id <= promoted->newest)
+                return promoted->key;
         return label;
 }
 
@@ -116,10 +116,10 @@ void history_usage_subtract(struct history_usage *u, struct history_queue one) {
         history_usage_check(u);
 }
 
-void history_usage_spare(struct history_usage *u, struct history_queue one) {
+void history_usage_promote(struct history_usage *u, struct history_queue one) {
         INVARIANT(one.key.kind == QUEUE_SMALL);
         history_usage_subtract(u, one);
-        one.key.kind = QUEUE_SPARED;
+        one.key.kind = QUEUE_PROMOTED;
         one.newest = one.oldest;
         history_usage_add(u, one);
 }
@@ -222,7 +222,7 @@ static void decode_queues(struct dec *d, GArray *queues) {
 
         for (uint64_t left = dec_varint(d); d->err == 0 && left > 0; left--) {
                 struct history_queue q = {.key.uid = dec_varint32(d)};
-                q.key.kind = (enum queue_kind)dec_at_most(d, QUEUE_SPARED);
+                q.key.kind = (enum queue_kind)dec_at_most(d, QUEUE_PROMOTED);
                 q.bytes = dec_at_most(d, INT64_MAX);
                 q.extent_bytes = dec_at_most(d, INT64_MAX);
                 q.oldest = dec_at_most(d, INT64_MAX);

@@ -28,7 +28,7 @@ struct history_queue {
         uint64_t bytes;
         uint64_t extent_bytes; /* the part that is in the content file */
         uint64_t oldest;       /* none of its versions has a lower id */
-        uint64_t newest;       /* of a queue of spared versions: none has a higher id; else 0 */
+        uint64_t newest;       /* of a queue of promoted versions: none has a higher id; else 0 */
 };
 
 struct busy_path {
@@ -64,15 +64,16 @@ void history_usage_done(struct history_usage *u);
  * fields directly. */
 void history_usage_check(const struct history_usage *u);
 
-/* The queue of the version with that label and id. Small versions are spared in the order of their
- * ids, so one number tells which of them are, and no label has to be written again. */
+/* The queue of the version with that label and id. Small versions are promoted in the order of
+ * their ids, so one number tells which of them are, and no label has to be written again. */
 struct queue_key history_usage_queue_of(const struct history_usage *u, struct queue_key label,
                                         uint64_t id);
 
 /* `one` describes a single version, and has its id in `oldest`. It takes at least one byte. */
 void history_usage_add(struct history_usage *u, struct history_queue one);
 void history_usage_subtract(struct history_usage *u, struct history_queue one);
-void history_usage_spare(struct history_usage *u, struct history_queue one); /* the oldest small */
+void history_usage_promote(struct history_usage *u,
+                           struct history_queue one); /* the oldest small */
 /* NULL: it is empty. The results are valid until the next change. */
 struct history_queue *history_usage_find(const struct history_usage *u, struct queue_key key);
 /* The largest queue of the user who holds the most. */

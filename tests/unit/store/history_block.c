@@ -190,7 +190,7 @@ START_TEST(the_usage_has_the_bytes_of_the_golden_file_and_a_checksum) {
         history_usage_add(&u, (struct history_queue){{1000, QUEUE_LARGE}, 70100, 70000, 9, 0});
         history_usage_add(&u, (struct history_queue){{0, QUEUE_SMALL}, 80, 0, 7, 0});
         history_usage_add(&u, (struct history_queue){{0, QUEUE_SMALL}, 90, 0, 8, 0});
-        history_usage_spare(&u, (struct history_queue){{0, QUEUE_SMALL}, 80, 0, 7, 0});
+        history_usage_promote(&u, (struct history_queue){{0, QUEUE_SMALL}, 80, 0, 7, 0});
         history_usage_note_busy(&u, "/busy", 5000);
         u.bare_bytes = 45;
         u.bare_floor = (struct position){3, 1042};

@@ -33,7 +33,7 @@ static unsigned maintain(struct store *s) {
 }
 
 struct recount {
-        const struct history_usage *stored; /* says which versions are spared */
+        const struct history_usage *stored; /* says which versions are promoted */
         struct history_usage usage;
         uint64_t bytes;
 };

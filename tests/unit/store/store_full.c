@@ -24,7 +24,7 @@ static void make_files(struct bed *b) {
                 bed_file(b, (char[]){(char)('a' + i), 0}, FILE_SIZE);
 }
 
-static void lose_all_spare_space(struct bed *b) {
+static void lose_all_free_space(struct bed *b) {
         ck_assert(ballast_give_up(inside(b->r.store)->ballast));
         ck_assert_uint_gt(content_shrink(inside(b->r.store)->content), 0);
         leave_free(b, 0);
@@ -104,7 +104,7 @@ START_TEST(free_extents_are_returned) {
         bed_begin(&b, LOG_SIZE);
         make_files(&b);
         OK(rig_checkpoint(&b.r, CHECKPOINT_NORMAL));
-        lose_all_spare_space(&b);
+        lose_all_free_space(&b);
         leave_free(&b, LOG_SIZE / 4);
         ck_assert_int_eq(b.r.store->ops->reserve(b.r.store, CONTENT_UNIT, false), -ENOSPC);
         OK(b.r.store->ops->reserve(b.r.store, 1, false));
@@ -198,7 +198,7 @@ START_TEST(a_start_needs_no_checkpoint) {
         char name[16];
         bed_begin(&b, LOG_SIZE);
         make_files(&b);
-        lose_all_spare_space(&b);
+        lose_all_free_space(&b);
         for (unsigned i = 0; i < 40; i++) {
                 (void)g_snprintf(name, sizeof(name), "%u", i); /* fits */
                 OK(b.r.store->ops->reserve(b.r.store, 1000, false));
@@ -231,7 +231,7 @@ START_TEST(a_received_tree_needs_space_once) {
         bed_begin(&b, LOG_SIZE);
         make_files(&b);
         OK(rig_checkpoint(&b.r, CHECKPOINT_NORMAL));
-        lose_all_spare_space(&b);
+        lose_all_free_space(&b);
         uint64_t used = simdisk_used(b.disk);
         uint64_t extra = 3 * FILE_SIZE;
         receive_changes(&b, FILES);

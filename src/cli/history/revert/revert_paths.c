@@ -49,7 +49,7 @@ int revert_compare(struct revert *r, GTree **ret) {
                         r->staggered = true;
         }
         if (exit == 0)
-                r->spares_ring_conf = ring_conf_leave_out(r->session, *ret);
+                r->skips_ring_conf = ring_conf_leave_out(r->session, *ret);
         return exit;
 }
 

@@ -23,7 +23,7 @@ struct revert {
         bool started;           /* the tree may have changed */
         bool overtaken;         /* all steps were made, but their result is not that state */
         bool staggered;         /* some paths go back to a later state than that of `when` */
-        bool spares_ring_conf;  /* see ring_conf.h */
+        bool skips_ring_conf;   /* see ring_conf.h */
         bool undoable;
         const char *consent; /* the option that a further run may need; NULL: none */
         char *incomplete;    /* restoration_shortfall */

@@ -56,9 +56,10 @@ struct runner_host {
         /* To this node's journal, and with a severity also to the cluster log, but there without
          * the private `detail`. Both may be NULL. */
         void (*say)(void *ctx, const char *severity, const char *text, const char *detail);
-        void (*describe)(void *ctx, struct failure *f); /* adds `name`, `author` and `spared` */
-        void (*note_good)(void *ctx);                   /* the state has just become good */
-        void (*survey)(void *ctx, struct findings *f);  /* at rest, or after a failure */
+        void (*describe)(void *ctx,
+                         struct failure *f); /* adds `name`, `author` and `not_to_revert` */
+        void (*note_good)(void *ctx);        /* the state has just become good */
+        void (*survey)(void *ctx, struct findings *f); /* at rest, or after a failure */
         /* Returns true, once, if a local change that may have been loaded is gone, so that no
          * report names it. It returns false beside a later one, which may be unfinished. May be
          * NULL. */

@@ -41,6 +41,6 @@ errint_t disk_flush_parent(const char *path);
 errint_t disk_scan(const char *directory, GTree **ret);
 errint_t disk_remove_all(const char *directory);
 /* Repeats in `to`, with hard links, what has happened in `from` since the scan *base, and renews
- * the scan. NULL is the empty scan. What has changed in `to` as well stays. `spare` is an unused
+ * the scan. NULL is the empty scan. What has changed in `to` as well stays. `scratch` is an unused
  * path on the same filesystem. */
-errint_t disk_mirror(const char *from, const char *to, const char *spare, GTree **base);
+errint_t disk_mirror(const char *from, const char *to, const char *scratch, GTree **base);

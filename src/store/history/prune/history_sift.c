@@ -209,14 +209,14 @@ static errint_t collect(struct pruning *p, struct round *round, uint64_t bytes,
         return 0;
 }
 
-static errint_t spare_the_rest(struct pruning *p, const struct round *round) {
+static errint_t promote_the_rest(struct pruning *p, const struct round *round) {
         for (uint64_t id = round->first_id - 1;;) {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 errint_t r = next_row(p, round, &id, &row);
                 if (r < 0)
                         return r == -ENOENT ? 0 : r;
                 if (row.id != 0)
-                        history_usage_spare(&p->usage, history_row_usage(&row));
+                        history_usage_promote(&p->usage, history_row_usage(&row));
         }
 }
 
@@ -235,6 +235,6 @@ errint_t sift_oldest(struct pruning *p, struct history_queue *q, uint64_t bytes,
         if (r == 0)
                 r = contents_flush(p);
         if (r == 0)
-                r = spare_the_rest(p, &round);
+                r = promote_the_rest(p, &round);
         return r;
 }

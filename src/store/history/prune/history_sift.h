@@ -2,7 +2,7 @@
  * versions.
  *
  * A name is temporary if it ceased to exist within an hour of its creation, whatever happened in
- * between. Its versions go, and all others are spared. This is decided as late as possible, when
+ * between. Its versions go, and all others are promoted. This is decided as late as possible, when
  * the versions are about to be pruned, so it depends neither on checkpoints nor on their writer.
  *
  * A temporary name takes nothing else with it. If its path has older versions that stay, it leaves

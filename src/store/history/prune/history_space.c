@@ -2,7 +2,7 @@
  *
  * Each user's versions enter one of three queues: small, medium or large. The largest queue of the
  * user who holds the most loses its oldest versions. Of the small ones, only those of temporary
- * names go then (history_sift.h), and the others move on to a fourth queue, that of the spared.
+ * names go then (history_sift.h), and the others move on to a fourth queue, that of the promoted.
  * But first, a path whose older versions in the queue take more than 1/BUSY_PARTS of the limit is
  * thinned.
  *
@@ -100,11 +100,11 @@ static errint_t thin(struct pruning *p, const char *path, const struct path_weig
 
         for (uint64_t sum = 0; sum < bytes && count < w->last; count++)
                 sum += w->bytes[count];
-        /* Thinning spares at least the newer half of the saves that fit. */
-        const uint64_t spared = 2 * count_saves(w, w->last, n);
+        /* Thinning keeps at least the newer half of the saves that fit. */
+        const uint64_t min_fitting = 2 * count_saves(w, w->last, n);
         const struct thin_goal goal = {.versions = p->limits.versions,
                                        .bytes = bytes,
-                                       .fitting = MAX_OF(count_saves(w, count, n), spared)};
+                                       .fitting = MAX_OF(count_saves(w, count, n), min_fitting)};
         errint_t r = gaps_thin(p, goal, w->bytes);
         if (r == 0)
                 r = prune_oldest(p, path, p->removed == removed && p->entry.n == n ? count : 0);

@@ -448,7 +448,7 @@ errint_t history_view_check(struct history_view *v, struct position pos) {
                 narrow(g->from.pos, pos, &before, &after);
                 narrow(g->to.pos, pos, &before, &after);
         }
-        /* If the end of its epoch was forgotten, only a neighbor can vouch for it. */
+        /* If the end of its epoch was forgotten, only a neighbor can confirm it. */
         if (n_epochs == TIMELINE_EPOCHS_MAX && pos.epoch < epochs[0].epoch &&
             after.epoch > pos.epoch && pos.seq > before.seq)
                 return -ENOENT;
