@@ -11,13 +11,13 @@
 #define KEY_BYTES_MIN 128
 #define KEY_BYTES_MAX 4096 /* corosync ignores the rest */
 
-struct search {
+struct conf_value_search {
         const char *section, *key;
         char *value;
 };
 
 static void take_value(void *ctx, const char *section, const char *key, const char *value) {
-        struct search *s = ctx;
+        struct conf_value_search *s = ctx;
 
         if (strcmp(section, s->section) != 0 || strcmp(key, s->key) != 0)
                 return;
@@ -26,7 +26,7 @@ static void take_value(void *ctx, const char *section, const char *key, const ch
 }
 
 char *conf_value(const struct conf *c, const char *section, const char *key, const char *absent) {
-        struct search s = {.section = section, .key = key, .value = g_strdup(absent)};
+        struct conf_value_search s = {.section = section, .key = key, .value = g_strdup(absent)};
 
         conf_each(c, take_value, &s);
         return s.value;

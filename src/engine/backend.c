@@ -7,7 +7,7 @@
 static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsigned flags,
                            uint64_t reserved, void (*done)(void *, const struct op_result *),
                            void *done_ctx, uint64_t *ret_token) {
-        struct request *q = submit_new_request(ctx, REQUEST_OPERATION, done, done_ctx);
+        struct engine_request *q = submit_new_request(ctx, REQUEST_OPERATION, done, done_ctx);
 
         q->from_backend = true;
         q->accepted = reserved > 0;
@@ -21,7 +21,7 @@ static void backend_submit(void *ctx, struct op *op, struct fence *fence, unsign
 
 static void backend_barrier(void *ctx, struct position upto, bool ordered,
                             void (*done)(void *, const struct op_result *), void *done_ctx) {
-        struct request *q = submit_new_request(ctx, REQUEST_BARRIER, done, done_ctx);
+        struct engine_request *q = submit_new_request(ctx, REQUEST_BARRIER, done, done_ctx);
 
         q->from_backend = true;
         q->flags = SUBMIT_PATIENT;
@@ -32,7 +32,7 @@ static void backend_barrier(void *ctx, struct position upto, bool ordered,
 
 static void backend_echo(void *ctx, bool is_member, unsigned flags,
                          void (*done)(void *, const struct op_result *), void *done_ctx) {
-        struct request *q = submit_new_request(ctx, REQUEST_ECHO, done, done_ctx);
+        struct engine_request *q = submit_new_request(ctx, REQUEST_ECHO, done, done_ctx);
         const struct engine *e = ctx;
         /* The machine stands still on a full disk. */
         errint_t error = e->waits_for_room ? -ENOSPC : submit_reserve(ctx, 0, true);

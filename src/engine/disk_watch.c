@@ -97,7 +97,7 @@ static struct standing standing_of(struct disk_watch *w) {
 /* An unlock goes on without its caller. It is queued before the answer, so that the caller's next
  * request cannot overtake it. */
 void disk_watch_refuse(struct disk_watch *w, struct event *request) {
-        const struct request caller = *request->request;
+        const struct engine_request caller = *request->request;
 
         if (!caller.is_unlock) {
                 engine_finish(w->engine, request->request, &(struct op_result){.error = -EROFS});
@@ -117,7 +117,7 @@ static void end_calls(struct disk_watch *w) {
         struct event_queue unbegun;
         bool applied = false;
 
-        for (struct request *q; (q = request_table_take_early(e->requests, false));) {
+        for (struct engine_request *q; (q = request_table_take_early(e->requests, false));) {
                 applied = applied || q->applied;
                 engine_finish(e, q, &(struct op_result){.error = -EIO});
         }

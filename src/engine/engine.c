@@ -120,7 +120,7 @@ struct application {
         const struct op_result *result;
 };
 
-static void mark_applied(struct request *q, void *ctx) {
+static void mark_applied(struct engine_request *q, void *ctx) {
         const struct application *a = ctx;
 
         q->applied = true;

@@ -156,7 +156,7 @@ static void effect_invalidate(struct engine *e, const struct repl_effect *f) {
 }
 
 static void effect_reply(struct engine *e, const struct repl_effect *f) {
-        struct request *q = request_table_take(e->requests, f->reply.token);
+        struct engine_request *q = request_table_take(e->requests, f->reply.token);
 
         if (!q)
                 return;
@@ -284,7 +284,7 @@ static void effect_run(struct engine *e, const struct repl_effect *f) {
         }
 }
 
-static void read_applied(struct request *q, void *ret) {
+static void read_applied(struct engine_request *q, void *ret) {
         *(bool *)ret = q->applied;
 }
 

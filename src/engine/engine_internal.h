@@ -44,7 +44,7 @@ struct event {
         uint64_t came_ns; /* of a delivery in a cluster; else 0 */
         enum event_kind kind;
         struct repl_event repl;
-        struct request *request;
+        struct engine_request *request;
         void (*call)(struct engine *e, void *ctx); /* runs as the runner */
         void *call_ctx;
         uint8_t data[]; /* what repl points to */

@@ -249,7 +249,7 @@ static void refuse_leftovers(struct engine *e) {
         waiters_done(steal_pointer(&e->checkpoints.waiters), -EROFS);
         maintenance_abandon(e);
         erase_abandon(e, -EROFS);
-        for (struct request *q; (q = request_table_take_early(e->requests, false));)
+        for (struct engine_request *q; (q = request_table_take_early(e->requests, false));)
                 engine_finish(e, q, &result);
 }
 

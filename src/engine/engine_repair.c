@@ -162,7 +162,7 @@ static void end_call(struct engine *e, struct scrub_call *call) {
 
 /* Their outcome is unknown: they are in memory, and reach the disk if a later repair succeeds. */
 static void fail_begun_requests(struct engine *e) {
-        for (struct request *q; (q = request_table_take_early(e->requests, false));)
+        for (struct engine_request *q; (q = request_table_take_early(e->requests, false));)
                 engine_finish(e, q, &(struct op_result){.error = -EIO});
         if (e->hooks.invalidate_all) /* the kernel takes a failed operation for one not applied */
                 e->hooks.invalidate_all(e->hooks.ctx, NULL);

@@ -24,12 +24,12 @@ void request_table_free(struct request_table *t) {
         free(t);
 }
 
-void request_table_add(struct request_table *t, struct request *q) {
+void request_table_add(struct request_table *t, struct engine_request *q) {
         HOLD(&t->lock);
         (void)g_hash_table_insert(t->by_token, &q->token, q); /* tokens are unique */
 }
 
-struct request *request_table_take(struct request_table *t, uint64_t token) {
+struct engine_request *request_table_take(struct request_table *t, uint64_t token) {
         void *q = NULL;
 
         HOLD(&t->lock);
@@ -40,14 +40,14 @@ struct request *request_table_take(struct request_table *t, uint64_t token) {
         return q;
 }
 
-struct request *request_table_take_early(struct request_table *t, bool only_withdrawn) {
+struct engine_request *request_table_take_early(struct request_table *t, bool only_withdrawn) {
         GHashTableIter i;
         void *value = NULL;
 
         HOLD(&t->lock);
         g_hash_table_iter_init(&i, t->by_token);
         while (g_hash_table_iter_next(&i, NULL, &value)) {
-                struct request *q = value;
+                struct engine_request *q = value;
                 if (only_withdrawn && !q->withdrawn)
                         continue;
                 g_hash_table_iter_steal(&i);
@@ -58,9 +58,9 @@ struct request *request_table_take_early(struct request_table *t, bool only_with
 }
 
 bool request_table_visit(struct request_table *t, uint64_t token,
-                         void (*visit)(struct request *q, void *ctx), void *ctx) {
+                         void (*visit)(struct engine_request *q, void *ctx), void *ctx) {
         HOLD(&t->lock);
-        struct request *q = g_hash_table_lookup(t->by_token, &token);
+        struct engine_request *q = g_hash_table_lookup(t->by_token, &token);
 
         if (q && visit)
                 visit(q, ctx);

@@ -7,17 +7,17 @@
 
 #include "base/base.h"
 
-struct request;
+struct engine_request;
 struct request_table;
 
 struct request_table *request_table_new(void);
 void request_table_free(struct request_table *t); /* it is empty */
-void request_table_add(struct request_table *t, struct request *q);
+void request_table_add(struct request_table *t, struct engine_request *q);
 /* For the machine's one reply. NULL: the caller was answered early. */
-struct request *request_table_take(struct request_table *t, uint64_t token);
+struct engine_request *request_table_take(struct request_table *t, uint64_t token);
 /* Any request, or any that was withdrawn, to be answered early. NULL: there is none. */
-struct request *request_table_take_early(struct request_table *t, bool only_withdrawn);
+struct engine_request *request_table_take_early(struct request_table *t, bool only_withdrawn);
 /* Returns whether the request is there. If so, and unless `visit` is NULL, that is called first,
  * under the table's lock. */
 bool request_table_visit(struct request_table *t, uint64_t token,
-                         void (*visit)(struct request *q, void *ctx), void *ctx);
+                         void (*visit)(struct engine_request *q, void *ctx), void *ctx);

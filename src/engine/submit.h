@@ -19,7 +19,7 @@
 
 struct event_queue;
 
-struct request {
+struct engine_request {
         uint64_t token;
         enum repl_request_kind kind;
         void (*done)(void *ctx, const struct op_result *result);
@@ -49,19 +49,21 @@ struct submissions {
 };
 
 /* Any thread. The functions that are given a request take it over, and may answer it at once. */
-struct request *submit_new_request(struct engine *e, enum repl_request_kind kind,
-                                   void (*done)(void *, const struct op_result *), void *ctx);
-void submit_operation(struct engine *e, struct request *q, const struct op *op); /* borrows op */
-void submit_barrier(struct engine *e, struct request *q);                        /* or an echo */
-void engine_finish(struct engine *e, struct request *q, const struct op_result *result);
+struct engine_request *submit_new_request(struct engine *e, enum repl_request_kind kind,
+                                          void (*done)(void *, const struct op_result *),
+                                          void *ctx);
+void submit_operation(struct engine *e, struct engine_request *q,
+                      const struct op *op);                      /* borrows op */
+void submit_barrier(struct engine *e, struct engine_request *q); /* or an echo */
+void engine_finish(struct engine *e, struct engine_request *q, const struct op_result *result);
 /* As store_ops.reserve, but -EROFS if the store is unrepaired or the node has stepped out. */
 errint_t submit_reserve(struct engine *e, uint64_t bytes, bool frees);
 /* Takes the requests out of the queue that have not begun, and have a caller. */
 void engine_take_waiting(struct engine *e, struct event_queue *ret);
 
 /* The runner. */
-void submit_step(struct engine *e, struct request *q); /* one that was queued */
-void engine_answer_withdrawn(struct engine *e);        /* while everything waits for the disk */
+void submit_step(struct engine *e, struct engine_request *q); /* one that was queued */
+void engine_answer_withdrawn(struct engine *e); /* while everything waits for the disk */
 void engine_refuse_waiting(struct engine *e, errint_t error);
 /* Answers the requests that the machine has been given: all but barriers with -EIO. */
 void engine_end_begun(struct engine *e, errint_t barrier_error);

@@ -79,13 +79,13 @@ errint_t backup_load(struct repo *r, const struct backup *b, struct index **ret)
         return error < 0 ? fail(r, b, error) : 0;
 }
 
-struct listing {
+struct backups_listing {
         struct repo *repo;
         GArray *backups;
 };
 
 static errint_t list_entry(void *ctx, const char *dir, const char *name, uint64_t ino) {
-        struct listing *l = ctx;
+        struct backups_listing *l = ctx;
         CLEANUP(index_freep) struct index *x = NULL;
         size_t len = strcspn(name, ".");
         struct backup b = {.confirmed = strcmp(name + len, CONFIRMED) == 0};
@@ -124,7 +124,8 @@ errint_t backups_list(struct repo *r, GArray **ret) {
                 return repo_fail(
                         r, -ENOENT,
                         "the repository lacks its directory \"backups\"; put it back, or make a new backup");
-        errint_t error = repo_each_entry(r, "backups", list_entry, &(struct listing){r, all});
+        errint_t error =
+                repo_each_entry(r, "backups", list_entry, &(struct backups_listing){r, all});
         if (error < 0)
                 return error;
         g_array_sort(all, by_age);

@@ -237,14 +237,14 @@ errint_t chunks_sync_directories(struct chunks *c) {
 
 /* --- listing --- */
 
-struct listing {
+struct chunks_listing {
         chunk_fn fn;
         void *ctx;
         unsigned dir;
 };
 
 static errint_t list_entry(void *ctx, const char *dir, const char *name, uint64_t ino) {
-        const struct listing *l = ctx;
+        const struct chunks_listing *l = ctx;
         struct repo_id id;
         (void)dir;
         bool is_chunk = repo_id_parse(name, strlen(name), &id) && id.bytes[0] == l->dir;
@@ -253,7 +253,8 @@ static errint_t list_entry(void *ctx, const char *dir, const char *name, uint64_
 
 errint_t chunks_each(struct chunks *c, chunk_fn fn, void *ctx) {
         errint_t r = 0;
-        for (struct listing l = {.fn = fn, .ctx = ctx}; l.dir < DIRECTORIES && r == 0; l.dir++) {
+        for (struct chunks_listing l = {.fn = fn, .ctx = ctx}; l.dir < DIRECTORIES && r == 0;
+             l.dir++) {
                 char dir[16];
                 (void)snprintf(dir, sizeof(dir), "chunks/%02x", l.dir);
                 r = repo_check_interrupt(c->repo);

@@ -33,7 +33,7 @@ uint32_t holder_connection(int fd) {
         return (uint32_t)strtoul(peer.sun_path + 1, NULL, 16);
 }
 
-struct search {
+struct holders_search {
         uint64_t ino;
         uint32_t device;
         uint64_t sockets, pipes, anonymous; /* the kernel's own mounts, which no table lists */
@@ -50,7 +50,7 @@ static uint64_t mount_of(int fd) {
 
 /* The earlier mount is detached, or lives on as a bind mount with its own device number.
  * A descriptor that was inherited from another mount namespace is not in its process's table. */
-static bool may_be_lock(const struct search *s, pid_t pid, struct proc_descriptor d) {
+static bool may_be_lock(const struct holders_search *s, pid_t pid, struct proc_descriptor d) {
         struct mount_entry m;
         struct statx st;
 
@@ -66,7 +66,7 @@ static bool may_be_lock(const struct search *s, pid_t pid, struct proc_descripto
                (mounts_is_tree(&m) && (major(m.device) << 20 | minor(m.device)) != s->device);
 }
 
-static bool may_have_lock(const struct search *s, pid_t pid) {
+static bool may_have_lock(const struct holders_search *s, pid_t pid) {
         cleanup_free struct proc_descriptor *all = NULL;
         size_t n = 0;
         errint_t error = proc_descriptors(pid, &all, &n);
@@ -98,11 +98,12 @@ bool holder_has_closed(int32_t pid, uint64_t ino, uint32_t device) {
         }
         (void)!pipe2(ends, O_CLOEXEC); /* else a pipe may be taken for the lock */
         cleanup_fdp_(&ends[1]);
-        const struct search s = {.ino = ino,
-                                 .device = device,
-                                 .sockets = mount_of(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0)),
-                                 .pipes = mount_of(ends[0]),
-                                 .anonymous = mount_of(eventfd(0, EFD_CLOEXEC))};
+        const struct holders_search s = {
+                .ino = ino,
+                .device = device,
+                .sockets = mount_of(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0)),
+                .pipes = mount_of(ends[0]),
+                .anonymous = mount_of(eventfd(0, EFD_CLOEXEC))};
         if (may_have_lock(&s, pid) || proc_list(0, &all, &n) < 0)
                 return false;
         for (size_t i = 0; i < n; i++) /* a child shares the lock if it has a copy */

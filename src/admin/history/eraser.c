@@ -30,7 +30,7 @@
 #define COPIES_MAX    8u
 #define TEXT_MAX      1000u
 
-struct request {
+struct eraser_request {
         char text[HISTORY_FORGET_TEXT];
         uint64_t seq;
         struct timestamp time;
@@ -39,7 +39,7 @@ struct request {
 
 /* What is known about the last request. */
 struct outcome {
-        struct request request;
+        struct eraser_request request;
         errint_t error;    /* of the last attempt to erase the store */
         uint64_t retry_ms; /* the pause after it */
         uint64_t due_ms;
@@ -60,7 +60,7 @@ struct eraser {
 };
 
 /* Under lock. */
-static void remember(struct eraser *x, const struct request *q) {
+static void remember(struct eraser *x, const struct eraser_request *q) {
         if (x->requests->len == REQUESTS_MAX)
                 g_array_remove_index(x->requests, 0);
         g_array_append_val(x->requests, *q);
@@ -70,7 +70,7 @@ static void remember(struct eraser *x, const struct request *q) {
 
 static void on_forget(void *ctx, const struct op *op) {
         struct eraser *x = ctx;
-        struct request q = {.time = op->time, .fresh = true};
+        struct eraser_request q = {.time = op->time, .fresh = true};
 
         memcpy(q.text, op->setting.text, MIN_OF(op->setting.len, sizeof(q.text) - 1));
         HOLD(&x->lock);
@@ -86,7 +86,7 @@ struct eraser *eraser_new(const struct eraser_config *config) {
         x->runner_bell = g_build_filename(config->run_dir, RUNNER_BELL, NULL);
         x->runner_records = g_strconcat(config->cluster->db, SERVICE_RECORDS, NULL);
         (void)pthread_mutex_init(&x->lock, NULL); /* default attributes: cannot fail */
-        x->requests = g_array_new(FALSE, FALSE, sizeof(struct request));
+        x->requests = g_array_new(FALSE, FALSE, sizeof(struct eraser_request));
         engine_watch_forgets(config->cluster->engine, on_forget, x);
         return x;
 }
@@ -103,12 +103,12 @@ void eraser_free(struct eraser *x) {
 }
 
 /* A start and a state transfer bring a request without its operation. */
-static struct request follow_state(struct eraser *x) {
+static struct eraser_request follow_state(struct eraser *x) {
         const struct setting_info *info =
                 settings_find(HISTORY_FORGET_NAME, strlen(HISTORY_FORGET_NAME));
         const struct tree *tree = shared_state_read(x->config.state)->tree;
         const struct setting_change *change = tree_setting_change(tree, info);
-        struct request q = {.seq = UINT64_MAX};
+        struct eraser_request q = {.seq = UINT64_MAX};
 
         (void)g_strlcpy(q.text, tree_settings(tree)->history_forget, sizeof(q.text));
         if (change) {
@@ -141,7 +141,7 @@ static void on_erased(void *ctx, errint_t error) {
         o->due_ms = env_now_ms() + o->retry_ms;
 }
 
-static bool claim_attempt(struct eraser *x, const struct request *q) {
+static bool claim_attempt(struct eraser *x, const struct eraser_request *q) {
         HOLD(&x->lock);
         if (x->busy || env_now_ms() < x->last.due_ms)
                 return false;
@@ -194,7 +194,7 @@ static enum runner find_runner(const struct eraser *x) {
 /* Under lock. */
 static void end_freshness(struct eraser *x) {
         for (guint i = 0; i < x->requests->len; i++)
-                g_array_index(x->requests, struct request, i).fresh = false;
+                g_array_index(x->requests, struct eraser_request, i).fresh = false;
 }
 
 /* --- the outcome */
@@ -226,7 +226,7 @@ static bool describe_runner(const struct outcome *o, enum runner runner, json_t 
 }
 
 /* Every user can read a node's status, so it has only the random part of the request. */
-static bool publish(struct eraser *x, const struct request *q, json_t *status) {
+static bool publish(struct eraser *x, const struct eraser_request *q, json_t *status) {
         g_autofree char *id = g_strndup(q->text, HISTORY_FORGET_NONCE);
         struct nodekeys *keys = x->config.nodekeys;
 
@@ -237,7 +237,7 @@ static bool publish(struct eraser *x, const struct request *q, json_t *status) {
                nodekeys_set(keys, STATUS_KEY, text, strlen(text)) == 0;
 }
 
-static int report_store(struct eraser *x, const struct request *q) {
+static int report_store(struct eraser *x, const struct eraser_request *q) {
         json_auto_t *status = json_pack("{ss}", "state", ERASURE_RUNNING);
 
         (void)pthread_mutex_lock(&x->lock);
@@ -258,7 +258,7 @@ static int report_store(struct eraser *x, const struct request *q) {
         return busy ? -1 : (int)(due_ms - MIN_OF(now_ms, due_ms));
 }
 
-static int report_runner(struct eraser *x, const struct request *q) {
+static int report_runner(struct eraser *x, const struct eraser_request *q) {
         const enum runner runner = find_runner(x);
         json_auto_t *status =
                 json_pack("{ssso}", "state", ERASURE_RUNNING, "copies", old_copies(x));
@@ -288,7 +288,7 @@ static bool is_settled(struct eraser *x) {
 
 int eraser_tick(struct eraser *x) {
         struct engine *engine = x->config.cluster->engine;
-        const struct request q = follow_state(x);
+        const struct eraser_request q = follow_state(x);
 
         if (!q.text[0])
                 return -1;
@@ -325,7 +325,7 @@ static json_t *member_status(struct eraser *x, uint32_t node, const char *reques
 }
 
 static void answer_erasure(struct eraser *x, struct ctl_call *c) {
-        const struct request q = follow_state(x);
+        const struct eraser_request q = follow_state(x);
         json_t *nodes = json_array();
         struct engine_status s;
 
@@ -351,7 +351,8 @@ static void answer_forgotten(struct eraser *x, struct ctl_call *c) {
         (void)follow_state(x);
         (void)pthread_mutex_lock(&x->lock);
         for (guint i = 0; i < x->requests->len; i++) {
-                const struct request *q = &g_array_index(x->requests, struct request, i);
+                const struct eraser_request *q =
+                        &g_array_index(x->requests, struct eraser_request, i);
                 const json_int_t time_us =
                         CLAMP(q->time.sec, 0, INT64_MAX / 2000000) * 1000000 + q->time.nsec / 1000;
                 if (q->text[0])

@@ -24,7 +24,7 @@ struct last_scrub {
         struct scrub_result result;
 };
 
-struct request {
+struct scrubber_request {
         bool quick;
         void (*done)(void *ctx);
         void *ctx;
@@ -118,7 +118,7 @@ static void schedule_retry(struct scrubber *s) {
 
 static bool all_are_quick(const GArray *requests) {
         for (guint i = 0; i < requests->len; i++)
-                if (!g_array_index(requests, struct request, i).quick)
+                if (!g_array_index(requests, struct scrubber_request, i).quick)
                         return false;
         return requests->len > 0;
 }
@@ -163,7 +163,8 @@ static void scrub_and_record(struct scrubber *s, const GArray *requests) {
 
 static void answer(GArray *requests) {
         for (guint i = 0; i < requests->len; i++) {
-                const struct request *q = &g_array_index(requests, struct request, i);
+                const struct scrubber_request *q =
+                        &g_array_index(requests, struct scrubber_request, i);
                 q->done(q->ctx);
         }
         g_array_unref(requests);
@@ -179,7 +180,7 @@ static void *scrubber_main(void *arg) {
                         continue;
                 }
                 GArray *requests = s->requests;
-                s->requests = g_array_new(FALSE, FALSE, sizeof(struct request));
+                s->requests = g_array_new(FALSE, FALSE, sizeof(struct scrubber_request));
                 s->running = true;
                 unlock(s);
                 scrub_and_record(s, requests);
@@ -236,7 +237,7 @@ struct scrubber *scrubber_new(const struct scrubber_config *config) {
                 s->config.interval_ms = DURATION_NEVER;
         (void)pthread_mutex_init(&s->lock, NULL); /* default attributes: cannot fail */
         env_cond_init(&s->changed);
-        s->requests = g_array_new(FALSE, FALSE, sizeof(struct request));
+        s->requests = g_array_new(FALSE, FALSE, sizeof(struct scrubber_request));
         s->verified_ms = env_now_ms();
         s->due_ms = s->config.interval_ms == DURATION_NEVER
                             ? UINT64_MAX
@@ -281,7 +282,7 @@ void scrubber_free(struct scrubber *s) {
 }
 
 void scrubber_request(struct scrubber *s, bool quick, void (*done)(void *ctx), void *ctx) {
-        const struct request q = {quick, done, ctx};
+        const struct scrubber_request q = {quick, done, ctx};
 
         lock(s);
         PRE(!s->stopping && !s->config.read_only);

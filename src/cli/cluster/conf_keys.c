@@ -267,13 +267,13 @@ char *conf_keys_failing_reload(const json_t *running, const struct conf *c) {
         return NULL;
 }
 
-struct listing {
+struct conf_key_listing {
         struct gathering all;
         unsigned node; /* the position of the present node section */
 };
 
 static void list_key(void *ctx, const char *section, const char *key, const char *value) {
-        struct listing *l = ctx;
+        struct conf_key_listing *l = ctx;
         const bool of_node = strcmp(section, "nodelist.node") == 0;
         const bool of_link = strcmp(section, INTERFACE) == 0;
 
@@ -303,7 +303,7 @@ static bool is_configured(const char *key) {
 bool conf_keys_are_running(json_t *running, const struct conf *c) {
         json_auto_t *keys = json_object();
         json_auto_t *interface = json_object();
-        struct listing l = {.all = {.keys = keys, .interface = interface}};
+        struct conf_key_listing l = {.all = {.keys = keys, .interface = interface}};
         const char *key = NULL;
         json_t *value = NULL;
 

@@ -82,14 +82,14 @@ static bool select_path(const GPtrArray *rows, const struct selection *s, const 
         return previous != NULL;
 }
 
-struct search {
+struct select_path_search {
         const GPtrArray *rows;
         const struct selection *selection;
         GPtrArray *found;
 };
 
 static bool take_path(void *search, const char *path) {
-        const struct search *x = search;
+        const struct select_path_search *x = search;
 
         return select_path(x->rows, x->selection, path, x->found);
 }
@@ -98,7 +98,8 @@ static bool take_path(void *search, const char *path) {
 static bool select_name(const GPtrArray *rows, const struct selection *s, const char *word,
                         GPtrArray *found) {
         return select_path(rows, s, word, found) ||
-               tree_path_find(s->mount, word, take_path, &(struct search){rows, s, found});
+               tree_path_find(s->mount, word, take_path,
+                              &(struct select_path_search){rows, s, found});
 }
 
 int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s,

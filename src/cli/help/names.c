@@ -6,7 +6,7 @@
 
 #define ANSWER_MS 500u /* somebody has pressed a key, and waits */
 
-struct listing {
+struct names_listing {
         const struct cli *cli;
         void (*found)(void *ctx, const char *name, const char *about);
         void *ctx;
@@ -16,12 +16,12 @@ static bool is_plain(const char *name) {
         return g_regex_match_simple("^[A-Za-z0-9_.][A-Za-z0-9_.=-]*\\z", name, G_REGEX_RAW, 0);
 }
 
-static void add(const struct listing *l, const char *name, const char *about) {
+static void add(const struct names_listing *l, const char *name, const char *about) {
         if (is_plain(name))
                 l->found(l->ctx, name, about);
 }
 
-static json_t *ask(const struct listing *l, const char *request) {
+static json_t *ask(const struct names_listing *l, const char *request) {
         char why[RESOLVE_WHY];
 
         if (resolve_refuses(l->cli->run_dir, why))
@@ -29,7 +29,7 @@ static json_t *ask(const struct listing *l, const char *request) {
         return cli_ask_quietly(l->cli, ANSWER_MS, 1, &request);
 }
 
-static void add_nodes(const struct listing *l, const json_t *nodes, bool as_ids) {
+static void add_nodes(const struct names_listing *l, const json_t *nodes, bool as_ids) {
         for (size_t i = 0; i < json_array_size(nodes); i++) {
                 const json_t *node = json_array_get(nodes, i);
                 const char *name = cli_text(node, "name");
@@ -42,14 +42,14 @@ static void add_nodes(const struct listing *l, const json_t *nodes, bool as_ids)
         }
 }
 
-static void list_nodes(const struct listing *l, bool as_ids) {
+static void list_nodes(const struct names_listing *l, bool as_ids) {
         json_auto_t *status = ask(l, "status");
 
         add_nodes(l, json_object_get(status, "members"), as_ids);
         add_nodes(l, json_object_get(status, "offline"), as_ids);
 }
 
-static void list_services(const struct listing *l, bool with_examples) {
+static void list_services(const struct names_listing *l, bool with_examples) {
         g_autoptr(GPtrArray) all = definitions_load();
 
         for (size_t i = 0; all && i < all->len; i++)
@@ -58,7 +58,7 @@ static void list_services(const struct listing *l, bool with_examples) {
                 add(l, definition_example_name(i), "");
 }
 
-static void add_values(const struct listing *l, const json_t *setting) {
+static void add_values(const struct names_listing *l, const json_t *setting) {
         const char *words =
                 cli_number(setting, "max") == 1 ? "yes no" : cli_text(setting, "choices");
         g_auto(GStrv) choices = g_strsplit(words, " ", -1);
@@ -69,7 +69,7 @@ static void add_values(const struct listing *l, const json_t *setting) {
         }
 }
 
-static void list_settings(const struct listing *l, bool assigns, const char *typed) {
+static void list_settings(const struct names_listing *l, bool assigns, const char *typed) {
         json_auto_t *settings = ask(l, "get");
 
         for (size_t i = 0; i < json_array_size(settings); i++) {
@@ -85,7 +85,7 @@ static void list_settings(const struct listing *l, bool assigns, const char *typ
 
 void names_list(const struct cli *cli, enum offer kind, const char *typed,
                 void (*found)(void *ctx, const char *name, const char *about), void *ctx) {
-        const struct listing l = {cli, found, ctx};
+        const struct names_listing l = {cli, found, ctx};
 
         if (kind == OFFER_NODES || kind == OFFER_NODE_IDS)
                 list_nodes(&l, kind == OFFER_NODE_IDS);

@@ -8,7 +8,7 @@ static bool is_between(struct position pos, struct position before, struct posit
 
 char *gaps_neighbors_text(const struct session *s, const char *path) {
         struct session aside = *s;
-        CLEANUP(listing_done) struct listing l = listing_of(&aside);
+        CLEANUP(listing_done) struct history_listing l = listing_of(&aside);
         const struct history_version *previous = NULL;
         char time[TIME_TEXT], after[MARK_TEXT];
 

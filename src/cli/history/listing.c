@@ -1,15 +1,15 @@
 /* listing.c: see listing.h. */
 #include "listing.h"
 
-struct listing listing_of(struct session *s) {
-        return (struct listing){.session = s,
-                                .paths = g_string_chunk_new(64 * KIB),
-                                .versions = g_array_new(FALSE, FALSE, sizeof(struct row)),
-                                .pruned = g_array_new(FALSE, FALSE, sizeof(struct row)),
-                                .damaged = g_array_new(FALSE, FALSE, sizeof(struct row))};
+struct history_listing listing_of(struct session *s) {
+        return (struct history_listing){.session = s,
+                                        .paths = g_string_chunk_new(64 * KIB),
+                                        .versions = g_array_new(FALSE, FALSE, sizeof(struct row)),
+                                        .pruned = g_array_new(FALSE, FALSE, sizeof(struct row)),
+                                        .damaged = g_array_new(FALSE, FALSE, sizeof(struct row))};
 }
 
-void listing_done(struct listing *l) {
+void listing_done(struct history_listing *l) {
         g_string_chunk_free(l->paths);
         g_array_unref(l->versions);
         g_array_unref(l->pruned);
@@ -17,7 +17,7 @@ void listing_done(struct listing *l) {
 }
 
 static void take_item(void *ctx, enum history_item kind, const char *path, struct dec *d) {
-        struct listing *l = ctx;
+        struct history_listing *l = ctx;
         struct row row = {.path = g_string_chunk_insert_const(l->paths, path)};
 
         if (kind == HISTORY_WRITER_TIME) {
@@ -43,7 +43,7 @@ static gint by_position(gconstpointer a, gconstpointer b) {
                             ((const struct row *)b)->version.at.pos);
 }
 
-int listing_fetch(struct listing *l, const char *since) {
+int listing_fetch(struct history_listing *l, const char *since) {
         const char *const words[] = {"list", l->session->path, since};
         int exit = session_ask(l->session, words, 3, false, take_item, l);
 
@@ -51,7 +51,7 @@ int listing_fetch(struct listing *l, const char *since) {
         return exit;
 }
 
-bool listing_fetch_pruned(struct listing *l, const char *since) {
+bool listing_fetch_pruned(struct history_listing *l, const char *since) {
         struct session *s = l->session;
         const char *const words[] = {"pruned", s->path, since};
         const bool quiet = s->quiet;
@@ -65,7 +65,7 @@ bool listing_fetch_pruned(struct listing *l, const char *since) {
         return exit == 0;
 }
 
-int listing_add_results(struct listing *l) {
+int listing_add_results(struct history_listing *l) {
         struct session *s = l->session;
         g_autoptr(GHashTable) next = g_hash_table_new(g_str_hash, g_str_equal);
         g_autoptr(GTree) states = NULL;

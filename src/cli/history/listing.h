@@ -16,22 +16,22 @@ struct row {
         bool only_content; /* is damaged */
 };
 
-struct listing {
+struct history_listing {
         struct session *session;
         GStringChunk *paths;
         GArray *versions, *pruned, *damaged; /* struct row */
         struct timestamp written;            /* of the next version */
 };
 
-struct listing listing_of(struct session *s);
-void listing_done(struct listing *l);
+struct history_listing listing_of(struct session *s);
+void listing_done(struct history_listing *l);
 /* Adds the versions after `since` (a WHEN, or ""), oldest first. Returns an exit status. */
-int listing_fetch(struct listing *l, const char *since);
+int listing_fetch(struct history_listing *l, const char *since);
 /* Likewise, but adds only the pruned paths. False, without a message: that has failed, perhaps
  * because the daemon is older. listing_fetch then does it, or says why not. */
-bool listing_fetch_pruned(struct listing *l, const char *since);
+bool listing_fetch_pruned(struct history_listing *l, const char *since);
 /* After listing_fetch since a position, or of all versions: sets their `after`. */
-int listing_add_results(struct listing *l);
+int listing_add_results(struct history_listing *l);
 
 struct position version_before(const struct history_version *v); /* the first step of its save */
 

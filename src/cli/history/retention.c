@@ -98,7 +98,7 @@ static bool may_lack_versions(const struct session *s) {
 /* True also if that cannot be told. */
 static bool may_drop_versions(const struct cli *cli, const char *name, uint64_t value) {
         SESSION(s, cli);
-        CLEANUP(listing_done) struct listing all = listing_of(&s);
+        CLEANUP(listing_done) struct history_listing all = listing_of(&s);
 
         s.quiet = true;
         if (session_open_as(&s, NULL, true) != 0 || listing_fetch(&all, "") != 0 ||

@@ -4,13 +4,13 @@
 
 #include "base/when.h"
 
-struct search {
+struct feed_time_search {
         struct timestamp time;
         char position[POSITION_TEXT];
         bool found;
 };
 
-static void take_event(struct search *s, const json_t *event) {
+static void take_event(struct feed_time_search *s, const json_t *event) {
         struct when w;
 
         if (strcmp(cli_text(event, "kind"), "gap") == 0 ||
@@ -21,7 +21,7 @@ static void take_event(struct search *s, const json_t *event) {
                 (void)g_strlcpy(s->position, cli_text(event, "position"), sizeof(s->position));
 }
 
-static void take_lines(struct search *s, const struct ctl_result *r) {
+static void take_lines(struct feed_time_search *s, const struct ctl_result *r) {
         for (const char *p = r->body, *end = p + r->len; p < end && !s->found;) {
                 const char *newline = memchr(p, '\n', (size_t)(end - p)) ?: end;
                 json_auto_t *event = json_loadb(p, (size_t)(newline - p), 0, NULL);
@@ -31,7 +31,7 @@ static void take_lines(struct search *s, const struct ctl_result *r) {
 }
 
 int feed_position_at(const struct cli *cli, struct timestamp time, char ret[POSITION_TEXT]) {
-        struct search s = {.time = time, .position = "0.0"};
+        struct feed_time_search s = {.time = time, .position = "0.0"};
         json_auto_t *status = NULL;
         cleanup_fd int fd = -1;
         struct position told = {0};

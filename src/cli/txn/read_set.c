@@ -99,7 +99,7 @@ bool read_set_needs_overlap(const struct read_set *s) {
 
 /* --- overlapping changes */
 
-struct search {
+struct read_set_overlap_search {
         const struct read_set *set;
         enum suspicion suspicion;
 };
@@ -132,8 +132,9 @@ static bool has_path_below(const struct read_set *s, const char *directory) {
 }
 
 static bool voids_plan(const void *search, const struct overlap_change *c) {
-        const struct read_set *s = ((const struct search *)search)->set;
-        const enum suspicion suspicion = ((const struct search *)search)->suspicion;
+        const struct read_set *s = ((const struct read_set_overlap_search *)search)->set;
+        const enum suspicion suspicion =
+                ((const struct read_set_overlap_search *)search)->suspicion;
         const struct read_path *read = g_tree_lookup(s->paths, c->path);
         const bool all = suspicion == SUSPECT_ALL;
 
@@ -153,5 +154,5 @@ static bool voids_plan(const void *search, const struct overlap_change *c) {
 
 const char *read_set_find_change(const struct read_set *s, const struct overlap *overlap,
                                  enum suspicion suspicion) {
-        return overlap_find(overlap, voids_plan, &(struct search){s, suspicion});
+        return overlap_find(overlap, voids_plan, &(struct read_set_overlap_search){s, suspicion});
 }

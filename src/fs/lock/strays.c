@@ -14,14 +14,14 @@ void strays_suspect(struct fs *fs) {
         b->arm(b->ctx, b->monotonic_ms(b->ctx) + RELEASE_DELAY_MS);
 }
 
-struct search {
+struct strays_search {
         uint64_t incarnation;
         GArray *found;
 };
 
 /* A stray lease ends by itself, because nobody renews it. */
 static bool collect(void *ctx, const struct lock_info *info) {
-        const struct search *s = ctx;
+        const struct strays_search *s = ctx;
 
         if (info->owner.incarnation == s->incarnation && info->what != LOCK_LEASE)
                 (void)g_array_append_vals(s->found, info, 1);
@@ -30,8 +30,8 @@ static bool collect(void *ctx, const struct lock_info *info) {
 
 /* The struct lock_info of all that this node holds or waits for. */
 static GArray *own_entries(struct fs *fs, const struct state *s) {
-        struct search search = {self(fs, 0).incarnation,
-                                g_array_new(FALSE, FALSE, sizeof(struct lock_info))};
+        struct strays_search search = {self(fs, 0).incarnation,
+                                       g_array_new(FALSE, FALSE, sizeof(struct lock_info))};
 
         locks_each(s->locks, collect, &search);
         return search.found;

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-struct request {
+struct temp_rename_request {
         enum op_kind kind;
         struct fs_caller who;
         uint64_t ino; /* of a link */
@@ -31,7 +31,7 @@ enum verdict {
 struct attempt {
         struct fs *fs;
         struct state *state;
-        struct request request;
+        struct temp_rename_request request;
         struct fs_reply *reply;
         struct op_caller caller;
         struct fs_guard *guard;
@@ -45,7 +45,7 @@ static struct op_name name_of(const char *text) {
         return (struct op_name){text, strlen(text)};
 }
 
-static void start_again(struct fs *fs, const struct request *q, struct fs_reply *r) {
+static void start_again(struct fs *fs, const struct temp_rename_request *q, struct fs_reply *r) {
         if (q->kind == OP_RENAME)
                 fs_rename(fs, &q->who, q->parent, q->name, q->new_parent, q->new_name, q->flags, r);
         else if (q->kind == OP_LINK)
@@ -55,7 +55,7 @@ static void start_again(struct fs *fs, const struct request *q, struct fs_reply 
 }
 
 static void waited(struct gate *g, errint_t error) {
-        cleanup_free struct request *q = g->ctx;
+        cleanup_free struct temp_rename_request *q = g->ctx;
         struct fs_reply *r = gate_take_reply(g);
 
         if (r && error < 0 && q->publishes)
@@ -72,7 +72,7 @@ static enum verdict answer(struct attempt *a, errint_t error) {
 }
 
 static enum verdict publish_first(struct attempt *a, struct temp *e) {
-        struct request *q = NEW(struct request);
+        struct temp_rename_request *q = NEW(struct temp_rename_request);
 
         *q = a->request;
         q->publishes = !e->busy;
@@ -133,7 +133,7 @@ static void touch_ctime(struct attempt *a, const struct temp *e) {
 }
 
 static enum verdict decide_remove(struct attempt *a) {
-        const struct request *q = &a->request;
+        const struct temp_rename_request *q = &a->request;
         struct temp *e = find(a, q->parent, q->name);
 
         if (q->kind == OP_RMDIR && e && e->state != TEMP_DONE)
@@ -163,7 +163,7 @@ static enum verdict decide_link(struct attempt *a) {
 }
 
 static enum verdict rename_in_tree(struct attempt *a, uint64_t target) {
-        const struct request *q = &a->request;
+        const struct temp_rename_request *q = &a->request;
         uint64_t source = temp_in_tree(a->state->tree, q->parent, name_of(q->name));
         bool replaces = !(q->flags & (RENAME_EXCHANGE | RENAME_NOREPLACE)) && source != target;
 
@@ -175,7 +175,7 @@ static enum verdict rename_in_tree(struct attempt *a, uint64_t target) {
 /* `from` is local and idle, and so is `to` if there is one. */
 static enum verdict rename_local(struct attempt *a, struct temp *from, struct temp *to,
                                  uint64_t target) {
-        const struct request *q = &a->request;
+        const struct temp_rename_request *q = &a->request;
         struct tree *t = a->state->tree;
         bool stays =
                 to || (target == 0 && temp_dir_exists(t, q->new_parent) &&
@@ -193,7 +193,7 @@ static enum verdict rename_local(struct attempt *a, struct temp *from, struct te
 }
 
 static enum verdict decide_rename(struct attempt *a) {
-        const struct request *q = &a->request;
+        const struct temp_rename_request *q = &a->request;
         struct temp *from = find(a, q->parent, q->name), *to = find(a, q->new_parent, q->new_name);
         uint64_t target = temp_in_tree(a->state->tree, q->new_parent, name_of(q->new_name));
         bool plain = (q->flags & ~(unsigned)RENAME_NOREPLACE) == 0;
@@ -220,7 +220,7 @@ static enum verdict decide_rename(struct attempt *a) {
 
 static bool run(struct attempt *a, const char *name, const char *new_name,
                 enum verdict (*decide)(struct attempt *a)) {
-        struct request *q = &a->request;
+        struct temp_rename_request *q = &a->request;
 
         if (g_strlcpy(q->name, name, sizeof(q->name)) > LIMIT_NAME ||
             g_strlcpy(q->new_name, new_name, sizeof(q->new_name)) > LIMIT_NAME)

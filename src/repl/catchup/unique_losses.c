@@ -15,7 +15,7 @@ struct home {
         char *path; /* "" for the root */
 };
 
-struct search {
+struct unique_losses_search {
         const struct fork *fork;
         struct discarded *list;
         struct rule_shaper *rules; /* theirs, under which the records will be applied */
@@ -37,7 +37,7 @@ static void home_done(void *home) {
 }
 
 static void add_home(void *ctx, uint64_t ino) {
-        struct search *s = ctx;
+        struct unique_losses_search *s = ctx;
         cleanup_free char *path = xmalloc(CONFLICT_PATH_MAX);
 
         if (tree_path(s->adding, ino, path, CONFLICT_PATH_MAX) < 0)
@@ -46,7 +46,7 @@ static void add_home(void *ctx, uint64_t ino) {
         g_array_append_val(s->homes, home);
 }
 
-static void add_side(struct search *s, const struct state *state) {
+static void add_side(struct unique_losses_search *s, const struct state *state) {
         const struct touches *touches = &state->lineage.touches;
 
         s->adding = state->tree;
@@ -55,7 +55,7 @@ static void add_side(struct search *s, const struct state *state) {
                 g_hash_table_add(s->touched, &touches->items[i].key);
 }
 
-static const struct home *home_at(const struct search *s, guint i) {
+static const struct home *home_at(const struct unique_losses_search *s, guint i) {
         return &g_array_index(s->homes, struct home, i);
 }
 
@@ -69,14 +69,15 @@ static char *path_in(const struct home *home, const char *name, size_t len) {
         return path;
 }
 
-static bool is_rival(const struct search *s, const struct unique *u, const struct home *home,
-                     uint32_t mode) {
+static bool is_rival(const struct unique_losses_search *s, const struct unique *u,
+                     const struct home *home, uint32_t mode) {
         cleanup_free char *path = path_in(home, u->name, strlen(u->name));
 
         return rule_shaper_share_unique(s->rules, u->path, u->mode, path, mode);
 }
 
-static bool tree_has_name(const struct search *s, const struct tree *t, const struct unique *u) {
+static bool tree_has_name(const struct unique_losses_search *s, const struct tree *t,
+                          const struct unique *u) {
         for (guint i = 0; i < s->homes->len; i++) {
                 const struct home *home = home_at(s, i);
                 struct attr attr;
@@ -100,8 +101,8 @@ static const struct fork_span *our_change_in(const struct fork *f, const struct 
 
 /* Our change in a directory from which both sides have taken the name, or null. They have not
  * taken it from `their_dir`, where they still have it; that is 0 if they have it nowhere. */
-static const struct fork_span *taken_by_both(const struct search *s, const struct unique *u,
-                                             uint64_t their_dir) {
+static const struct fork_span *taken_by_both(const struct unique_losses_search *s,
+                                             const struct unique *u, uint64_t their_dir) {
         for (guint i = 0; i < s->homes->len; i++) {
                 const struct home *home = home_at(s, i);
                 const uint64_t key = touch_key_name(home->ino, u->name, strlen(u->name));
@@ -115,7 +116,8 @@ static const struct fork_span *taken_by_both(const struct search *s, const struc
         return nullptr;
 }
 
-static void contest_if_they_removed(const struct search *s, struct discarded_item *item) {
+static void contest_if_they_removed(const struct unique_losses_search *s,
+                                    struct discarded_item *item) {
         if (item->kind != DISCARDED_ENTRY || item->contested ||
             !rule_shaper_is_unique(s->rules, item->path, item->attr.mode))
                 return;
@@ -126,7 +128,7 @@ static void contest_if_they_removed(const struct search *s, struct discarded_ite
 
 static bool list_if_we_removed(void *ctx, uint64_t, const char *name, size_t len, uint64_t ino,
                                uint32_t mode) {
-        struct search *s = ctx;
+        struct unique_losses_search *s = ctx;
         const struct fork *f = s->fork;
         cleanup_free char *path = path_in(s->reading, name, len);
         const struct unique u = {path, strrchr(path, '/') + 1, mode};
@@ -157,12 +159,12 @@ void unique_losses_find(const struct fork *f, struct discarded *list) {
         g_autoptr(GArray) homes = g_array_new(false, false, sizeof(struct home));
         g_autoptr(GHashTable) touched = g_hash_table_new(g_int64_hash, g_int64_equal);
         g_autoptr(GHashTable) listed = g_hash_table_new(g_str_hash, g_str_equal);
-        struct search s = {.fork = f,
-                           .list = list,
-                           .rules = rules,
-                           .homes = homes,
-                           .touched = touched,
-                           .listed = listed};
+        struct unique_losses_search s = {.fork = f,
+                                         .list = list,
+                                         .rules = rules,
+                                         .homes = homes,
+                                         .touched = touched,
+                                         .listed = listed};
 
         g_array_set_clear_func(homes, home_done);
         add_side(&s, f->theirs.state);

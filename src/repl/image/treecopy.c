@@ -23,7 +23,7 @@ struct name_patch {
 };
 
 /* A directory whose names are being walked, or merged with patches. */
-struct listing {
+struct treecopy_directory {
         uint64_t ino; /* 0: none */
         struct enc record;
         uint32_t names_at;
@@ -42,7 +42,7 @@ struct treecopy {
         GTree *inodes;              /* patches: struct copy, by number */
         GTree *names;               /* patches: struct name_patch, by parent and name */
         GTree *cookies;             /* those of them that exist, by parent and cookie */
-        struct listing listing;
+        struct treecopy_directory listing;
         struct enc scratch;
         errint_t error;
 };
@@ -144,21 +144,21 @@ static struct copy copy_inode(struct treecopy *s, const struct tree *t,
 
 /* --- listings */
 
-static void listing_begin(struct listing *l, const struct copy *directory) {
-        *l = (struct listing){.ino = directory->ino,
-                              .names_at = directory->names_at,
-                              .cookie = RECORD_COOKIE_START};
+static void listing_begin(struct treecopy_directory *l, const struct copy *directory) {
+        *l = (struct treecopy_directory){.ino = directory->ino,
+                                         .names_at = directory->names_at,
+                                         .cookie = RECORD_COOKIE_START};
         enc_init(&l->record, TRANSFER_OBJECT_MAX);
         enc_raw(&l->record, directory->record, directory->names_at);
 }
 
-static void listing_add(struct listing *l, const struct record_entry *entry) {
+static void listing_add(struct treecopy_directory *l, const struct record_entry *entry) {
         record_entry_encode(entry, l->cookie, &l->record);
         l->cookie = entry->cookie;
 }
 
 static struct copy listing_end(struct treecopy *s) {
-        struct listing *l = &s->listing;
+        struct treecopy_directory *l = &s->listing;
         struct copy x = {.ino = l->ino, .len = (uint32_t)l->record.len, .names_at = l->names_at};
 
         if (l->record.err < 0)
@@ -167,7 +167,7 @@ static struct copy listing_end(struct treecopy *s) {
                 x.record = xrealloc(steal_pointer(&l->record.data), x.len);
         enc_done(&l->record);
         copy_done(&l->walked);
-        *l = (struct listing){0};
+        *l = (struct treecopy_directory){0};
         return x;
 }
 
@@ -280,13 +280,14 @@ static void *first_of(GTree *tree) {
         return node ? g_tree_node_key(node) : NULL;
 }
 
-static void read_walked_name(struct listing *l) {
+static void read_walked_name(struct treecopy_directory *l) {
         if (!record_entry_decode(&l->walked_names, &l->next_walked))
                 l->next_walked.ino = 0;
 }
 
 /* Takes `walked` over. It is empty if the directory is newer than the walk. */
-static void merge_begin(struct listing *l, const struct copy *patch, struct copy walked) {
+static void merge_begin(struct treecopy_directory *l, const struct copy *patch,
+                        struct copy walked) {
         listing_begin(l, patch);
         l->walked = walked;
         if (walked.names_at == 0)
@@ -298,7 +299,7 @@ static void merge_begin(struct listing *l, const struct copy *patch, struct copy
 
 /* One name of the listing, in order of cookies. False: none was left. */
 static bool merge_name(struct treecopy *s, uint64_t *budget) {
-        struct listing *l = &s->listing;
+        struct treecopy_directory *l = &s->listing;
         const struct name_patch *patch = first_of(s->cookies);
         struct name_patch walked = {.parent = l->ino, .entry = l->next_walked};
 

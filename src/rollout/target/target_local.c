@@ -102,13 +102,13 @@ GTree *target_installed(const char *service) {
         return g_tree_ref(target_state_current(&s));
 }
 
-struct search {
+struct target_local_search {
         const char *service;
         GTree *installed, *local;
         GTree *others; /* what other services have installed; read when it is first needed */
 };
 
-static bool is_of_another_service(struct search *s, const char *path) {
+static bool is_of_another_service(struct target_local_search *s, const char *path) {
         if (s->others)
                 return g_tree_lookup(s->others, path);
         g_autofree char *directory = target_state_directory("");
@@ -128,7 +128,7 @@ static bool is_of_another_service(struct search *s, const char *path) {
 }
 
 /* What cannot be read is left out. NOLINTNEXTLINE(misc-no-recursion): as add_entries */
-static void add_new(struct search *s, const char *directory) {
+static void add_new(struct target_local_search *s, const char *directory) {
         g_autoptr(GPtrArray) names = NULL;
 
         (void)disk_list(directory, &names);
@@ -148,7 +148,7 @@ static void add_new(struct search *s, const char *directory) {
 }
 
 /* A file that cannot be read is a problem, and counts as unchanged. */
-static char *list_local(struct search s, bool with_new) {
+static char *list_local(struct target_local_search s, bool with_new) {
         char *problem = NULL;
 
         FOR_FILES (f, s.installed) {
@@ -185,7 +185,8 @@ static void mark_excluded(const struct definition *d, struct target_changes *cha
 static char *compare(const struct definition *d, bool with_new, struct target_changes *changes) {
         changes->local = target_files_new();
         char *problem = list_local(
-                (struct search){d->name, changes->installed, changes->local, NULL}, with_new);
+                (struct target_local_search){d->name, changes->installed, changes->local, NULL},
+                with_new);
         changes->list = target_plan_changes(changes->installed, changes->local);
         mark_excluded(d, changes);
         return problem;

@@ -44,7 +44,7 @@ static bool is_mentioned(const struct session *of) {
         g_autofree char *whole = g_strconcat(of->mountpoint, of->path, NULL);
         g_autofree char *directory = g_path_get_dirname(whole);
         SESSION(s, of->cli);
-        CLEANUP(listing_done) struct listing l = listing_of(&s);
+        CLEANUP(listing_done) struct history_listing l = listing_of(&s);
 
         s.quiet = true;
         if (session_open_as(&s, directory, true) != 0 || listing_fetch(&l, "") != 0)
@@ -236,7 +236,7 @@ static void judge(struct outcome *o, const json_t *erasure) {
 }
 
 /* Names the files of the listed versions that now exist outside the session's path. */
-static void print_live_names(const struct listing *l) {
+static void print_live_names(const struct history_listing *l) {
         const struct session *s = l->session;
         g_autoptr(GHashTable) index = NULL;
         unsigned found = 0;
@@ -262,7 +262,7 @@ static void print_live_names(const struct listing *l) {
                 (void)printf("So do %u more paths.\n", found - LIVE_SHOWN);
 }
 
-static void print_not_forgotten(const struct listing *l, const char *shown) {
+static void print_not_forgotten(const struct history_listing *l, const char *shown) {
         const struct session *s = l->session;
         const uint32_t type = mounted_type(s->root, s->path);
         bool pruned = l->pruned->len > 0;
@@ -280,7 +280,7 @@ static void print_not_forgotten(const struct listing *l, const char *shown) {
                            "may keep its content.");
 }
 
-static void print_json(const struct listing *l, const GPtrArray *unreached) {
+static void print_json(const struct history_listing *l, const GPtrArray *unreached) {
         json_auto_t *lines = json_array();
 
         for (guint i = 0; i < unreached->len; i++)
@@ -290,7 +290,7 @@ static void print_json(const struct listing *l, const GPtrArray *unreached) {
         cli_dump_json(o, stdout, 0);
 }
 
-static int report(const struct listing *l, const char *shown, const json_t *erasure) {
+static int report(const struct history_listing *l, const char *shown, const json_t *erasure) {
         const struct cli *cli = l->session->cli;
         g_autoptr(GPtrArray) unreached = g_ptr_array_new_with_free_func(g_free);
         json_auto_t *status = NULL;
@@ -317,7 +317,7 @@ static int report(const struct listing *l, const char *shown, const json_t *eras
 
 /* --- the command */
 
-static int forget(struct listing *l) {
+static int forget(struct history_listing *l) {
         struct session *s = l->session;
         const struct cli *cli = s->cli;
         cleanup_free char *shown = session_shown(s, s->path);
@@ -347,7 +347,7 @@ static int forget(struct listing *l) {
 
 int cli_history_forget(struct cli *cli) {
         SESSION(s, cli);
-        CLEANUP(listing_done) struct listing l = listing_of(&s);
+        CLEANUP(listing_done) struct history_listing l = listing_of(&s);
         g_autofree char *path = g_strdup(cli->args.words[0]);
 
         /* Forgetting cannot be undone, so a slash does not extend it to a symlink's target. */

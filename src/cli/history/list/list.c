@@ -55,7 +55,7 @@ static bool gap_is_listed(const struct session *s, const struct history_gap *g) 
         return position_cmp(g->to.pos, s->from.pos) > 0;
 }
 
-static void print_notes(const struct listing *l) {
+static void print_notes(const struct history_listing *l) {
         const struct session *s = l->session;
         char mark[MARK_TEXT];
 
@@ -84,7 +84,7 @@ static void print_notes(const struct listing *l) {
                              l->pruned->len - PRUNED_SHOWN);
 }
 
-static void print_damage(const struct listing *l) {
+static void print_damage(const struct history_listing *l) {
         g_autofree char *lost = session_lost_text(l->session);
         char mark[MARK_TEXT];
 
@@ -99,7 +99,7 @@ static void print_damage(const struct listing *l) {
                 (void)printf("Incomplete: %s.\n", lost);
 }
 
-static void print_table(const struct listing *l) {
+static void print_table(const struct history_listing *l) {
         struct table *t = table_new(7);
         const bool on_terminal = cli_terminal_width() > 0;
         char day[TIME_TEXT] = "";
@@ -246,7 +246,7 @@ static void dump_rows(const char *key, const GArray *rows, json_t *(*to_json)(co
         (void)putchar(']');
 }
 
-static void print_json(const struct listing *l) {
+static void print_json(const struct history_listing *l) {
         const struct session *s = l->session;
         json_t *gaps = json_array();
 
@@ -284,7 +284,7 @@ static void print_json(const struct listing *l) {
 static bool name_target(const struct session *of, const char *link, const char *since) {
         g_autofree char *followed = g_strconcat(link, "/", NULL);
         SESSION(s, of->cli);
-        CLEANUP(listing_done) struct listing l = listing_of(&s);
+        CLEANUP(listing_done) struct history_listing l = listing_of(&s);
 
         s.quiet = true;
         (void)session_open_as(&s, followed, false); /* an ambiguous target is named too */
@@ -329,7 +329,7 @@ static bool is_retargeted(const struct session *of, const char *link, const char
         CLEANUP(mounted_state_done) struct mounted_state now = {0};
         CLEANUP(blob_unrefp) struct blob *then = NULL;
         SESSION(s, of->cli);
-        CLEANUP(listing_done) struct listing l = listing_of(&s);
+        CLEANUP(listing_done) struct history_listing l = listing_of(&s);
         struct path_change change;
         bool kept = false;
 
@@ -366,7 +366,7 @@ int list_check_links(const struct session *s, const char *since, int exit) {
 
 static int cli_history(struct cli *cli) {
         SESSION(s, cli);
-        CLEANUP(listing_done) struct listing l = listing_of(&s);
+        CLEANUP(listing_done) struct history_listing l = listing_of(&s);
         const uint64_t count = arg_number(&cli->args, "-n");
         char since[WHEN_TEXT];
 

@@ -8,7 +8,7 @@
 #include "history/grouping.h"
 
 struct recent {
-        struct listing listing; /* set it with listing_of; the rest begins as zeros */
+        struct history_listing listing; /* set it with listing_of; the rest begins as zeros */
         /* Optional: only a change with a row that fits all of these is wanted. */
         const char *user; /* a name or a number */
         const struct position *at;

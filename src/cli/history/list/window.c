@@ -39,7 +39,7 @@ int window_open(struct window *w, struct session *s, uint64_t versions) {
 
 /* Whether the listing has so many versions, and none of the newest is a save that began before the
  * window. Only the first one of a path can be that. */
-static bool has_newest(const struct listing *l, const struct window *w, uint64_t count) {
+static bool has_newest(const struct history_listing *l, const struct window *w, uint64_t count) {
         if (l->versions->len < count)
                 return false;
         g_autoptr(GHashTable) cut = unfinished_at(l->session, w->since.pos);
@@ -51,14 +51,14 @@ static bool has_newest(const struct listing *l, const struct window *w, uint64_t
         return true;
 }
 
-static int fetch_anew(struct listing *l, const char *since) {
+static int fetch_anew(struct history_listing *l, const char *since) {
         g_array_set_size(l->versions, 0);
         g_array_set_size(l->pruned, 0);
         g_array_set_size(l->damaged, 0);
         return listing_fetch(l, since);
 }
 
-int window_fetch_newest(struct listing *l, const char *since, uint64_t count) {
+int window_fetch_newest(struct history_listing *l, const char *since, uint64_t count) {
         CLEANUP(window_done) struct window w = window_new();
         struct session *s = l->session;
 

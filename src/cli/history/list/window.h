@@ -18,4 +18,4 @@ int window_open(struct window *w, struct session *s, uint64_t versions);
 
 /* As listing_fetch into an empty listing, but it may leave out all except the newest `count`
  * versions. Of the damaged ones, it has only those in the window that it has read. */
-int window_fetch_newest(struct listing *l, const char *since, uint64_t count);
+int window_fetch_newest(struct history_listing *l, const char *since, uint64_t count);
