@@ -15,7 +15,7 @@
 #define SYMLINKS_MAX 40U          /* as Linux */
 #define DELETED      " (deleted)" /* ends the target of /proc/self/cwd */
 
-struct walk {
+struct resolve_walk {
         struct resolve_options options;
         GString *done; /* the components so far; empty for the root */
         /* The kernel resolves this much of `done`: the working directory, or a link of /proc,
@@ -34,7 +34,7 @@ const char *resolve_below(const char *directory, const char *path) {
         return path[n] ? path + n : "/";
 }
 
-static errint_t start_at_working_directory(struct walk *w) {
+static errint_t start_at_working_directory(struct resolve_walk *w) {
         char cwd[PATH_MAX];
 
         if (getcwd(cwd, sizeof(cwd))) {
@@ -51,7 +51,7 @@ static errint_t start_at_working_directory(struct walk *w) {
         return 0;
 }
 
-static errint_t may_follow(const struct walk *w) {
+static errint_t may_follow(const struct resolve_walk *w) {
         g_autofree char *parent = g_path_get_dirname(w->done->str);
         char quoted[RESOLVE_WHY / 2];
         struct stat dir;
@@ -69,13 +69,13 @@ static errint_t may_follow(const struct walk *w) {
 }
 
 /* It goes by the letters, as no component that the walk has added is a symlink. */
-static char *absolute(const struct walk *w) {
+static char *absolute(const struct resolve_walk *w) {
         return g_canonicalize_filename(w->done->str, nullptr);
 }
 
 /* Looks at the last component of w->done. *ret_target is set for a symlink to follow.
  * -ESTALE: it was removed or replaced meanwhile. */
-static errint_t examine(struct walk *w, const char *rest, char **ret_target) {
+static errint_t examine(struct resolve_walk *w, const char *rest, char **ret_target) {
         const struct resolve_options *o = &w->options;
         const char *path = w->done->str;
         const bool last = rest[w->opening ? 0 : strspn(rest, "/")] == '\0';
@@ -111,14 +111,14 @@ static errint_t examine(struct walk *w, const char *rest, char **ret_target) {
         return *ret_target ? 0 : -ESTALE;
 }
 
-static void ascend(struct walk *w) {
+static void ascend(struct resolve_walk *w) {
         if (w->done->len > w->fixed)
                 g_string_truncate(w->done, (size_t)(strrchr(w->done->str, '/') - w->done->str));
         else if (w->fixed > 0)
                 w->fixed = g_string_append(w->done, "/..")->len;
 }
 
-static errint_t walk(struct walk *w, const char *path) {
+static errint_t walk(struct resolve_walk *w, const char *path) {
         g_autofree char *todo = g_strdup(path);
         unsigned links = 0;
 
@@ -152,7 +152,7 @@ static errint_t walk(struct walk *w, const char *path) {
         return path[0] ? 0 : -ENOENT;
 }
 
-static errint_t walk_guarded(struct walk *w, const char *path) {
+static errint_t walk_guarded(struct resolve_walk *w, const char *path) {
         const struct resolve_guard guard = w->options.guard;
         g_autoptr(GPtrArray) links = g_ptr_array_new_with_free_func(g_free);
 
@@ -175,7 +175,7 @@ static errint_t explain(errint_t error, char *why) {
 errint_t resolve_path(const char *path, struct resolve_options options, char **ret,
                       char why[RESOLVE_WHY]) {
         g_autoptr(GString) done = g_string_new(NULL);
-        struct walk w = {.options = options, .done = done, .why = why};
+        struct resolve_walk w = {.options = options, .done = done, .why = why};
         errint_t r = path[0] == '/' ? 0 : start_at_working_directory(&w);
 
         why[0] = '\0';
@@ -187,7 +187,7 @@ errint_t resolve_path(const char *path, struct resolve_options options, char **r
 }
 
 /* One component at a time, because the daemon's unit (RestrictSUIDSGID) forbids openat2(2). */
-static errint_t open_walked(const struct walk *w, int flags, mode_t mode, int *ret_fd) {
+static errint_t open_walked(const struct resolve_walk *w, int flags, mode_t mode, int *ret_fd) {
         g_autofree char *start = w->fixed ? g_strndup(w->done->str, w->fixed) : g_strdup("/");
         g_auto(GStrv) names = g_strsplit(w->done->str + w->fixed, "/", 0);
         const int passing = O_PATH | O_DIRECTORY | O_CLOEXEC;
@@ -215,13 +215,13 @@ errint_t resolve_open_guarded(const char *path, int flags, mode_t mode, struct r
                               int *ret_fd, char why[RESOLVE_WHY]) {
         const bool exclusive = (flags & O_CREAT) && (flags & O_EXCL);
         g_autoptr(GString) done = g_string_new(path[0] == '/' ? "" : ".");
-        struct walk w = {.options = {.missing = true,
-                                     .keep_last = exclusive || flags & O_NOFOLLOW,
-                                     .guard = guard},
-                         .done = done,
-                         .fixed = done->len,
-                         .opening = true,
-                         .why = why};
+        struct resolve_walk w = {.options = {.missing = true,
+                                             .keep_last = exclusive || flags & O_NOFOLLOW,
+                                             .guard = guard},
+                                 .done = done,
+                                 .fixed = done->len,
+                                 .opening = true,
+                                 .why = why};
 
         why[0] = '\0';
         errint_t r = walk_guarded(&w, path);
@@ -238,7 +238,7 @@ errint_t resolve_read(const char *path, size_t max, char **ret, size_t *ret_len,
 
 bool resolve_refuses(const char *path, char why[RESOLVE_WHY]) {
         g_autoptr(GString) done = g_string_new(path[0] == '/' ? "" : ".");
-        struct walk w = {.done = done, .fixed = done->len, .opening = true, .why = why};
+        struct resolve_walk w = {.done = done, .fixed = done->len, .opening = true, .why = why};
 
         why[0] = '\0';
         return walk(&w, path) < 0 && why[0];

@@ -12,7 +12,7 @@ struct reserver {
 };
 
 /* Freed by the caller, or by the thread if the caller has given up. */
-struct job {
+struct reserver_job {
         struct store *store;
         uint64_t bytes;
         bool frees;
@@ -22,7 +22,7 @@ struct job {
 
 static void run_job(void *ctx, void *item) {
         struct reserver *r = ctx;
-        struct job *job = item;
+        struct reserver_job *job = item;
         const errint_t error = job->store->ops->reserve(job->store, job->bytes, job->frees);
 
         HOLD(&r->lock);
@@ -56,11 +56,11 @@ void reserver_free(struct reserver *r) {
         free(r);
 }
 
-static errint_t delegate(struct reserver *r, struct job what) {
+static errint_t delegate(struct reserver *r, struct reserver_job what) {
         HOLD(&r->lock);
         if (r->refuses)
                 return -EROFS;
-        cleanup_free struct job *job = NEW(struct job);
+        cleanup_free struct reserver_job *job = NEW(struct reserver_job);
         *job = what;
         const errint_t error = work_queue_add(r->queue, job);
         if (error < 0)
@@ -79,7 +79,7 @@ errint_t reserver_reserve(struct reserver *r, struct store *store, uint64_t byte
                 return store->ops->reserve(store, bytes, frees);
         if (store->ops->try_reserve(store, bytes, frees))
                 return 0;
-        return delegate(r, (struct job){.store = store, .bytes = bytes, .frees = frees});
+        return delegate(r, (struct reserver_job){.store = store, .bytes = bytes, .frees = frees});
 }
 
 void reserver_refuse(struct reserver *r, bool on) {

@@ -10,21 +10,21 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the rest */
 static GHashTable *handles;
 static uint64_t next_fh = FH_FIRST;
 
-struct entry {
+struct handle_table_entry {
         uint64_t fh;
         struct handle *handle;
 };
 
 struct handle *handle_table_find(uint64_t fh) {
         (void)pthread_mutex_lock(&lock);
-        const struct entry *entry = handles ? g_hash_table_lookup(handles, &fh) : NULL;
+        const struct handle_table_entry *entry = handles ? g_hash_table_lookup(handles, &fh) : NULL;
         struct handle *h = entry ? entry->handle : NULL;
         (void)pthread_mutex_unlock(&lock);
         return h;
 }
 
 uint64_t handle_table_add(struct handle *h, uint64_t fh) {
-        struct entry *entry = NEW(struct entry);
+        struct handle_table_entry *entry = NEW(struct handle_table_entry);
 
         (void)pthread_mutex_lock(&lock);
         if (!handles)
@@ -32,7 +32,7 @@ uint64_t handle_table_add(struct handle *h, uint64_t fh) {
         if (fh == 0)
                 fh = next_fh;
         next_fh = MAX_OF(next_fh, fh + 1);
-        *entry = (struct entry){.fh = fh, .handle = h};
+        *entry = (struct handle_table_entry){.fh = fh, .handle = h};
         bool added = g_hash_table_add(handles, entry);
         (void)pthread_mutex_unlock(&lock);
         PRE(added);

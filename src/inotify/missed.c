@@ -9,7 +9,7 @@
 #define AFTER_DOTS 2u /* the cookie of ".." */
 
 /* The change set of one operation. */
-struct step {
+struct missed_step {
         struct change items[STEP_ITEMS];
         size_t n;
 };
@@ -76,17 +76,18 @@ static struct change entry(struct missed *m, enum change_kind kind, uint64_t dir
                 .is_dir = is_directory(kind == CHANGE_ENTRY_DEL ? m->old : m->now, ino)};
 }
 
-static void push(struct step *s, struct change c) {
+static void push(struct missed_step *s, struct change c) {
         PRE(s->n < STEP_ITEMS);
         s->items[s->n++] = c;
 }
 
-static void add(struct missed *m, enum phase phase, const struct step *s) {
+static void add(struct missed *m, enum phase phase, const struct missed_step *s) {
         (void)g_array_append_vals(m->steps[phase], s, 1);
 }
 
 static void add_touch(struct missed *m, enum change_kind kind, uint64_t ino, bool is_dir) {
-        add(m, PHASE_REST, &(struct step){{{.kind = kind, .ino = ino, .is_dir = is_dir}}, 1});
+        add(m, PHASE_REST,
+            &(struct missed_step){{{.kind = kind, .ino = ino, .is_dir = is_dir}}, 1});
 }
 
 /* --- directories that moved */
@@ -134,7 +135,7 @@ static void add_move(struct missed *m, uint64_t ino) {
                 return;
         uint64_t holder = survives(m, to.parent) ? ino_at(m->old, to.parent, to.name) : 0;
         /* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): no item is in use */
-        struct step s = {0};
+        struct missed_step s = {0};
         if (is_directory(m->old, holder))
                 (void)vacate(m, 0, NULL, 0, holder, S_IFDIR);
         if (holder != 0 && holder != ino && !is_followed(m, holder))
@@ -188,7 +189,7 @@ static bool old_name(void *ctx, uint64_t cookie, const char *text, size_t len, u
         /* What replaces a name stands for its removal, too. */
         if (is_followed(m, now) || (now != 0 && !S_ISDIR(mode) && !is_directory(m->now, now)))
                 return true;
-        struct step s = {{entry(m, CHANGE_ENTRY_DEL, m->dir, name, ino)}, 1};
+        struct missed_step s = {{entry(m, CHANGE_ENTRY_DEL, m->dir, name, ino)}, 1};
         if (!survives(m, ino))
                 push(&s, (struct change){.kind = CHANGE_INODE_GONE, .ino = ino});
         add(m, S_ISDIR(mode) ? PHASE_RMDIR : PHASE_REMOVE, &s);
@@ -204,7 +205,7 @@ static bool new_name(void *ctx, uint64_t cookie, const char *text, size_t len, u
         (void)cookie;
         if (is_followed(m, ino) || (was == ino && survives(m, ino)))
                 return true;
-        struct step s = {{entry(m, CHANGE_ENTRY_ADD, m->dir, name, ino)}, 1};
+        struct missed_step s = {{entry(m, CHANGE_ENTRY_ADD, m->dir, name, ino)}, 1};
         push(&s, (struct change){.kind = CHANGE_INODE_NEW, .ino = ino});
         add(m, S_ISDIR(mode) && was == 0 ? PHASE_MKDIR : PHASE_REST, &s);
         if (S_ISREG(mode))
@@ -256,7 +257,7 @@ struct missed *missed_find(struct fuse_edge *edge, const struct tree *old, const
                              .lost_ino = lost_ino,
                              .seen = seen};
         for (size_t i = 0; i < PHASES; i++)
-                m->steps[i] = g_array_new(false, false, sizeof(struct step));
+                m->steps[i] = g_array_new(false, false, sizeof(struct missed_step));
         tree_each_inode(old, INO_ROOT, compare, m);
         m->seen = NULL;
         return m;
@@ -278,7 +279,7 @@ static void told(void *ctx, uint64_t seq) {
 }
 
 static struct change_set set_of(const struct missed *m, enum phase phase, guint i) {
-        struct step *s = &g_array_index(m->steps[phase], struct step, i);
+        struct missed_step *s = &g_array_index(m->steps[phase], struct missed_step, i);
         return (struct change_set){.items = s->items, .n = s->n};
 }
 

@@ -10,30 +10,31 @@
 #include <glib.h>
 #include <sys/sysmacros.h>
 
-struct identity {
+struct bind_identity {
         dev_t device;
         uint64_t ino;
         uint64_t mount_id; /* 0 before Linux 5.8 */
 };
 
 /* Without a mask, FUSE tells any user the device. */
-static errint_t identify(int directory, const char *path, unsigned mask, struct identity *ret) {
+static errint_t identify(int directory, const char *path, unsigned mask,
+                         struct bind_identity *ret) {
         const int flags =
                 AT_EMPTY_PATH | AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC;
         struct statx st;
 
         if (statx(directory, path, flags, mask, &st) < 0)
                 return -errno;
-        *ret = (struct identity){.device = makedev(st.stx_dev_major, st.stx_dev_minor),
-                                 .ino = st.stx_ino,
-                                 .mount_id = st.stx_mask & STATX_MNT_ID ? st.stx_mnt_id : 0};
+        *ret = (struct bind_identity){.device = makedev(st.stx_dev_major, st.stx_dev_minor),
+                                      .ino = st.stx_ino,
+                                      .mount_id = st.stx_mask & STATX_MNT_ID ? st.stx_mnt_id : 0};
         return 0;
 }
 
 bool binds_is_in_place(int parent, const char *name) {
         char link[32];
         g_autofree char *directory = g_file_read_link(fd_path(parent, link), NULL);
-        struct identity above = {0}, top = {0};
+        struct bind_identity above = {0}, top = {0};
         struct mount_entry mount;
 
         if (!directory || identify(parent, "", 0, &above) < 0)
@@ -49,7 +50,7 @@ bool binds_is_in_place(int parent, const char *name) {
 
 char *binds_translate(const char *mountpoint, const char *path) {
         g_autofree char *existing = g_strdup(path);
-        struct identity found = {0}, root = {0};
+        struct bind_identity found = {0}, root = {0};
         struct mount_entry mount;
 
         while (identify(AT_FDCWD, existing, STATX_MNT_ID, &found) < 0) {
@@ -73,7 +74,7 @@ char *binds_translate(const char *mountpoint, const char *path) {
 bool binds_hide_tree(const char *mountpoint) {
         cleanup_free char *resolved = NULL;
         char why[RESOLVE_WHY];
-        struct identity found = {0};
+        struct bind_identity found = {0};
         struct mount_entry mount;
         errint_t r = resolve_path(mountpoint, (struct resolve_options){0}, &resolved, why);
 

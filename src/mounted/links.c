@@ -7,7 +7,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-struct way {
+struct links_way {
         const char *mountpoint;
         GPtrArray *paths;
         bool foreign;
@@ -24,7 +24,7 @@ bool links_is_foreign(const char *link) {
         return st.st_uid != 0 && st.st_uid != geteuid();
 }
 
-static void pass(struct way *w, const char *path) {
+static void pass(struct links_way *w, const char *path) {
         const char *in_tree = resolve_below(w->mountpoint, path);
 
         if (!w->foreign && in_tree && txn_path_check(in_tree) == 0)
@@ -33,7 +33,7 @@ static void pass(struct way *w, const char *path) {
 
 /* A link outside the tree counts too, because it can lead back in. */
 static void pass_link(void *way, const char *link, const char *rest) {
-        struct way *w = way;
+        struct links_way *w = way;
 
         (void)rest;
         pass(w, link);
@@ -41,7 +41,8 @@ static void pass_link(void *way, const char *link, const char *rest) {
 }
 
 GPtrArray *links_way(const char *mountpoint, const char *path, bool *ret_foreign) {
-        struct way w = {.mountpoint = mountpoint, .paths = g_ptr_array_new_with_free_func(g_free)};
+        struct links_way w = {.mountpoint = mountpoint,
+                              .paths = g_ptr_array_new_with_free_func(g_free)};
         const struct resolve_options options = {
                 .missing = true, .on_symlink = pass_link, .ctx = &w};
         cleanup_free char *end = NULL;

@@ -161,7 +161,7 @@ struct choice {
         bool beginning;         /* of the cluster: the founder has promised nothing yet, so nobody has anything to forget */
         bool stale;             /* an absent node may have written after all of these */
         bool needs_treeless;    /* HOLD: only the votes of members without a tree would let it go on */
-        struct peers awaited;   /* which, where that is known */
+        struct election_peers awaited;   /* which, where that is known */
 };
 /* Whether member i belongs to a cluster that is still empty while another one here has data. */
 bool choose_yields(const struct member *members, size_t n, size_t i);
@@ -265,7 +265,7 @@ struct repl {
         uint64_t barrier_due, barrier_told;
 
         /* requests */
-        struct batch batch;
+        struct order_batch batch;
         struct request *first, *last;
         struct request *next_send, *next_apply; /* while active: the first one not wholly sent, and the first one not applied */
         size_t n_requests;

@@ -1,7 +1,7 @@
 /* chunk_set.c: see repo/chunk_set.h. */
 #include "repo/chunk_set.h"
 
-struct member {
+struct chunk_set_member {
         struct repo_id id; /* first, so that a member is its own key */
         size_t number;
 };
@@ -29,7 +29,8 @@ void chunk_set_free(struct chunk_set *s) {
 void chunk_set_add(struct chunk_set *s, const struct repo_id *id) {
         if (g_hash_table_contains(s->by_id, id))
                 return;
-        struct member *m = g_memdup2(&(struct member){*id, s->members->len}, sizeof(*m));
+        struct chunk_set_member *m =
+                g_memdup2(&(struct chunk_set_member){*id, s->members->len}, sizeof(*m));
         g_ptr_array_add(s->members, m);
         (void)g_hash_table_add(s->by_id, m);
 }
@@ -51,6 +52,6 @@ const struct repo_id *chunk_set_at(const struct chunk_set *s, size_t i) {
 }
 
 size_t chunk_set_find(const struct chunk_set *s, const struct repo_id *id) {
-        const struct member *m = g_hash_table_lookup(s->by_id, id);
+        const struct chunk_set_member *m = g_hash_table_lookup(s->by_id, id);
         return m ? m->number : SIZE_MAX;
 }

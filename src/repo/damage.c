@@ -3,7 +3,7 @@
 
 #include "base/compare.h"
 
-struct report {
+struct damage_report {
         struct chunks *chunks;
         GPtrArray *list;
         GHashTable *by_chunk;
@@ -18,7 +18,7 @@ static void damage_free(void *p) {
         free(d);
 }
 
-static struct damage *damage_of(struct report *r, const struct repo_id *id) {
+static struct damage *damage_of(struct damage_report *r, const struct repo_id *id) {
         struct damage *d = g_hash_table_lookup(r->by_chunk, id);
         if (d || !chunks_fault(r->chunks, id))
                 return d;
@@ -32,13 +32,13 @@ static struct damage *damage_of(struct report *r, const struct repo_id *id) {
 }
 
 static void add_path(void *ctx, const struct repo_id *id) {
-        struct report *r = ctx;
+        struct damage_report *r = ctx;
         struct damage *d = damage_of(r, id);
         if (d)
                 g_tree_insert(d->paths, snapshot_path_text(r->snapshot, r->path), NULL);
 }
 
-static bool add_backup(struct report *r, const struct index *x, struct backup *b) {
+static bool add_backup(struct damage_report *r, const struct index *x, struct backup *b) {
         bool affected = false;
         for (size_t i = 0; index_nth(x, i); i++) {
                 struct damage *d = damage_of(r, &index_nth(x, i)->id);
@@ -49,7 +49,7 @@ static bool add_backup(struct report *r, const struct index *x, struct backup *b
         return affected;
 }
 
-static errint_t look_at(struct report *r, struct backup *b) {
+static errint_t look_at(struct damage_report *r, struct backup *b) {
         CLEANUP(index_freep) struct index *x = NULL;
         CLEANUP(snapshot_freep) struct snapshot *s = NULL;
         errint_t error = backup_load(chunks_repo(r->chunks), b, &x);
@@ -68,7 +68,7 @@ static errint_t look_at(struct report *r, struct backup *b) {
 errint_t damage_report(struct chunks *c, GArray *backups, GPtrArray **ret) {
         g_autoptr(GPtrArray) list = g_ptr_array_new_with_free_func(damage_free);
         g_autoptr(GHashTable) by_chunk = g_hash_table_new(repo_id_hash, repo_id_equal);
-        struct report r = {.chunks = c, .list = list, .by_chunk = by_chunk};
+        struct damage_report r = {.chunks = c, .list = list, .by_chunk = by_chunk};
 
         for (guint i = 0; i < backups->len && chunks_faults(c) > 0; i++) {
                 errint_t error =

@@ -4,7 +4,7 @@
 #include "items.h"
 #include "repo/ranking.h"
 
-struct known {
+struct previous_inode {
         uint64_t ino, content_at, content_len;
         size_t item_at, item_len; /* in the index's entry */
 };
@@ -36,7 +36,7 @@ struct previous *previous_open(struct chunks *c, uint64_t tree) {
         p->index = steal_pointer(&x);
         p->cache = chunk_cache_new(c);
         p->loaded = SIZE_MAX;
-        p->known = g_array_new(FALSE, FALSE, sizeof(struct known));
+        p->known = g_array_new(FALSE, FALSE, sizeof(struct previous_inode));
         return p;
 }
 
@@ -81,7 +81,8 @@ static void load(struct previous *p, size_t entry) {
         for (size_t i = 0, at = 0; i < inodes->len; i++) {
                 const struct snapshot_inode *x = &g_array_index(inodes, struct snapshot_inode, i);
                 size_t end = (size_t)(x->ranges.p - all.data) + dec_left(&x->ranges);
-                struct known k = {x->image.attr.ino, x->content_at, x->content_len, at, end - at};
+                struct previous_inode k = {x->image.attr.ino, x->content_at, x->content_len, at,
+                                           end - at};
                 (void)g_array_append_vals(p->known, &k, 1);
                 at = end;
         }
@@ -89,7 +90,7 @@ static void load(struct previous *p, size_t entry) {
 
 static int compare_known(const void *key, const void *element) {
         uint64_t a = *(const uint64_t *)key;
-        uint64_t b = ((const struct known *)element)->ino;
+        uint64_t b = ((const struct previous_inode *)element)->ino;
         return a < b ? -1 : a > b;
 }
 
@@ -100,7 +101,7 @@ bool previous_find(struct previous *p, enum index_section section, uint64_t ino,
                 load(p, entry);
         if (p->known->len == 0)
                 return false;
-        const struct known *k =
+        const struct previous_inode *k =
                 bsearch(&ino, p->known->data, p->known->len, sizeof(*k), compare_known);
         if (!k)
                 return false;

@@ -21,8 +21,8 @@ struct slicer {
         GArray *packed; /* guint: the places in the list that wait for the pack's id */
 };
 
-struct plan {
-        struct step {
+struct slicer_plan {
+        struct slicer_step {
                 struct index_chunk slice; /* of new bytes: `start` is in the offered chunk */
                 size_t chunk_len;         /* 0: new bytes */
         } steps[SLICES_MAX];
@@ -81,8 +81,8 @@ static errint_t pack_add(struct slicer *s, guint i, const uint8_t *p) {
 /* --- one chunk --- */
 
 /* False: there are too many slices. */
-static bool plan_add(struct plan *plan, const struct step *step) {
-        struct step *last = plan->n > 0 ? &plan->steps[plan->n - 1] : NULL;
+static bool plan_add(struct slicer_plan *plan, const struct slicer_step *step) {
+        struct slicer_step *last = plan->n > 0 ? &plan->steps[plan->n - 1] : NULL;
         plan->saved += step->chunk_len > 0 ? step->slice.len : 0;
         if (last && last->chunk_len == step->chunk_len &&
             repo_id_equal(&last->slice.id, &step->slice.id) &&
@@ -96,9 +96,9 @@ static bool plan_add(struct plan *plan, const struct step *step) {
 }
 
 /* The step for the beginning of a run, which is at p + at. An item of inodes stays whole. */
-static struct step first_step(struct slicer *s, const struct slicer_run *run, const uint8_t *p,
-                              size_t at) {
-        struct step step = {.slice = {.is_slice = true, .start = at, .len = run->len}};
+static struct slicer_step first_step(struct slicer *s, const struct slicer_run *run,
+                                     const uint8_t *p, size_t at) {
+        struct slicer_step step = {.slice = {.is_slice = true, .start = at, .len = run->len}};
         struct previous_bytes old;
         if (s->section == SECTION_INODES) {
                 step.slice.first = run->ino;
@@ -117,12 +117,12 @@ static struct step first_step(struct slicer *s, const struct slicer_run *run, co
 }
 
 static bool make_plan(struct slicer *s, const uint8_t *p, size_t n, const GArray *runs,
-                      struct plan *plan) {
+                      struct slicer_plan *plan) {
         size_t at = 0;
         for (guint i = 0; i < runs->len; i++)
                 for (struct slicer_run run = g_array_index(runs, struct slicer_run, i);
                      run.len > 0;) {
-                        struct step step = first_step(s, &run, p, at);
+                        struct slicer_step step = first_step(s, &run, p, at);
                         if (!plan_add(plan, &step))
                                 return false;
                         at += step.slice.len;
@@ -133,7 +133,7 @@ static bool make_plan(struct slicer *s, const uint8_t *p, size_t n, const GArray
         return plan->saved >= SAVING_MIN && plan->saved >= n / 2;
 }
 
-static void note_usage(struct slicer *s, const struct step *step) {
+static void note_usage(struct slicer *s, const struct slicer_step *step) {
         struct usage *u = g_hash_table_lookup(s->usage, &step->slice.id);
         if (!u) {
                 u = NEW(struct usage);
@@ -146,14 +146,14 @@ static void note_usage(struct slicer *s, const struct step *step) {
 errint_t slicer_offer(struct slicer *s, const struct repo_id *id, const uint8_t *p, size_t n,
                       const GArray *runs, bool *ret_taken) {
         char path[CHUNK_PATH];
-        struct plan plan = {0};
+        struct slicer_plan plan = {0};
         /* If the file is there, putting the chunk costs nothing, or repairs it. */
         bool taken = n <= CHUNK_MAX - PACK_BYTES &&
                      repo_check_exists(chunks_repo(s->chunks), chunk_path(id, path)) == -ENOENT &&
                      make_plan(s, p, n, runs, &plan);
 
         for (size_t i = 0; taken && i < plan.n; i++) {
-                const struct step *step = &plan.steps[i];
+                const struct slicer_step *step = &plan.steps[i];
                 errint_t r = 0;
                 (void)g_array_append_vals(s->list, &step->slice, 1);
                 if (step->chunk_len > 0)

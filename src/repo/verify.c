@@ -7,7 +7,7 @@
 #define SAMPLE_SHARE  32u
 #define SAMPLE_ROUNDS 4u
 
-struct verification {
+struct repo_verification {
         struct chunks *chunks;
         const struct chunk_set *set;
         const struct verify_options *options;
@@ -22,7 +22,7 @@ struct verification {
 /* --- sorting --- */
 
 static errint_t note_inode(void *ctx, const struct repo_id *id, uint64_t ino) {
-        struct verification *v = ctx;
+        struct repo_verification *v = ctx;
         size_t i = chunk_set_find(v->set, id);
         if (i != SIZE_MAX) {
                 v->by_inode[i] = ino;
@@ -36,7 +36,7 @@ static unsigned bits_of(uint64_t value) {
 }
 
 /* The numbers come from the directories, so no inode is read before its turn. */
-static errint_t sort_by_inode(struct verification *v) {
+static errint_t sort_by_inode(struct repo_verification *v) {
         errint_t r = chunks_each(v->chunks, note_inode, v);
         v->bits = bits_of(v->n);
         unsigned needed = bits_of(v->largest_inode) + v->bits;
@@ -50,7 +50,7 @@ static errint_t sort_by_inode(struct verification *v) {
 /* --- reading --- */
 
 /* Up to `count` chunks that have not been read, from a place in one of the orders. */
-static errint_t read_run(struct verification *v, enum verify_order order, size_t from,
+static errint_t read_run(struct repo_verification *v, enum verify_order order, size_t from,
                          size_t count) {
         struct repo *repo = chunks_repo(v->chunks);
         for (size_t k = from; k < v->n && count > 0; k++) {
@@ -72,7 +72,7 @@ static errint_t read_run(struct verification *v, enum verify_order order, size_t
 }
 
 /* Times runs in both orders, spread over the repository. They take turns at being first. */
-static errint_t choose(struct verification *v, size_t run, enum verify_order *ret) {
+static errint_t choose(struct repo_verification *v, size_t run, enum verify_order *ret) {
         double ns[2] = {0};
         double bytes[2] = {1, 1};
         for (size_t i = 0; i < (size_t)2 * SAMPLE_ROUNDS; i++) {
@@ -102,12 +102,12 @@ errint_t verify_chunks(struct chunks *c, const struct chunk_set *set,
         bool sorts = result.order != VERIFY_INDEX;
         cleanup_free uint8_t *done = xcalloc(n / 8 + 1, 1);
         cleanup_free uint64_t *by_inode = sorts ? xcalloc(n, sizeof(uint64_t)) : NULL;
-        struct verification v = {.chunks = c,
-                                 .set = set,
-                                 .options = options,
-                                 .by_inode = by_inode,
-                                 .done = done,
-                                 .n = n};
+        struct repo_verification v = {.chunks = c,
+                                      .set = set,
+                                      .options = options,
+                                      .by_inode = by_inode,
+                                      .done = done,
+                                      .n = n};
         errint_t r = sorts ? sort_by_inode(&v) : 0;
         result.sort_bytes = sorts ? 2 * n * sizeof(uint64_t) : 0;
         if (r == 0 && result.order == VERIFY_AUTO)

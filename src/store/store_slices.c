@@ -2,14 +2,14 @@
  * then owns the bytes that are its content, like a packed one, so no checkpoint writes it again. */
 #include "store_private.h"
 
-struct cursor {
+struct slice_cursor {
         const struct oplog_extent *extent;
         uint32_t used; /* of that extent */
         size_t at;     /* in the payload */
 };
 
 /* The extents of the next `len` bytes, which is not 0. The caller frees them. */
-static struct oplog_extent *take(struct cursor *c, size_t len, uint32_t *ret_n) {
+static struct oplog_extent *take(struct slice_cursor *c, size_t len, uint32_t *ret_n) {
         struct oplog_extent *taken = NULL;
         uint32_t n = 0;
 
@@ -30,7 +30,7 @@ static struct oplog_extent *take(struct cursor *c, size_t len, uint32_t *ret_n) 
 }
 
 /* Replay needs these bytes until a checkpoint covers the record. */
-static void supersede_up_to(struct sqlite_store *s, struct cursor *c, size_t end) {
+static void supersede_up_to(struct sqlite_store *s, struct slice_cursor *c, size_t end) {
         uint32_t n = 0;
 
         if (end == c->at)
@@ -41,7 +41,7 @@ static void supersede_up_to(struct sqlite_store *s, struct cursor *c, size_t end
 
 void track_slices(struct sqlite_store *s, const struct store_record *r,
                   const struct oplog_record *placed) {
-        struct cursor c = {.extent = placed->extents};
+        struct slice_cursor c = {.extent = placed->extents};
 
         for (size_t i = 0; i < r->changes->n_steps; i++) {
                 const struct change_step *step = &r->changes->steps[i];

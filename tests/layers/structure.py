@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """structure.py SRC: the folders of cli, admin and the history include each other in one direction,
-and threads, child processes and /proc/PID are each handled in one place. Planted offences must be
-found."""
+threads, child processes and /proc/PID are each handled in one place, and no two files define the
+same struct tag. Planted offences must be found."""
 import posixpath
 import re
 import sys
@@ -59,6 +59,12 @@ PLANTED = [
     ('daemon/bin/x.c', 'int main(void) {}', 'child_init'),
 ]
 
+# Two files that define the same tag.
+PLANTED_TAGS = [
+    {'fs/x.c': 'struct search {\n};', 'cli/y.c': 'struct search {\n};'},
+    {'fs/x.h': 'struct x {\n        struct step {\n};', 'cli/y.c': 'static union step {\n} y;'},
+]
+
 
 def folder_of(sources: Sources, path: str) -> str:
     layer, *folders, name = path.split('/')
@@ -106,8 +112,12 @@ def wrong_subfolder_includes(sources: Sources, folder: str, path: str, code: str
             yield f'{posixpath.dirname(path)} may not include {header}'
 
 
+def without_comments(text: str) -> str:
+    return re.sub(r'("(?:\\.|[^"\\\n])*")|/\*.*?\*/', lambda m: m[1] or '', text, flags=re.S)
+
+
 def offences(sources: Sources, path: str, text: str) -> Iterator[str]:
-    code = re.sub(r'("(?:\\.|[^"\\\n])*")|/\*.*?\*/', lambda m: m[1] or '', text, flags=re.S)
+    code = without_comments(text)
     if path.split('/')[0] in ORDER:
         yield from wrong_includes(sources, path, code)
     for folder in SUBFOLDERS:
@@ -120,6 +130,14 @@ def offences(sources: Sources, path: str, text: str) -> Iterator[str]:
         yield 'a program must call child_init()'
 
 
+def repeated_tags(sources: Sources) -> Iterator[str]:
+    first: dict[str, str] = {}  # tag -> path
+    for path, text in sources.items():
+        for tag in re.findall(r'\b(?:struct|union)\s+(\w+)\s*\{', without_comments(text)):
+            if first.setdefault(tag, path) != path:
+                yield f"{path}: {first[tag]} also defines the tag {tag}; add the module's prefix"
+
+
 def main() -> int:
     src = Path(sys.argv[1])
     sources = {str(p.relative_to(src)): p.read_text('utf-8') for p in sorted(src.rglob('*.[ch]'))}
@@ -127,6 +145,9 @@ def main() -> int:
            for offence in offences(sources, path, text)]
     bad += [f'not found in {path}: {text}' for path, text, expected in PLANTED
             if not any(expected in offence for offence in offences(sources, path, text))]
+    exempt = (src.resolve().parent / 'tools/lint-exempt.txt').read_text('utf-8').splitlines()
+    bad += repeated_tags({p: text for p, text in sources.items() if f'src/{p}' not in exempt})
+    bad += [f'not found: {planted}' for planted in PLANTED_TAGS if not any(repeated_tags(planted))]
     for line in bad:
         print(line)
     return 1 if bad else 0

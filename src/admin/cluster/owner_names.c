@@ -15,14 +15,14 @@
 #define POLL_MS      20
 #define SLICE_INODES 4096u /* read under one hold of the tree's lock */
 
-struct scan {
+struct owner_scan {
         const struct tree *tree;
         json_t *owners;
         uint64_t next_ino;
         unsigned left; /* of this slice */
 };
 
-static void note(struct scan *s, char kind, uint32_t id, uint64_t ino, bool privileged) {
+static void note(struct owner_scan *s, char kind, uint32_t id, uint64_t ino, bool privileged) {
         char word[16];
         char path[LIMIT_PATH + 1];
 
@@ -36,7 +36,7 @@ static void note(struct scan *s, char kind, uint32_t id, uint64_t ino, bool priv
 }
 
 /* The mode has the ACL's mask in place of the group's bits. */
-static void note_acl(struct scan *s, const struct attr *a) {
+static void note_acl(struct owner_scan *s, const struct attr *a) {
         const uint8_t *acl = NULL;
         struct acl_entry entry;
         size_t len = 0;
@@ -54,7 +54,7 @@ static void note_acl(struct scan *s, const struct attr *a) {
 
 static bool visit(void *ctx, const struct tree_inode_state *inode) {
         const struct attr *a = &inode->attr;
-        struct scan *s = ctx;
+        struct owner_scan *s = ctx;
 
         if (a->uid != 0)
                 note(s, 'u', a->uid, a->ino, true);
@@ -66,7 +66,7 @@ static bool visit(void *ctx, const struct tree_inode_state *inode) {
 }
 
 char *owner_names_report(struct shared_state *shared) {
-        struct scan s = {.owners = json_object()};
+        struct owner_scan s = {.owners = json_object()};
 
         while (s.left == 0) {
                 s.left = SLICE_INODES;

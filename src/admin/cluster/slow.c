@@ -24,7 +24,7 @@ static const char *const symptoms[] = {[SLOW_DROPOUTS] = "dropouts",
                                        [SLOW_FLAPPING] = "flapping",
                                        [SLOW_HUNG] = "hung"};
 
-struct findings {
+struct slow_findings {
         struct repl_slow items[REPL_MEMBERS_MAX];
         size_t n;
 };
@@ -36,8 +36,8 @@ struct slow {
         _Atomic uint64_t disk_slow_until_ms;
         /* The main thread's: */
         uint64_t sampled_ms, found_ms,
-                began_ms;                  /* began: the present findings; 0: there are none */
-        struct findings logged, announced; /* in the daemon's log; in the cluster log */
+                began_ms;                       /* began: the present findings; 0: there are none */
+        struct slow_findings logged, announced; /* in the daemon's log; in the cluster log */
 };
 
 struct slow *slow_new(const struct cluster *cluster, struct nodekeys *nodekeys,
@@ -50,7 +50,7 @@ struct slow *slow_new(const struct cluster *cluster, struct nodekeys *nodekeys,
         return s;
 }
 
-static struct repl_slow *find(struct findings *list, uint32_t node) {
+static struct repl_slow *find(struct slow_findings *list, uint32_t node) {
         for (size_t i = 0; i < list->n; i++)
                 if (list->items[i].node == node)
                         return &list->items[i];
@@ -58,7 +58,7 @@ static struct repl_slow *find(struct findings *list, uint32_t node) {
 }
 
 /* Returns whether the list has learned something. */
-static bool merge(struct findings *list, struct repl_slow f) {
+static bool merge(struct slow_findings *list, struct repl_slow f) {
         struct repl_slow *known = find(list, f.node);
 
         if (!known && list->n == ARRAY_LEN(list->items))
@@ -75,7 +75,7 @@ static bool merge(struct findings *list, struct repl_slow f) {
         return news;
 }
 
-static void merge_published(struct slow *s, uint32_t from, struct findings *list) {
+static void merge_published(struct slow *s, uint32_t from, struct slow_findings *list) {
         g_autofree char *text = nodekeys_value(s->nodekeys, from, KEY);
         json_auto_t *entries = json_loads(text, 0, NULL);
         json_int_t node;
@@ -90,7 +90,7 @@ static void merge_published(struct slow *s, uint32_t from, struct findings *list
                                                        disk, (uint64_t)seconds * 1000, false});
 }
 
-static void publish(struct slow *s, const struct findings *own) {
+static void publish(struct slow *s, const struct slow_findings *own) {
         g_autofree char *old = nodekeys_value(s->nodekeys, nodekeys_self(s->nodekeys), KEY);
         json_auto_t *entries = json_array();
 
@@ -104,7 +104,7 @@ static void publish(struct slow *s, const struct findings *own) {
 }
 
 /* A node without a daemon holds up nobody, except by dropping out of the ring again. */
-static void drop_absent(struct findings *list, const struct repl_status *r) {
+static void drop_absent(struct slow_findings *list, const struct repl_status *r) {
         size_t n = 0;
 
         for (const struct repl_slow *f = list->items; f < list->items + list->n; f++) {
@@ -117,8 +117,8 @@ static void drop_absent(struct findings *list, const struct repl_status *r) {
         list->n = n;
 }
 
-static void collect(struct slow *s, const struct repl_status *r, struct findings *own,
-                    struct findings *all) {
+static void collect(struct slow *s, const struct repl_status *r, struct slow_findings *own,
+                    struct slow_findings *all) {
         struct repl_slow me = {.node = nodekeys_self(s->nodekeys), .disk = true};
 
         own->n = r->n_slow;
@@ -184,7 +184,7 @@ static const char *remedy(const struct repl_slow *f) {
 
 json_t *slow_status(struct slow *s) {
         struct engine_status status;
-        struct findings own, all;
+        struct slow_findings own, all;
         json_t *list = json_array();
 
         engine_status(s->cluster->engine, &status);
@@ -207,7 +207,7 @@ static void ignore(void *ctx, const struct op_result *result) {
         (void)result; /* the log of each daemon has the line too */
 }
 
-static void tell(struct slow *s, const struct repl_status *r, struct findings *all) {
+static void tell(struct slow *s, const struct repl_status *r, struct slow_findings *all) {
         const struct op_caller self = {.pid = (int32_t)getpid(), .program = "coteried"};
         uint32_t speaker = 0; /* the first healthy member writes to the cluster log */
 
@@ -243,7 +243,7 @@ static void sample_disk(struct slow *s, uint64_t now_ms) {
 int slow_tick(struct slow *s) {
         uint64_t now_ms = env_now_ms();
         struct engine_status status;
-        struct findings own, all;
+        struct slow_findings own, all;
 
         sample_disk(s, now_ms);
         engine_status(s->cluster->engine, &status);

@@ -167,7 +167,7 @@ struct op_caller caller_of(const struct ctl_call *c) {
 #define READERS_MAX     16u
 
 /* Shared by the caller and the thread that reads for it. */
-struct query {
+struct caller_query {
         int32_t pid;
         GAsyncQueue *answer;
 };
@@ -181,7 +181,7 @@ static bool is_shell_name(const char *name) {
 }
 
 static void *read_interpreter(void *arg) {
-        struct query *q = arg;
+        struct caller_query *q = arg;
         char path[48];
         char command[256] = "";
 
@@ -202,9 +202,9 @@ static void *read_interpreter(void *arg) {
  * the process, which can block for as long as the process likes, so a thread of its own does it. */
 static bool interpreter_is_shell(int32_t pid) {
         GAsyncQueue *answer = g_async_queue_new_full(g_free);
-        struct query *q = NEW(struct query);
+        struct caller_query *q = NEW(struct caller_query);
 
-        *q = (struct query){.pid = pid, .answer = g_async_queue_ref(answer)};
+        *q = (struct caller_query){.pid = pid, .answer = g_async_queue_ref(answer)};
         char *name = NULL;
         if (atomic_fetch_add(&readers, 1) < READERS_MAX &&
             thread_start("cmdline", read_interpreter, q, NULL) == 0) {

@@ -8,14 +8,14 @@
 
 #define KEPT_MS 1000u /* too short for an id to be used again */
 
-struct answer {
+struct process_answer {
         int32_t pid;
         struct fs_process process;
         uint64_t until_ms;
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct answer answers[251]; /* protected by lock */
+static struct process_answer answers[251]; /* protected by lock */
 
 static struct fs_process read_process(int32_t pid) {
         struct proc_status status = {.thread_group = pid};
@@ -30,15 +30,15 @@ bool process_has_threads(int32_t pid) {
 }
 
 struct fs_process process_of(int32_t pid) {
-        struct answer *slot = &answers[(uint32_t)pid % ARRAY_LEN(answers)];
+        struct process_answer *slot = &answers[(uint32_t)pid % ARRAY_LEN(answers)];
         uint64_t now_ms = env_now_ms();
 
         (void)pthread_mutex_lock(&lock);
-        struct answer a = *slot;
+        struct process_answer a = *slot;
         (void)pthread_mutex_unlock(&lock);
         if (a.pid == pid && now_ms < a.until_ms)
                 return a.process;
-        a = (struct answer){pid, read_process(pid), now_ms + KEPT_MS};
+        a = (struct process_answer){pid, read_process(pid), now_ms + KEPT_MS};
         (void)pthread_mutex_lock(&lock);
         *slot = a;
         (void)pthread_mutex_unlock(&lock);

@@ -38,7 +38,7 @@ struct eraser_request {
 };
 
 /* What is known about the last request. */
-struct outcome {
+struct eraser_outcome {
         struct eraser_request request;
         errint_t error;    /* of the last attempt to erase the store */
         uint64_t retry_ms; /* the pause after it */
@@ -53,7 +53,7 @@ struct eraser {
 
         pthread_mutex_t lock; /* guards what follows; taken after the state's lock */
         GArray *requests;     /* for the runner, oldest first */
-        struct outcome last;
+        struct eraser_outcome last;
         bool busy;                           /* the engine erases */
         char attempted[HISTORY_FORGET_TEXT]; /* for this request */
         bool settled;                        /* the published outcome is final */
@@ -64,7 +64,7 @@ static void remember(struct eraser *x, const struct eraser_request *q) {
         if (x->requests->len == REQUESTS_MAX)
                 g_array_remove_index(x->requests, 0);
         g_array_append_val(x->requests, *q);
-        x->last = (struct outcome){.request = *q};
+        x->last = (struct eraser_outcome){.request = *q};
         x->settled = false;
 }
 
@@ -126,7 +126,7 @@ static struct eraser_request follow_state(struct eraser *x) {
 
 static void on_erased(void *ctx, errint_t error) {
         struct eraser *x = ctx;
-        struct outcome *o = &x->last;
+        struct eraser_outcome *o = &x->last;
 
         HOLD(&x->lock);
         x->busy = false;
@@ -209,7 +209,7 @@ static void put_failure(json_t *status, const char *reason) {
 }
 
 /* The store is erased. Returns false while the runner is awaited. */
-static bool describe_runner(const struct outcome *o, enum runner runner, json_t *status) {
+static bool describe_runner(const struct eraser_outcome *o, enum runner runner, json_t *status) {
         if (!o->runner_answered && runner == RUNNER_LISTENS)
                 return false;
         put(status, "state", ERASURE_DONE);

@@ -105,14 +105,14 @@ void history_server_free(struct history_server *s) {
 
 /* --- forget */
 
-struct forgetting {
+struct forget_call {
         const struct cluster *cluster;
         struct shared_state *state;
         struct ctl_call *call;
 };
 
 static void forget_done(void *ctx, errint_t error) {
-        cleanup_free struct forgetting *f = ctx;
+        cleanup_free struct forget_call *f = ctx;
 
         if (error < 0)
                 cluster_fail_call(f->cluster, f->call, error, "");
@@ -133,7 +133,7 @@ static uint64_t seq_of_last_request(struct shared_state *state) {
 
 /* The request itself has made a checkpoint due, and that one is enough. */
 static void forget_flushed(void *ctx, const struct op_result *result) {
-        struct forgetting *f = ctx;
+        struct forget_call *f = ctx;
 
         if (result->error < 0)
                 forget_done(f, result->error);
@@ -144,7 +144,7 @@ static void forget_flushed(void *ctx, const struct op_result *result) {
 
 /* The barrier makes sure that no power cut brings the versions back on any member. */
 static void forget_applied(void *ctx, const struct op_result *result) {
-        struct forgetting *f = ctx;
+        struct forget_call *f = ctx;
 
         if (result->error < 0)
                 forget_done(f, result->error);
@@ -154,14 +154,14 @@ static void forget_applied(void *ctx, const struct op_result *result) {
 
 static void forget(const struct history_server *s, struct ctl_call *c) {
         char text[HISTORY_FORGET_TEXT];
-        struct forgetting *f = NEW(struct forgetting);
+        struct forget_call *f = NEW(struct forget_call);
         struct op op = {.kind = OP_SETTING,
                         .caller = caller_of(c),
                         .setting = {.name = {HISTORY_FORGET_NAME, strlen(HISTORY_FORGET_NAME)},
                                     .text = text,
                                     .len = sizeof(text) - 1}};
 
-        *f = (struct forgetting){s->cluster, s->sources.state, c};
+        *f = (struct forget_call){s->cluster, s->sources.state, c};
         history_forget_text(env_random64(env_system()), ctl_call_word(c, 1), text);
         env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
         engine_submit(s->cluster->engine, &op, forget_applied, f, NULL);

@@ -325,13 +325,13 @@ static json_t *last_json(const struct last_scrub *last) {
                          (json_int_t)last->result.lost_versions);
 }
 
-struct command {
+struct scrubber_command {
         struct scrubber *scrubber;
         struct ctl_call *call;
 };
 
 static void command_done(void *ctx) {
-        cleanup_free struct command *c = ctx;
+        cleanup_free struct scrubber_command *c = ctx;
 
         lock(c->scrubber);
         json_auto_t *last = last_json(&c->scrubber->last);
@@ -348,8 +348,8 @@ void scrubber_command(struct scrubber *s, struct ctl_call *c) {
                               "memory; `coterie check` verifies it");
                 return;
         }
-        struct command *command = NEW(struct command);
-        *command = (struct command){s, c};
+        struct scrubber_command *command = NEW(struct scrubber_command);
+        *command = (struct scrubber_command){s, c};
         scrubber_request(s, false, command_done, command);
 }
 

@@ -81,7 +81,7 @@ static char *show_copy(const struct adopt_node *n, const json_t *copy) {
 
 /* --- the child */
 
-struct trial {
+struct adopt_trial {
         const struct adopt_node *node;
         const json_t *copy;
         int result; /* a file for "changes", "problem", and the checks that failed */
@@ -137,7 +137,7 @@ static char *show_copy_to_all(const struct adopt_node *n, const json_t *copy) {
         return problem;
 }
 
-static char *try_out(const struct trial *t, json_t *result) {
+static char *try_out(const struct adopt_trial *t, json_t *result) {
         const struct adopt_node *n = t->node;
         const struct definition *d = n->draft.definition;
         const bool copies = json_array_size(t->copy) > 0;
@@ -167,7 +167,7 @@ static char *try_out(const struct trial *t, json_t *result) {
 }
 
 static int run_child(void *trial) {
-        const struct trial *t = trial;
+        const struct adopt_trial *t = trial;
         json_auto_t *result = json_pack("{s[]}", "changes");
 
         put_text(result, "problem", try_out(t, result));
@@ -209,7 +209,7 @@ static char *judge(const struct adopt_node *n, const json_t *result) {
 
 char *adopt_trial_run(const struct adopt_node *n, const json_t *copy, json_t *changes) {
         cleanup_fd int fd = memfd_create("trial", MFD_CLOEXEC);
-        struct trial t = {.node = n, .copy = copy, .result = fd};
+        struct adopt_trial t = {.node = n, .copy = copy, .result = fd};
         int status = 0;
 
         if (!n->is_shared && json_array_size(copy) == 0)

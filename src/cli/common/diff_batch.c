@@ -19,7 +19,7 @@
 
 constexpr size_t PAIRS_MAX = 1000;
 
-struct holder {
+struct diff_holder {
         const struct diff_pair *pairs;
         size_t n;
         unsigned side;
@@ -38,7 +38,7 @@ size_t diff_batch_max(void) {
 
 /* --- the two directories */
 
-static void fill(struct holder *h) {
+static void fill(struct diff_holder *h) {
         char self[48] = ""; /* "PID/task/TID", also if /proc is of another PID namespace */
 
         if (close_range(0, ~0U, CLOSE_RANGE_UNSHARE) < 0 ||
@@ -52,7 +52,7 @@ static void fill(struct holder *h) {
 }
 
 static void *holder_main(void *holder) {
-        struct holder *h = holder;
+        struct diff_holder *h = holder;
 
         fill(h);
         (void)pthread_barrier_wait(&h->meeting);
@@ -60,7 +60,7 @@ static void *holder_main(void *holder) {
         return nullptr;
 }
 
-static void holder_start(struct holder *h) {
+static void holder_start(struct diff_holder *h) {
         (void)pthread_barrier_init(&h->meeting, nullptr, 2);
         if (thread_start("diff-files", holder_main, h, &h->thread) == 0)
                 (void)pthread_barrier_wait(&h->meeting);
@@ -68,7 +68,7 @@ static void holder_start(struct holder *h) {
                 h->pairs = nullptr;
 }
 
-static void holder_end(struct holder *h) {
+static void holder_end(struct diff_holder *h) {
         if (h->pairs) {
                 (void)pthread_barrier_wait(&h->meeting);
                 (void)pthread_join(h->thread, nullptr);
@@ -86,7 +86,7 @@ static const char *next_line(const char *p, const char *end) {
 }
 
 /* Replaces the names of the files. A label could itself look like one, so this takes one pass. */
-static GString *with_labels(const char *line, const struct holder *sides,
+static GString *with_labels(const char *line, const struct diff_holder *sides,
                             const struct diff_pair *pair) {
         GString *text = g_string_new(nullptr);
 
@@ -103,7 +103,7 @@ static GString *with_labels(const char *line, const struct holder *sides,
         return text;
 }
 
-static void split_output(const char *p, const char *end, const struct holder *sides,
+static void split_output(const char *p, const char *end, const struct diff_holder *sides,
                          struct diff_pair *pairs) {
         while (p < end) {
                 const char *hunks = next_line(p, end);
@@ -128,7 +128,7 @@ static void split_output(const char *p, const char *end, const struct holder *si
         }
 }
 
-static void compare(const struct holder *sides, struct diff_pair *pairs) {
+static void compare(const struct diff_holder *sides, struct diff_pair *pairs) {
         cleanup_fd int output = memfd_create("diff", MFD_CLOEXEC);
         const struct child diff = {
                 .argv = CHILD_ARGV("diff", "-u", sides[0].directory, sides[1].directory),
@@ -145,8 +145,8 @@ static void compare(const struct holder *sides, struct diff_pair *pairs) {
 }
 
 void diff_batch_run(struct diff_pair *pairs, size_t n) {
-        struct holder sides[] = {{.pairs = pairs, .n = n, .side = 0},
-                                 {.pairs = pairs, .n = n, .side = 1}};
+        struct diff_holder sides[] = {{.pairs = pairs, .n = n, .side = 0},
+                                      {.pairs = pairs, .n = n, .side = 1}};
 
         holder_start(&sides[0]);
         holder_start(&sides[1]);

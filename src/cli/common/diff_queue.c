@@ -10,7 +10,7 @@ constexpr size_t FIRST_STEPS = 16;
 constexpr size_t GROWTH = 8;
 constexpr uint64_t BYTES_MAX = 8 * MIB; /* of the contents in one batch */
 
-struct batch {
+struct diff_queue_batch {
         FILE *stream; /* writes `text`, which is all output but that of the pairs */
         char *text;
         size_t len;
@@ -23,7 +23,7 @@ struct batch {
 static struct {
         struct cli *cli; /* NULL: nothing is held back */
         void (*before_message)(void);
-        struct batch *batch; /* NULL: empty */
+        struct diff_queue_batch *batch; /* NULL: empty */
         size_t steps_max;
         int exit;
 } queue;
@@ -39,10 +39,10 @@ static void pair_done(void *pair) {
                 g_string_free(p->text, true);
 }
 
-static struct batch *current_batch(void) {
+static struct diff_queue_batch *current_batch(void) {
         if (queue.batch)
                 return queue.batch;
-        struct batch *b = queue.batch = NEW(struct batch);
+        struct diff_queue_batch *b = queue.batch = NEW(struct diff_queue_batch);
         b->stream = open_memstream(&b->text, &b->len);
         POST(b->stream);
         b->pairs = g_array_new(false, false, sizeof(struct diff_pair));
@@ -61,7 +61,8 @@ static int print_pair(const struct diff_pair *p) {
 }
 
 static void print_batch(void) {
-        cleanup_free struct batch *b = steal_pointer(&queue.batch); /* a message calls this too */
+        cleanup_free struct diff_queue_batch *b =
+                steal_pointer(&queue.batch); /* a message calls this too */
         size_t at = 0;
 
         if (!b)
@@ -111,7 +112,7 @@ FILE *diff_queue_output(void) {
 }
 
 void diff_queue_step(void) {
-        struct batch *b = queue.batch;
+        struct diff_queue_batch *b = queue.batch;
 
         if (!b || (++b->steps < queue.steps_max && b->bytes < BYTES_MAX))
                 return;
@@ -123,7 +124,7 @@ int diff_queue_add(const struct cli *cli, const char *old_label, struct blob *ol
                    const char *new_label, struct blob *new) {
         if (!queue.cli)
                 return cli_unified_diff(cli, old_label, old, new_label, new);
-        struct batch *b = current_batch();
+        struct diff_queue_batch *b = current_batch();
         if (!unified_print_one_sided(b->stream, old_label, old, new_label, new)) {
                 const size_t offset = (size_t)ftell(b->stream);
                 const struct diff_pair pair = {.labels = {g_strdup(old_label), g_strdup(new_label)},

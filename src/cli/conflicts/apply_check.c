@@ -9,21 +9,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-struct survey {
+struct apply_survey {
         const struct run *run;
         struct exposure *exposure;
         GHashTable *directories; /* set of those that were added */
 };
 
 /* False: it cannot be applied either, and that will be reported. */
-static bool read_record(const struct survey *v, const struct stored_conflict *s,
+static bool read_record(const struct apply_survey *v, const struct stored_conflict *s,
                         struct discarded_item *ret) {
         return apply_read_wanted(v->run, s, ret) == 0;
 }
 
 /* Only an open record tells what a directory was like where the file was written. One that is
  * missing here comes back with the file. */
-static void add_directory(struct survey *v, const char *path) {
+static void add_directory(struct apply_survey *v, const char *path) {
         CLEANUP(conflict_item_done) struct discarded_item item = {0};
         const struct stored_conflict *s = apply_directory_record(v->run->dir, path);
         struct txn_node node = {.mode = S_IFDIR | S_IRWXU, .uid = geteuid()};
@@ -37,7 +37,7 @@ static void add_directory(struct survey *v, const char *path) {
                 exposure_add(v->exposure, (struct exposure_change){.path = path, .node = node});
 }
 
-static void add_record(struct survey *v, const struct stored_conflict *s) {
+static void add_record(struct apply_survey *v, const struct stored_conflict *s) {
         CLEANUP(conflict_item_done) struct discarded_item item = {0}, now = {0};
         const char *path = s->record.item.path;
 
@@ -69,7 +69,7 @@ int apply_check(const struct run *run, const GPtrArray *records) {
         struct read_only *mounts = read_only_new(target->cli, target->root, NULL);
         g_autoptr(GHashTable) directories =
                 g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-        struct survey v = {run, exposure, directories};
+        struct apply_survey v = {run, exposure, directories};
 
         for (guint i = 0; i < records->len; i++) {
                 const struct stored_conflict *s = records->pdata[i];

@@ -14,14 +14,14 @@
 #include <sys/stat.h>
 
 /* The change of one path. A record's steps go into one transaction; a move has several. */
-struct step {
+struct apply_step {
         struct stored_conflict *record; /* that it fulfills, or NULL */
         struct txn_entry entry;         /* which owns its path, xattrs and content */
         bool is_first;                  /* of its record's */
 };
 
 static void step_clear(void *step) {
-        struct txn_entry *e = &((struct step *)step)->entry;
+        struct txn_entry *e = &((struct apply_step *)step)->entry;
 
         g_free((void *)(uintptr_t)e->path);
         g_free((void *)(uintptr_t)e->node.xattrs);
@@ -29,7 +29,7 @@ static void step_clear(void *step) {
 }
 
 static GArray *steps_new(void) {
-        GArray *steps = g_array_new(FALSE, FALSE, sizeof(struct step));
+        GArray *steps = g_array_new(FALSE, FALSE, sizeof(struct apply_step));
 
         g_array_set_clear_func(steps, step_clear);
         return steps;
@@ -55,7 +55,7 @@ static unsigned what_to_set(const struct discarded_item *x, const struct discard
 }
 
 /* Keeps the version that the step replaces. */
-static errint_t add_step(struct run *run, struct step step, const struct discarded_item *x,
+static errint_t add_step(struct run *run, struct apply_step step, const struct discarded_item *x,
                          const struct discarded_item *old, GArray *steps) {
         const bool exists = old->kind == DISCARDED_ENTRY;
         struct txn_entry *e = &step.entry;
@@ -87,7 +87,8 @@ static errint_t add_displaced(struct run *run, const char *path, GArray *steps) 
         if (r < 0 || old.kind != DISCARDED_ENTRY)
                 return r;
         r = policy_check_replaceable(run, removal, &old);
-        return r < 0 ? r : add_step(run, (struct step){.record = removal}, &nothing, &old, steps);
+        return r < 0 ? r
+                     : add_step(run, (struct apply_step){.record = removal}, &nothing, &old, steps);
 }
 
 /* Frees the unique name at `holder`. The daemon refuses if a directory there keeps an entry. */
@@ -111,7 +112,8 @@ static errint_t add_record(struct run *run, struct stored_conflict *s,
                            GArray *steps) {
         const char *holder = unique_names_holder(run->unique, s);
         const guint before = steps->len;
-        errint_t r = add_step(run, (struct step){.record = s, .is_first = true}, x, old, steps);
+        errint_t r =
+                add_step(run, (struct apply_step){.record = s, .is_first = true}, x, old, steps);
 
         if (r == 0 && holder)
                 r = add_holder(run, holder, steps);
@@ -127,7 +129,7 @@ static gint entries_by_path(gconstpointer a, gconstpointer b) {
                             (*(struct txn_entry *const *)b)->path);
 }
 
-static errint_t build(struct step *steps, guint n, struct txn_builder *b) {
+static errint_t build(struct apply_step *steps, guint n, struct txn_builder *b) {
         g_autoptr(GPtrArray) entries = g_ptr_array_sized_new(n);
         errint_t r = 0;
 
@@ -139,7 +141,7 @@ static errint_t build(struct step *steps, guint n, struct txn_builder *b) {
         return r;
 }
 
-static void mark_done(struct run *run, const struct step *steps, guint n) {
+static void mark_done(struct run *run, const struct apply_step *steps, guint n) {
         for (guint i = 0; i < n; i++) {
                 if (!steps[i].record)
                         continue;
@@ -180,13 +182,13 @@ errint_t txn_put(struct run *run, struct stored_conflict *s, const struct discar
         if (exit != 0)
                 return exit == CTL_CONDITION ? -EEXIST : -ECANCELED;
         /* The caller accounts for the record itself. */
-        mark_done(run, &g_array_index(steps, struct step, 1), steps->len - 1);
+        mark_done(run, &g_array_index(steps, struct apply_step, 1), steps->len - 1);
         return 0;
 }
 
 /* --- many records */
 
-static bool attempt(struct run *run, struct step *steps, guint n) {
+static bool attempt(struct run *run, struct apply_step *steps, guint n) {
         CLEANUP(txn_builder_done) struct txn_builder builder;
 
         txn_builder_init(&builder);
@@ -195,7 +197,7 @@ static bool attempt(struct run *run, struct step *steps, guint n) {
 }
 
 /* Where a record begins near the middle; 0 if the steps are those of one record. */
-static guint find_middle(const struct step *steps, guint n) {
+static guint find_middle(const struct apply_step *steps, guint n) {
         for (guint i = n / 2; i > 0; i--)
                 if (steps[i].is_first)
                         return i;
@@ -205,7 +207,7 @@ static guint find_middle(const struct step *steps, guint n) {
         return 0;
 }
 
-static void submit_in_parts(struct run *run, struct step *steps, guint n) {
+static void submit_in_parts(struct run *run, struct apply_step *steps, guint n) {
         if (n == 0 || interrupted())
                 return;
         if (attempt(run, steps, n)) {
@@ -244,7 +246,7 @@ static uint64_t queue(struct run *run, struct stored_conflict *s, GArray *steps)
         }
         if (!same)
                 return blob_size(x.content);
-        reduce_to_times(&g_array_index(steps, struct step, first).entry);
+        reduce_to_times(&g_array_index(steps, struct apply_step, first).entry);
         return 0;
 }
 

@@ -16,11 +16,11 @@ struct later {
         struct session history;
         bool has_span;
         struct history_span span;
-        GHashTable *comparisons; /* position as text -> struct comparison */
+        GHashTable *comparisons; /* position as text -> struct later_comparison */
 };
 
 /* What the history has after one position. */
-struct comparison {
+struct later_comparison {
         GTree *changes; /* NULL: the history does not reach back to it */
         struct session session;
         bool complete; /* no versions are missing whose paths are unknown */
@@ -39,7 +39,7 @@ static struct session history_session(const struct cli *cli) {
 }
 
 static void comparison_free(void *p) {
-        struct comparison *c = p;
+        struct later_comparison *c = p;
 
         g_clear_pointer(&c->changes, g_tree_unref);
         session_done(&c->session);
@@ -116,15 +116,15 @@ static const struct history_gap *repeated_takeover(const struct later *l,
         return NULL;
 }
 
-static const struct comparison *compare_with(struct later *l, struct position since) {
+static const struct later_comparison *compare_with(struct later *l, struct position since) {
         const struct history_gap *takeover = takeover_at(l, since);
         char text[POSITION_TEXT];
 
         position_text(takeover ? takeover->to.pos : since, text);
-        struct comparison *c = g_hash_table_lookup(l->comparisons, text);
+        struct later_comparison *c = g_hash_table_lookup(l->comparisons, text);
         if (c)
                 return c;
-        c = NEW(struct comparison);
+        c = NEW(struct later_comparison);
         c->session = history_session(l->target->cli);
         g_hash_table_insert(l->comparisons, g_strdup(text), c);
         if (!l->has_span || session_compare(&c->session, text, "", &c->changes) != 0)
@@ -145,7 +145,7 @@ static enum later_change after_position(struct later *l, const char *path, struc
         /* Settings have no versions, and a comparison may list its top without any. */
         if (path[0] != '/' || !path[1])
                 return lineage == SINCE_UNCHANGED ? LATER_NONE : LATER_UNKNOWN;
-        const struct comparison *c = compare_with(l, unseen ? unseen->to.pos : since);
+        const struct later_comparison *c = compare_with(l, unseen ? unseen->to.pos : since);
         const bool recorded = c->changes && !unseen &&
                               !history_excludes(c->session.exclude, path) &&
                               !session_excluded_since(&c->session, path);
@@ -335,6 +335,6 @@ static enum later_change of_folded(struct later *l, const struct folded_path *p)
         return worst != LATER_NONE && folded_is_in_tree(l, p) ? LATER_NONE : worst;
 }
 
-enum later_change later_of_row(struct later *l, const struct row *row) {
+enum later_change later_of_row(struct later *l, const struct conflict_row *row) {
         return row->folded ? of_folded(l, row->folded) : of_stored(l, row->stored);
 }

@@ -28,4 +28,4 @@ struct hash128 later_state(const struct discarded_item *x);
  * *ret_seen is the state that the answer is about, for conflict_item_done; zeros if unreadable. */
 struct later_look later_look(struct later *l, const struct stored_conflict *s,
                              struct discarded_item *ret_seen);
-enum later_change later_of_row(struct later *l, const struct row *row);
+enum later_change later_of_row(struct later *l, const struct conflict_row *row);

@@ -102,7 +102,7 @@ static char *state_text(const struct discarded_item *x) {
         return g_string_free(s, false);
 }
 
-static char *what_text(const struct row *row) {
+static char *what_text(const struct conflict_row *row) {
         const struct conflict_record *r = row->record;
         if (r->incomplete && !r->sources)
                 return g_strdup("unreadable changes (incomplete)");
@@ -123,7 +123,7 @@ static char *what_text(const struct row *row) {
         return g_string_free(s, false);
 }
 
-static char *marked_text(const struct row *row) {
+static char *marked_text(const struct conflict_row *row) {
         static const char *const marks[] = {[LATER_UNKNOWN] = " (may have changed since)",
                                             [LATER_CHANGED] = " (changed since)"};
         g_autofree char *what = what_text(row);
@@ -137,11 +137,11 @@ static const char *later_text(enum later_change later) {
         return later == LATER_UNKNOWN ? "unknown" : "";
 }
 
-static const char *old_name(const struct row *row) {
+static const char *old_name(const struct conflict_row *row) {
         return row->folded ? row->folded->renamed_from : NULL;
 }
 
-static char *paths_text(const struct row *row) {
+static char *paths_text(const struct conflict_row *row) {
         if (!row->record->item.path[0])
                 return g_strdup("(without a name)");
         cleanup_free char *path = quoted(row->record->item.path);
@@ -157,7 +157,7 @@ static json_t *json_text(const char *text) {
         return j ? j : json_string(q);
 }
 
-static json_t *row_json(const struct row *row) {
+static json_t *row_json(const struct conflict_row *row) {
         const struct discarded_item *x = &row->record->item;
         g_autofree char *what = what_text(row);
         char saved[UTC_TEXT];
@@ -202,7 +202,7 @@ void print_list(const struct cli *cli, const GPtrArray *rows) {
         struct table *t = table_new(5);
         table_row(t, (const char *const[]){"ID", "KEPT", "NODE", "PATH", "STATE"});
         for (size_t i = 0; i < rows->len; i++) {
-                const struct row *row = rows->pdata[i];
+                const struct conflict_row *row = rows->pdata[i];
                 g_autofree char *paths = paths_text(row), *what = marked_text(row);
                 const uint32_t id = row->record->item.node;
                 const char *node = id != 0 ? node_listed(cli, id) : "-";
@@ -229,7 +229,7 @@ static void print_xattrs(const char *label, const struct discarded_item *x) {
         }
 }
 
-void print_row(const struct cli *cli, const struct row *row) {
+void print_row(const struct cli *cli, const struct conflict_row *row) {
         const struct discarded_item *x = &row->record->item;
         g_autofree char *paths = paths_text(row), *what = marked_text(row);
         cleanup_free char *link =

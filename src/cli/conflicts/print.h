@@ -24,7 +24,7 @@
 enum later_change { LATER_NONE, LATER_UNKNOWN, LATER_CHANGED };
 
 /* One line of the listing: a version 2 record, or the version 1 records of one path. */
-struct row {
+struct conflict_row {
         const struct conflict_record *record;
         char id[CONFLICT_ID_SIZE];
         struct stored_conflict *stored; /* version 2 */
@@ -42,7 +42,7 @@ void print_unreadable(const struct cli *cli, const struct conflict_dir *dir, con
                       errint_t error);
 
 void print_list(const struct cli *cli, const GPtrArray *rows);
-void print_row(const struct cli *cli, const struct row *row);
+void print_row(const struct cli *cli, const struct conflict_row *row);
 void print_content(const struct discarded_item *item);
 /* What changes from `now` to the record, which has its content. Returns the exit code. */
 int print_diff(const struct cli *cli, const struct discarded_item *now,

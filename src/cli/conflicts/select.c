@@ -9,7 +9,7 @@ GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *foldings) {
         GPtrArray *rows = g_ptr_array_new_with_free_func(free);
 
         for (size_t i = 0; i < dir->records->len; i++) {
-                struct row *row = NEW(struct row);
+                struct conflict_row *row = NEW(struct conflict_row);
                 row->stored = dir->records->pdata[i];
                 row->record = &row->stored->record;
                 (void)conflict_id(row->record, row->id); /* returns the buffer */
@@ -18,7 +18,7 @@ GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *foldings) {
         for (size_t i = 0; foldings && i < foldings->len; i++) {
                 const struct folding *l = foldings->pdata[i];
                 for (size_t j = 0; j < l->listed->len; j++) {
-                        struct row *row = NEW(struct row);
+                        struct conflict_row *row = NEW(struct conflict_row);
                         row->folded = l->listed->pdata[j];
                         row->record = &row->folded->summary;
                         (void)snprintf(row->id, sizeof(row->id), "%s", row->folded->id);
@@ -39,12 +39,12 @@ static const char *find_id(const char *ids, const char *word) {
 }
 
 /* Returns false if the word abbreviates several ids. */
-static bool select_id(const GPtrArray *rows, const struct selection *s, const char *word,
+static bool select_id(const GPtrArray *rows, const struct conflict_selection *s, const char *word,
                       GPtrArray *found) {
         g_autofree char *first = NULL;
 
         for (size_t i = 0; i < rows->len; i++) {
-                struct row *row = rows->pdata[i];
+                struct conflict_row *row = rows->pdata[i];
                 const char *id =
                         s->implied || row->folded ? find_id(row->record->sources, word) : NULL;
                 if (!id && !(id = find_id(row->id, word)))
@@ -58,17 +58,17 @@ static bool select_id(const GPtrArray *rows, const struct selection *s, const ch
         return true;
 }
 
-static bool covers(const struct selection *s, const char *wanted, const char *path) {
+static bool covers(const struct conflict_selection *s, const char *wanted, const char *path) {
         return path && (strcmp(path, wanted) == 0 || (s->subtrees && path_is_below(path, wanted)));
 }
 
 /* NULL means every path. Returns whether any row matched. */
-static bool select_path(const GPtrArray *rows, const struct selection *s, const char *path,
+static bool select_path(const GPtrArray *rows, const struct conflict_selection *s, const char *path,
                         GPtrArray *found) {
         const char *previous = NULL;
 
         for (size_t i = 0; i < rows->len; i++) {
-                struct row *row = rows->pdata[i];
+                struct conflict_row *row = rows->pdata[i];
                 const char *own = row->record->item.path;
                 if ((row->record->status != CONFLICT_OPEN) != s->kept ||
                     (path && !covers(s, path, own) &&
@@ -84,7 +84,7 @@ static bool select_path(const GPtrArray *rows, const struct selection *s, const 
 
 struct select_path_search {
         const GPtrArray *rows;
-        const struct selection *selection;
+        const struct conflict_selection *selection;
         GPtrArray *found;
 };
 
@@ -95,14 +95,14 @@ static bool take_path(void *search, const char *path) {
 }
 
 /* A setting or a path as the list prints it, or any other form of a path. */
-static bool select_name(const GPtrArray *rows, const struct selection *s, const char *word,
+static bool select_name(const GPtrArray *rows, const struct conflict_selection *s, const char *word,
                         GPtrArray *found) {
         return select_path(rows, s, word, found) ||
                tree_path_find(s->mount, word, take_path,
                               &(struct select_path_search){rows, s, found});
 }
 
-int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s,
+int rows_select(const struct cli *cli, const GPtrArray *rows, const struct conflict_selection *s,
                 GPtrArray *found) {
         if (s->n == 0)
                 (void)select_path(rows, s, NULL, found); /* none is fine */

@@ -3,7 +3,7 @@
 
 #include "print.h"
 
-struct selection {
+struct conflict_selection {
         char **words; /* ids and paths; none: every record */
         size_t n;
         const char *mount; /* a path may begin with it */
@@ -17,5 +17,5 @@ struct selection {
 /* All rows, pointing into the arguments. `foldings` may be NULL. */
 GPtrArray *rows_new(const struct conflict_dir *dir, const GPtrArray *foldings);
 /* Appends the selected rows to `found`. Prints the error and returns the exit code. */
-int rows_select(const struct cli *cli, const GPtrArray *rows, const struct selection *s,
+int rows_select(const struct cli *cli, const GPtrArray *rows, const struct conflict_selection *s,
                 GPtrArray *found);

@@ -9,7 +9,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-struct known {
+struct present_rights {
         struct acl_file rights;
         const uint8_t *default_acl;
         size_t default_len;
@@ -17,7 +17,7 @@ struct known {
 
 struct present {
         int top;
-        GHashTable *paths; /* path -> struct known */
+        GHashTable *paths; /* path -> struct present_rights */
         GPtrArray *acls;   /* owns their bytes */
         GArray *above;     /* NULL until it is needed */
         char *open_path;   /* the directory that was opened last */
@@ -111,7 +111,7 @@ static errint_t read_acl(struct present *p, int dir, const char *name, const cha
         return 0;
 }
 
-static errint_t read_inode(struct present *p, int dir, const char *name, struct known *k) {
+static errint_t read_inode(struct present *p, int dir, const char *name, struct present_rights *k) {
         struct stat st;
 
         if (dir < 0)
@@ -127,8 +127,8 @@ static errint_t read_inode(struct present *p, int dir, const char *name, struct 
         return read_acl(p, dir, name, ACL_DEFAULT, &k->default_acl, &k->default_len);
 }
 
-static const struct known *look_up(struct present *p, const char *path) {
-        struct known *k = g_hash_table_lookup(p->paths, path);
+static const struct present_rights *look_up(struct present *p, const char *path) {
+        struct present_rights *k = g_hash_table_lookup(p->paths, path);
 
         if (k)
                 return k;
@@ -136,14 +136,14 @@ static const struct known *look_up(struct present *p, const char *path) {
         const char *name = ".";
         if (path[1])
                 name = strrchr(path, '/') + 1;
-        k = g_new0(struct known, 1);
+        k = g_new0(struct present_rights, 1);
         note_error(p, path, read_inode(p, open_directory(p, parent), name, k));
         g_hash_table_insert(p->paths, g_strdup(path), k);
         return k;
 }
 
 void present_learn(struct present *p, const char *path, struct acl_file rights) {
-        const struct known k = {.rights = rights};
+        const struct present_rights k = {.rights = rights};
 
         PRE(!S_ISDIR(rights.mode));
         g_hash_table_replace(p->paths, g_strdup(path), g_memdup2(&k, sizeof(k)));
@@ -155,7 +155,7 @@ struct acl_file present_rights(struct present *p, const char *path) {
 
 const uint8_t *present_default_acl(struct present *p, const char *path, size_t *ret_len) {
         g_autofree char *at = g_strdup(path);
-        const struct known *k = NULL;
+        const struct present_rights *k = NULL;
 
         do {
                 char *parent = g_path_get_dirname(at);
@@ -185,7 +185,7 @@ const GArray *present_above(struct present *p) {
         cleanup_fd int fd = inode_open(p->top, ".", O_PATH, INODE_ANY);
         while (fstat(fd, &here) == 0 && fstatat(fd, "..", &up, 0) == 0) {
                 const bool same_device = up.st_dev == here.st_dev;
-                struct known k = {0};
+                struct present_rights k = {0};
                 if ((same_device && up.st_ino == here.st_ino) || (!same_device && in_tree) ||
                     read_inode(p, fd, "..", &k) < 0)
                         break;

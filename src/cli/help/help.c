@@ -4,7 +4,7 @@
 #include "base/wrap.h"
 #include "common/pager.h"
 
-struct row {
+struct help_row {
         char *head, *text;
 };
 
@@ -16,10 +16,10 @@ static void print_wrapped(FILE *f, const char *head, const char *text) {
 }
 
 static void add_option(GArray *rows, const struct cli_option *o, int indent) {
-        struct row row = {g_strdup_printf("%*s%s%s%s", indent, "", o->alias ?: "",
-                                          o->alias ? ", " : "", o->spec),
-                          o->fallback ? g_strdup_printf("%s (%s)", o->help, o->fallback)
-                                      : g_strdup(o->help)};
+        struct help_row row = {g_strdup_printf("%*s%s%s%s", indent, "", o->alias ?: "",
+                                               o->alias ? ", " : "", o->spec),
+                               o->fallback ? g_strdup_printf("%s (%s)", o->help, o->fallback)
+                                           : g_strdup(o->help)};
 
         g_array_append_val(rows, row);
 }
@@ -30,8 +30,8 @@ static void add_subcommands(GArray *rows, const struct cli_command *c, const cha
         FOR_SUBCOMMANDS (s, c) {
                 g_autofree char *name = g_strconcat(prefix, s->name, " ", NULL);
                 if (s->summary && s->run) {
-                        struct row row = {g_strchomp(g_strconcat(name, s->operands, NULL)),
-                                          g_strdup(s->summary)};
+                        struct help_row row = {g_strchomp(g_strconcat(name, s->operands, NULL)),
+                                               g_strdup(s->summary)};
                         g_array_append_val(rows, row);
                 }
                 FOR_OPTIONS (o, s)
@@ -42,7 +42,7 @@ static void add_subcommands(GArray *rows, const struct cli_command *c, const cha
 
 /* The options and subcommands, if there are any. */
 static void print_table(FILE *f, const struct arguments *a, const char *title) {
-        g_autoptr(GArray) rows = g_array_new(FALSE, FALSE, sizeof(struct row));
+        g_autoptr(GArray) rows = g_array_new(FALSE, FALSE, sizeof(struct help_row));
         g_autoptr(GPtrArray) options = g_ptr_array_new();
         size_t width = 0;
 
@@ -53,12 +53,12 @@ static void print_table(FILE *f, const struct arguments *a, const char *title) {
         if (rows->len > 0)
                 (void)fprintf(f, "\n%s", title);
         for (size_t i = 0; i < rows->len; i++) {
-                const char *head = g_array_index(rows, struct row, i).head;
+                const char *head = g_array_index(rows, struct help_row, i).head;
                 width = MAX_OF(width, wrap_columns(head, strlen(head)));
         }
         for (size_t i = 0; i < rows->len; i++) {
-                g_autofree char *head = g_array_index(rows, struct row, i).head;
-                g_autofree char *text = g_array_index(rows, struct row, i).text;
+                g_autofree char *head = g_array_index(rows, struct help_row, i).head;
+                g_autofree char *text = g_array_index(rows, struct help_row, i).text;
                 g_autofree char *padded = g_strdup_printf(
                         "%s%*s", head, (int)(width + 2 - wrap_columns(head, strlen(head))), "");
                 print_wrapped(f, padded, text);

@@ -54,7 +54,7 @@ static char *rule_without_unique(void) {
         return g_strjoinv("\n", lines);
 }
 
-static errint_t create(struct builder *b, struct row *r) {
+static errint_t create(struct builder *b, struct pmxcfs_row *r) {
         struct op op = {.kind = OP_CREATE,
                         .origin.node = r->writer,
                         .time.sec = r->mtime,
@@ -105,7 +105,7 @@ static void build(struct builder *b, GPtrArray *rows, bool with_rule) {
         if (b->problems->count > 0)
                 return;
         for (unsigned i = 0; i < rows->len; i++) {
-                const struct row *r = rows->pdata[i];
+                const struct pmxcfs_row *r = rows->pdata[i];
                 if (r->is_dir)
                         set_times(b, r->ino, (struct timestamp){.sec = r->mtime});
         }

@@ -31,7 +31,7 @@ static const char *const virtual_names[] = {".clusterlog", ".debug",      ".memb
                                             ".version",    ".vmlist",     "local",    "lxc",
                                             "openvz",      "qemu-server", NULL};
 
-struct exporter {
+struct pmxcfs_exporter {
         const struct tree *tree;
         bool reset_modes;
         struct problems problems;
@@ -44,7 +44,7 @@ struct exporter {
 };
 
 static bool read_directory(void *ctx, const struct tree_inode_state *in) {
-        struct exporter *x = ctx;
+        struct pmxcfs_exporter *x = ctx;
 
         x->dir = in->attr.ino;
         if (S_ISDIR(in->attr.mode))
@@ -53,14 +53,15 @@ static bool read_directory(void *ctx, const struct tree_inode_state *in) {
 }
 
 /* Calls fn for every entry of every directory, with x->dir set. */
-static void each_entry(struct exporter *x, tree_entry_fn fn) {
+static void each_entry(struct pmxcfs_exporter *x, tree_entry_fn fn) {
         x->visit = fn;
         tree_each_inode(x->tree, INO_ROOT, read_directory, x);
 }
 
 /* --- what pmxcfs cannot hold */
 
-static void add_problem(struct exporter *x, const char *name, size_t len, const char *problem) {
+static void add_problem(struct pmxcfs_exporter *x, const char *name, size_t len,
+                        const char *problem) {
         char dir[LIMIT_PATH] = "...";
 
         (void)tree_path(x->tree, x->dir, dir, sizeof(dir)); /* too long: the dots stay */
@@ -71,7 +72,7 @@ static void add_problem(struct exporter *x, const char *name, size_t len, const 
 
 static bool check_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                         uint32_t mode) {
-        struct exporter *x = ctx;
+        struct pmxcfs_exporter *x = ctx;
         g_autofree char *text = g_strndup(name, len);
         struct attr a = {0};
 
@@ -88,7 +89,7 @@ static bool check_entry(void *ctx, uint64_t cookie, const char *name, size_t len
 }
 
 static void add_violation(void *ctx, const char *path, const char *problem, bool fixable) {
-        struct exporter *x = ctx;
+        struct pmxcfs_exporter *x = ctx;
 
         if (fixable && x->reset_modes)
                 return;
@@ -96,7 +97,7 @@ static void add_violation(void *ctx, const char *path, const char *problem, bool
         problem_add(&x->problems, path, strlen(path), "%s", problem);
 }
 
-static int check(const struct cli *cli, struct exporter *x) {
+static int check(const struct cli *cli, struct pmxcfs_exporter *x) {
         each_entry(x, check_entry);
         if (x->summary.bytes > PMXCFS_BYTES_MAX)
                 problem_add(&x->problems, "/", 1, "holds more than 128 MiB");
@@ -127,7 +128,7 @@ struct fields {
         struct blob *content;
 };
 
-static bool insert(struct exporter *x, const struct fields *f) {
+static bool insert(struct pmxcfs_exporter *x, const struct fields *f) {
         const int64_t numbers[] = {
                 (int64_t)f->inode, (int64_t)f->parent, (int64_t)f->version,
                 f->writer,         f->mtime,           f->is_dir ? ROW_DIRECTORY : ROW_FILE};
@@ -148,7 +149,7 @@ static bool insert(struct exporter *x, const struct fields *f) {
 
 static bool insert_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                          uint32_t mode) {
-        struct exporter *x = ctx;
+        struct pmxcfs_exporter *x = ctx;
         struct tree_inode_state in = {0};
         struct rule_lock lock = {0};
 
@@ -166,7 +167,7 @@ static bool insert_entry(void *ctx, uint64_t cookie, const char *name, size_t le
 }
 
 /* The bytes of the database, for sqlite3_free; NULL: out of memory. */
-static uint8_t *make_database(struct exporter *x, sqlite3_int64 *ret_size) {
+static uint8_t *make_database(struct pmxcfs_exporter *x, sqlite3_int64 *ret_size) {
         CLEANUP(sql_closep) sqlite3 *db = NULL;
         CLEANUP(sql_finalizep) sqlite3_stmt *statement = NULL;
         struct tree_usage usage;
@@ -185,7 +186,7 @@ static uint8_t *make_database(struct exporter *x, sqlite3_int64 *ret_size) {
         return x->error == SQLITE_OK ? sqlite3_serialize(db, "main", ret_size, 0) : NULL;
 }
 
-static int export_tree(const struct cli *cli, struct exporter *x, const char *file) {
+static int export_tree(const struct cli *cli, struct pmxcfs_exporter *x, const char *file) {
         sqlite3_int64 size = 0;
         CLEANUP(output_done) struct io_file f = {0};
         int exit = check(cli, x);
@@ -223,8 +224,8 @@ static int check_absent(const struct cli *cli, const char *file) {
 }
 
 static int cli_export(struct cli *cli) {
-        struct exporter x = {.problems.out = stderr,
-                             .reset_modes = arg_given(&cli->args, "--reset-modes")};
+        struct pmxcfs_exporter x = {.problems.out = stderr,
+                                    .reset_modes = arg_given(&cli->args, "--reset-modes")};
         const char *file = cli->args.words[0], *from = arg_text(&cli->args, "--from");
         struct state state;
 

@@ -93,7 +93,7 @@ static int cli_import(struct cli *cli) {
         if (confirm_log(cli, file, &source) != 0)
                 return CTL_FAILED;
         for (unsigned i = 0; i < source.rows->len; i++) {
-                const struct row *r = source.rows->pdata[i];
+                const struct pmxcfs_row *r = source.rows->pdata[i];
                 summary_add(&summary, r->is_dir, g_bytes_get_size(r->data));
         }
         import_source_done(&source);

@@ -19,14 +19,14 @@ enum {
 };
 
 static void row_free(void *p) {
-        struct row *r = p;
+        struct pmxcfs_row *r = p;
 
         g_bytes_unref(r->name);
         g_bytes_unref(r->data);
         free(r);
 }
 
-struct op_name row_name(const struct row *r) {
+struct op_name row_name(const struct pmxcfs_row *r) {
         struct op_name name = {0};
         const char *text = g_bytes_get_data(r->name, &name.len);
 
@@ -34,19 +34,20 @@ struct op_name row_name(const struct row *r) {
         return name;
 }
 
-static bool name_is(const struct row *r, const char *text) {
+static bool name_is(const struct pmxcfs_row *r, const char *text) {
         struct op_name name = row_name(r);
 
         return name.len == strlen(text) && memcmp(name.text, text, name.len) == 0;
 }
 
 /* A row that is not connected to the root has only its name to show. */
-void row_problem(struct problems *problems, const struct row *r, const char *problem) {
+void row_problem(struct problems *problems, const struct pmxcfs_row *r, const char *problem) {
         g_autoptr(GString) path = g_string_new("");
 
         if (!r->reached)
                 g_string_append_len(path, row_name(r).text, (gssize)row_name(r).len);
-        for (const struct row *at = r; at && r->reached && path->len < LIMIT_PATH; at = at->up) {
+        for (const struct pmxcfs_row *at = r; at && r->reached && path->len < LIMIT_PATH;
+             at = at->up) {
                 g_string_prepend_len(path, row_name(at).text, (gssize)row_name(at).len);
                 g_string_prepend_c(path, '/');
         }
@@ -72,19 +73,19 @@ static GBytes *column_bytes(sqlite3_stmt *s, int column) {
 }
 
 static void read_row(sqlite3_stmt *s, struct problems *problems, GPtrArray *rows) {
-        struct row *r = NEW(struct row);
+        struct pmxcfs_row *r = NEW(struct pmxcfs_row);
         bool has_numbers = true;
 
         for (int column = COLUMN_INODE; column <= COLUMN_TYPE; column++)
                 has_numbers &= sqlite3_column_type(s, column) == SQLITE_INTEGER;
         int64_t type = sqlite3_column_int64(s, COLUMN_TYPE);
-        *r = (struct row){.inode = sqlite3_column_int64(s, COLUMN_INODE),
-                          .parent = sqlite3_column_int64(s, COLUMN_PARENT),
-                          .writer = (uint32_t)sqlite3_column_int64(s, COLUMN_WRITER),
-                          .mtime = (uint32_t)sqlite3_column_int64(s, COLUMN_MTIME),
-                          .is_dir = type == ROW_DIRECTORY,
-                          .name = column_bytes(s, COLUMN_NAME),
-                          .data = column_bytes(s, COLUMN_DATA)};
+        *r = (struct pmxcfs_row){.inode = sqlite3_column_int64(s, COLUMN_INODE),
+                                 .parent = sqlite3_column_int64(s, COLUMN_PARENT),
+                                 .writer = (uint32_t)sqlite3_column_int64(s, COLUMN_WRITER),
+                                 .mtime = (uint32_t)sqlite3_column_int64(s, COLUMN_MTIME),
+                                 .is_dir = type == ROW_DIRECTORY,
+                                 .name = column_bytes(s, COLUMN_NAME),
+                                 .data = column_bytes(s, COLUMN_DATA)};
         if (!has_numbers)
                 row_problem(problems, r, "has a non-numeric value in a numeric column");
         else if (type != ROW_DIRECTORY && type != ROW_FILE)
@@ -149,7 +150,8 @@ static errint_t read_table(sqlite3 *db, struct problems *problems, GPtrArray *ro
 /* --- connecting */
 
 static int by_parent_and_name(const void *a, const void *b) {
-        const struct row *x = *(struct row *const *)a, *y = *(struct row *const *)b;
+        const struct pmxcfs_row *x = *(struct pmxcfs_row *const *)a,
+                                *y = *(struct pmxcfs_row *const *)b;
 
         if (x->parent != y->parent)
                 return x->parent < y->parent ? -1 : 1;
@@ -162,13 +164,13 @@ static void reach(GPtrArray *rows, int64_t parent, GPtrArray *order) {
 
         while (low < high) {
                 unsigned middle = low + (high - low) / 2;
-                if (((struct row *)rows->pdata[middle])->parent < parent)
+                if (((struct pmxcfs_row *)rows->pdata[middle])->parent < parent)
                         low = middle + 1;
                 else
                         high = middle;
         }
         for (; low < rows->len; low++) {
-                struct row *r = rows->pdata[low];
+                struct pmxcfs_row *r = rows->pdata[low];
                 if (r->parent != parent || r->reached)
                         return;
                 r->reached = true;
@@ -176,7 +178,7 @@ static void reach(GPtrArray *rows, int64_t parent, GPtrArray *order) {
         }
 }
 
-static const char *name_problem(const struct row *r) {
+static const char *name_problem(const struct pmxcfs_row *r) {
         struct op_name name = row_name(r);
 
         if (name.len > LIMIT_NAME)
@@ -187,7 +189,7 @@ static const char *name_problem(const struct row *r) {
 }
 
 static const char *row_fault(GPtrArray *rows, unsigned i) {
-        const struct row *r = rows->pdata[i];
+        const struct pmxcfs_row *r = rows->pdata[i];
 
         if (r->parent != 0 && !r->up)
                 return "is orphaned: its parent does not exist";
@@ -205,14 +207,14 @@ static void find_parents(GPtrArray *rows, struct problems *problems) {
         g_autoptr(GHashTable) by_inode = g_hash_table_new(g_int64_hash, g_int64_equal);
 
         for (unsigned i = 0; i < rows->len; i++) {
-                struct row *r = rows->pdata[i];
+                struct pmxcfs_row *r = rows->pdata[i];
                 if (g_hash_table_contains(by_inode, &r->inode))
                         row_problem(problems, r, "is a duplicate: another row has the same inode");
                 else
                         (void)g_hash_table_insert(by_inode, &r->inode, r);
         }
         for (unsigned i = 0; i < rows->len; i++) {
-                struct row *r = rows->pdata[i];
+                struct pmxcfs_row *r = rows->pdata[i];
                 r->up = g_hash_table_lookup(by_inode, &r->parent);
         }
 }
@@ -229,7 +231,7 @@ errint_t rows_read(sqlite3 *db, struct problems *problems, GPtrArray **ret,
         find_parents(rows, problems);
         reach(rows, 0, order);
         for (unsigned i = 0; i < order->len; i++) {
-                const struct row *r = order->pdata[i];
+                const struct pmxcfs_row *r = order->pdata[i];
                 if (r->is_dir)
                         reach(rows, r->inode, order);
         }

@@ -21,22 +21,22 @@
 
 enum { ROW_DIRECTORY = 4, ROW_FILE = 8 };
 
-struct row {
+struct pmxcfs_row {
         int64_t inode, parent;
         uint32_t writer, mtime;
         bool is_dir;
         GBytes *name, *data;
-        struct row *up; /* NULL: in the root */
+        struct pmxcfs_row *up; /* NULL: in the root */
         bool reached;
         uint64_t ino; /* for whoever builds a tree */
 };
 
-/* Gives an array of struct row in which directories come before their entries. Faulty rows are
- * reported as problems, and the array must not be used then. -EBADMSG, with the cause in
+/* Gives an array of struct pmxcfs_row in which directories come before their entries. Faulty rows
+ * are reported as problems, and the array must not be used then. -EBADMSG, with the cause in
  * ret_fault: the table cannot be read at all. */
 errint_t rows_read(sqlite3 *db, struct problems *problems, GPtrArray **ret,
                    char ret_fault[SQL_FAULT_MAX]);
 /* The change counter; 0 if the table has none. */
 uint64_t rows_version(sqlite3 *db);
-struct op_name row_name(const struct row *r);
-void row_problem(struct problems *problems, const struct row *r, const char *problem);
+struct op_name row_name(const struct pmxcfs_row *r);
+void row_problem(struct problems *problems, const struct pmxcfs_row *r, const char *problem);

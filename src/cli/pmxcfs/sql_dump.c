@@ -9,7 +9,7 @@
 
 #define VALUE_MAX (17 * 1024 * 1024) /* bytes; pmxcfs stores at most 1 MiB in a row */
 
-struct load {
+struct sql_dump_load {
         bool committed, rolled_back, denied;
         bool of_coterie; /* it has created the table `inodes` */
         bool running;    /* the statement has been accepted; further ones are SQLite's own */
@@ -38,7 +38,7 @@ static bool is_allowed(int action, const char *first, const char *second) {
 
 static int authorize(void *ctx, int action, const char *first, const char *second,
                      const char *database, const char *trigger) {
-        struct load *l = ctx;
+        struct sql_dump_load *l = ctx;
 
         (void)database, (void)trigger;
         if (action == SQLITE_PRAGMA && (g_ascii_strcasecmp(first, "foreign_keys") == 0 ||
@@ -85,7 +85,7 @@ static void unistr(sqlite3_context *context, int argc, sqlite3_value **argv) {
         sqlite3_result_text(context, out->str, (int)out->len, SQLITE_TRANSIENT);
 }
 
-static int open_confined(struct load *l, sqlite3 **db) {
+static int open_confined(struct sql_dump_load *l, sqlite3 **db) {
         int r = sqlite3_open(":memory:", db);
 
         if (r != SQLITE_OK)
@@ -118,8 +118,8 @@ static errint_t fail_at(const char *text, const char *at, const char *cause, con
         return -EBADMSG;
 }
 
-static errint_t fail_statement(sqlite3 *db, const struct load *l, const char *text, const char *at,
-                               char fault[SQL_FAULT_MAX]) {
+static errint_t fail_statement(sqlite3 *db, const struct sql_dump_load *l, const char *text,
+                               const char *at, char fault[SQL_FAULT_MAX]) {
         if (l->denied)
                 return fail_at(text, at,
                                "this statement does not belong in a dump, and was not run", NULL,
@@ -136,7 +136,7 @@ static errint_t fail_statement(sqlite3 *db, const struct load *l, const char *te
 }
 
 errint_t sql_dump_load(const char *text, size_t len, sqlite3 **ret, char ret_fault[SQL_FAULT_MAX]) {
-        struct load l = {0};
+        struct sql_dump_load l = {0};
         CLEANUP(sql_closep) sqlite3 *db = NULL;
         const char *at = text;
 

@@ -72,14 +72,14 @@ int repo_command_list(struct repo_session *s) {
 
 /* --- diff --- */
 
-struct changes {
+struct backup_changes {
         json_t *json; /* NULL: print them */
         uint64_t counts[DIFF_KINDS];
 };
 
 static void add_change(void *ctx, enum diff_change change, const char *path, bool is_directory) {
         static const char *const words[] = {"added", "removed", "type", "content", "metadata"};
-        struct changes *c = ctx;
+        struct backup_changes *c = ctx;
         c->counts[change]++;
         if (c->json) {
                 (void)json_array_append_new(
@@ -135,7 +135,7 @@ int repo_command_diff(struct repo_session *s) {
                 json_decref(result);
                 return exit;
         }
-        struct changes c = {.json = s->cli->json ? json_array() : NULL};
+        struct backup_changes c = {.json = s->cli->json ? json_array() : NULL};
         snapshot_diff(old, new, add_change, &c);
         if (c.json)
                 (void)json_object_set_new(result, "changes", c.json);

@@ -238,15 +238,15 @@ static int submit_plan(struct rollback *r) {
 
 /* The revert is published first, so that nobody can take its result for an ordinary change. */
 static int submit(struct rollback *r, const struct failure *failure) {
-        struct revert *revert = &r->reporter->report->revert;
+        struct report_revert *revert = &r->reporter->report->revert;
 
-        *revert = (struct revert){.present = true, .paths = failure->paths};
+        *revert = (struct report_revert){.present = true, .paths = failure->paths};
         REPORT_SET(revert->change, failure->change);
         const int exit = reporter_publish(r->reporter)
                                  ? submit_plan(r)
                                  : cli_fail(r->view->cli, CTL_FAILED, "coteried does not answer");
         if (exit != 0) {
-                *revert = (struct revert){0};
+                *revert = (struct report_revert){0};
                 return exit;
         }
         const struct paths_digests after =

@@ -18,7 +18,7 @@
 #define LOOK_MS    500
 #define LOCK_TRIES 6 /* for the processes of a killed runner to end */
 
-struct run {
+struct service_run {
         const struct cli *cli;
         GPtrArray *definitions;
         pid_t *runners; /* per definition; 0: not running */
@@ -26,14 +26,14 @@ struct run {
         struct erasure erasure;
 };
 
-static json_t *ask(const struct run *r, const char *command, const char *first,
+static json_t *ask(const struct service_run *r, const char *command, const char *first,
                    const char *second) {
         return cli_ask_quietly(r->cli, r->cli->timeout_ms, second ? 3 : 2,
                                (const char *const[]){command, first, second});
 }
 
 /* A runner is meant to be started before the daemon, too. Returns this node's status values. */
-static json_t *await_daemon(const struct run *r) {
+static json_t *await_daemon(const struct service_run *r) {
         for (bool told = false; !interrupted(); told = true) {
                 json_t *self = ask(r, "node", "get", "self");
                 if (self)
@@ -46,7 +46,7 @@ static json_t *await_daemon(const struct run *r) {
         return NULL;
 }
 
-static int lock(struct run *r) {
+static int lock(struct service_run *r) {
         g_autofree char *path = g_build_filename(r->cli->run_dir, RUNNER_LOCK, NULL);
 
         r->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
@@ -59,7 +59,7 @@ static int lock(struct run *r) {
                         "it is already running on this node; restart coterie-service.service");
 }
 
-static void report_problems(const struct run *r) {
+static void report_problems(const struct service_run *r) {
         json_auto_t *history = ask(r, "get", "history", NULL);
         const bool off = history && cli_number(json_array_get(history, 0), "value") == 0;
 
@@ -80,7 +80,7 @@ static void report_problems(const struct run *r) {
         }
 }
 
-struct service {
+struct run_service {
         struct cli cli;
         const struct definition *definition;
 };
@@ -95,7 +95,7 @@ static void stop_if_orphaned(int number) {
 }
 
 static int run_service(void *service) {
-        struct service *s = service;
+        struct run_service *s = service;
         g_autofree char *label = g_strconcat("service ", s->definition->name, NULL);
 
         (void)signal(SIGCONT, stop_if_orphaned);
@@ -105,7 +105,7 @@ static int run_service(void *service) {
         return 0;
 }
 
-static void supervise(struct run *r) {
+static void supervise(struct service_run *r) {
         const guint n = r->definitions->len;
 
         supervisor = getpid();
@@ -117,7 +117,7 @@ static void supervise(struct run *r) {
                                 r->runners[i] = 0;
                         } else if (!r->runners[i] && definition_name_is_valid(d->name)) {
                                 const struct child c = {.run = run_service,
-                                                        .ctx = &(struct service){*r->cli, d},
+                                                        .ctx = &(struct run_service){*r->cli, d},
                                                         .death_signal = SIGCONT};
                                 (void)child_start(&c, &r->runners[i]); /* else in the next round */
                         }
@@ -134,7 +134,7 @@ static void supervise(struct run *r) {
 
 int service_run(struct cli *cli) {
         g_autoptr(GPtrArray) definitions = definitions_load();
-        struct run r = {
+        struct service_run r = {
                 .cli = cli,
                 .definitions = definitions,
                 .lock = -1,

@@ -13,7 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
-struct proposal {
+struct check_proposal {
         char *mountpoint;
         const struct txn_entry *entries;
         size_t n;
@@ -21,7 +21,7 @@ struct proposal {
 };
 
 static bool enter_preview(void *proposal) {
-        const struct proposal *p = proposal;
+        const struct check_proposal *p = proposal;
         g_autofree char *problem = preview_enter(p->mountpoint, p->entries, p->n);
         g_autoptr(GTree) files = NULL;
 
@@ -34,7 +34,7 @@ static bool enter_preview(void *proposal) {
 }
 
 /* A path outside this tree may belong to another instance, so that is no problem here. */
-static bool touches(const struct proposal *p, const struct definition *d) {
+static bool touches(const struct check_proposal *p, const struct definition *d) {
         json_auto_t *paths = NULL;
 
         g_free(paths_resolve(d, p->mountpoint, &paths));
@@ -44,7 +44,7 @@ static bool touches(const struct proposal *p, const struct definition *d) {
         return false;
 }
 
-static int check(const struct cli *cli, struct proposal *p, const struct definition *d) {
+static int check(const struct cli *cli, struct check_proposal *p, const struct definition *d) {
         struct command_result result;
         g_autofree char *output = NULL;
 
@@ -93,7 +93,7 @@ int check_services(const struct cli *cli, const struct txn_entry *entries, size_
                 return exit;
         if (!tree_mount_open(mountpoint, &resolved, &root))
                 return cli_fail(cli, CTL_FAILED, "the daemon's tree is not mounted here");
-        struct proposal p = {.mountpoint = resolved, .entries = entries, .n = n};
+        struct check_proposal p = {.mountpoint = resolved, .entries = entries, .n = n};
         for (guint i = 0; exit == 0 && i < definitions->len; i++)
                 exit = check(cli, &p, definitions->pdata[i]);
         return exit;

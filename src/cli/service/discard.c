@@ -12,14 +12,14 @@
 
 #define HEALTH_MS 1000UL /* before each try; a reload may return before it takes effect */
 
-struct load {
+struct discard_load {
         const struct definition *definition;
         const char *step; /* the last one */
         struct command_result result;
         bool reloaded; /* `reload` was started */
 };
 
-static bool run(struct load *l, const char *step, const char *command) {
+static bool run(struct discard_load *l, const char *step, const char *command) {
         if (!command)
                 return true;
         l->step = step;
@@ -28,7 +28,7 @@ static bool run(struct load *l, const char *step, const char *command) {
         return l->result.end == COMMAND_SUCCEEDED;
 }
 
-static bool reload(struct load *l) {
+static bool reload(struct discard_load *l) {
         const struct definition *d = l->definition;
 
         if (d->standby && run(l, "standby", d->standby))
@@ -47,14 +47,15 @@ static bool reload(struct load *l) {
 }
 
 /* Runs the steps again that `failed` has reached. */
-static bool passes_now(const struct load *failed) {
-        struct load l = {.definition = failed->definition};
+static bool passes_now(const struct discard_load *failed) {
+        struct discard_load l = {.definition = failed->definition};
 
         return run(&l, "check", l.definition->check) &&
                (strcmp(failed->step, "check") == 0 || reload(&l));
 }
 
-static void print_failure(const struct cli *cli, const struct load *l, const char *consequence) {
+static void print_failure(const struct cli *cli, const struct discard_load *l,
+                          const char *consequence) {
         g_auto(GStrv) lines = g_strsplit(l->result.output, "\n", -1);
 
         (void)cli_fail(cli, 0, "%s: without the local changes, %s %s; %s", l->definition->name,
@@ -74,7 +75,7 @@ static int change_files(const struct selection *s, bool back) {
 }
 
 static int discard(const struct selection *s) {
-        struct load l = {.definition = s->definition};
+        struct discard_load l = {.definition = s->definition};
 
         interrupt_catch(); /* the turn must not stay open */
         if (change_files(s, false) != 0)

@@ -384,7 +384,7 @@ static bool observe(struct wait *w) {
 
 /* A revert has no `change` if it comes from a report that had no room for it. */
 static bool is_new(struct wait *w, const struct service_revert *now) {
-        const struct revert *revert = &now->revert;
+        const struct report_revert *revert = &now->revert;
 
         for (guint i = 0; w->reverts && i < w->reverts->len; i++) {
                 const struct service_revert *old =

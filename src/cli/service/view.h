@@ -54,7 +54,7 @@ struct report_codec view_codec(struct view *v);
 
 struct service_revert {
         char service[SERVICE_NAME_MAX + 1];
-        struct revert revert;
+        struct report_revert revert;
         bool stands;
 };
 /* The reverts that the runners of all services report. Asks the daemon; NULL if that fails. */

@@ -14,14 +14,14 @@
 
 #define ENTRY_BYTES 128u /* in the table, at most, besides path and xattrs */
 
-struct batch {
+struct txn_batch {
         const struct txn_entry *entries;
         size_t n;
 };
 
 struct batches {
         const struct cli *cli;
-        GArray *all; /* struct batch */
+        GArray *all; /* struct txn_batch */
         guint applied;
 };
 
@@ -70,7 +70,7 @@ static guint add_batches(const struct cli *cli, GArray *batches, const GArray *l
         for (size_t left = list->len; left > 0;) {
                 size_t n = fitting(cli, entries, left, from_last);
                 left -= n;
-                struct batch b = {from_last ? entries + left : entries, n};
+                struct txn_batch b = {from_last ? entries + left : entries, n};
                 g_array_append_val(batches, b);
                 entries += from_last ? 0 : n;
         }
@@ -79,7 +79,7 @@ static guint add_batches(const struct cli *cli, GArray *batches, const GArray *l
 
 /* See submit_txn_if_room. */
 static int submit(struct batches *all, guint index, bool *ret_no_room) {
-        const struct batch *batch = &g_array_index(all->all, struct batch, index);
+        const struct txn_batch *batch = &g_array_index(all->all, struct txn_batch, index);
         CLEANUP(txn_builder_done) struct txn_builder b;
 
         txn_builder_init(&b);
@@ -115,7 +115,7 @@ int batches_submit(const struct cli *cli, const GArray *entries, GHashTable *gon
         g_autoptr(GArray) puts = g_array_new(false, false, sizeof(struct txn_entry));
         g_autoptr(GArray) removals = g_array_new(false, false, sizeof(struct txn_entry));
         g_autoptr(GArray) times = g_array_new(false, false, sizeof(struct txn_entry));
-        g_autoptr(GArray) all = g_array_new(false, false, sizeof(struct batch));
+        g_autoptr(GArray) all = g_array_new(false, false, sizeof(struct txn_batch));
         struct batches b = {.cli = cli, .all = all};
 
         for (size_t i = 0; i < entries->len; i++) {

@@ -54,20 +54,20 @@ static uint32_t forced_owner(struct rule_shaper *rules, const char *path) {
 }
 
 /* The mount and the rules of the daemon that the command speaks to. */
-struct grants {
+struct delegated_grants {
         const char *mountpoint;
         struct rule_shaper *rules;
 };
 
 /* For a resolved path, also in a bind mount; NULL outside the tree. */
-static char *path_in_tree(const struct grants *g, const char *whole) {
+static char *path_in_tree(const struct delegated_grants *g, const char *whole) {
         g_autofree char *translated = binds_translate(g->mountpoint, whole);
 
         return g_strdup(resolve_below(g->mountpoint, translated));
 }
 
 /* What does not exist yet counts as the nearest directory above it does. */
-static bool belongs_to(const struct grants *g, const char *whole, uint32_t uid) {
+static bool belongs_to(const struct delegated_grants *g, const char *whole, uint32_t uid) {
         g_autofree char *path = path_in_tree(g, whole), *existing = g_strdup(whole);
         struct stat st;
 
@@ -83,7 +83,8 @@ static bool belongs_to(const struct grants *g, const char *whole, uint32_t uid) 
 }
 
 /* The rules tell whose a link is. The link itself may have been moved away since it was read. */
-static const char *find_link_outwards(const struct grants *g, char *const *links, const char *end) {
+static const char *find_link_outwards(const struct delegated_grants *g, char *const *links,
+                                      const char *end) {
         for (char *const *link = links; *link; link++) {
                 g_autofree char *directory = g_path_get_dirname(*link);
                 g_autofree char *path = path_in_tree(g, directory);
@@ -136,7 +137,8 @@ static struct cli_problem try_links(const struct cli *cli, char *const *links, c
         p = submit_try_rules(cli, rules);
         if (p.exit != 0)
                 return p;
-        const char *link = find_link_outwards(&(struct grants){mountpoint, rules}, links, end);
+        const char *link =
+                find_link_outwards(&(struct delegated_grants){mountpoint, rules}, links, end);
         if (!link)
                 return p;
         cleanup_free char *shown_link = cli_shown(link), *shown_end = cli_shown(end);

@@ -8,7 +8,7 @@
 
 #include <sys/stat.h>
 
-struct item {
+struct plan_item {
         struct txn_entry entry; /* owns path, xattrs and content */
         const char *verb;       /* NULL: a directory that only has to keep its mtime */
         bool is_directory;
@@ -24,15 +24,15 @@ struct plan {
         char *pruned; /* the argument of plan_prune; may be NULL */
         bool confirmed;
         GHashTable *gone; /* directories that are deleted or replaced */
-        GHashTable *dirs; /* with options.times: unchanged directory -> struct item */
-        GPtrArray *items; /* struct item */
+        GHashTable *dirs; /* with options.times: unchanged directory -> struct plan_item */
+        GPtrArray *items; /* struct plan_item */
         GPtrArray *notes; /* likewise, but only printed */
         size_t count;     /* of items with a verb */
         uint64_t bytes;   /* of their contents */
 };
 
 static void item_free(void *p) {
-        struct item *x = p;
+        struct plan_item *x = p;
 
         free((void *)(uintptr_t)x->entry.path);
         g_free((void *)(uintptr_t)x->entry.node.xattrs);
@@ -93,9 +93,9 @@ static const char *verb_for(const struct plan *p, const struct txn_node *now,
         return p->options.times && timestamp_cmp(now->mtime, wanted->mtime) != 0 ? "update" : NULL;
 }
 
-static struct item *item_new(const struct plan *p, const char *path, const struct txn_node *now,
-                             const struct txn_node *wanted) {
-        struct item *x = NEW(struct item);
+static struct plan_item *item_new(const struct plan *p, const char *path,
+                                  const struct txn_node *now, const struct txn_node *wanted) {
+        struct plan_item *x = NEW(struct plan_item);
         struct txn_entry *e = &x->entry;
         bool same = same_content(now, wanted);
 
@@ -162,7 +162,7 @@ static int compare(struct plan *p, const char *path, const struct txn_node *now,
         read_set_add(p->read, path, now);
         if (S_ISDIR(now->mode) && !S_ISDIR(wanted->mode))
                 (void)g_hash_table_add(p->gone, xstrdup(path));
-        struct item *x = item_new(p, path, now, wanted);
+        struct plan_item *x = item_new(p, path, now, wanted);
         if (!x->verb && x->is_directory && p->options.times) {
                 (void)g_hash_table_insert(p->dirs, (void *)(uintptr_t)x->entry.path, x);
         } else if (!x->verb) {
@@ -284,18 +284,18 @@ int plan_want_instead(struct plan *p, const char *path, const struct txn_node *n
 /* --- printing */
 
 static int items_depth_first(const void *a, const void *b) {
-        return txn_path_cmp((*(struct item *const *)a)->entry.path,
-                            (*(struct item *const *)b)->entry.path);
+        return txn_path_cmp((*(struct plan_item *const *)a)->entry.path,
+                            (*(struct plan_item *const *)b)->entry.path);
 }
 
 void plan_note(struct plan *p, const char *verb, const char *from, const char *path,
                bool is_directory) {
-        struct item *x = NEW(struct item);
+        struct plan_item *x = NEW(struct plan_item);
 
-        *x = (struct item){.entry.path = xstrdup(path),
-                           .verb = verb,
-                           .is_directory = is_directory,
-                           .from = g_strdup(from)};
+        *x = (struct plan_item){.entry.path = xstrdup(path),
+                                .verb = verb,
+                                .is_directory = is_directory,
+                                .from = g_strdup(from)};
         g_ptr_array_add(p->notes, x);
 }
 
@@ -304,7 +304,7 @@ void plan_note_earlier(struct plan *p, struct plan *earlier) {
         g_ptr_array_extend_and_steal(p->notes, earlier->notes);
         earlier->notes = g_ptr_array_new();
         for (guint i = 0; i < earlier->items->len; i++) {
-                const struct item *x = earlier->items->pdata[i];
+                const struct plan_item *x = earlier->items->pdata[i];
                 if (x->verb)
                         plan_note(p, x->verb, NULL, x->entry.path, x->is_directory);
         }
@@ -322,7 +322,7 @@ static void set_path(json_t *o, const char *key, const char *hex_key, const char
         (void)json_object_set_new(o, hex_key, json_string(hex->str));
 }
 
-static json_t *describe(const struct item *x) {
+static json_t *describe(const struct plan_item *x) {
         json_t *o = json_pack("{s:s}", "action", x->verb);
 
         set_path(o, "path", "path_hex", x->entry.path);
@@ -332,7 +332,7 @@ static json_t *describe(const struct item *x) {
         return o;
 }
 
-static void print_item(const struct item *x) {
+static void print_item(const struct plan_item *x) {
         cleanup_free char *path = cli_shown(x->entry.path);
         cleanup_free char *from = x->from ? cli_shown(x->from) : NULL;
         const char *slash = x->is_directory && x->entry.path[1] ? "/" : "";
@@ -353,7 +353,8 @@ void plan_print_with(struct plan *p, json_t *more) {
 
         g_ptr_array_sort(p->items, items_depth_first);
         for (size_t i = 0; i < notes + p->items->len; i++) {
-                const struct item *x = i < notes ? p->notes->pdata[i] : p->items->pdata[i - notes];
+                const struct plan_item *x =
+                        i < notes ? p->notes->pdata[i] : p->items->pdata[i - notes];
                 if (x->verb && p->cli->json)
                         (void)json_array_append_new(changes, describe(x));
                 else if (x->verb)
@@ -371,7 +372,7 @@ void plan_print_with(struct plan *p, json_t *more) {
 /* A change of an entry would give an unchanged directory a new mtime. */
 static void keep_directory_times(struct plan *p) {
         for (size_t i = 0, n = p->items->len; i < n; i++) {
-                const struct item *x = p->items->pdata[i];
+                const struct plan_item *x = p->items->pdata[i];
                 g_autofree char *parent = g_path_get_dirname(x->entry.path);
                 void *dir = NULL;
                 if (x->verb && g_hash_table_steal_extended(p->dirs, parent, NULL, &dir))
@@ -385,7 +386,7 @@ GArray *plan_entries(struct plan *p) {
 
         keep_directory_times(p);
         for (size_t i = 0; i < p->items->len; i++)
-                g_array_append_val(all, ((struct item *)p->items->pdata[i])->entry);
+                g_array_append_val(all, ((struct plan_item *)p->items->pdata[i])->entry);
         return all;
 }
 
@@ -427,7 +428,7 @@ static int refuse_if_changed(struct plan *p) {
         const char *path = read_set_find_change(p->read, p->overlap, SUSPECT_CERTAIN);
         int exit = !path && p->pruned && overlap_has_gap(p->overlap) ? prune(p, p->pruned) : 0;
         if (p->items->len > planned)
-                path = ((const struct item *)p->items->pdata[planned])->entry.path;
+                path = ((const struct plan_item *)p->items->pdata[planned])->entry.path;
         return exit == 0 && path ? fail_changed(p, path) : exit;
 }
 

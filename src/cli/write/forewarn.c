@@ -4,7 +4,7 @@
 #include "rollout/target_disk.h"
 #include "service/findings.h"
 
-struct proposal {
+struct forewarn_proposal {
         const struct cli *cli;
         int root;
         const struct txn_entry *entries;
@@ -12,7 +12,7 @@ struct proposal {
         GHashTable *changes; /* the g_str_hash of a path -> its entry; NULL until it is needed */
 };
 
-static void add_change(struct proposal *p, const struct txn_entry *e) {
+static void add_change(struct forewarn_proposal *p, const struct txn_entry *e) {
         DISK_STATE(now);
         const bool stays =
                 mounted_read(p->root, e->path, &now) == 0 && now.node.mode && e->action == TXN_PUT;
@@ -27,7 +27,7 @@ static void add_change(struct proposal *p, const struct txn_entry *e) {
                                   (void *)(uintptr_t)e);
 }
 
-static bool touches(struct proposal *p, const struct report *report) {
+static bool touches(struct forewarn_proposal *p, const struct report *report) {
         json_auto_t *paths = path_set_list(&report->paths);
         bool overlaps = false;
 
@@ -41,7 +41,8 @@ static bool touches(struct proposal *p, const struct report *report) {
         return overlaps && g_hash_table_size(p->changes) > 0;
 }
 
-static bool is_replaced(const struct proposal *p, const struct difference *x, bool is_here) {
+static bool is_replaced(const struct forewarn_proposal *p, const struct difference *x,
+                        bool is_here) {
         const struct txn_entry *e = g_hash_table_lookup(p->changes, GUINT_TO_POINTER(x->source));
         struct target_digest local;
 
@@ -55,7 +56,7 @@ static bool is_replaced(const struct proposal *p, const struct difference *x, bo
 }
 
 static void warn(void *proposal, const char *service, const struct node_report *n) {
-        struct proposal *p = proposal;
+        struct forewarn_proposal *p = proposal;
 
         if (!touches(p, &n->report) || !n->report.targets[0])
                 return;
@@ -86,7 +87,7 @@ static void warn(void *proposal, const char *service, const struct node_report *
 }
 
 void forewarn(const struct cli *cli, int root, const struct txn_entry *entries, size_t n) {
-        struct proposal p = {.cli = cli, .root = root, .entries = entries, .n = n};
+        struct forewarn_proposal p = {.cli = cli, .root = root, .entries = entries, .n = n};
 
         view_all_reports(cli, warn, &p);
         g_clear_pointer(&p.changes, g_hash_table_unref);

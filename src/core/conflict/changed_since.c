@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 
 /* The part of a lineage that follows a position. */
-struct later {
+struct later_changes {
         const struct lineage *lineage;
         size_t first_mark;
         uint64_t after_seq; /* of the last change that surely precedes the position */
@@ -14,19 +14,19 @@ struct later {
 };
 
 /* What the way to a path shows. */
-struct way {
+struct changed_way {
         struct attr attr;   /* ino 0: the path does not exist */
         bool name_touched;  /* its own name, or that of the first directory that is missing */
         bool above_touched; /* the name of a directory above that */
         bool above_stamped;
 };
 
-static struct later later_than(const struct lineage *l, struct position since) {
+static struct later_changes later_than(const struct lineage *l, struct position since) {
         const struct position base = {l->base_epoch, l->base_seq};
-        struct later x = {.lineage = l,
-                          .after_seq = l->base_seq,
-                          .first_ino = UINT64_MAX,
-                          .marked = position_cmp(base, since) <= 0};
+        struct later_changes x = {.lineage = l,
+                                  .after_seq = l->base_seq,
+                                  .first_ino = UINT64_MAX,
+                                  .marked = position_cmp(base, since) <= 0};
 
         for (; x.first_mark < l->n; x.first_mark++) {
                 const struct lineage_mark *m = &l->marks[x.first_mark];
@@ -39,12 +39,12 @@ static struct later later_than(const struct lineage *l, struct position since) {
         return x;
 }
 
-static bool is_touched(const struct later *x, uint64_t key) {
+static bool is_touched(const struct later_changes *x, uint64_t key) {
         return touches_after(&x->lineage->touches, key, x->after_seq);
 }
 
 /* A ctime and the times of a mark are by the same writer's clock, so false is certain. */
-static bool may_be_stamped(const struct later *x, const struct attr *a) {
+static bool may_be_stamped(const struct later_changes *x, const struct attr *a) {
         const uint64_t time = lineage_time_ns(a->ctime);
         const uint64_t bit = S_ISREG(a->mode) ? UINT64_C(1) << (a->ino % 64) : 0;
 
@@ -56,8 +56,9 @@ static bool may_be_stamped(const struct later *x, const struct attr *a) {
         return !x->marked;
 }
 
-static struct way follow(const struct tree *t, const struct later *x, const char *path) {
-        struct way w = {0};
+static struct changed_way follow(const struct tree *t, const struct later_changes *x,
+                                 const char *path) {
+        struct changed_way w = {0};
 
         (void)tree_getattr(t, INO_ROOT, &w.attr); /* it exists */
         while (w.attr.ino != 0 && *(path += strspn(path, "/"))) {
@@ -76,8 +77,9 @@ static struct way follow(const struct tree *t, const struct later *x, const char
         return w;
 }
 
-static enum changed_since of_path(const struct tree *t, const struct later *x, const char *path) {
-        const struct way w = follow(t, x, path);
+static enum changed_since of_path(const struct tree *t, const struct later_changes *x,
+                                  const char *path) {
+        const struct changed_way w = follow(t, x, path);
         const bool exists = w.attr.ino != 0;
 
         if (w.name_touched)
@@ -92,7 +94,7 @@ static enum changed_since of_path(const struct tree *t, const struct later *x, c
         return w.above_stamped ? SINCE_UNTRACKED : SINCE_UNCHANGED;
 }
 
-static enum changed_since of_setting(const struct tree *t, const struct later *x,
+static enum changed_since of_setting(const struct tree *t, const struct later_changes *x,
                                      const char *name) {
         const struct setting_info *info = settings_find(name, strlen(name));
         const struct setting_change *change = info ? tree_setting_change(t, info) : NULL;
@@ -105,7 +107,7 @@ static enum changed_since of_setting(const struct tree *t, const struct later *x
 }
 
 enum changed_since changed_since(const struct state *s, const char *path, struct position since) {
-        const struct later x = later_than(&s->lineage, since);
+        const struct later_changes x = later_than(&s->lineage, since);
 
         return path[0] == '/' ? of_path(s->tree, &x, path) : of_setting(s->tree, &x, path);
 }

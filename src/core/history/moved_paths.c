@@ -9,8 +9,8 @@
 #define CHUNK_BYTES (32 * KIB)
 
 /* Whole entries: the length shared with the previous path, the rest of the path, the state. */
-struct chunk {
-        struct chunk *next;
+struct moved_paths_chunk {
+        struct moved_paths_chunk *next;
         struct enc entries;
 };
 
@@ -18,7 +18,7 @@ struct moved_paths {
         char *from, *to;
         size_t below_max; /* that fits after both */
         size_t count;
-        struct chunk first, *last;
+        struct moved_paths_chunk first, *last;
         size_t previous_len;
         char previous[LIMIT_PATH];
 };
@@ -40,7 +40,7 @@ void moved_paths_free(struct moved_paths *m) {
         if (!m)
                 return;
         while (m->first.next) {
-                struct chunk *c = m->first.next;
+                struct moved_paths_chunk *c = m->first.next;
                 m->first.next = c->next;
                 enc_done(&c->entries);
                 free(c);
@@ -56,7 +56,7 @@ static void begin_chunk(struct moved_paths *m) {
 
         full->data = xrealloc(full->data, full->len);
         full->cap = full->len;
-        m->last->next = NEW(struct chunk);
+        m->last->next = NEW(struct moved_paths_chunk);
         m->last = m->last->next;
         enc_init(&m->last->entries, SIZE_MAX);
 }
@@ -91,7 +91,7 @@ size_t moved_paths_count(const struct moved_paths *m) {
 size_t moved_paths_memory(const struct moved_paths *m) {
         size_t bytes = sizeof(*m);
 
-        for (const struct chunk *c = &m->first; c; c = c->next)
+        for (const struct moved_paths_chunk *c = &m->first; c; c = c->next)
                 bytes += sizeof(*c) + c->entries.cap;
         return bytes;
 }
@@ -107,7 +107,8 @@ static errint_t each_of_side(const struct moved_paths *m, bool old, moved_item_f
 
         memcpy(from, m->from, from_len + 1);
         memcpy(to, m->to, to_len + 1);
-        for (const struct chunk *c = &m->first; r == 0 && c && c->entries.len > 0; c = c->next) {
+        for (const struct moved_paths_chunk *c = &m->first; r == 0 && c && c->entries.len > 0;
+             c = c->next) {
                 struct dec d;
                 for (dec_init(&d, c->entries.data, c->entries.len); r == 0 && dec_left(&d) > 0;) {
                         size_t shared = (size_t)dec_varint(&d), len = 0;

@@ -8,7 +8,7 @@
 #define PACK_FROM 1024u /* entries below a renamed directory; fewer get ordinary items */
 
 /* A path that is built while walking. The root is "". */
-struct walk {
+struct versions_walk {
         struct version_list *list;
         size_t len;
         char path[LIMIT_PATH + 1];
@@ -115,7 +115,7 @@ void version_list_done(struct version_list *l) {
         *l = (struct version_list){0};
 }
 
-static struct version_item *record(struct walk *w, const struct inode *was) {
+static struct version_item *record(struct versions_walk *w, const struct inode *was) {
         struct version_list *l = w->list;
         size_t len = MAX_OF(w->len, (size_t)1);
 
@@ -136,7 +136,7 @@ static struct version_item *record(struct walk *w, const struct inode *was) {
 }
 
 /* False: the path would be too long, which is recorded at its parent instead. */
-static bool descend(struct walk *w, const char *name, size_t len) {
+static bool descend(struct versions_walk *w, const char *name, size_t len) {
         if (w->len + 1 + len > LIMIT_PATH) {
                 record(w, NULL)->placeholder_ = true;
                 return false;
@@ -147,7 +147,7 @@ static bool descend(struct walk *w, const char *name, size_t len) {
         return true;
 }
 
-static bool walk_to(struct walk *w, const struct inode *dir) {
+static bool walk_to(struct versions_walk *w, const struct inode *dir) {
         size_t len = 0;
         bool fits = true;
 
@@ -179,7 +179,7 @@ static const struct entry *next_entry(const struct inode *dir, uint32_t *at) {
         return NULL;
 }
 
-static void record_subtree(struct walk *w, const struct inode *in, bool existed) {
+static void record_subtree(struct versions_walk *w, const struct inode *in, bool existed) {
         size_t len = w->len;
         uint32_t at = 0;
 
@@ -196,7 +196,7 @@ static bool is_packed(const struct inode *in) {
         return inode_is_dir(in) || in->nlink == 1;
 }
 
-static void record_unpacked(struct walk *w, const struct inode *dir, bool existed) {
+static void record_unpacked(struct versions_walk *w, const struct inode *dir, bool existed) {
         size_t len = w->len;
         uint32_t at = 0;
 
@@ -244,7 +244,7 @@ static bool pack_below(struct moved_paths *m, const struct inode *dir, char *pat
 }
 
 /* A rule has changed something below the directory already, so the tree lacks its old state. */
-static bool has_items_below(const struct walk *w) {
+static bool has_items_below(const struct versions_walk *w) {
         for (size_t i = 0; i < w->list->n; i++) {
                 const char *path = w->list->items[i].path;
                 if (strncmp(path, w->path, w->len) == 0 && path[w->len] == '/')
@@ -254,9 +254,10 @@ static bool has_items_below(const struct walk *w) {
 }
 
 /* `from` is at the directory that is about to move. NULL: ordinary items have to do. */
-static struct moved_paths *pack(const struct apply *a, struct walk *from, const struct inode *dir) {
+static struct moved_paths *pack(const struct apply *a, struct versions_walk *from,
+                                const struct inode *dir) {
         CLEANUP(version_list_done) struct version_list too_deep = {0};
-        struct walk to = {.list = &too_deep};
+        struct versions_walk to = {.list = &too_deep};
         const struct op_name *name = &a->op->rename.new_name;
         char below[LIMIT_PATH];
 
@@ -278,7 +279,7 @@ static bool is_moving(const struct apply *a, const struct inode *in) {
 
 /* --- what apply calls */
 
-static bool walk_begin(struct walk *w, struct apply *a) {
+static bool walk_begin(struct versions_walk *w, struct apply *a) {
         if (!a->changes || !versions_enabled(&a->t->settings))
                 return false;
         w->list = &a->changes->versions;
@@ -287,7 +288,7 @@ static bool walk_begin(struct walk *w, struct apply *a) {
 }
 
 void versions_record_inode(struct apply *a, const struct inode *in) {
-        struct walk w;
+        struct versions_walk w;
 
         if (!walk_begin(&w, a))
                 return;
@@ -300,7 +301,7 @@ void versions_record_inode(struct apply *a, const struct inode *in) {
 
 void versions_record_entry(struct apply *a, const struct inode *parent, const struct op_name *name,
                            const struct inode *child, bool existed) {
-        struct walk w;
+        struct versions_walk w;
 
         if (!walk_begin(&w, a) || !walk_to(&w, parent) || !descend(&w, name->text, name->len))
                 return;
@@ -411,8 +412,8 @@ static const struct inode *child_named(const struct tree *t, const struct inode 
         return e ? e->child : NULL;
 }
 
-static void record_differences(struct walk *w, const struct trees *t, const struct inode *old,
-                               const struct inode *now) {
+static void record_differences(struct versions_walk *w, const struct trees *t,
+                               const struct inode *old, const struct inode *now) {
         const struct path_state a = state_of(old), b = state_of(now);
         size_t len = w->len;
         uint32_t at = 0;
@@ -429,7 +430,7 @@ static void record_differences(struct walk *w, const struct trees *t, const stru
 }
 
 void versions_between(const struct tree *old, const struct tree *now, struct version_list *ret) {
-        struct walk w = {.list = ret};
+        struct versions_walk w = {.list = ret};
 
         *ret = (struct version_list){0};
         record_differences(&w, &(struct trees){old, now}, inode_find(old, INO_ROOT),

@@ -93,7 +93,7 @@ struct judgement delegation_judge(const struct delegation *d, const char *path) 
 
 /* --- the list of rules */
 
-struct selection {
+struct delegation_selection {
         const struct delegation *delegation;
         const struct rule_pattern *next; /* the parser has met the patterns in the same order */
         rule_fn fn;
@@ -107,7 +107,7 @@ static bool concerns_user(const struct delegation *d, const struct rule_pattern 
         return false;
 }
 
-static void select_line(struct selection *s, const char *line, GString *into) {
+static void select_line(struct delegation_selection *s, const char *line, GString *into) {
         g_auto(GStrv) words = g_strsplit_set(line, " \t", -1);
         g_autoptr(GString) kept = g_string_new(NULL);
         bool has_pattern = false;
@@ -127,7 +127,7 @@ static void select_line(struct selection *s, const char *line, GString *into) {
 }
 
 static void select_rule(void *selection, struct op_name name, const char *text, size_t len) {
-        struct selection *s = selection;
+        struct delegation_selection *s = selection;
         g_autofree char *copy = g_strndup(text, len);
         g_auto(GStrv) lines = g_strsplit(copy, "\n", -1);
         g_autoptr(GString) kept = g_string_new(NULL);
@@ -142,5 +142,6 @@ void delegation_each_rule(const struct tree *t, uint32_t uid, rule_fn fn, void *
         CLEANUP(delegation_freep) struct delegation *d = delegation_new(t, uid);
 
         if (d->rules)
-                rule_each(t, select_rule, &(struct selection){d, d->rules->patterns, fn, ctx});
+                rule_each(t, select_rule,
+                          &(struct delegation_selection){d, d->rules->patterns, fn, ctx});
 }

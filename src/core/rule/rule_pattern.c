@@ -12,7 +12,7 @@ struct token {
         struct op_name set; /* what stands between the brackets */
 };
 
-struct scanner {
+struct pattern_scanner {
         const char *p, *end;
         const char *fault;
 };
@@ -31,7 +31,7 @@ static int hex_value(char c) {
         return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
 }
 
-static bool scan_text(struct scanner *s, const char *text) {
+static bool scan_text(struct pattern_scanner *s, const char *text) {
         size_t len = strlen(text);
 
         if ((size_t)(s->end - s->p) < len || memcmp(s->p, text, len) != 0)
@@ -40,12 +40,12 @@ static bool scan_text(struct scanner *s, const char *text) {
         return true;
 }
 
-static void scan_fail(struct scanner *s, const char *fault) {
+static void scan_fail(struct pattern_scanner *s, const char *fault) {
         s->fault = s->fault ? s->fault : fault;
         s->p = s->end;
 }
 
-static uint8_t scan_byte(struct scanner *s) {
+static uint8_t scan_byte(struct pattern_scanner *s) {
         if (*s->p != '\\')
                 return (uint8_t)*s->p++;
         const char *p = s->p + 1;
@@ -61,7 +61,7 @@ static uint8_t scan_byte(struct scanner *s) {
         return 0;
 }
 
-static struct op_name scan_set(struct scanner *s) {
+static struct op_name scan_set(struct pattern_scanner *s) {
         const char *start = s->p;
 
         (void)scan_text(s, "!");
@@ -74,7 +74,7 @@ static struct op_name scan_set(struct scanner *s) {
         return set;
 }
 
-static struct token scan_token(struct scanner *s) {
+static struct token scan_token(struct pattern_scanner *s) {
         switch (*s->p) {
         case '*':
                 s->p++;
@@ -101,7 +101,7 @@ static struct token scan_token(struct scanner *s) {
 }
 
 const char *pattern_fault(struct op_name pattern) {
-        struct scanner s = {pattern.text, pattern.text + pattern.len, NULL};
+        struct pattern_scanner s = {pattern.text, pattern.text + pattern.len, NULL};
         bool in_braces = false;
 
         if (pattern.len == 0)
@@ -128,7 +128,7 @@ bool pattern_is_literal(struct op_name pattern) {
 }
 
 bool pattern_only_name(struct op_name pattern, char ret[LIMIT_NAME + 1]) {
-        struct scanner s = {pattern.text, pattern.text + pattern.len, NULL};
+        struct pattern_scanner s = {pattern.text, pattern.text + pattern.len, NULL};
         size_t len = 0;
 
         while (s.p < s.end) {
@@ -151,7 +151,7 @@ struct reach {
 };
 
 static bool set_has(struct op_name set, uint8_t byte) {
-        struct scanner s = {set.text, set.text + set.len, NULL};
+        struct pattern_scanner s = {set.text, set.text + set.len, NULL};
         bool negated = scan_text(&s, "!");
 
         while (s.p < s.end) {
@@ -210,7 +210,7 @@ static void advance(const struct token *t, struct op_name name, struct reach *r)
         }
 }
 
-static void advance_alternatives(struct scanner *s, struct op_name name, struct reach *r) {
+static void advance_alternatives(struct pattern_scanner *s, struct op_name name, struct reach *r) {
         struct reach before = *r;
 
         *r = (struct reach){0};
@@ -226,7 +226,7 @@ static void advance_alternatives(struct scanner *s, struct op_name name, struct 
 }
 
 bool pattern_match(struct op_name pattern, struct op_name name) {
-        struct scanner s = {pattern.text, pattern.text + pattern.len, NULL};
+        struct pattern_scanner s = {pattern.text, pattern.text + pattern.len, NULL};
         struct reach r = {.at = {true}};
 
         PRE(name.len <= LIMIT_NAME);

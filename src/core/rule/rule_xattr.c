@@ -17,19 +17,19 @@ unsigned xattr_class(struct op_name name) {
         return has_prefix(name, "system.posix_acl_") ? XATTRS_ACL : XATTRS_OTHER;
 }
 
-struct reader {
+struct rule_xattr_reader {
         struct dec d;
         struct op_name name, value;
 };
 
-static struct reader reader_of(const struct xattrs *x) {
-        struct reader r = {0};
+static struct rule_xattr_reader reader_of(const struct xattrs *x) {
+        struct rule_xattr_reader r = {0};
 
         dec_init(&r.d, x ? x->data : NULL, xattrs_len(x));
         return r;
 }
 
-static bool reader_next(struct reader *r) {
+static bool reader_next(struct rule_xattr_reader *r) {
         if (dec_left(&r->d) == 0)
                 return false;
         r->name.text = (const char *)dec_bytes(&r->d, LIMIT_XATTR_NAME, &r->name.len);
@@ -40,7 +40,7 @@ static bool reader_next(struct reader *r) {
 void xattrs_each_rule(const struct xattrs *x, rule_fn fn, void *ctx) {
         const size_t skip = strlen(RULE_XATTR);
 
-        for (struct reader r = reader_of(x); reader_next(&r);) {
+        for (struct rule_xattr_reader r = reader_of(x); reader_next(&r);) {
                 if (!has_prefix(r.name, RULE_XATTR))
                         continue;
                 fn(ctx, (struct op_name){r.name.text + skip, r.name.len - skip}, r.value.text,
@@ -49,14 +49,14 @@ void xattrs_each_rule(const struct xattrs *x, rule_fn fn, void *ctx) {
 }
 
 bool xattrs_have(const struct xattrs *x, unsigned classes) {
-        for (struct reader r = reader_of(x); reader_next(&r);)
+        for (struct rule_xattr_reader r = reader_of(x); reader_next(&r);)
                 if (xattr_class(r.name) & classes)
                         return true;
         return false;
 }
 
 void xattrs_remove(struct xattrs **x, unsigned classes) {
-        struct reader r = reader_of(*x);
+        struct rule_xattr_reader r = reader_of(*x);
         size_t kept = 0;
 
         if (!*x)
@@ -94,7 +94,7 @@ errint_t xattrs_set(struct xattrs **x, struct op_name name, const void *value, s
 errint_t xattrs_add_reserved(struct xattrs **x, const struct xattrs *from) {
         errint_t error = 0;
 
-        for (struct reader r = reader_of(from); error == 0 && reader_next(&r);)
+        for (struct rule_xattr_reader r = reader_of(from); error == 0 && reader_next(&r);)
                 if (xattr_class(r.name) == XATTRS_RESERVED)
                         error = xattrs_set(x, r.name, r.value.text, r.value.len);
         return error;

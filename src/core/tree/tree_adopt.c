@@ -13,7 +13,7 @@ struct slot {
         char buffer[LIMIT_NAME + 1];
 };
 
-struct adoption {
+struct tree_adoption {
         struct slot target;
         struct slot source; /* the temporary name; dir is NULL if the operation has none */
 };
@@ -38,7 +38,7 @@ static bool slots_collide(const struct slot *x, const struct slot *y) {
                memcmp(x->name.text, y->name.text, x->name.len) == 0;
 }
 
-static errint_t check_names(const struct apply *a, const struct adoption *d) {
+static errint_t check_names(const struct apply *a, const struct tree_adoption *d) {
         const struct entry *taken = d->target.taken;
 
         if (a->op->adopt.how == ADOPT_RENAME)
@@ -53,7 +53,7 @@ static errint_t check_numbers(const struct apply *a, uint64_t count) {
         return count > INO_RESERVED - a->t->next_ino ? -ENOSPC : 0;
 }
 
-static errint_t check(const struct apply *a, struct adoption *d) {
+static errint_t check(const struct apply *a, struct tree_adoption *d) {
         const struct op *op = a->op;
         errint_t r = slot_find(a, op->adopt.parent, op->adopt.name, op->adopt.how == ADOPT_PUBLISH,
                                &d->target);
@@ -111,7 +111,7 @@ static void slot_fill(struct apply *a, const struct slot *s, struct inode *in) {
         touch_dir(a, &was);
 }
 
-static void add_inode(struct apply *a, const struct adoption *d, struct inode *in) {
+static void add_inode(struct apply *a, const struct tree_adoption *d, struct inode *in) {
         bool links = a->op->adopt.how == ADOPT_LINK;
 
         in->nlink = links ? 2 : 1;
@@ -130,8 +130,8 @@ static void add_inode(struct apply *a, const struct adoption *d, struct inode *i
         }
 }
 
-static errint_t check_rules(struct apply *a, const struct adoption *d, struct rule_attrs *attrs,
-                            struct xattrs **xattrs) {
+static errint_t check_rules(struct apply *a, const struct tree_adoption *d,
+                            struct rule_attrs *attrs, struct xattrs **xattrs) {
         struct rule_adoption names = {
                 .dir = d->target.dir, .name = d->target.name, .replaced = d->target.taken};
 
@@ -158,7 +158,7 @@ errint_t apply_adopt(struct apply *a) {
         const struct attr *attr = &op->adopt.attr;
         CLEANUP(blob_unrefp) struct blob *content = NULL;
         cleanup_free struct xattrs *xattrs = NULL;
-        struct adoption d = {0};
+        struct tree_adoption d = {0};
         errint_t r = check(a, &d);
 
         if (r < 0)

@@ -18,7 +18,7 @@
 #define DATAGRAM_CALLS 2u
 
 /* The last restart of a thread. Those outside the daemon's PID namespace share one. */
-struct restart {
+struct admit_restart {
         uint64_t at_ms, absence;
         unsigned due;                /* second tries that have not come */
         uint64_t found[FOUND_SLOTS]; /* the inodes that it has looked up since */
@@ -115,13 +115,13 @@ static void open_rename_window(struct fs *fs, uint64_t epoch, uint64_t asked_ms)
 
 /* --- restarts */
 
-static struct restart *restart_of(const struct admission *a, int32_t pid) {
+static struct admit_restart *restart_of(const struct admission *a, int32_t pid) {
         return g_hash_table_lookup(a->restarts, GINT_TO_POINTER(pid));
 }
 
 static gboolean is_old(gpointer pid, gpointer restart, gpointer now_ms) {
         (void)pid;
-        return ((struct restart *)restart)->at_ms + RESTART_MS < *(uint64_t *)now_ms;
+        return ((struct admit_restart *)restart)->at_ms + RESTART_MS < *(uint64_t *)now_ms;
 }
 
 /* The lock is held. */
@@ -134,11 +134,11 @@ static void prune(struct admission *a, uint64_t now_ms) {
 }
 
 /* The lock is held. */
-static struct restart *restart_add(struct admission *a, int32_t pid, uint64_t now_ms) {
+static struct admit_restart *restart_add(struct admission *a, int32_t pid, uint64_t now_ms) {
         prune(a, now_ms);
-        struct restart *x = restart_of(a, pid);
+        struct admit_restart *x = restart_of(a, pid);
         if (!x) {
-                x = NEW(struct restart);
+                x = NEW(struct admit_restart);
                 (void)g_hash_table_insert(a->restarts, GINT_TO_POINTER(pid), x);
         }
         x->at_ms = now_ms;
@@ -161,7 +161,7 @@ static void expect_second_try(const struct attempt *t) {
         const uint64_t now_ms = fs_now_ms(t->fs);
 
         HOLD(&t->fs->admission->lock);
-        struct restart *x = restart_add(t->fs->admission, pid, now_ms);
+        struct admit_restart *x = restart_add(t->fs->admission, pid, now_ms);
         if (pid != 0 || x->due == 0) {
                 memset(x->found, 0, sizeof(x->found));
                 x->due = 0;
@@ -175,7 +175,7 @@ void admission_looked_up(struct fs *fs, int32_t pid, uint64_t ino) {
         if (!fs->admission->has_restarts)
                 return;
         HOLD(&fs->admission->lock);
-        struct restart *x = restart_of(fs->admission, pid);
+        struct admit_restart *x = restart_of(fs->admission, pid);
         if (x && ino != 0)
                 x->found[ino % FOUND_SLOTS] = ino;
         else if (x && x->due > 0)
@@ -275,7 +275,7 @@ static void examine(struct attempt *t) {
         if (!t->call.caller.in_window && reports)
                 t->may_use_datagrams = count_waiting_call(a, t->arrived_ms) <= DATAGRAM_CALLS;
         prune(a, t->arrived_ms);
-        struct restart *x = restart_of(a, call->caller.pid);
+        struct admit_restart *x = restart_of(a, call->caller.pid);
         /* The restarts by the previous daemon are not known. */
         t->may_be_second = call->caller.pid == 0 || a->epoch == 0 ||
                            t->arrived_ms < (x ? x->at_ms : a->first_ms) + WALK_MS;
@@ -328,14 +328,14 @@ static void conclude(const struct attempt *t, struct fs_reply *r) {
 
 /* --- waiting */
 
-struct waiter {
+struct admit_waiter {
         struct attempt attempt;
         bool by_datagrams; /* its echo was ended */
         void *copies[3];   /* of what its call points to */
 };
 
 static void finish_waiting(struct gate *g, errint_t error) {
-        cleanup_free struct waiter *w = g->ctx;
+        cleanup_free struct admit_waiter *w = g->ctx;
         struct attempt *t = &w->attempt;
         struct fs_reply *r = gate_take_reply(g); /* NULL: its caller was interrupted */
 
@@ -357,7 +357,7 @@ static void finish_waiting(struct gate *g, errint_t error) {
 }
 
 static void echoed(void *gate, const struct op_result *result) {
-        struct waiter *w = ((struct gate *)gate)->ctx;
+        struct admit_waiter *w = ((struct gate *)gate)->ctx;
 
         w->by_datagrams = result->by_datagrams;
         gate_fail(gate, result->error);
@@ -367,7 +367,7 @@ static void echoed(void *gate, const struct op_result *result) {
 static void await_echo(const struct attempt *t, unsigned flags, struct fs_reply *r) {
         const struct fs_backend *b = backend_of(t->fs);
         struct gate *g = gate_new(t->fs, r, finish_waiting);
-        struct waiter *w = g->ctx = NEW(struct waiter);
+        struct admit_waiter *w = g->ctx = NEW(struct admit_waiter);
         struct fs_call *call = &w->attempt.call;
 
         w->attempt = *t;

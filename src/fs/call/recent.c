@@ -61,13 +61,13 @@ void recent_changed(struct recent_changes *t, const struct change_set *changes, 
         }
 }
 
-struct comparison {
+struct recent_comparison {
         struct recent_changes *recent;
         const struct tree *now;
 };
 
 static bool compare_owner(void *ctx, const struct tree_inode_state *old) {
-        const struct comparison *c = ctx;
+        const struct recent_comparison *c = ctx;
         struct attr a;
 
         if (tree_getattr(c->now, old->attr.ino, &a) == 0 && a.uid != old->attr.uid)
@@ -79,7 +79,7 @@ void recent_replaced(struct recent_changes *t, const struct tree *old, const str
                      uint64_t now_ms) {
         HOLD(&t->lock);
         t->slots[ALL].until_ms = now_ms + 1;
-        tree_each_inode(old, 0, compare_owner, &(struct comparison){t, now});
+        tree_each_inode(old, 0, compare_owner, &(struct recent_comparison){t, now});
 }
 
 bool recent_since(struct recent_changes *t, uint64_t ino, uint64_t since_ms) {

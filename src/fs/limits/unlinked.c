@@ -6,7 +6,7 @@
 #define ORPHAN_OVERHEAD KIB /* the inode, its node and a handle */
 #define TRIM_MIN        MIB
 
-struct holder {
+struct unlinked_holder {
         uint32_t uid;
         unsigned handles; /* 0: wrote through another user's handle */
 };
@@ -33,25 +33,25 @@ static struct budget_pool pool_of(const struct tree *t, enum budget_kind kind) {
 
 /* --- open files */
 
-static struct holder *holder_find(const struct node *n, uint32_t uid) {
+static struct unlinked_holder *holder_find(const struct node *n, uint32_t uid) {
         for (size_t i = 0; i < n->holders.n; i++)
                 if (n->holders.users[i].uid == uid)
                         return &n->holders.users[i];
         return NULL;
 }
 
-static struct holder *holder_get(struct node *n, uint32_t uid) {
+static struct unlinked_holder *holder_get(struct node *n, uint32_t uid) {
         struct holders *h = &n->holders;
-        struct holder *user = holder_find(n, uid);
+        struct unlinked_holder *user = holder_find(n, uid);
         if (user)
                 return user;
         h->users = xrealloc(h->users, (h->n + 1) * sizeof(*h->users));
-        h->users[h->n] = (struct holder){.uid = uid};
+        h->users[h->n] = (struct unlinked_holder){.uid = uid};
         budget_adjust(n->fs->budget, BUDGET_UNLINKED, uid, 0, h->bytes);
         return &h->users[h->n++];
 }
 
-static void holder_remove(struct node *n, struct holder *user) {
+static void holder_remove(struct node *n, struct unlinked_holder *user) {
         budget_adjust(n->fs->budget, BUDGET_UNLINKED, user->uid, n->holders.bytes, 0);
         *user = n->holders.users[--n->holders.n];
 }
@@ -63,7 +63,7 @@ void unlinked_hold(struct node *n, uint32_t uid) {
 
 void unlinked_release(struct node *n, uint32_t uid) {
         struct holders *h = &n->holders;
-        struct holder *user = holder_find(n, uid);
+        struct unlinked_holder *user = holder_find(n, uid);
         PRE(user && user->handles > 0);
         if (--user->handles == 0)
                 holder_remove(n, user);

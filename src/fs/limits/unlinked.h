@@ -18,7 +18,7 @@ struct node;
 
 /* Part of a node; protected by its lock. */
 struct holders {
-        struct holder *users;
+        struct unlinked_holder *users;
         size_t n;
         unsigned handles;
         uint64_t bytes;   /* charged to each user; 0 while the file has a name */

@@ -22,14 +22,14 @@ struct reclaim_attempt {
         _Atomic bool failed;         /* for any reason */
 };
 
-struct pending {
+struct pending_lock {
         struct lock_id id;
         struct reclaim_attempt *attempt; /* NULL: none is under way */
         unsigned n_attempts;
 };
 
 struct reclaims {
-        GHashTable *pending; /* struct pending, a set by id */
+        GHashTable *pending; /* struct pending_lock, a set by id */
         _Atomic unsigned count;
         _Atomic bool lost_track;
         unsigned attempts; /* under way; the end of each resumes: */
@@ -55,7 +55,7 @@ static bool any_pending(struct fs *fs) {
         return atomic_load(&fs->reclaims->count) > 0;
 }
 
-static struct pending *find(struct fs *fs, struct lock_id id) {
+static struct pending_lock *find(struct fs *fs, struct lock_id id) {
         return g_hash_table_lookup(fs->reclaims->pending, &id);
 }
 
@@ -79,7 +79,7 @@ static GArray *list(struct fs *fs, uint64_t ino) {
         HOLD(&fs->handles_lock);
         g_hash_table_iter_init(&iter, fs->reclaims->pending);
         while (g_hash_table_iter_next(&iter, &key, NULL))
-                if (ino == 0 || ((const struct pending *)key)->id.ino == ino)
+                if (ino == 0 || ((const struct pending_lock *)key)->id.ino == ino)
                         (void)g_array_append_vals(ids, key, 1);
         return ids;
 }
@@ -109,7 +109,7 @@ bool reclaim_begin(struct fs *fs, struct lock_id id) {
                 return true;
         if (!ranges)
                 return false;
-        struct pending *p = NEW(struct pending);
+        struct pending_lock *p = NEW(struct pending_lock);
         p->id = id;
         (void)g_hash_table_add(fs->reclaims->pending, p);
         (void)atomic_fetch_add(&fs->reclaims->count, 1);
@@ -134,7 +134,7 @@ static void drop(struct fs *fs, const struct tree *t, struct lock_id id) {
                 mapping_forfeit(fs, id.ino);
         grants_lost(fs, t, id);
         HOLD(&fs->handles_lock);
-        const struct pending *p = find(fs, id);
+        const struct pending_lock *p = find(fs, id);
         if (p && p->attempt)
                 fence_close(p->attempt->fence);
         guards_lost(fs, id);
@@ -315,7 +315,7 @@ static enum outcome decide(const struct reclaim_attempt *a) {
         enum outcome outcome = OUTCOME_OBSOLETE;
 
         (void)pthread_mutex_lock(&fs->handles_lock);
-        struct pending *p = find(fs, a->id);
+        struct pending_lock *p = find(fs, a->id);
         if (p && p->attempt == a) {
                 if (!ranges || a->refused || guards_lose_write(fs, a->id))
                         outcome = OUTCOME_REFUSED;
@@ -423,7 +423,7 @@ static void send_range(struct reclaim_attempt *a, const struct fs_caller *caller
 /* NULL if one is under way, or the lock is no longer pending. */
 static struct reclaim_attempt *attempt_new(struct fs *fs, struct lock_id id) {
         HOLD(&fs->handles_lock);
-        struct pending *p = find(fs, id);
+        struct pending_lock *p = find(fs, id);
         if (!p || p->attempt)
                 return NULL;
         p->attempt = NEW(struct reclaim_attempt);

@@ -32,18 +32,18 @@ static bool is_refusal(errint_t error) {
                error == -EXDEV;
 }
 
-struct outcome {
+struct temp_outcome {
         GSList *waiters;
         errint_t error; /* for them */
         bool stays, set_aside, newly_refused;
         struct temp copy; /* for the log */
 };
 
-static struct outcome conclude(struct flight *f, struct state *s, errint_t error,
-                               struct timestamp now, uint64_t now_ms) {
+static struct temp_outcome conclude(struct flight *f, struct state *s, errint_t error,
+                                    struct timestamp now, uint64_t now_ms) {
         struct temp *e = temp_of(f);
         bool publishes = f->op.adopt.how == ADOPT_PUBLISH;
-        struct outcome o = {0};
+        struct temp_outcome o = {0};
 
         if (e->state == TEMP_LOCAL && (error == 0 || !tree_is_orphan(s->tree, f->node->ino)))
                 temp_entered_tree(e, s->tree);
@@ -73,7 +73,7 @@ static struct outcome conclude(struct flight *f, struct state *s, errint_t error
         return o;
 }
 
-static void report(struct fs *fs, const struct outcome *o, uint64_t ino) {
+static void report(struct fs *fs, const struct temp_outcome *o, uint64_t ino) {
         char path[512];
 
         if (!o->set_aside && !o->newly_refused)
@@ -112,7 +112,7 @@ static void finish(struct flight *f, const struct op_result *r) {
                 fs->temps->reserving = false;
         if (f->op.adopt.reserve > 0 && r->error == 0)
                 temp_add_numbers(fs, s, r->offset, f->op.adopt.reserve);
-        struct outcome o = conclude(f, s, r->error, now, now_ms);
+        struct temp_outcome o = conclude(f, s, r->error, now, now_ms);
         temp_unlock(fs);
         report(fs, &o, f->node->ino);
         if (r->error == 0 || r->error == -EIO)

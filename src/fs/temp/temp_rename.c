@@ -28,7 +28,7 @@ enum verdict {
         VERDICT_TRANSLATED, /* ordinary, with the name that the file has in the tree */
 };
 
-struct attempt {
+struct temp_rename_attempt {
         struct fs *fs;
         struct state *state;
         struct temp_rename_request request;
@@ -66,12 +66,12 @@ static void waited(struct gate *g, errint_t error) {
 
 /* --- verdicts; the state's write lock is held */
 
-static enum verdict answer(struct attempt *a, errint_t error) {
+static enum verdict answer(struct temp_rename_attempt *a, errint_t error) {
         a->error = error;
         return VERDICT_ANSWER;
 }
 
-static enum verdict publish_first(struct attempt *a, struct temp *e) {
+static enum verdict publish_first(struct temp_rename_attempt *a, struct temp *e) {
         struct temp_rename_request *q = NEW(struct temp_rename_request);
 
         *q = a->request;
@@ -82,7 +82,7 @@ static enum verdict publish_first(struct attempt *a, struct temp *e) {
         return VERDICT_WAIT;
 }
 
-static enum verdict adopt(struct attempt *a, struct temp *e, enum adopt_how how) {
+static enum verdict adopt(struct temp_rename_attempt *a, struct temp *e, enum adopt_how how) {
         struct fs_guard *guard = steal_pointer(&a->guard);
         struct path_use *use = steal_pointer(&a->use);
 
@@ -98,12 +98,12 @@ static enum verdict adopt(struct attempt *a, struct temp *e, enum adopt_how how)
         return VERDICT_SENT;
 }
 
-static enum verdict translate(struct attempt *a, const struct temp *e) {
+static enum verdict translate(struct temp_rename_attempt *a, const struct temp *e) {
         (void)temp_names_aside(e->key.name, e->node->ino, a->request.name);
         return VERDICT_TRANSLATED;
 }
 
-static struct temp *find(struct attempt *a, uint64_t dir, const char *name) {
+static struct temp *find(struct temp_rename_attempt *a, uint64_t dir, const char *name) {
         return temp_review(a->fs, a->state->tree, temp_by_name(a->fs, dir, name_of(name)));
 }
 
@@ -118,21 +118,21 @@ static bool record_entry(void *ctx, uint64_t cookie, const char *name, size_t le
         return false;
 }
 
-static bool holds_temporary_files(struct attempt *a, uint64_t dir) {
+static bool holds_temporary_files(struct temp_rename_attempt *a, uint64_t dir) {
         bool found = false;
 
         temp_readdir(a->fs, a->state->tree, dir, 0, record_entry, &found);
         return found;
 }
 
-static void touch_ctime(struct attempt *a, const struct temp *e) {
+static void touch_ctime(struct temp_rename_attempt *a, const struct temp *e) {
         struct op op = {.kind = OP_SETATTR, .time = a->now, .setattr.ino = e->node->ino};
         struct op_result result;
 
         (void)tree_apply_orphan(a->state->tree, &op, &result); /* allocates nothing */
 }
 
-static enum verdict decide_remove(struct attempt *a) {
+static enum verdict decide_remove(struct temp_rename_attempt *a) {
         const struct temp_rename_request *q = &a->request;
         struct temp *e = find(a, q->parent, q->name);
 
@@ -154,7 +154,7 @@ static enum verdict decide_remove(struct attempt *a) {
         return answer(a, 0);
 }
 
-static enum verdict decide_link(struct attempt *a) {
+static enum verdict decide_link(struct temp_rename_attempt *a) {
         struct temp *e = temp_review(a->fs, a->state->tree, temp_by_ino(a->fs, a->request.ino));
 
         if (is_unsettled(e))
@@ -162,7 +162,7 @@ static enum verdict decide_link(struct attempt *a) {
         return e && e->state == TEMP_LOCAL ? adopt(a, e, ADOPT_LINK) : VERDICT_ORDINARY;
 }
 
-static enum verdict rename_in_tree(struct attempt *a, uint64_t target) {
+static enum verdict rename_in_tree(struct temp_rename_attempt *a, uint64_t target) {
         const struct temp_rename_request *q = &a->request;
         uint64_t source = temp_in_tree(a->state->tree, q->parent, name_of(q->name));
         bool replaces = !(q->flags & (RENAME_EXCHANGE | RENAME_NOREPLACE)) && source != target;
@@ -173,7 +173,7 @@ static enum verdict rename_in_tree(struct attempt *a, uint64_t target) {
 }
 
 /* `from` is local and idle, and so is `to` if there is one. */
-static enum verdict rename_local(struct attempt *a, struct temp *from, struct temp *to,
+static enum verdict rename_local(struct temp_rename_attempt *a, struct temp *from, struct temp *to,
                                  uint64_t target) {
         const struct temp_rename_request *q = &a->request;
         struct tree *t = a->state->tree;
@@ -192,7 +192,7 @@ static enum verdict rename_local(struct attempt *a, struct temp *from, struct te
         return answer(a, 0);
 }
 
-static enum verdict decide_rename(struct attempt *a) {
+static enum verdict decide_rename(struct temp_rename_attempt *a) {
         const struct temp_rename_request *q = &a->request;
         struct temp *from = find(a, q->parent, q->name), *to = find(a, q->new_parent, q->new_name);
         uint64_t target = temp_in_tree(a->state->tree, q->new_parent, name_of(q->new_name));
@@ -218,8 +218,8 @@ static enum verdict decide_rename(struct attempt *a) {
 
 /* --- requests */
 
-static bool run(struct attempt *a, const char *name, const char *new_name,
-                enum verdict (*decide)(struct attempt *a)) {
+static bool run(struct temp_rename_attempt *a, const char *name, const char *new_name,
+                enum verdict (*decide)(struct temp_rename_attempt *a)) {
         struct temp_rename_request *q = &a->request;
 
         if (g_strlcpy(q->name, name, sizeof(q->name)) > LIMIT_NAME ||
@@ -247,13 +247,13 @@ bool temp_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, cons
                  uint64_t new_parent, const char *new_name, unsigned flags, struct fs_reply *r) {
         if (!temp_any(fs))
                 return false;
-        struct attempt a = {.fs = fs,
-                            .reply = r,
-                            .request = {.kind = OP_RENAME,
-                                        .who = *c,
-                                        .parent = parent,
-                                        .new_parent = new_parent,
-                                        .flags = flags}};
+        struct temp_rename_attempt a = {.fs = fs,
+                                        .reply = r,
+                                        .request = {.kind = OP_RENAME,
+                                                    .who = *c,
+                                                    .parent = parent,
+                                                    .new_parent = new_parent,
+                                                    .flags = flags}};
         fill_caller(fs, c, &a.caller);
         return run(&a, name, new_name, decide_rename);
 }
@@ -262,7 +262,7 @@ bool temp_link(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t 
                const char *name, struct fs_reply *r) {
         if (!temp_any(fs))
                 return false;
-        struct attempt a = {
+        struct temp_rename_attempt a = {
                 .fs = fs,
                 .reply = r,
                 .request = {.kind = OP_LINK, .who = *c, .ino = ino, .new_parent = parent}};
@@ -274,7 +274,7 @@ bool temp_remove(struct fs *fs, const struct fs_caller *c, enum op_kind kind, ui
                  const char *name, struct fs_reply *r) {
         if (!temp_any(fs))
                 return false;
-        struct attempt a = {
+        struct temp_rename_attempt a = {
                 .fs = fs, .reply = r, .request = {.kind = kind, .who = *c, .parent = parent}};
         return run(&a, name, "", decide_remove);
 }

@@ -312,13 +312,13 @@ void path_uses_changed(struct fs *fs, const struct change_set *changes) {
                 confirm_soon(fs);
 }
 
-struct difference {
+struct path_use_difference {
         struct fs *fs;
         uint64_t lost_ino; /* inodes from here on are this node's own */
 };
 
 static bool follow_difference(void *ctx, const struct tree_inode_state *inode) {
-        const struct difference *d = ctx;
+        const struct path_use_difference *d = ctx;
         const struct tree *now = d->fs->config.state->state.tree;
         const struct attr *old = &inode->attr;
         struct change c = {.kind = CHANGE_ATTR,
@@ -338,7 +338,7 @@ static bool follow_difference(void *ctx, const struct tree_inode_state *inode) {
 
 void path_uses_replaced(struct fs *fs, const struct tree *old, uint64_t lost_ino) {
         HOLD(&fs->path_uses->lock);
-        tree_each_inode(old, 0, follow_difference, &(struct difference){fs, lost_ino});
+        tree_each_inode(old, 0, follow_difference, &(struct path_use_difference){fs, lost_ino});
         for (const GList *l = fs->path_uses->waiting.head; l; l = l->next) {
                 struct path_use *u = l->data;
                 for (size_t i = 0; i < ARRAY_LEN(u->inos); i++)

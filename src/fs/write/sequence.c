@@ -186,7 +186,7 @@ void sequences_acknowledged(const GSList *list, uint64_t number) {
 
 /* --- failing */
 
-struct loss {
+struct sequence_loss {
         uint64_t ino;
         bool fails;       /* its sequence */
         const char *path; /* NULL: the tree has it */
@@ -208,7 +208,7 @@ static bool record_loss(struct write_sequence *s, bool fails, errint_t cause) {
         return !atomic_exchange(&s->failed, true);
 }
 
-static void log_loss(const struct tree *t, struct loss loss, const char *why) {
+static void log_loss(const struct tree *t, struct sequence_loss loss, const char *why) {
         char buffer[FS_LOG_NAME];
         const char *name = loss.path ? log_quote(loss.path, strlen(loss.path), buffer, FS_LOG_NAME)
                                      : fs_log_name(t, loss.ino, buffer);
@@ -228,7 +228,7 @@ static void lose(struct node *n, struct write_sequence *s, bool always, bool tru
         if (!s)
                 return;
         (void)pthread_mutex_lock(&n->lock);
-        struct loss loss = {n->ino, always || !can_go_on(n, s, truncation), NULL};
+        struct sequence_loss loss = {n->ino, always || !can_go_on(n, s, truncation), NULL};
         bool is_news = record_loss(s, loss.fails, cause);
         (void)pthread_mutex_unlock(&n->lock);
         if (!is_news || s->is_call)
@@ -264,7 +264,7 @@ static void revoke_writes(struct node *n, const char *path) {
         }
         (void)pthread_mutex_unlock(&n->lock);
         if (lost)
-                log_loss(NULL, (struct loss){n->ino, true, path}, SEQUENCE_REVOKED);
+                log_loss(NULL, (struct sequence_loss){n->ino, true, path}, SEQUENCE_REVOKED);
 }
 
 void sequences_changed(struct fs *fs, const struct change_set *changes) {
@@ -284,7 +284,7 @@ struct takeover {
 
 /* The node's lock is held. */
 static void judge(struct takeover *t, struct write_sequence *s, const struct node *n) {
-        struct loss loss = {n->ino, !can_go_on(n, s, true), NULL};
+        struct sequence_loss loss = {n->ino, !can_go_on(n, s, true), NULL};
 
         if (atomic_load(&s->acknowledged) <= t->highest)
                 return;
@@ -330,7 +330,7 @@ static void judge_open(struct takeover *t, struct fs *fs) {
 }
 
 void sequences_replaced(struct fs *fs, const struct state *now, const struct tree *old) {
-        g_autoptr(GArray) losses = g_array_new(FALSE, FALSE, sizeof(struct loss));
+        g_autoptr(GArray) losses = g_array_new(FALSE, FALSE, sizeof(struct sequence_loss));
         g_autoptr(GPtrArray) nodes = node_all(fs);
         struct takeover t = {fs_last_request(fs, now), losses};
 
@@ -338,7 +338,7 @@ void sequences_replaced(struct fs *fs, const struct state *now, const struct tre
                 judge_unanswered(&t, g_ptr_array_index(nodes, i));
         judge_open(&t, fs);
         for (guint i = 0; i < losses->len; i++)
-                log_loss(old, g_array_index(losses, struct loss, i),
+                log_loss(old, g_array_index(losses, struct sequence_loss, i),
                          "it was made in a history that the cluster discarded");
 }
 

@@ -8,14 +8,14 @@
 
 #define ANY_BARRIER UINT64_MAX /* in place of an inode, like FS_WHOLE_TREE */
 
-struct loss {
+struct unreported_loss {
         uint64_t ino;
         struct crash_record *record;
 };
 
 struct unreported {
         pthread_mutex_t lock; /* guards the set */
-        GHashTable *once;     /* struct loss by inode: its next barrier fails */
+        GHashTable *once;     /* struct unreported_loss by inode: its next barrier fails */
         struct crash_table *records;
 };
 
@@ -40,9 +40,9 @@ static void add(struct unreported *u, uint64_t ino) {
         HOLD(&u->lock);
         if (g_hash_table_contains(u->once, &ino))
                 return;
-        struct loss *loss = NEW(struct loss);
-        *loss = (struct loss){ino,
-                              crash_add(u->records, CRASH_UNREPORTED, UNREPORTED_WORDS, &item)};
+        struct unreported_loss *loss = NEW(struct unreported_loss);
+        *loss = (struct unreported_loss){
+                ino, crash_add(u->records, CRASH_UNREPORTED, UNREPORTED_WORDS, &item)};
         (void)g_hash_table_add(u->once, loss);
 }
 
@@ -74,7 +74,7 @@ void fs_lost_changes(struct fs *fs, const struct lost_change *lost, size_t n) {
 
 /* The lock is held. */
 static bool take(struct unreported *u, uint64_t ino) {
-        const struct loss *loss = g_hash_table_lookup(u->once, &ino);
+        const struct unreported_loss *loss = g_hash_table_lookup(u->once, &ino);
 
         if (!loss)
                 return false;
@@ -96,6 +96,6 @@ void fs_forget_losses(struct fs *fs) {
         HOLD(&u->lock);
         g_autoptr(GList) once = g_hash_table_get_keys(u->once);
         for (const GList *l = once; l; l = l->next)
-                (void)take(u, ((const struct loss *)l->data)->ino);
+                (void)take(u, ((const struct unreported_loss *)l->data)->ino);
         incomplete_forget_answered(fs->incomplete);
 }

@@ -19,7 +19,7 @@ struct key {
         struct dentry_name name;
         guint hash;
 };
-struct entry {
+struct dentries_entry {
         struct key key;
         struct dentry_value value;
         struct crash_record *record;
@@ -116,15 +116,15 @@ static void unlock(struct dentries **d) {
 
 /* --- entries; the lock is held --- */
 
-static struct entry *find(const struct dentries *d, const struct key *key) {
+static struct dentries_entry *find(const struct dentries *d, const struct key *key) {
         return g_hash_table_lookup(d->entries, key);
 }
 
-static size_t size_of(const struct entry *e) {
+static size_t size_of(const struct dentries_entry *e) {
         return sizeof(*e) + e->key.name.len + ENTRY_OVERHEAD;
 }
 
-static void unlist(struct dentries *d, struct entry *e) {
+static void unlist(struct dentries *d, struct dentries_entry *e) {
         g_queue_unlink(e->value.is_dir ? &d->directories : &d->oldest, &e->link);
         if (!e->value.is_dir)
                 d->bytes -= size_of(e);
@@ -134,25 +134,25 @@ static uint8_t flags_of(struct dentry_value value) {
         return (uint8_t)((value.is_dir ? SAVED_DIR : 0) | (value.unsure ? SAVED_UNSURE : 0));
 }
 
-static void set_value(struct entry *e, struct dentry_value value) {
+static void set_value(struct dentries_entry *e, struct dentry_value value) {
         e->value = value;
         crash_set(e->record, WORD_FLAGS, SAVED_UNSURE); /* while the two do not agree */
         crash_set(e->record, WORD_INO, value.ino);
         crash_set(e->record, WORD_FLAGS, flags_of(value));
 }
 
-static void set_unsure(struct entry *e, bool unsure) {
+static void set_unsure(struct dentries_entry *e, bool unsure) {
         e->value.unsure = unsure;
         crash_set(e->record, WORD_FLAGS, flags_of(e->value));
 }
 
 static void put(struct dentries *d, const struct key *key, struct dentry_value value) {
-        struct entry *e = find(d, key);
+        struct dentries_entry *e = find(d, key);
         if (e) {
                 unlist(d, e);
         } else {
                 e = xmalloc(sizeof(*e) + key->name.len);
-                *e = (struct entry){.key = *key, .link.data = e, .len = key->name.len};
+                *e = (struct dentries_entry){.key = *key, .link.data = e, .len = key->name.len};
                 e->key.name.text = memcpy(e->text, key->name.text, key->name.len);
                 (void)g_hash_table_add(d->entries, e);
                 const struct crash_item item = {
@@ -169,14 +169,14 @@ static void put(struct dentries *d, const struct key *key, struct dentry_value v
 }
 
 static void put_unsure(struct dentries *d, const struct key *key) {
-        const struct entry *e = find(d, key);
+        const struct dentries_entry *e = find(d, key);
         struct dentry_value value = e ? e->value : (struct dentry_value){0};
         value.unsure = true;
         value.pid = 0;
         put(d, key, value);
 }
 
-static void erase(struct dentries *d, struct entry *e) {
+static void erase(struct dentries *d, struct dentries_entry *e) {
         if (!e)
                 return;
         unlist(d, e);
@@ -263,7 +263,7 @@ static bool may_cache(const struct dentries *d, const struct key *key, struct de
 }
 
 static void withhold(struct dentries *d, const struct key *key, struct dentry_value value) {
-        const struct entry *old = find(d, key);
+        const struct dentries_entry *old = find(d, key);
         if (!value.is_dir || !is_established(d, key->name.dir, value.ino) ||
             (old && old->value.ino == value.ino))
                 return;
@@ -274,7 +274,7 @@ static void withhold(struct dentries *d, const struct key *key, struct dentry_va
 /* `replaces`: the kernel holds the directory's lock, and overwrites what it had. */
 static bool grant(struct dentries *d, const struct key *key, struct dentry_value value,
                   uint64_t since, bool replaces) {
-        struct entry *old = find(d, key);
+        struct dentries_entry *old = find(d, key);
         d->highest_ino = MAX_OF(d->highest_ino, value.ino);
         bool cached = may_cache(d, key, value, since);
         value.unsure = old && !replaces && (old->value.unsure || old->value.ino != value.ino);
@@ -313,7 +313,7 @@ void dentries_withhold(struct dentries *d, struct dentry_name name, struct dentr
 bool dentries_get(struct dentries *d, struct dentry_name name, struct dentry_value *ret) {
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
-        const struct entry *e = find(d, &key);
+        const struct dentries_entry *e = find(d, &key);
         if (e)
                 *ret = e->value;
         return e != NULL;
@@ -327,7 +327,7 @@ uint64_t dentries_last_stamp(struct dentries *d) {
 void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp) {
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
-        struct entry *e = find(d, &key);
+        struct dentries_entry *e = find(d, &key);
         if (e && e->value.stamp == stamp)
                 erase(d, e);
 }
@@ -335,7 +335,7 @@ void dentries_remove(struct dentries *d, struct dentry_name name, uint64_t stamp
 void dentries_mark_unsure(struct dentries *d, struct dentry_name name, uint64_t ino) {
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
-        struct entry *e = find(d, &key);
+        struct dentries_entry *e = find(d, &key);
         record_change(d, &key);
         if (e && e->value.ino == ino)
                 set_unsure(e, true);
@@ -344,7 +344,7 @@ void dentries_mark_unsure(struct dentries *d, struct dentry_name name, uint64_t 
 void dentries_confirm(struct dentries *d, struct dentry_name name, uint64_t ino, uint64_t stamp) {
         LOCK_SCOPE(d);
         for (GList *l = d->directories.head, *next; l; l = next) {
-                struct entry *e = l->data;
+                struct dentries_entry *e = l->data;
                 next = l->next;
                 if (e->value.ino != ino)
                         continue;
@@ -357,7 +357,7 @@ void dentries_confirm(struct dentries *d, struct dentry_name name, uint64_t ino,
 
 /* --- changes --- */
 
-static void report(const struct entry *e, dentries_fn fn, void *ctx) {
+static void report(const struct dentries_entry *e, dentries_fn fn, void *ctx) {
         if (e)
                 fn(ctx, e->key.name, e->value);
 }
@@ -375,7 +375,7 @@ void dentries_assume(struct dentries *d, struct dentry_name name, struct dentry_
                 return;
         struct key key = key_of(d, name), listing = key_of(d, dentry_listing(name.dir));
         LOCK_SCOPE(d);
-        const struct entry *e = find(d, &key);
+        const struct dentries_entry *e = find(d, &key);
         const struct key *to = renamed_to(d, &key);
         removed.unsure = e && e->value.unsure;
         put(d, &key, e && removed.ino == 0 ? e->value : removed);
@@ -390,7 +390,7 @@ void dentries_changed(struct dentries *d, struct dentry_name name, dentries_fn s
         struct key key = key_of(d, name);
         LOCK_SCOPE(d);
         record_change(d, &key);
-        const struct entry *e = find(d, &key);
+        const struct dentries_entry *e = find(d, &key);
         const struct key *to = e ? renamed_to(d, &key) : NULL;
         report(e, stale, ctx);
         if (to)
@@ -429,7 +429,7 @@ static bool is_rename(const struct dentry_op *op) {
 }
 
 static struct mark mark_unsure(struct dentries *d, const struct key *key) {
-        const struct entry *e = find(d, key);
+        const struct dentries_entry *e = find(d, key);
         struct mark m = {.existed = e != NULL, .before = e ? e->value : (struct dentry_value){0}};
         put_unsure(d, key);
         m.stamp = d->stamps;
@@ -438,7 +438,7 @@ static struct mark mark_unsure(struct dentries *d, const struct key *key) {
 
 /* Takes the mark back, unless the name has changed since. */
 static void unmark(struct dentries *d, const struct key *key, const struct mark *m) {
-        struct entry *e = find(d, key);
+        struct dentries_entry *e = find(d, key);
         if (!e || e->value.stamp != m->stamp || e->value.ino != m->before.ino)
                 return;
         if (m->existed)
@@ -488,7 +488,7 @@ void dentries_old_name(struct dentries *d, uint64_t ino, dentries_fn fn, void *c
         LOCK_SCOPE(d);
         for (const GList *l = d->renames.head; l; l = l->next) {
                 const struct dentry_op *op = l->data;
-                const struct entry *from = find(d, &op->from), *to = find(d, &op->to);
+                const struct dentries_entry *from = find(d, &op->from), *to = find(d, &op->to);
                 if (from && from->value.ino == ino)
                         report(from, fn, ctx);
                 else if (op->kind == DENTRY_EXCHANGE && to && to->value.ino == ino)
@@ -515,7 +515,7 @@ static void assign(struct dentries *d, const struct key *key, const struct dentr
 }
 
 static bool may_be_directory(const struct dentries *d, const struct key *key) {
-        const struct entry *e = find(d, key);
+        const struct dentries_entry *e = find(d, key);
         return !d->shared || (e && e->value.is_dir);
 }
 
@@ -538,7 +538,7 @@ static void rename_end(struct dentries *d, struct dentry_op *op) {
 }
 
 static void rename_done(struct dentries *d, const struct dentry_op *op) {
-        const struct entry *from = find(d, &op->from), *to = find(d, &op->to);
+        const struct dentries_entry *from = find(d, &op->from), *to = find(d, &op->to);
         struct dentry_value moved = from ? from->value : (struct dentry_value){0};
         struct dentry_value other = to ? to->value : (struct dentry_value){0};
         moved.pid = other.pid = op->pid;

@@ -2,7 +2,7 @@
 #include "hold.h"
 #include "notify_internal.h"
 
-struct plan {
+struct notify_plan {
         struct notify *n;
         struct batch *batch;
         const struct change *change;
@@ -24,7 +24,7 @@ static struct task *change_task(struct batch *b, const struct change *c) {
 }
 
 static void queue_stale(void *ctx, struct dentry_name name, struct dentry_value value) {
-        struct plan *p = ctx;
+        struct notify_plan *p = ctx;
         bool own = dentry_name_equal(name, name_of(p->change));
         (void)value;
         p->queued |= own;
@@ -101,7 +101,7 @@ bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
         struct dentries *d = n->edge->dentries;
         uint64_t replay_seq = awaits_replay(n, s, c) ? b->seq : last_replay_in(n, c);
         bool replay = replay_seq != 0;
-        struct plan p = {.n = n, .batch = b, .change = c, .replayed = replay};
+        struct notify_plan p = {.n = n, .batch = b, .change = c, .replayed = replay};
         struct dentry_value listing;
 
         PRE(c->name_len <= LIMIT_NAME);
@@ -127,12 +127,12 @@ bool plan_entry(struct notify *n, struct batch *b, const struct change_set *s,
 }
 
 static void collect(void *ctx, struct dentry_name name, struct dentry_value value) {
-        struct plan *p = ctx;
+        struct notify_plan *p = ctx;
         if (p->ino == 0 || p->ino == value.ino)
                 queue_add(&p->found, name_task(name, NULL, p->job));
 }
 
-static void queue_found(struct plan *p) {
+static void queue_found(struct notify_plan *p) {
         for (struct task *t; (t = queue_take(&p->found, &p->found.head));) {
                 t->batch = p->batch;
                 t->pauses = t->job == NAME_EXPIRE;
@@ -144,7 +144,7 @@ static void queue_found(struct plan *p) {
 }
 
 void plan_all(struct notify *n, struct batch *b) {
-        struct plan p = {.n = n, .batch = b, .job = NAME_COMPARE};
+        struct notify_plan p = {.n = n, .batch = b, .job = NAME_COMPARE};
         queue_init(&p.found);
         dentries_changed_all(n->edge->dentries, collect, &p);
         for (struct task **link = &p.found.head; *link;) {
@@ -162,7 +162,7 @@ void plan_all(struct notify *n, struct batch *b) {
 }
 
 void plan_inode(struct notify *n, struct batch *b, uint64_t ino) {
-        struct plan p = {.n = n, .batch = b, .job = NAME_EXPIRE, .ino = ino};
+        struct notify_plan p = {.n = n, .batch = b, .job = NAME_EXPIRE, .ino = ino};
         queue_init(&p.found);
         dentries_each(n->edge->dentries, collect, &p);
         (void)pthread_mutex_lock(&n->lock);
@@ -186,7 +186,7 @@ void plan_lookup(struct notify *n, struct batch *b, uint64_t ino) {
 }
 
 void notify_trim(struct notify *n) {
-        struct plan p = {.n = n, .job = NAME_EVICT};
+        struct notify_plan p = {.n = n, .job = NAME_EVICT};
         if (!dentries_over_limit(n->edge->dentries) || hold_is_on(n->edge->hold))
                 return;
         queue_init(&p.found);

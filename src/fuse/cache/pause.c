@@ -8,7 +8,7 @@
 /* The second try of a thread without a number cannot be recognized: restart those rarely. */
 #define ANONYMOUS_NS UINT64_C(3000000000)
 
-struct held {
+struct pause_request {
         struct edge_req *q;
         int32_t pid;
         uint64_t after; /* released when so many pauses have ended */
@@ -51,7 +51,7 @@ void pauses_free(struct pauses *p) {
 }
 
 static void answer_all(const struct pauses *p, GQueue *ready) {
-        for (struct held *h; (h = g_queue_pop_head(ready)); free(h)) {
+        for (struct pause_request *h; (h = g_queue_pop_head(ready)); free(h)) {
                 struct fs_reply *reply = &h->q->reply;
                 if (h->error < 0)
                         reply->ops->err(reply, h->error);
@@ -93,8 +93,8 @@ void pause_end(struct pauses *p, uint64_t dir) {
         struct paused *d = g_hash_table_lookup(p->dirs, &dir);
         PRE(d);
         d->ended++;
-        while (d->held.head && ((struct held *)d->held.head->data)->after <= d->ended) {
-                struct held *h = g_queue_pop_head(&d->held);
+        while (d->held.head && ((struct pause_request *)d->held.head->data)->after <= d->ended) {
+                struct pause_request *h = g_queue_pop_head(&d->held);
                 retries_released(p->retries, h->pid, h->since_ns, env_monotonic_ns(env_system()));
                 g_queue_push_tail(&ready, h);
         }
@@ -120,8 +120,8 @@ bool pause_hold(struct pauses *p, struct edge_req *q, int32_t pid, bool locked) 
         struct paused *d = p->stopped ? NULL : g_hash_table_lookup(p->dirs, &q->ino);
         if (d) {
                 uint64_t now = env_monotonic_ns(env_system());
-                struct held *h = NEW(struct held);
-                *h = (struct held){.q = q, .pid = pid, .after = d->begun, .since_ns = now};
+                struct pause_request *h = NEW(struct pause_request);
+                *h = (struct pause_request){.q = q, .pid = pid, .after = d->begun, .since_ns = now};
                 h->suspect = !locked;
                 h->risk = retries_held(p->retries, q->ino, pid, now);
                 g_queue_push_tail(&d->held, h);
@@ -135,12 +135,12 @@ bool pause_holds_thread(struct pauses *p, uint64_t dir, int32_t pid) {
         (void)pthread_mutex_lock(&p->lock);
         const struct paused *d = g_hash_table_lookup(p->dirs, &dir);
         for (const GList *l = d ? d->held.head : NULL; l && !found; l = l->next)
-                found = ((const struct held *)l->data)->pid == pid;
+                found = ((const struct pause_request *)l->data)->pid == pid;
         (void)pthread_mutex_unlock(&p->lock);
         return found;
 }
 
-static bool is_last_try(const struct held *h) {
+static bool is_last_try(const struct pause_request *h) {
         return h->pid == 0 || h->risk != RETRY_SAFE;
 }
 
@@ -149,7 +149,7 @@ struct pause_suspects pause_suspects(struct pauses *p, uint64_t dir) {
         (void)pthread_mutex_lock(&p->lock);
         const struct paused *d = g_hash_table_lookup(p->dirs, &dir);
         for (const GList *l = d ? d->held.tail : NULL; l; l = l->prev) {
-                const struct held *h = l->data;
+                const struct pause_request *h = l->data;
                 if (h->suspect) {
                         found.since_ns = h->since_ns;
                         found.last_try |= is_last_try(h);
@@ -163,13 +163,13 @@ void pause_clear_suspects(struct pauses *p, uint64_t dir, uint64_t ns) {
         (void)pthread_mutex_lock(&p->lock);
         const struct paused *d = g_hash_table_lookup(p->dirs, &dir);
         for (const GList *l = d ? d->held.head : NULL; l; l = l->next) {
-                struct held *h = l->data;
+                struct pause_request *h = l->data;
                 h->suspect = h->suspect && h->since_ns >= ns;
         }
         (void)pthread_mutex_unlock(&p->lock);
 }
 
-static bool is_chosen(const struct held *h, enum pause_selection selection) {
+static bool is_chosen(const struct pause_request *h, enum pause_selection selection) {
         return selection == PAUSE_ALL ||
                (h->suspect && (!is_last_try(h) || selection == PAUSE_SUSPECTS));
 }
@@ -178,7 +178,7 @@ static bool is_chosen(const struct held *h, enum pause_selection selection) {
 static enum retry_risk least_risk(const struct paused *d, enum pause_selection selection) {
         enum retry_risk least = RETRY_NOT_HOLDER;
         for (const GList *l = d->held.head; l; l = l->next) {
-                const struct held *h = l->data;
+                const struct pause_request *h = l->data;
                 if (is_chosen(h, selection) && h->pid != 0)
                         least = MIN_OF(least, h->risk);
         }
@@ -195,7 +195,7 @@ static void take(struct pauses *p, struct paused *d, uint64_t before_ns,
         bool anonymous_due = now - p->anonymous_ns >= ANONYMOUS_NS;
         enum retry_risk least = least_risk(d, selection);
         for (GList *l = d->held.head, *next; l; l = next) {
-                struct held *h = l->data;
+                struct pause_request *h = l->data;
                 next = l->next;
                 uint64_t waited_ns = now - MAX_OF(h->since_ns, restarted_ns);
                 bool due = h->pid == 0 ? anonymous_due

@@ -260,13 +260,13 @@ bool refresh_is_pending(struct refresher *r, uint64_t ino) {
         return pending || known_is_stale(r->known, ino);
 }
 
-struct comparison {
+struct refresh_comparison {
         struct known *known;
         const struct tree *old, *now;
 };
 
 static void mark_if_changed(void *comparison, uint64_t ino) {
-        const struct comparison *c = comparison;
+        const struct refresh_comparison *c = comparison;
         struct attr old, now;
 
         if (tree_getattr(c->old, ino, &old) == 0 && tree_getattr(c->now, ino, &now) == 0 &&
@@ -275,7 +275,7 @@ static void mark_if_changed(void *comparison, uint64_t ino) {
 }
 
 void refresh_replaced(struct refresher *r, const struct tree *old, const struct tree *now) {
-        struct comparison c = {r->known, old, now};
+        struct refresh_comparison c = {r->known, old, now};
 
         mark_if_changed(&c, INO_ROOT);
         known_each(r->known, mark_if_changed, &c);

@@ -7,7 +7,7 @@
 #define RETRIES_MAX  64u
 #define OPENED_SLOTS 61u
 
-struct retry {
+struct walk_retry {
         int32_t pid; /* 0: none */
         uint64_t dir, restarted_ns;
         uint64_t walks_ns;  /* since when it is on its way to a lookup in `dir`; 0: it is not */
@@ -21,7 +21,7 @@ struct opened { /* the last directory that a thread has opened */
 struct retries {
         _Atomic uint64_t until_ns; /* no retry is of interest after this; read without the lock */
         pthread_mutex_t lock;      /* guards all that follows */
-        struct retry all[RETRIES_MAX];
+        struct walk_retry all[RETRIES_MAX];
         unsigned next;
         struct opened opened[OPENED_SLOTS]; /* by thread */
 };
@@ -39,8 +39,8 @@ void retries_free(struct retries *r) {
         free(r);
 }
 
-static struct retry *find(struct retries *r, int32_t pid, uint64_t now_ns) {
-        for (struct retry *t = r->all; t < r->all + RETRIES_MAX && pid != 0; t++)
+static struct walk_retry *find(struct retries *r, int32_t pid, uint64_t now_ns) {
+        for (struct walk_retry *t = r->all; t < r->all + RETRIES_MAX && pid != 0; t++)
                 if (t->pid == pid && now_ns < t->restarted_ns + RETRY_NS)
                         return t;
         return NULL;
@@ -50,7 +50,7 @@ static struct retry *find(struct retries *r, int32_t pid, uint64_t now_ns) {
 enum retry_risk retries_held(struct retries *r, uint64_t dir, int32_t pid, uint64_t now_ns) {
         enum retry_risk risk = RETRY_SAFE;
         (void)pthread_mutex_lock(&r->lock);
-        struct retry *t = find(r, pid, now_ns);
+        struct walk_retry *t = find(r, pid, now_ns);
         if (t) {
                 risk = t->was_held || t->looked_ns != 0 ? RETRY_SECOND : RETRY_NOT_HOLDER;
                 t->was_held = true;
@@ -67,7 +67,7 @@ enum retry_risk retries_held(struct retries *r, uint64_t dir, int32_t pid, uint6
 
 void retries_released(struct retries *r, int32_t pid, uint64_t held_ns, uint64_t now_ns) {
         (void)pthread_mutex_lock(&r->lock);
-        struct retry *t = find(r, pid, held_ns);
+        struct walk_retry *t = find(r, pid, held_ns);
         if (t) {
                 t->walks_ns = now_ns;
                 r->until_ns = now_ns + RETRY_NS;
@@ -79,10 +79,11 @@ void retries_restarted(struct retries *r, uint64_t dir, int32_t pid, uint64_t no
         if (pid == 0)
                 return;
         (void)pthread_mutex_lock(&r->lock);
-        struct retry *t = find(r, pid, now_ns);
+        struct walk_retry *t = find(r, pid, now_ns);
         if (!t)
                 t = &r->all[r->next++ % RETRIES_MAX];
-        *t = (struct retry){.pid = pid, .dir = dir, .restarted_ns = now_ns, .walks_ns = now_ns};
+        *t = (struct walk_retry){
+                .pid = pid, .dir = dir, .restarted_ns = now_ns, .walks_ns = now_ns};
         r->until_ns = now_ns + RETRY_NS;
         (void)pthread_mutex_unlock(&r->lock);
 }
@@ -91,7 +92,7 @@ void retries_looked_up(struct retries *r, uint64_t dir, int32_t pid, uint64_t no
         if (now_ns >= r->until_ns)
                 return;
         (void)pthread_mutex_lock(&r->lock);
-        for (struct retry *t = r->all; t < r->all + RETRIES_MAX; t++) {
+        for (struct walk_retry *t = r->all; t < r->all + RETRIES_MAX; t++) {
                 if (t->pid != pid || t->dir != dir)
                         continue;
                 t->walks_ns = 0;
@@ -105,7 +106,7 @@ void retries_changes(struct retries *r, int32_t pid, uint64_t now_ns) {
         if (now_ns >= r->until_ns)
                 return;
         (void)pthread_mutex_lock(&r->lock);
-        struct retry *t = find(r, pid, now_ns);
+        struct walk_retry *t = find(r, pid, now_ns);
         if (t)
                 t->pid = 0;
         (void)pthread_mutex_unlock(&r->lock);
@@ -125,22 +126,22 @@ void retries_releasedir(struct retries *r, uint64_t fh) {
         (void)pthread_mutex_unlock(&r->lock);
 }
 
-static bool is_walking(const struct retry *t, uint64_t now_ns) {
+static bool is_walking(const struct walk_retry *t, uint64_t now_ns) {
         return t->walks_ns != 0 && now_ns < t->walks_ns + RETRY_WALK_NS;
 }
 
 /* Before its lookup it is either walking or held in a pause. */
-static bool is_running(const struct retry *t, uint64_t now_ns) {
+static bool is_running(const struct walk_retry *t, uint64_t now_ns) {
         if (t->looked_ns != 0)
                 return now_ns < t->looked_ns + RETRY_FINISH_NS;
         return now_ns < t->restarted_ns + RETRY_NS && (t->walks_ns == 0 || is_walking(t, now_ns));
 }
 
 static bool any(struct retries *r, uint64_t dir, uint64_t now_ns,
-                bool (*is)(const struct retry *t, uint64_t now_ns)) {
+                bool (*is)(const struct walk_retry *t, uint64_t now_ns)) {
         bool found = false;
         (void)pthread_mutex_lock(&r->lock);
-        for (const struct retry *t = r->all; t < r->all + RETRIES_MAX && !found; t++)
+        for (const struct walk_retry *t = r->all; t < r->all + RETRIES_MAX && !found; t++)
                 found = t->pid != 0 && t->dir == dir && is(t, now_ns);
         (void)pthread_mutex_unlock(&r->lock);
         return found;

@@ -10,7 +10,7 @@
 #define DEFAULT_COUNT  50u
 #define ENTRY_OVERHEAD 48u
 
-struct item {
+struct logbook_item {
         struct log_entry entry; /* points into texts */
         size_t size;
         struct enc json; /* of the entry, once a reply has had it */
@@ -28,7 +28,7 @@ struct logbook {
 };
 
 static void item_free(void *item) {
-        enc_done(&((struct item *)item)->json);
+        enc_done(&((struct logbook_item *)item)->json);
         free(item);
 }
 
@@ -54,11 +54,11 @@ static const char *keep(char **at, const char *text, size_t len) {
         return copy;
 }
 
-static struct item *item_new(const struct log_entry *x) {
+static struct logbook_item *item_new(const struct log_entry *x) {
         size_t node = strlen(x->node), user = strlen(x->user), tag = strlen(x->tag);
         size_t fixed = ENTRY_OVERHEAD + node + user + tag + 4;
         size_t text = strnlen(x->text, LOG_TEXT_MAX - fixed);
-        struct item *item = xcalloc(1, sizeof(*item) + fixed + text);
+        struct logbook_item *item = xcalloc(1, sizeof(*item) + fixed + text);
 
         item->size = fixed + text;
         char *at = item->texts;
@@ -72,7 +72,7 @@ static struct item *item_new(const struct log_entry *x) {
 }
 
 static const struct log_entry *entry_at(const GList *link) {
-        return &((const struct item *)link->data)->entry;
+        return &((const struct logbook_item *)link->data)->entry;
 }
 
 /* Within a second, entries keep the order of their arrival. */
@@ -85,13 +85,13 @@ static void insert(struct logbook *l, const struct log_entry *x, bool unsent) {
                 if (entry_at(i)->uid == x->uid && entry_at(i)->pid == x->pid &&
                     strcmp(entry_at(i)->node, x->node) == 0)
                         return;
-        struct item *item = item_new(x);
+        struct logbook_item *item = item_new(x);
         item->unsent = unsent;
         g_queue_insert_after(&l->items, before, item);
         l->bytes += item->size;
         l->n_unsent += unsent;
         while (l->bytes > LOGBOOK_BYTES) {
-                struct item *oldest = g_queue_pop_head(&l->items);
+                struct logbook_item *oldest = g_queue_pop_head(&l->items);
                 l->bytes -= oldest->size;
                 l->n_unsent -= oldest->unsent;
                 item_free(oldest);
@@ -139,7 +139,7 @@ static void entry_json(const struct log_entry *x, struct enc *out) {
         json_raw(out, "}");
 }
 
-static void item_json(struct item *item, struct enc *out) {
+static void item_json(struct logbook_item *item, struct enc *out) {
         if (item->json.len == 0)
                 entry_json(&item->entry, &item->json);
         if (item->json.err == 0)
@@ -168,7 +168,7 @@ void logbook_take_unsent(struct logbook *l, struct enc *bulletin) {
         HOLD(&l->lock);
         for (GList *i = l->items.head; i && l->n_unsent > 0 && bulletin->len < BULLETIN_FULL;
              i = i->next) {
-                struct item *item = i->data;
+                struct logbook_item *item = i->data;
                 if (item->unsent)
                         bulletin_put_entry(bulletin, &item->entry);
                 l->n_unsent -= item->unsent;
@@ -179,7 +179,7 @@ void logbook_take_unsent(struct logbook *l, struct enc *bulletin) {
 void logbook_resend(struct logbook *l) {
         HOLD(&l->lock);
         for (GList *i = l->items.head; i; i = i->next)
-                ((struct item *)i->data)->unsent = true;
+                ((struct logbook_item *)i->data)->unsent = true;
         l->n_unsent = l->items.length;
 }
 

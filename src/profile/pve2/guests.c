@@ -107,7 +107,7 @@ static void sync_path(struct guests *g, const struct tree *t, const char *path) 
         }
 }
 
-struct scan {
+struct guests_scan {
         struct guests *guests;
         const struct tree *tree;
         char path[GUEST_DEPTH * (LIMIT_NAME + 1) + 1];
@@ -117,7 +117,7 @@ struct scan {
 
 static bool scan_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                        uint32_t mode) {
-        struct scan *s = ctx;
+        struct guests_scan *s = ctx;
         size_t before = s->len;
 
         (void)cookie, (void)mode;
@@ -137,11 +137,11 @@ static gboolean is_gone(void *id, void *guest, void *scan) {
         struct attr a;
 
         (void)id;
-        return !stored_find(((struct scan *)scan)->tree, ((struct guest *)guest)->path, &a);
+        return !stored_find(((struct guests_scan *)scan)->tree, ((struct guest *)guest)->path, &a);
 }
 
 static void rescan(struct guests *g, const struct tree *t) {
-        struct scan s = {.guests = g, .tree = t};
+        struct guests_scan s = {.guests = g, .tree = t};
         uint64_t nodes;
 
         g->duplicates = false;

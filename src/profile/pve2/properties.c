@@ -7,11 +7,11 @@
 
 #include <glib.h>
 
-struct span {
+struct property_span {
         const char *begin, *end;
 };
 
-static struct span trimmed(struct span s) {
+static struct property_span trimmed(struct property_span s) {
         while (s.begin < s.end && g_ascii_isspace(*s.begin))
                 s.begin++;
         while (s.begin < s.end && g_ascii_isspace(s.end[-1]))
@@ -19,20 +19,22 @@ static struct span trimmed(struct span s) {
         return s;
 }
 
-static void match_line(const struct property_query *query, struct span line, struct span *values) {
+static void match_line(const struct property_query *query, struct property_span line,
+                       struct property_span *values) {
         for (size_t i = 0; i < query->n; i++) {
                 size_t len = query->names[i].len;
                 if (len >= (size_t)(line.end - line.begin) || line.begin[len] != ':' ||
                     memcmp(line.begin, query->names[i].text, len) != 0)
                         continue;
-                struct span value = trimmed((struct span){line.begin + len + 1, line.end});
+                struct property_span value =
+                        trimmed((struct property_span){line.begin + len + 1, line.end});
                 if (value.begin < value.end)
                         values[i] = value;
                 return;
         }
 }
 
-static struct span contiguous(struct property_list *l, const struct blob *content) {
+static struct property_span contiguous(struct property_list *l, const struct blob *content) {
         const uint8_t *p = NULL;
         size_t len = blob_span(content, 0, &p);
 
@@ -42,10 +44,11 @@ static struct span contiguous(struct property_list *l, const struct blob *conten
                 p = l->copy.data;
                 len = l->copy.len;
         }
-        return len > 0 ? (struct span){(const char *)p, (const char *)p + len} : (struct span){0};
+        return len > 0 ? (struct property_span){(const char *)p, (const char *)p + len}
+                       : (struct property_span){0};
 }
 
-static void put_guest(struct property_list *l, uint32_t guest, const struct span *values) {
+static void put_guest(struct property_list *l, uint32_t guest, const struct property_span *values) {
         bool first = true;
 
         for (size_t i = 0; i < l->query->n; i++) {
@@ -75,15 +78,16 @@ void property_list_begin(struct property_list *l, const struct property_query *q
 }
 
 void property_list_add(struct property_list *l, uint32_t guest, const struct blob *content) {
-        struct span values[PROPERTIES_MAX];
-        struct span rest = contiguous(l, content);
+        struct property_span values[PROPERTIES_MAX];
+        struct property_span rest = contiguous(l, content);
 
         memset(values, 0, l->query->n * sizeof(values[0]));
         while (rest.begin != rest.end && *rest.begin != '[') {
                 const char *newline = memchr(rest.begin, '\n', (size_t)(rest.end - rest.begin));
                 if (l->initial[(uint8_t)*rest.begin])
                         match_line(l->query,
-                                   (struct span){rest.begin, newline ? newline : rest.end}, values);
+                                   (struct property_span){rest.begin, newline ? newline : rest.end},
+                                   values);
                 rest.begin = newline ? newline + 1 : rest.end;
         }
         put_guest(l, guest, values);

@@ -19,7 +19,7 @@
 #define ABANDON_S       2
 #define WARN_EVERY_MS   60000u
 
-struct job {
+struct rrd_job {
         size_t size;       /* of key and value */
         const char *value; /* follows the key */
         char key[] COUNTED_BY(size);
@@ -101,7 +101,7 @@ static bool update_file(const char *path, const char *update) {
         return rrd_update_r(path, NULL, 1, &update) == 0;
 }
 
-static void write_metric(struct rrd_writer *w, const struct job *job) {
+static void write_metric(struct rrd_writer *w, const struct rrd_job *job) {
         CLEANUP(rrd_sample_done) struct rrd_sample sample = {0};
 
         if (!rrd_sample_parse(job->key, job->value, &sample)) {
@@ -116,8 +116,8 @@ static void write_metric(struct rrd_writer *w, const struct job *job) {
 }
 
 /* Returns NULL when it is time to stop. */
-static struct job *next_job(struct rrd_writer *w, bool *ret_overflowed) {
-        struct job *job = NULL;
+static struct rrd_job *next_job(struct rrd_writer *w, bool *ret_overflowed) {
+        struct rrd_job *job = NULL;
 
         HOLD(&w->lock);
         while (w->running && w->jobs.length == 0)
@@ -133,7 +133,7 @@ static struct job *next_job(struct rrd_writer *w, bool *ret_overflowed) {
 static void *work(void *writer) {
         bool overflowed;
 
-        for (struct job *job; (job = next_job(writer, &overflowed)); free(job)) {
+        for (struct rrd_job *job; (job = next_job(writer, &overflowed)); free(job)) {
                 if (overflowed)
                         warn(writer, "*", "metrics arrive faster than they can be written");
                 write_metric(writer, job);
@@ -171,13 +171,13 @@ void rrd_writer_stop(struct rrd_writer *w) {
 void rrd_writer_add(void *writer, const char *key, const char *value) {
         struct rrd_writer *w = writer;
         size_t key_size = strlen(key) + 1, value_size = strlen(value) + 1;
-        size_t size = sizeof(struct job) + key_size + value_size;
+        size_t size = sizeof(struct rrd_job) + key_size + value_size;
 
         HOLD(&w->lock);
         if (w->bytes + size > QUEUE_BYTES_MAX) {
                 w->overflowed = true;
         } else if (w->running) {
-                struct job *job = xmalloc(size);
+                struct rrd_job *job = xmalloc(size);
                 job->size = key_size + value_size;
                 memcpy(job->key, key, key_size);
                 job->value = memcpy(job->key + key_size, value, value_size);

@@ -15,18 +15,18 @@
 
 #define MARK SITE_STATE_DIR "/.coterie-started"
 
-struct addition {
+struct first_start_addition {
         const char *mention; /* a regular expression for the option's name */
         const char *line, *purpose, *effect;
 };
 
-static const struct addition lazy_paths = {
+static const struct first_start_addition lazy_paths = {
         "lazy[-_]paths", "lazy_paths = " PMXCFS_LAZY_PATHS, "reduce disk writes",
         "A power cut of all nodes can lose the last minute of HA status, requests and locks."};
 
 static char *for_the_log; /* until the daemon has one */
 
-static errint_t append(const char *old, const struct addition *a) {
+static errint_t append(const char *old, const struct first_start_addition *a) {
         g_autofree char *text =
                 g_strconcat(old, old[0] ? "\n" : "", "# ", a->effect, "\n", a->line, "\n", NULL);
         cleanup_free char *target = realpath(SITE_CONFIG, NULL);
@@ -39,7 +39,7 @@ static errint_t append(const char *old, const struct addition *a) {
 }
 
 /* Returns what to tell the administrator, or NULL if the file stays as it is. */
-static char *add(const struct addition *a) {
+static char *add(const struct first_start_addition *a) {
         cleanup_free char *old = NULL;
         size_t len = 0;
         errint_t r = io_read_file(AT_FDCWD, SITE_CONFIG, MIB, &old, &len);
@@ -66,7 +66,7 @@ static char *add_direct_port(void) {
         if (port == 0)
                 return NULL;
         g_autofree char *line = g_strdup_printf("direct_port = %u", port);
-        return add(&(struct addition){
+        return add(&(struct first_start_addition){
                 "direct[-_]port", line, "speed up writes in a cluster",
                 "A member of a cluster opens this UDP port on corosync's addresses."});
 }

@@ -177,13 +177,13 @@ static void block_for_error(struct setup *s, errint_t error) {
                           refusal(error));
 }
 
-struct violations {
+struct setup_violations {
         GString *lines;
         size_t count;
 };
 
 static void add_violation(void *ctx, const char *path, const char *problem, bool fixable) {
-        struct violations *v = ctx;
+        struct setup_violations *v = ctx;
         char quoted[LIMIT_PATH];
 
         if (fixable || v->count++ >= PATHS_LOGGED)
@@ -193,7 +193,7 @@ static void add_violation(void *ctx, const char *path, const char *problem, bool
                                log_quote(full, strlen(full), quoted, sizeof(quoted)), problem);
 }
 
-static void log_violations(const struct violations *v) {
+static void log_violations(const struct setup_violations *v) {
         g_auto(GStrv) lines = g_strsplit(v->lines->str, "\n", -1);
 
         for (char **line = lines; *line && (*line)[0]; line++)
@@ -208,7 +208,7 @@ static void log_violations(const struct violations *v) {
 /* Asks the local tree first, so that retries send nothing to the cluster. */
 static bool rule_fits(struct setup *s, const struct op *op) {
         g_autoptr(GString) lines = g_string_new("");
-        struct violations v = {.lines = lines};
+        struct setup_violations v = {.lines = lines};
         const struct state *state = shared_state_read(s->host->state);
         struct position pos = state->pos;
         bool unchanged = s->logged && position_cmp(pos, s->violated_at) == 0;

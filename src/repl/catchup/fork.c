@@ -297,14 +297,14 @@ bool fork_may_share(const struct fork *f, uint64_t ino) {
         return ino < f->shared_ino || (has_all_marks && ino < f->ours.first_ino);
 }
 
-struct reuse {
+struct fork_reuse {
         const struct fork *fork;
         uint64_t first;
 };
 
 /* An inode that we have not changed since the fork is older than it, and so are lower numbers. */
 static bool skip_if_older(void *ctx, const struct tree_inode_state *inode) {
-        struct reuse *x = ctx;
+        struct fork_reuse *x = ctx;
 
         if (!fork_changed(&x->fork->ours, &inode->attr))
                 x->first = inode->attr.ino + 1;
@@ -312,7 +312,7 @@ static bool skip_if_older(void *ctx, const struct tree_inode_state *inode) {
 }
 
 uint64_t fork_first_reused_ino(const struct fork *f) {
-        struct reuse x = {.fork = f, .first = f->shared_ino};
+        struct fork_reuse x = {.fork = f, .first = f->shared_ino};
 
         if (f->ours.n_spans == 0)
                 return MIN_OF(next_ino(f->ours.state), next_ino(f->theirs.state));

@@ -25,7 +25,7 @@ struct path_pair {
         size_t item;   /* 1 + its index in the list; 0: not listed */
 };
 
-struct walk {
+struct losses_walk {
         const struct fork *fork;
         const struct tree *ours, *theirs;
         struct path_pair *dirs; /* the root comes first */
@@ -43,11 +43,11 @@ static void push_pair(struct path_pair **pairs, size_t *count, const struct path
         (*pairs)[n] = *p;
 }
 
-static void push_dir(struct walk *w, const struct path_pair *p) {
+static void push_dir(struct losses_walk *w, const struct path_pair *p) {
         push_pair(&w->dirs, &w->n_dirs, p);
 }
 
-static char *pair_path(const struct walk *w, const struct path_pair *p) {
+static char *pair_path(const struct losses_walk *w, const struct path_pair *p) {
         size_t len = 0;
 
         for (const struct path_pair *q = p; q->name; q = &w->dirs[q->parent])
@@ -87,12 +87,12 @@ static struct enc xattrs_of(const struct tree *t, const struct attr *attr) {
         return e;
 }
 
-static bool is_contested(const struct walk *w, const struct path_pair *p) {
+static bool is_contested(const struct losses_walk *w, const struct path_pair *p) {
         return p->theirs.ino != 0 && fork_changed(&w->fork->theirs, &p->theirs);
 }
 
 /* The kind of operation that would make their version ours; OP_NOTHING if they are equal. */
-static enum op_kind difference(const struct walk *w, const struct path_pair *p) {
+static enum op_kind difference(const struct losses_walk *w, const struct path_pair *p) {
         const struct attr *a = &p->ours, *b = &p->theirs;
 
         if ((a->mode & S_IFMT) != (b->mode & S_IFMT) || a->rdev != b->rdev)
@@ -112,14 +112,15 @@ static enum op_kind difference(const struct walk *w, const struct path_pair *p) 
         return touched && !S_ISDIR(a->mode) && !is_contested(w, p) ? OP_SETATTR : OP_NOTHING;
 }
 
-static bool name_touched(const struct walk *w, const struct attr *dir, const struct path_pair *p) {
+static bool name_touched(const struct losses_walk *w, const struct attr *dir,
+                         const struct path_pair *p) {
         return p->name && fork_touched(w->fork, touch_key_name(dir->ino, p->name, p->name_len));
 }
 
 /* --- proofs */
 
 /* A change of a name stamps both the directory and the inode. */
-static bool is_original(const struct walk *w, const struct path_pair *p) {
+static bool is_original(const struct losses_walk *w, const struct path_pair *p) {
         const struct path_pair *dir = &w->dirs[p->parent];
 
         return dir->original &&
@@ -130,7 +131,7 @@ static bool is_original(const struct walk *w, const struct path_pair *p) {
                                     p->theirs.ino != 0 ? &p->theirs : &p->ours));
 }
 
-static bool is_placed(const struct walk *w, const struct path_pair *p) {
+static bool is_placed(const struct losses_walk *w, const struct path_pair *p) {
         const struct path_pair *dir = &w->dirs[p->parent];
 
         return dir->placed || name_touched(w, &dir->ours, p) ||
@@ -140,7 +141,7 @@ static bool is_placed(const struct walk *w, const struct path_pair *p) {
 
 /* Without lineages: they never gave out the number, or gave it to a file that was made at another
  * time. A program can set that time, so it counts only where nothing would be replaced. */
-static bool is_new(const struct walk *w, const struct path_pair *p) {
+static bool is_new(const struct losses_walk *w, const struct path_pair *p) {
         const struct attr other = attr_of(w->theirs, p->ours.ino);
         struct tree_usage usage;
 
@@ -149,7 +150,7 @@ static bool is_new(const struct walk *w, const struct path_pair *p) {
                                                  timestamp_cmp(other.atime, p->ours.atime) != 0);
 }
 
-static bool entry_is_proven(const struct walk *w, const struct path_pair *p) {
+static bool entry_is_proven(const struct losses_walk *w, const struct path_pair *p) {
         const struct fork *f = w->fork;
 
         if (!fork_is_exact(f))
@@ -160,7 +161,7 @@ static bool entry_is_proven(const struct walk *w, const struct path_pair *p) {
                 fork_stamped(f, p->ours.mtime));
 }
 
-static bool removal_is_proven(const struct walk *w, const struct path_pair *p) {
+static bool removal_is_proven(const struct losses_walk *w, const struct path_pair *p) {
         const struct path_pair *dir = &w->dirs[p->parent];
         bool moved_along = child_of(w->ours, &dir->theirs, p->name, p->name_len).ino != 0;
 
@@ -179,7 +180,8 @@ static bool may_be_partial(const struct path_pair *p, const struct discarded_ite
 
 /* A record holds all of a file. If both sides changed an old one, it must not bring back the
  * content or the access that only they changed. touch(1) sets both times, a write only one. */
-static bool may_undo_theirs(const struct walk *w, const struct path_pair *p, enum op_kind differs) {
+static bool may_undo_theirs(const struct losses_walk *w, const struct path_pair *p,
+                            enum op_kind differs) {
         const struct attr *a = &p->ours, *b = &p->theirs;
 
         if (differs != OP_WRITE || !is_contested(w, p) || !fork_may_share(w->fork, a->ino) ||
@@ -197,7 +199,7 @@ static enum certainty certainty_of(const struct fork_span *span, bool proven) {
 /* --- the list */
 
 /* They have removed the file, or moved it away. Our inode cannot tell, as a save may replace it. */
-static bool they_took_name(const struct walk *w, const struct path_pair *p) {
+static bool they_took_name(const struct losses_walk *w, const struct path_pair *p) {
         const uint64_t dir = w->dirs[p->parent].theirs.ino;
 
         return p->theirs.ino == 0 && !S_ISDIR(p->ours.mode) &&
@@ -205,7 +207,7 @@ static bool they_took_name(const struct walk *w, const struct path_pair *p) {
 }
 
 /* Without a span, the item is a precaution. */
-static struct discarded_item *add_item(struct walk *w, enum discarded_kind kind, char *path,
+static struct discarded_item *add_item(struct losses_walk *w, enum discarded_kind kind, char *path,
                                        enum op_kind operation, const struct fork_span *span) {
         struct discarded_item *item = discarded_add(w->list);
 
@@ -222,7 +224,7 @@ static struct discarded_item *add_item(struct walk *w, enum discarded_kind kind,
         return item;
 }
 
-static void add_entry(struct walk *w, struct path_pair *p, enum op_kind operation,
+static void add_entry(struct losses_walk *w, struct path_pair *p, enum op_kind operation,
                       const struct fork_span *span) {
         struct discarded_item *item =
                 add_item(w, DISCARDED_ENTRY, pair_path(w, p), operation, span);
@@ -241,7 +243,7 @@ static void add_entry(struct walk *w, struct path_pair *p, enum op_kind operatio
 }
 
 /* Restoring a path needs the directories above it that their side lacks. */
-static void add_parents(struct walk *w, const struct fork_span *span) {
+static void add_parents(struct losses_walk *w, const struct fork_span *span) {
         cleanup_free size_t *missing = NULL;
         size_t n = 0;
 
@@ -260,7 +262,7 @@ static void add_parents(struct walk *w, const struct fork_span *span) {
                 add_entry(w, &w->dirs[missing[--n]], OP_CREATE, span);
 }
 
-static void compare(struct walk *w, struct path_pair *p, const struct fork_span *span) {
+static void compare(struct losses_walk *w, struct path_pair *p, const struct fork_span *span) {
         enum op_kind operation = span || w->fork->ours.estimated ? difference(w, p) : OP_NOTHING;
 
         if (operation == OP_NOTHING)
@@ -270,7 +272,7 @@ static void compare(struct walk *w, struct path_pair *p, const struct fork_span 
 }
 
 /* A new ctime alone may come from an entry of the directory, or from another hard link. */
-static const struct fork_span *changed_by(const struct walk *w, const struct path_pair *p) {
+static const struct fork_span *changed_by(const struct losses_walk *w, const struct path_pair *p) {
         const struct fork_span *span = fork_changed(&w->fork->ours, &p->ours);
 
         if (span && fork_tracks(w->fork, &p->ours) &&
@@ -282,7 +284,7 @@ static const struct fork_span *changed_by(const struct walk *w, const struct pat
 
 static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                        uint32_t mode) {
-        struct walk *w = ctx;
+        struct losses_walk *w = ctx;
         const struct path_pair *dir = &w->dirs[w->current];
         struct path_pair p = {.parent = w->current,
                               .name = name,
@@ -309,7 +311,7 @@ static bool visit_ours(void *ctx, uint64_t cookie, const char *name, size_t len,
 }
 
 /* We gave out its number, and not to another file as far as the access time tells. */
-static bool may_have_had(const struct walk *w, const struct attr *theirs) {
+static bool may_have_had(const struct losses_walk *w, const struct attr *theirs) {
         const struct attr ours = attr_of(w->ours, theirs->ino);
         struct tree_usage usage;
 
@@ -320,7 +322,7 @@ static bool may_have_had(const struct walk *w, const struct attr *theirs) {
 }
 
 /* A path that only they have: did we remove it, or did they add it? */
-static const struct fork_span *removed_by(const struct walk *w, const struct path_pair *p) {
+static const struct fork_span *removed_by(const struct losses_walk *w, const struct path_pair *p) {
         const struct path_pair *dir = &w->dirs[p->parent];
         struct attr elsewhere = attr_of(w->ours, p->theirs.ino);
         const struct fork_span *span =
@@ -347,7 +349,7 @@ static const struct fork_span *removed_by(const struct walk *w, const struct pat
 }
 
 /* Without both lineages, we may have removed any inode whose number we had given out. */
-static bool may_have_removed(const struct walk *w, const struct path_pair *p) {
+static bool may_have_removed(const struct losses_walk *w, const struct path_pair *p) {
         struct tree_usage usage;
 
         tree_usage(w->ours, &usage);
@@ -357,7 +359,7 @@ static bool may_have_removed(const struct walk *w, const struct path_pair *p) {
 
 static bool visit_theirs(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                          uint32_t mode) {
-        struct walk *w = ctx;
+        struct losses_walk *w = ctx;
         struct path_pair p = {.parent = w->current,
                               .name = name,
                               .name_len = len,
@@ -398,7 +400,7 @@ static int link_order(const void *x, const void *y) {
 }
 
 /* Gives each listed hard link another name of its inode, to which it can be linked again. */
-static void name_hard_links(struct walk *w) {
+static void name_hard_links(struct losses_walk *w) {
         if (w->n_links == 0)
                 return;
         qsort(w->links, w->n_links, sizeof(*w->links), link_order);
@@ -418,7 +420,7 @@ static const struct fork_span *setting_changed(const struct fork_side *side,
         return change ? fork_changed(side, &(struct attr){.ctime = change->time}) : NULL;
 }
 
-static void compare_setting(struct walk *w, const struct setting_info *info) {
+static void compare_setting(struct losses_walk *w, const struct setting_info *info) {
         const struct fork_span *span = setting_changed(&w->fork->ours, info);
         uint64_t value = settings_get(tree_settings(w->ours), info);
         bool precaution = w->fork->ours.estimated && tree_setting_change(w->ours, info);
@@ -437,10 +439,10 @@ static void compare_setting(struct walk *w, const struct setting_info *info) {
 }
 
 struct discarded *losses_find(const struct fork *f) {
-        struct walk w = {.fork = f,
-                         .ours = f->ours.state->tree,
-                         .theirs = f->theirs.state->tree,
-                         .list = NEW(struct discarded)};
+        struct losses_walk w = {.fork = f,
+                                .ours = f->ours.state->tree,
+                                .theirs = f->theirs.state->tree,
+                                .list = NEW(struct discarded)};
 
         w.list->pos = f->ours.state->pos;
         w.list->base.pos = f->theirs.state->pos;

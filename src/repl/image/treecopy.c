@@ -7,7 +7,7 @@
 #define NAME_WORK 16u /* what a name costs beside its bytes */
 
 /* An inode as it was copied. The record of a directory lacks its names, unless the walk made it. */
-struct copy {
+struct treecopy_inode {
         uint64_t ino;
         uint8_t *record; /* NULL: the inode is gone */
         struct blob *content;
@@ -27,9 +27,9 @@ struct treecopy_directory {
         uint64_t ino; /* 0: none */
         struct enc record;
         uint32_t names_at;
-        uint64_t cookie;     /* of the last name in the record */
-        uint64_t end_cookie; /* walking: later names come as patches */
-        struct copy walked;  /* merging */
+        uint64_t cookie;              /* of the last name in the record */
+        uint64_t end_cookie;          /* walking: later names come as patches */
+        struct treecopy_inode walked; /* merging */
         struct dec walked_names;
         struct record_entry next_walked; /* ino 0: none is left */
 };
@@ -37,9 +37,9 @@ struct treecopy_directory {
 struct treecopy {
         enum fingerprint_kind kind;
         uint64_t next_ino, end_ino; /* of the walk; later inodes come as patches */
-        GArray *walked;             /* struct copy, by number */
+        GArray *walked;             /* struct treecopy_inode, by number */
         guint handed_over;          /* of those */
-        GTree *inodes;              /* patches: struct copy, by number */
+        GTree *inodes;              /* patches: struct treecopy_inode, by number */
         GTree *names;               /* patches: struct name_patch, by parent and name */
         GTree *cookies;             /* those of them that exist, by parent and cookie */
         struct treecopy_directory listing;
@@ -53,7 +53,8 @@ static int compare_numbers(uint64_t a, uint64_t b) {
 
 static int by_ino(const void *a, const void *b, void *unused) {
         (void)unused;
-        return compare_numbers(((const struct copy *)a)->ino, ((const struct copy *)b)->ino);
+        return compare_numbers(((const struct treecopy_inode *)a)->ino,
+                               ((const struct treecopy_inode *)b)->ino);
 }
 
 static int by_name(const void *a, const void *b, void *unused) {
@@ -74,10 +75,10 @@ static int by_cookie(const void *a, const void *b) {
                                       : compare_numbers(x->entry.cookie, y->entry.cookie);
 }
 
-static void copy_done(struct copy *x) {
+static void copy_done(struct treecopy_inode *x) {
         free(x->record);
         blob_unref(x->content);
-        *x = (struct copy){0};
+        *x = (struct treecopy_inode){0};
 }
 
 static void copy_free(void *x) {
@@ -92,7 +93,8 @@ struct treecopy *treecopy_new(const struct tree *t, enum fingerprint_kind kind) 
         tree_usage(t, &usage);
         s->kind = kind;
         s->end_ino = usage.next_ino;
-        s->walked = g_array_sized_new(FALSE, FALSE, sizeof(struct copy), (guint)usage.inodes);
+        s->walked =
+                g_array_sized_new(FALSE, FALSE, sizeof(struct treecopy_inode), (guint)usage.inodes);
         s->inodes = g_tree_new_full(by_ino, NULL, copy_free, NULL);
         s->names = g_tree_new_full(by_name, NULL, free, NULL);
         s->cookies = g_tree_new(by_cookie);
@@ -104,7 +106,7 @@ void treecopy_free(struct treecopy *s) {
         if (!s)
                 return;
         for (guint i = s->handed_over; i < s->walked->len; i++)
-                copy_done(&g_array_index(s->walked, struct copy, i));
+                copy_done(&g_array_index(s->walked, struct treecopy_inode, i));
         g_array_unref(s->walked);
         g_tree_unref(s->inodes);
         g_tree_unref(s->cookies);
@@ -125,26 +127,27 @@ static struct blob *copy_content(struct blob *b) {
         return blob_is_damaged(b) ? blob_stand_in(blob_size(b), blob_digest(b)) : blob_ref(b);
 }
 
-static struct copy copy_inode(struct treecopy *s, const struct tree *t,
-                              const struct tree_inode_state *inode) {
+static struct treecopy_inode copy_inode(struct treecopy *s, const struct tree *t,
+                                        const struct tree_inode_state *inode) {
         struct enc *e = &s->scratch;
 
         enc_reset(e);
         errint_t error = record_encode_head(t, inode, s->kind, e);
         if (error < 0) {
                 s->error = error;
-                return (struct copy){.ino = inode->attr.ino};
+                return (struct treecopy_inode){.ino = inode->attr.ino};
         }
-        return (struct copy){.ino = inode->attr.ino,
-                             .record = memcpy(xmalloc(e->len), e->data, e->len),
-                             .content = copy_content(inode->content),
-                             .len = (uint32_t)e->len,
-                             .names_at = S_ISDIR(inode->attr.mode) ? (uint32_t)e->len : 0};
+        return (struct treecopy_inode){.ino = inode->attr.ino,
+                                       .record = memcpy(xmalloc(e->len), e->data, e->len),
+                                       .content = copy_content(inode->content),
+                                       .len = (uint32_t)e->len,
+                                       .names_at =
+                                               S_ISDIR(inode->attr.mode) ? (uint32_t)e->len : 0};
 }
 
 /* --- listings */
 
-static void listing_begin(struct treecopy_directory *l, const struct copy *directory) {
+static void listing_begin(struct treecopy_directory *l, const struct treecopy_inode *directory) {
         *l = (struct treecopy_directory){.ino = directory->ino,
                                          .names_at = directory->names_at,
                                          .cookie = RECORD_COOKIE_START};
@@ -157,9 +160,10 @@ static void listing_add(struct treecopy_directory *l, const struct record_entry 
         l->cookie = entry->cookie;
 }
 
-static struct copy listing_end(struct treecopy *s) {
+static struct treecopy_inode listing_end(struct treecopy *s) {
         struct treecopy_directory *l = &s->listing;
-        struct copy x = {.ino = l->ino, .len = (uint32_t)l->record.len, .names_at = l->names_at};
+        struct treecopy_inode x = {
+                .ino = l->ino, .len = (uint32_t)l->record.len, .names_at = l->names_at};
 
         if (l->record.err < 0)
                 s->error = l->record.err;
@@ -173,7 +177,7 @@ static struct copy listing_end(struct treecopy *s) {
 
 /* --- the walk */
 
-struct walk {
+struct treecopy_walk {
         struct treecopy *s;
         const struct tree *tree;
         uint64_t budget;
@@ -181,7 +185,7 @@ struct walk {
 
 static bool walk_name(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
                       uint32_t mode) {
-        struct walk *w = ctx;
+        struct treecopy_walk *w = ctx;
 
         (void)mode;
         if (cookie >= w->s->listing.end_cookie)
@@ -191,25 +195,25 @@ static bool walk_name(void *ctx, uint64_t cookie, const char *name, size_t len, 
         return w->budget > 0;
 }
 
-static void walk_names(struct walk *w) {
+static void walk_names(struct treecopy_walk *w) {
         struct treecopy *s = w->s;
 
         /* If it fails, the directory is gone, and a patch says so. */
         (void)tree_readdir(w->tree, s->listing.ino, s->listing.cookie, walk_name, w);
         if (w->budget == 0)
                 return;
-        struct copy x = listing_end(s);
+        struct treecopy_inode x = listing_end(s);
         g_array_append_val(s->walked, x);
 }
 
 static bool walk_inode(void *ctx, const struct tree_inode_state *inode) {
-        struct walk *w = ctx;
+        struct treecopy_walk *w = ctx;
         struct treecopy *s = w->s;
 
         if (inode->attr.ino >= s->end_ino)
                 return false;
         s->next_ino = inode->attr.ino + 1;
-        struct copy x = copy_inode(s, w->tree, inode);
+        struct treecopy_inode x = copy_inode(s, w->tree, inode);
         budget_spend(&w->budget, x.len);
         if (x.names_at == 0) {
                 g_array_append_val(s->walked, x);
@@ -223,7 +227,7 @@ static bool walk_inode(void *ctx, const struct tree_inode_state *inode) {
 }
 
 bool treecopy_walk(struct treecopy *s, const struct tree *t, uint64_t *budget) {
-        struct walk w = {.s = s, .tree = t, .budget = *budget};
+        struct treecopy_walk w = {.s = s, .tree = t, .budget = *budget};
 
         PRE(w.budget > 0);
         if (s->listing.ino != 0)
@@ -237,11 +241,11 @@ bool treecopy_walk(struct treecopy *s, const struct tree *t, uint64_t *budget) {
 /* --- patches */
 
 static void patch_inode(struct treecopy *s, const struct tree *t, uint64_t ino) {
-        struct copy *x = NEW(struct copy);
+        struct treecopy_inode *x = NEW(struct treecopy_inode);
         struct tree_inode_state inode;
 
         *x = tree_inode_state(t, ino, &inode) == 0 ? copy_inode(s, t, &inode)
-                                                   : (struct copy){.ino = ino};
+                                                   : (struct treecopy_inode){.ino = ino};
         g_tree_replace(s->inodes, x, x);
 }
 
@@ -286,8 +290,8 @@ static void read_walked_name(struct treecopy_directory *l) {
 }
 
 /* Takes `walked` over. It is empty if the directory is newer than the walk. */
-static void merge_begin(struct treecopy_directory *l, const struct copy *patch,
-                        struct copy walked) {
+static void merge_begin(struct treecopy_directory *l, const struct treecopy_inode *patch,
+                        struct treecopy_inode walked) {
         listing_begin(l, patch);
         l->walked = walked;
         if (walked.names_at == 0)
@@ -321,12 +325,13 @@ static bool merge_name(struct treecopy *s, uint64_t *budget) {
 
 /* The next inode into ret. That stays empty if the inode is gone, or has names to be merged.
  * False: none was left. */
-static bool merge_inode(struct treecopy *s, struct copy *ret) {
-        struct copy *patch = first_of(s->inodes);
-        struct copy walked = {0};
+static bool merge_inode(struct treecopy *s, struct treecopy_inode *ret) {
+        struct treecopy_inode *patch = first_of(s->inodes);
+        struct treecopy_inode walked = {0};
 
         if (s->handed_over < s->walked->len) {
-                const struct copy *next = &g_array_index(s->walked, struct copy, s->handed_over);
+                const struct treecopy_inode *next =
+                        &g_array_index(s->walked, struct treecopy_inode, s->handed_over);
 
                 if (!patch || next->ino <= patch->ino) {
                         walked = *next;
@@ -351,7 +356,7 @@ static bool merge_inode(struct treecopy *s, struct copy *ret) {
 
 bool treecopy_next(struct treecopy *s, uint64_t *budget, struct capture_inode *ret) {
         while (*budget > 0) {
-                struct copy x = {0};
+                struct treecopy_inode x = {0};
 
                 if (s->listing.ino == 0) {
                         if (!merge_inode(s, &x))

@@ -1,7 +1,7 @@
 /* batch.c: see batch.h. */
 #include "batch.h"
 
-void batch_answering(struct batch *b, size_t outstanding, uint64_t now_ms) {
+void batch_answering(struct order_batch *b, size_t outstanding, uint64_t now_ms) {
         if (b->held_until_ms == 0 && now_ms >= b->expected_until_ms)
                 b->expected = 0;
         if (outstanding < BATCH_WRITERS_MIN)
@@ -14,7 +14,7 @@ void batch_answering(struct batch *b, size_t outstanding, uint64_t now_ms) {
         b->expected_until_ms = now_ms + BATCH_RETURN_MS;
 }
 
-bool batch_holds(struct batch *b, size_t outstanding, uint64_t now_ms) {
+bool batch_holds(struct order_batch *b, size_t outstanding, uint64_t now_ms) {
         if (b->expected == 0)
                 return false;
         if (outstanding >= b->expected) {
@@ -32,12 +32,12 @@ bool batch_holds(struct batch *b, size_t outstanding, uint64_t now_ms) {
         return false;
 }
 
-void batch_release(struct batch *b) {
+void batch_release(struct order_batch *b) {
         b->expected = 0;
         b->held_until_ms = 0;
 }
 
-uint64_t batch_deadline(const struct batch *b, uint64_t now_ms) {
+uint64_t batch_deadline(const struct order_batch *b, uint64_t now_ms) {
         if (b->held_until_ms > now_ms)
                 return b->held_until_ms;
         return now_ms < b->expected_until_ms ? now_ms + BATCH_HOLD_MS : 0;

@@ -17,18 +17,18 @@
 #define BATCH_SKIP_MAX    64u
 
 /* Zeroed, it holds nothing. The fields are batch.c's. */
-struct batch {
+struct order_batch {
         size_t expected;
         uint64_t expected_until_ms, held_until_ms;
         unsigned skip, backoff;
 };
 
 /* Some of the `outstanding` requests are about to be answered. */
-void batch_answering(struct batch *b, size_t outstanding, uint64_t now_ms);
+void batch_answering(struct order_batch *b, size_t outstanding, uint64_t now_ms);
 /* An operation is ready to be sent. True: keep it, and ask again after the next event. */
-bool batch_holds(struct batch *b, size_t outstanding, uint64_t now_ms);
+bool batch_holds(struct order_batch *b, size_t outstanding, uint64_t now_ms);
 /* A message leaves anyway and takes the operations along. */
-void batch_release(struct batch *b);
+void batch_release(struct order_batch *b);
 /* When to ask batch_holds() again; 0: no need. While writers are expected, a deadline stays armed,
  * which saves waking the timer's thread for each new hold. */
-uint64_t batch_deadline(const struct batch *b, uint64_t now_ms);
+uint64_t batch_deadline(const struct order_batch *b, uint64_t now_ms);

@@ -12,7 +12,7 @@
 #define BLOCKED_ASKS   3u
 #define IDLE_MS_MEMBER 6u /* all get every ACK, so larger clusters send them less often */
 
-struct peer {
+struct direct_peer {
         /* what we send */
         uint64_t awaited, sent_acked, sent_medium;
         uint32_t sent;
@@ -25,7 +25,7 @@ struct peer {
 };
 
 struct direct {
-        struct peer peers[REPL_MEMBERS_MAX];
+        struct direct_peer peers[REPL_MEMBERS_MAX];
         uint64_t stamp, awaited_by_any;
         uint32_t after;
 };
@@ -104,7 +104,7 @@ static uint16_t port_of(const struct repl *r, size_t i) {
 }
 
 enum repl_path direct_path(const struct repl *r, size_t member) {
-        const struct peer *p = &r->direct->peers[member];
+        const struct direct_peer *p = &r->direct->peers[member];
 
         if (port_of(r, member) == 0)
                 return PATH_RING;
@@ -132,7 +132,7 @@ uint64_t direct_idle_ms(const struct repl *r) {
 
 static void send_datagram(struct repl *r, size_t to, bool ask) {
         struct direct *d = r->direct;
-        struct peer *p = &d->peers[to];
+        struct direct_peer *p = &d->peers[to];
 
         if (ask && (r->now >= p->asked_ms + ASK_MS || p->asked_ms == 0)) {
                 p->asked_ms = r->now;
@@ -178,7 +178,7 @@ bool direct_acknowledge(struct repl *r) {
         if (!is_on(r) || r->next_send) /* an ACK on the ring takes waiting operations along */
                 return false;
         for (size_t i = 0; i < r->n_members; i++) {
-                const struct peer *p = &r->direct->peers[i];
+                const struct direct_peer *p = &r->direct->peers[i];
                 const uint64_t acked = MIN_OF(r->ack_wanted, p->awaited);
                 const uint64_t medium =
                         MIN_OF(MIN_OF(r->medium_wanted, repl_me(r)->medium), p->awaited);
@@ -209,7 +209,7 @@ uint64_t direct_ask_all(struct repl *r) {
 }
 
 static bool has_answered_all(const struct repl *r, size_t i) {
-        const struct peer *p = &r->direct->peers[i];
+        const struct direct_peer *p = &r->direct->peers[i];
 
         return direct_path(r, i) == PATH_DIRECT && p->unanswered == 0 &&
                !(p->newest.flags & DATAGRAM_LOSSY) && r->now >= p->lossy_until_ms;
@@ -244,7 +244,7 @@ uint64_t direct_ask_all_after_pause(struct repl *r) {
         return alone ? 0 : stamp;
 }
 
-static uint64_t probe_due_ms(const struct peer *p) {
+static uint64_t probe_due_ms(const struct direct_peer *p) {
         const bool in_doubt = p->unanswered > 0 && p->unanswered <= BLOCKED_ASKS;
 
         return p->asked_ms == 0 ? 0 : p->asked_ms + (in_doubt ? RETRY_MS : PROBE_MS);
@@ -254,7 +254,7 @@ uint64_t direct_probe(struct repl *r) {
         uint64_t next_ms = 0;
 
         for (size_t i = 0; is_on(r) && i < r->n_members; i++) {
-                const struct peer *p = &r->direct->peers[i];
+                const struct direct_peer *p = &r->direct->peers[i];
                 if (port_of(r, i) == 0)
                         continue;
                 if (r->now >= probe_due_ms(p))
@@ -276,7 +276,7 @@ void direct_receive(struct repl *r, const struct repl_event *ev) {
                 from++;
         if (from == r->n_members || datagram_decode(ev->deliver.data, ev->deliver.len, &g) < 0)
                 return;
-        struct peer *p = &r->direct->peers[from];
+        struct direct_peer *p = &r->direct->peers[from];
         const bool here = g.epoch == r->choice.epoch && g.round == round_hash(r, from, r->self);
         if ((!here && !repl_variant(VARIANT_DIRECT_ANY_ROUND)) || g.stamp <= p->newest.stamp)
                 return;
@@ -294,7 +294,7 @@ void direct_receive(struct repl *r, const struct repl_event *ev) {
  * the operation, and its sender's earlier messages. If the digests differ, the ACK shows that. */
 void direct_settle(struct repl *r) {
         for (size_t i = 0; is_on(r) && i < r->n_members; i++) {
-                struct peer *p = &r->direct->peers[i];
+                struct direct_peer *p = &r->direct->peers[i];
                 struct member *m = &r->members[i];
                 const struct datagram *g = &p->newest;
                 struct hash128 mine;
@@ -313,7 +313,7 @@ void direct_settle(struct repl *r) {
 
 bool direct_all_answered(const struct repl *r, uint64_t stamp) {
         for (size_t i = 0; i < r->n_members; i++) {
-                const struct peer *p = &r->direct->peers[i];
+                const struct direct_peer *p = &r->direct->peers[i];
                 const bool hasty = repl_variant(VARIANT_DIRECT_HASTY_ECHO);
                 if (repl_variant(VARIANT_DIRECT_OLD_ANSWERS) && p->counted_receipt > 0)
                         continue;

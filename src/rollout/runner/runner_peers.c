@@ -42,14 +42,14 @@ void runner_update_failure(struct runner *r) {
 }
 
 void runner_update_revert(struct runner *r) {
-        struct revert *own = &r->report.revert;
+        struct report_revert *own = &r->report.revert;
 
         if (revert_stands(own, runner_tree(r))) {
                 REPORT_SET(own->after, tree_change(runner_tree(r), &own->paths));
                 return;
         }
         if (!own->paths.list[0] || tree_change(runner_tree(r), &own->paths)[0])
-                *own = (struct revert){0};
+                *own = (struct report_revert){0};
         FOR_OTHERS (n, r)
                 if (n->report.revert.after[0] && revert_stands(&n->report.revert, runner_tree(r)))
                         *own = n->report.revert;

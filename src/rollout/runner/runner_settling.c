@@ -27,7 +27,7 @@ bool runner_is_overdue(const struct runner *r) {
 }
 
 bool runner_is_reverted(const struct runner *r) {
-        const struct revert *revert = &r->report.revert;
+        const struct report_revert *revert = &r->report.revert;
 
         return revert->after[0] && strcmp(revert->paths.list, r->report.paths.list) == 0 &&
                revert_stands(revert, runner_tree(r));
@@ -50,7 +50,7 @@ static void note_touch(struct runner *r, const char *change) {
         if (r->facts.blocked)
                 r->settling.changed_ms = runner_now(r);
         runner_learn(r, EVENT_CHANGED);
-        r->retry = (struct retry){0};
+        r->retry = (struct runner_retry){0};
         REPORT_SET(r->report.change, change);
         r->settling.written_ms = runner_now(r);
 }
@@ -68,7 +68,7 @@ static void note_new_content(struct runner *r, const struct paths_digests *now) 
         REPORT_SET(r->report.change, now->change);
         runner_learn(r, EVENT_CHANGED);
         r->report.standing.tried = resumes && r->report.loaded.state[0]; /* by the last runner */
-        r->retry = (struct retry){0};
+        r->retry = (struct runner_retry){0};
         r->good_is_known = false;
 }
 

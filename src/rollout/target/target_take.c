@@ -33,9 +33,9 @@ struct take {
 };
 
 /* How an entry was reached. */
-struct way {
+struct take_way {
         struct take *take;
-        const struct way *up; /* that of its directory */
+        const struct take_way *up; /* that of its directory */
         struct txn_node node;
         uid_t user;      /* who has made a link on the way, unless root has; or SEVERAL */
         uint32_t closed; /* permissions that a directory behind a link withholds */
@@ -71,8 +71,8 @@ static bool permits(const struct txn_node *n, uid_t user, uint32_t bits) {
 
 /* Whether this user or group can have moved somebody else's entry there. With SEVERAL: whether
  * anybody but root can have put it there. */
-static bool may_have_placed(const struct way *entry, uid_t uid, gid_t gid) {
-        for (const struct way *w = entry->up; w; w = w->up) {
+static bool may_have_placed(const struct take_way *entry, uid_t uid, gid_t gid) {
+        for (const struct take_way *w = entry->up; w; w = w->up) {
                 const struct txn_node *d = &w->node;
                 const bool is_owner = uid == SEVERAL || (d->uid != entry->node.uid &&
                                                          (uid == d->uid || is_member(d->uid, gid)));
@@ -92,7 +92,7 @@ static bool may_have_placed(const struct way *entry, uid_t uid, gid_t gid) {
  * is a directory that keeps users from local files: it only loses rights, unless nobody but root
  * can have made the change. */
 
-struct copy {
+struct take_copy {
         const char *path;
         const struct target_file *old, *parent; /* as installed, and as wanted; or NULL */
         struct statx local;
@@ -100,7 +100,7 @@ struct copy {
         bool withheld; /* the exception applies */
 };
 
-static bool rights_changed(const struct copy *c, const struct txn_node *n) {
+static bool rights_changed(const struct take_copy *c, const struct txn_node *n) {
         const struct target_file *old = c->old;
 
         return !old || old->source_mode != n->mode || !acl_equal(&old->node, n) ||
@@ -109,7 +109,8 @@ static bool rights_changed(const struct copy *c, const struct txn_node *n) {
 
 /* A directory that is new in the tree says nothing about the local one of that name. Its owner in
  * the tree can change its mode, which counts only if the local one is that user's too. */
-static bool is_withheld(const struct way *w, const struct copy *c, const struct txn_node *n) {
+static bool is_withheld(const struct take_way *w, const struct take_copy *c,
+                        const struct txn_node *n) {
         if (!S_ISDIR(n->mode) || !S_ISDIR(c->local.stx_mode) || c->local.stx_mode & S_IXOTH ||
             !rights_changed(c, n))
                 return false;
@@ -124,7 +125,7 @@ static bool is_withheld(const struct way *w, const struct copy *c, const struct 
 
 /* Whoever may write in the local directory becomes a file's owner by replacing it. That does not
  * count, except for the private files of the directory's owner, which is usually the service. */
-static bool is_self_appointed(const struct copy *c) {
+static bool is_self_appointed(const struct take_copy *c) {
         g_autofree char *directory = g_path_get_dirname(c->path);
         const struct statx *local = &c->local;
 
@@ -144,7 +145,7 @@ static bool takes_id(uint32_t local, uint32_t was, uint32_t now, bool revokes) {
 }
 
 /* The local ids, apart from those that were changed in the tree. */
-static struct statx follow_tree(const struct copy *c, const struct txn_node *n) {
+static struct statx follow_tree(const struct take_copy *c, const struct txn_node *n) {
         const struct target_file *old = c->old;
         struct statx ids = c->local;
 
@@ -166,7 +167,7 @@ static struct statx follow_tree(const struct copy *c, const struct txn_node *n) 
 }
 
 /* Sets the mode and `has_acl` for a directory that exists. */
-static void update_directory(const struct copy *c, struct target_file *f) {
+static void update_directory(const struct take_copy *c, struct target_file *f) {
         struct txn_node *n = &f->node;
         const bool new_acl = c->old ? !acl_equal(&c->old->node, n) : has_acl(n);
         const bool changed = new_acl || (c->old ? c->old->source_mode != n->mode : !c->is_first);
@@ -180,7 +181,7 @@ static void update_directory(const struct copy *c, struct target_file *f) {
         n->mode = c->local.stx_mode & (n->mode | ~(changed ? 0077U : 0055U));
 }
 
-static void choose_owner(const struct way *w, const struct statx *local, struct txn_node *n) {
+static void choose_owner(const struct take_way *w, const struct statx *local, struct txn_node *n) {
         const bool replaces = (local->stx_mode & S_IFMT) == (n->mode & S_IFMT);
         const bool keeps_directory = replaces && S_ISDIR(n->mode);
         /* Making a directory of the same name must not open a private local one. */
@@ -203,7 +204,7 @@ static void choose_owner(const struct way *w, const struct statx *local, struct 
 }
 
 /* The entry's rights as a copy can have them. `acl` holds the result's xattrs. */
-static struct txn_node rights_in_tree(const struct way *w, struct enc *acl) {
+static struct txn_node rights_in_tree(const struct take_way *w, struct enc *acl) {
         struct txn_node n = w->node;
 
         if (w->closed || !acl_decides_reading(&n)) {
@@ -222,17 +223,17 @@ static struct txn_node rights_in_tree(const struct way *w, struct enc *acl) {
         return n;
 }
 
-static void add(const struct way *w, const char *source, const char *path,
+static void add(const struct take_way *w, const char *source, const char *path,
                 const struct target_digest *digest) {
         struct take *t = w->take;
         g_autofree char *in_tree = g_strdup(resolve_below(t->mountpoint, source));
         g_autofree char *directory = g_path_get_dirname(path);
         const struct statx local = disk_stat(path);
-        struct copy c = {.path = path,
-                         .old = g_tree_lookup(t->installed, path),
-                         .parent = g_tree_lookup(t->files, directory),
-                         .local = local,
-                         .is_first = t->is_first};
+        struct take_copy c = {.path = path,
+                              .old = g_tree_lookup(t->installed, path),
+                              .parent = g_tree_lookup(t->files, directory),
+                              .local = local,
+                              .is_first = t->is_first};
         CLEANUP(enc_done) struct enc acl;
 
         if (!c.old && !c.is_first && S_ISDIR(w->node.mode))
@@ -287,7 +288,7 @@ static void watch(struct take *t, const char *path) {
 }
 
 static void pass_link(void *way, const char *link, const char *rest) {
-        struct way *w = way;
+        struct take_way *w = way;
         const char *in_tree = resolve_below(w->take->mountpoint, link);
         const uid_t uid = disk_stat(link).stx_uid;
 
@@ -300,7 +301,7 @@ static void pass_link(void *way, const char *link, const char *rest) {
 }
 
 /* A copy lacks the directories that protect the original, so it takes over their restrictions. */
-static errint_t pass_directories(struct way *w, const char *link, const char *end) {
+static errint_t pass_directories(struct take_way *w, const char *link, const char *end) {
         g_autofree char *at = g_path_get_dirname(end);
 
         for (; path_is_below(at, w->take->mountpoint) && !resolve_below(at, link);
@@ -321,7 +322,7 @@ static errint_t pass_directories(struct way *w, const char *link, const char *en
 }
 
 /* Where a link of the tree leads if that is to be installed in its place; else NULL. */
-static char *follow(struct way *w, const char *link) {
+static char *follow(struct take_way *w, const char *link) {
         const struct resolve_options options = {.missing = true, .on_symlink = pass_link, .ctx = w};
         g_autofree char *text = g_file_read_link(link, NULL);
         const char *mountpoint = w->take->mountpoint;
@@ -357,9 +358,9 @@ static char *refuse_link(const char *path) {
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): bounded by the length of a path and LINKS_MAX */
-static char *visit(struct way w, const char *source, const char *path) {
+static char *visit(struct take_way w, const char *source, const char *path) {
         struct take *t = w.take;
-        struct way behind = w;
+        struct take_way behind = w;
         g_autoptr(GPtrArray) names = NULL;
         const struct statx st = disk_stat(source);
         const mode_t mode = st.stx_mode;
@@ -393,7 +394,7 @@ static char *visit(struct way w, const char *source, const char *path) {
                 const char *name = names->pdata[i];
                 g_autofree char *from = g_build_filename(source, name, NULL);
                 g_autofree char *to = g_build_filename(path, name, NULL);
-                struct way below = w;
+                struct take_way below = w;
                 below.up = &w;
                 if (!paths_ignore(name) && strcmp(name, ".coterie") != 0 &&
                     !g_str_has_prefix(name, DISK_WORK))
@@ -403,7 +404,7 @@ static char *visit(struct way w, const char *source, const char *path) {
 }
 
 static char *visit_path(struct take *t, const char *path, const char *target) {
-        struct way w = {.take = t};
+        struct take_way w = {.take = t};
         const struct resolve_options options = {
                 .missing = true, .on_symlink = pass_link, .ctx = &w};
         cleanup_free char *top = NULL;

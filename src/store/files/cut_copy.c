@@ -6,7 +6,7 @@
 #include <glib.h>
 #include <string.h>
 
-struct copy {
+struct cut_copy_job {
         struct disk_file *from, *to;
         struct content *content; /* not NULL: its used units are skipped */
         uint64_t shared_unit;    /* but not this one */
@@ -14,7 +14,7 @@ struct copy {
         bool incomplete;
 };
 
-static errint_t copy_range(struct copy *c, uint64_t at, uint64_t end) {
+static errint_t copy_range(struct cut_copy_job *c, uint64_t at, uint64_t end) {
         static const uint8_t zeros[OPLOG_PAGE];
         uint8_t page[OPLOG_PAGE];
         for (; at < end; at += sizeof(page)) {
@@ -39,7 +39,7 @@ static errint_t copy_range(struct copy *c, uint64_t at, uint64_t end) {
         return 0;
 }
 
-static errint_t copy_log(const struct cut_copy *cut, struct copy *c) {
+static errint_t copy_log(const struct cut_copy *cut, struct cut_copy_job *c) {
         const uint64_t size = cut->half_size;
         const uint64_t half = OPLOG_PAGE + cut->half * size;
         const uint64_t other = OPLOG_PAGE + (1 - cut->half) * size;
@@ -47,14 +47,15 @@ static errint_t copy_log(const struct cut_copy *cut, struct copy *c) {
         return r == 0 && cut->other_half_follows ? copy_range(c, other, other + size) : r;
 }
 
-static errint_t copy_content(const struct cut_copy *cut, struct copy *c) {
+static errint_t copy_content(const struct cut_copy *cut, struct cut_copy_job *c) {
         c->content = cut->content;
         c->shared_unit = cut->shared_unit;
         return copy_range(c, CONTENT_UNIT, content_file_size(cut->content));
 }
 
 static errint_t save(const struct cut_copy *cut, const char *suffix,
-                     errint_t (*fill)(const struct cut_copy *, struct copy *), bool *incomplete) {
+                     errint_t (*fill)(const struct cut_copy *, struct cut_copy_job *),
+                     bool *incomplete) {
         g_autofree char *source = g_strconcat(cut->path, suffix, NULL);
         g_autofree char *target = g_strconcat(cut->path, CUT_SUFFIX, suffix, NULL);
         g_autofree char *temporary = g_strconcat(target, ".new", NULL);
@@ -63,7 +64,7 @@ static errint_t save(const struct cut_copy *cut, const char *suffix,
         errint_t r = disk->ops->info(disk, cut->path, &info);
         if (r < 0)
                 return r;
-        struct copy c = {.room = MIN_OF(CUT_COPY_MAX, info.fs_free / 8)};
+        struct cut_copy_job c = {.room = MIN_OF(CUT_COPY_MAX, info.fs_free / 8)};
         if (c.room < OPLOG_PAGE)
                 return -ENOSPC;
         (void)disk->ops->unlink(disk, temporary); /* left by an interrupted start, if at all */

@@ -73,7 +73,7 @@ errint_t history_db_each(struct home *h, const char *table, bool backwards,
         g_autofree char *text =
                 g_strdup_printf("SELECT * FROM %s ORDER BY 1 %s", table, backwards ? "DESC" : "");
         CLEANUP(statement_end) sqlite3_stmt *st = NULL;
-        struct query q = {.home = h, .error = prepare(h, text, &st)};
+        struct sql_query q = {.home = h, .error = prepare(h, text, &st)};
         errint_t r = 0;
 
         q.st = st;
@@ -97,7 +97,7 @@ static errint_t copy_rows(struct home *from, struct home *to, const char *table)
         CLEANUP(statement_end) sqlite3_stmt *rows = NULL, *put = NULL;
         errint_t r = prepare(from, select, &rows) ?: prepare(to, insert, &put);
 
-        while (r == 0 && (r = fetch(&(struct query){.home = from, .st = rows})) == 0) {
+        while (r == 0 && (r = fetch(&(struct sql_query){.home = from, .st = rows})) == 0) {
                 for (int i = 0; r == 0 && i < 2; i++)
                         r = home_error(
                                 to, sqlite3_bind_value(put, i + 1, sqlite3_column_value(rows, i)));
@@ -115,7 +115,7 @@ errint_t history_db_copy(struct home *from, struct home *to) {
                              &tables);
 
         segments_forget(to);
-        while (r == 0 && (r = fetch(&(struct query){.home = from, .st = tables})) == 0) {
+        while (r == 0 && (r = fetch(&(struct sql_query){.home = from, .st = tables})) == 0) {
                 const char *name = (const char *)sqlite3_column_text(tables, 0);
                 const char *create = (const char *)sqlite3_column_text(tables, 1);
                 if (!name || !create)
@@ -240,7 +240,7 @@ errint_t history_db_put_timeline(struct home *h, struct position end, const stru
 errint_t history_db_get_grant_starts(struct home *h, struct position end,
                                      struct grant_starts **ret) {
         CLEANUP(statement_end) sqlite3_stmt *st = NULL;
-        struct query q = {.home = h};
+        struct sql_query q = {.home = h};
         size_t n = 0;
 
         if (sqlite3_table_column_metadata(h->db, NULL, "history_floors", NULL, NULL, NULL, NULL,
@@ -259,7 +259,7 @@ errint_t history_db_put_grant_starts(struct home *h, struct position end,
                                      const struct grant_starts *starts) {
         CLEANUP(enc_done) struct enc e = {0};
         CLEANUP(statement_end) sqlite3_stmt *st = NULL;
-        struct query q = {.home = h};
+        struct sql_query q = {.home = h};
 
         q.error = home_exec(h, "CREATE TABLE IF NOT EXISTS history_floors"
                                "(id INTEGER PRIMARY KEY, data BLOB)");
@@ -274,7 +274,7 @@ errint_t history_db_put_grant_starts(struct home *h, struct position end,
 
 /* --- paths */
 
-static errint_t fetch_path(struct query *q, char ret_path[LIMIT_PATH + 1]) {
+static errint_t fetch_path(struct sql_query *q, char ret_path[LIMIT_PATH + 1]) {
         size_t n = 0;
         errint_t r = fetch(q);
 
@@ -290,7 +290,7 @@ static errint_t fetch_path(struct query *q, char ret_path[LIMIT_PATH + 1]) {
         return 0;
 }
 
-static errint_t decode_entry(struct query *q, const char *path, struct history_entry *ret) {
+static errint_t decode_entry(struct sql_query *q, const char *path, struct history_entry *ret) {
         size_t n = 0;
         const void *p = column(q, 1, &n);
 
@@ -448,14 +448,14 @@ static errint_t append_extents(const struct history_block *b, GArray *extents) {
         return 0;
 }
 
-struct gathering {
+struct extent_collection {
         GArray *extents;
         errint_t error;
 };
 
 static void gather_extents(void *ctx, const struct history_raw_row *row) {
         CLEANUP(history_block_done) struct history_block b = {0};
-        struct gathering *g = ctx;
+        struct extent_collection *g = ctx;
 
         if (g->error == 0)
                 g->error = history_block_decode(row->number, row->value, row->len, &b);
@@ -465,7 +465,7 @@ static void gather_extents(void *ctx, const struct history_raw_row *row) {
 
 /* With the check, no damaged page can hide a block now that a scan finds later. */
 errint_t history_db_extents(struct home *h, GArray *extents) {
-        struct gathering g = {extents, history_db_check(h, "history_extents")};
+        struct extent_collection g = {extents, history_db_check(h, "history_extents")};
         errint_t r = history_db_each(h, "history_extents", false, gather_extents, &g);
 
         return r < 0 ? r : g.error;

@@ -375,7 +375,7 @@ errint_t history_rows_remove(struct history_rows *r, const struct history_row *r
         return delete_content(r, row, freed);
 }
 
-struct replacement {
+struct row_replacement {
         uint64_t id;
         size_t record_len, inlined_len;
         struct queue_key queue;
@@ -392,9 +392,9 @@ static errint_t add_replacement(struct history_rows *r, const struct history_row
         enc_raw(&r->scratch, row->label.path, strlen(row->label.path) + 1);
         if (r->scratch.err < 0)
                 return r->scratch.err;
-        struct replacement *x = xmalloc(sizeof(*x) + r->scratch.len);
-        *x = (struct replacement){row->id, row->record_len, inlined_len, row->label.queue,
-                                  r->scratch.len};
+        struct row_replacement *x = xmalloc(sizeof(*x) + r->scratch.len);
+        *x = (struct row_replacement){row->id, row->record_len, inlined_len, row->label.queue,
+                                      r->scratch.len};
         memcpy(x->bytes, r->scratch.data, r->scratch.len);
         if (!r->replacements)
                 r->replacements = g_hash_table_new_full(g_int64_hash, g_int64_equal, free, NULL);
@@ -467,7 +467,7 @@ static errint_t delete_from_block(struct history_rows *r, enum history_table tab
                 ++*at;
                 if (!replace)
                         continue;
-                const struct replacement *next = g_hash_table_lookup(r->replacements, &x->id);
+                const struct row_replacement *next = g_hash_table_lookup(r->replacements, &x->id);
                 history_block_add(&rest, x->id, next->bytes, next->record_len,
                                   next->bytes + next->record_len, next->inlined_len);
                 const char *path = (const char *)next->bytes + next->record_len + next->inlined_len;

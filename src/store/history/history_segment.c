@@ -36,7 +36,7 @@ static uint32_t number_of(const struct segment_row *row) {
         return number;
 }
 
-static void bind_key(struct query *q, uint32_t number, const char *path) {
+static void bind_key(struct sql_query *q, uint32_t number, const char *path) {
         char key[SEGMENT_KEY_SIZE];
 
         (void)key_of(number, path, key);
@@ -44,7 +44,7 @@ static void bind_key(struct query *q, uint32_t number, const char *path) {
 }
 
 /* Checks the CRC, so that a damaged key cannot hide a row. */
-static errint_t fetch_row(struct query *q, struct segment_row **ret) {
+static errint_t fetch_row(struct sql_query *q, struct segment_row **ret) {
         size_t key_len = 0, len = 0;
         const errint_t r = fetch(q);
 
@@ -69,7 +69,8 @@ static errint_t fetch_row(struct query *q, struct segment_row **ret) {
 }
 
 /* -ENOENT at the end of the segment. */
-static errint_t fetch_own_row(struct query *q, const struct segment *s, struct segment_row **ret) {
+static errint_t fetch_own_row(struct sql_query *q, const struct segment *s,
+                              struct segment_row **ret) {
         cleanup_free struct segment_row *row = nullptr;
         const errint_t r = fetch_row(q, &row);
 

@@ -43,8 +43,8 @@ static const char *const sql[STATEMENTS] = {
         [DELETE_PLACES] = "DELETE FROM history_extents WHERE id = ?1",
 };
 
-struct query history_sql_begin(struct home *h, enum statement which) {
-        struct query q = {.home = h, .error = h->db ? 0 : -EIO};
+struct sql_query history_sql_begin(struct home *h, enum statement which) {
+        struct sql_query q = {.home = h, .error = h->db ? 0 : -EIO};
 
         if (q.error == 0 && !h->history[which])
                 q.error = home_error(h, sqlite3_prepare_v3(h->db, sql[which], -1,

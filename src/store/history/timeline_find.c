@@ -45,7 +45,7 @@ bool timeline_expired(const struct timeline *t, uint64_t age_s, struct history_m
 }
 
 /* The earliest and the latest point that were seen. */
-struct range {
+struct timeline_range {
         struct point first, last;
         bool any;
 };
@@ -54,7 +54,7 @@ static bool is_before(struct point a, struct point b) {
         return a.era != b.era ? a.era < b.era : a.time < b.time;
 }
 
-static void widen(struct range *r, struct point p) {
+static void widen(struct timeline_range *r, struct point p) {
         if (!r->any || is_before(p, r->first))
                 r->first = p;
         if (!r->any || is_before(r->last, p))
@@ -78,7 +78,7 @@ static int64_t end_of(const struct timeline *t, guint i) {
         return next < INT64_MAX ? next : e->end;
 }
 
-static void try_era(const struct timeline *t, guint i, int64_t time, struct range *r) {
+static void try_era(const struct timeline *t, guint i, int64_t time, struct timeline_range *r) {
         const struct era *e = era_at(t, i);
 
         if (time < e->begin || time > end_of(t, i))
@@ -103,7 +103,7 @@ static int64_t watched_before(const struct timeline *t, guint i) {
 /* A borrowed era ends with its last operation, but the clock went on until the next era began. It
  * may have been stepped meanwhile, so the settings of both eras count. */
 static void try_gap_before(const struct timeline *t, guint i, int64_t time, bool counted,
-                           struct range *r) {
+                           struct timeline_range *r) {
         const struct era *e = era_at(t, i), *before = era_at(t, i - 1);
 
         if (before->kind != ERA_BORROWED || e->kind != ERA_MEASURED || before->boot != e->boot)
@@ -124,7 +124,7 @@ static void try_gap_before(const struct timeline *t, guint i, int64_t time, bool
 
 /* The node was not running then. The eras that are nearest in time should be neighbors. */
 static enum timeline_answer try_between(const struct timeline *t, int64_t time, bool corrected,
-                                        struct range *r) {
+                                        struct timeline_range *r) {
         int64_t since = INT64_MAX, until = INT64_MAX;
         guint earlier = G_MAXUINT, later = G_MAXUINT;
 
@@ -148,7 +148,7 @@ static enum timeline_answer try_between(const struct timeline *t, int64_t time, 
 }
 
 /* Likewise by the clock as it was set then. A time that a step has skipped does not count. */
-static bool was_shown_between(const struct timeline *t, int64_t time, struct range *r) {
+static bool was_shown_between(const struct timeline *t, int64_t time, struct timeline_range *r) {
         return try_between(t, time, false, r) == TIMELINE_FOUND &&
                r->first.era + 1 == r->last.era && r->first.time == INT64_MAX &&
                (era_at(t, r->first.era)->kind != ERA_MEASURED ||
@@ -157,7 +157,7 @@ static bool was_shown_between(const struct timeline *t, int64_t time, struct ran
 
 /* If a boot began with an earlier time than an era before it ended with, nothing says how long ago
  * that era was. */
-static void doubt_earlier_boot(const struct timeline *t, struct range *r) {
+static void doubt_earlier_boot(const struct timeline *t, struct timeline_range *r) {
         const struct era *found = era_at(t, r->first.era);
         guint first = r->first.era;
 
@@ -173,7 +173,7 @@ enum timeline_answer timeline_find(const struct timeline *t, struct timestamp ti
                                    struct history_moment *ret_first,
                                    struct history_moment *ret_last) {
         const int64_t ns = timeline_ns(time);
-        struct range r = {0};
+        struct timeline_range r = {0};
 
         for (guint i = 0; i < t->eras->len; i++) {
                 const struct era *e = era_at(t, i);

@@ -19,14 +19,14 @@ static void encode_header(const struct oplog_lazy *z, uint64_t offset, uint8_t *
 }
 
 /* What the file lacks. */
-struct addition {
+struct oplog_lazy_addition {
         uint64_t offset, seq;
         size_t len;
         uint8_t data[] COUNTED_BY(len);
 };
 
 /* A copy, because appends go on meanwhile. NULL: the pending records must not wait. */
-static struct addition *take_addition(struct oplog *l) {
+static struct oplog_lazy_addition *take_addition(struct oplog *l) {
         HOLD(&l->lock);
         struct oplog_span *p = &l->pending;
         if (p->urgent || p->end == p->from || p->end - p->from > OPLOG_LAZY_MAX ||
@@ -34,7 +34,7 @@ static struct addition *take_addition(struct oplog *l) {
                 return NULL;
         const size_t header = p->waiting == 0 ? OPLOG_LAZY_HEADER : 0;
         const size_t n = p->end - p->from - p->waiting;
-        struct addition *a = xmalloc(sizeof(*a) + header + n);
+        struct oplog_lazy_addition *a = xmalloc(sizeof(*a) + header + n);
         a->offset = OPLOG_LAZY_HEADER - header + p->waiting;
         a->seq = p->seq;
         a->len = header + n;
@@ -57,7 +57,7 @@ static errint_t create_file(struct oplog *l) {
 
 bool oplog_lazy_write(struct oplog *l, uint64_t *ret_seq) {
         struct oplog_lazy *z = &l->lazy;
-        cleanup_free struct addition *a = z->path ? take_addition(l) : NULL;
+        cleanup_free struct oplog_lazy_addition *a = z->path ? take_addition(l) : NULL;
 
         if (!a)
                 return false;

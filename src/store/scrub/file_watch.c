@@ -12,7 +12,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-struct identity {
+struct file_identity {
         bool exists;
         dev_t device;
         uint64_t inode;
@@ -25,17 +25,18 @@ struct file_watch {
         size_t mount_point_len;
 
         pthread_mutex_t lock; /* guards what follows */
-        struct identity files[WATCH_FILES];
+        struct file_identity files[WATCH_FILES];
         int watches[WATCH_FILES];
 };
 
-static errint_t identify(const char *path, struct identity *ret, uint64_t *ret_size) {
+static errint_t identify(const char *path, struct file_identity *ret, uint64_t *ret_size) {
         DISK_WAIT();
         struct statx st;
 
         if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_SIZE, &st) < 0)
                 return -errno;
-        *ret = (struct identity){true, makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino};
+        *ret = (struct file_identity){true, makedev(st.stx_dev_major, st.stx_dev_minor),
+                                      st.stx_ino};
         *ret_size = st.stx_size;
         return 0;
 }
@@ -94,7 +95,7 @@ void file_watch_reset(struct file_watch *w) {
         w->directory = realpath(directory, NULL);
         w->mount_point_len = w->directory ? mount_point_len(w->directory) : 0;
         for (size_t i = 0; i < WATCH_FILES; i++) {
-                struct identity found = {0};
+                struct file_identity found = {0};
                 uint64_t size = 0;
                 (void)identify(w->paths[i], &found, &size); /* else it does not exist */
                 int watch = -1;
@@ -116,7 +117,7 @@ void file_watch_reset(struct file_watch *w) {
 }
 
 void file_watch_journal(struct file_watch *w, bool on) {
-        struct identity found = {0};
+        struct file_identity found = {0};
         uint64_t size = 0;
 
         if (on)
@@ -130,11 +131,11 @@ const char *file_watch_path(const struct file_watch *w, enum watched_file file) 
 }
 
 errint_t file_watch_check(struct file_watch *w, enum watched_file file, uint64_t *ret_size) {
-        struct identity found = {0};
+        struct file_identity found = {0};
         errint_t r = identify(w->paths[file], &found, ret_size);
 
         HOLD(&w->lock);
-        const struct identity *ours = &w->files[file];
+        const struct file_identity *ours = &w->files[file];
         if (!ours->exists) {
                 *ret_size = UINT64_MAX;
                 return 0;

@@ -124,7 +124,7 @@ void store_ignore_close(struct sqlite_store *s) {
 
 /* --- contents */
 
-struct verification {
+struct scrub_verification {
         struct disk *disk;
         const char *path;
         struct scrub_expectation expected; /* the digest counts only without a store */
@@ -146,7 +146,7 @@ static uint64_t home_writes(const struct sqlite_store *s) {
 }
 
 static errint_t after_read(void *ctx, uint64_t bytes) {
-        struct verification *v = ctx;
+        struct scrub_verification *v = ctx;
 
         v->findings.bytes += bytes;
         if (!v->store)
@@ -170,8 +170,8 @@ static void share_content(void *ctx, uint64_t ino, struct blob **content) {
                 *content = blob;
 }
 
-__attribute__((format(printf, 2, 3))) static void found(struct verification *v, const char *format,
-                                                        ...) {
+__attribute__((format(printf, 2, 3))) static void found(struct scrub_verification *v,
+                                                        const char *format, ...) {
         va_list args;
 
         va_start(args, format);
@@ -182,14 +182,14 @@ __attribute__((format(printf, 2, 3))) static void found(struct verification *v, 
 }
 
 static void found_by_sqlite(void *ctx, const char *line) {
-        struct verification *v = ctx;
+        struct scrub_verification *v = ctx;
         g_autofree char *flat = g_strdelimit(g_strdup(line), "\n", ' ');
 
         found(v, "%s: %s", v->path, flat);
 }
 
 /* The files are sound by themselves. Are they those that the store has written? */
-static void compare(struct verification *v, const struct sqlite_store *copy, uint64_t seq) {
+static void compare(struct scrub_verification *v, const struct sqlite_store *copy, uint64_t seq) {
         const struct sqlite_store *s = v->store;
 
         if (v->meta_known && !home_meta_equal(&copy->meta, &v->meta))
@@ -208,7 +208,7 @@ static void compare(struct verification *v, const struct sqlite_store *copy, uin
 }
 
 /* A repair mends rows, but no old content. */
-static errint_t verify_history(struct verification *v, const struct sqlite_store *copy) {
+static errint_t verify_history(struct scrub_verification *v, const struct sqlite_store *copy) {
         struct history_faults faults = {0};
 
         failpoint_pause("history.scrub");
@@ -221,7 +221,7 @@ static errint_t verify_history(struct verification *v, const struct sqlite_store
         return r == -ENOTSUP ? 0 : r; /* of a newer program; they are void once this one writes */
 }
 
-static errint_t verify_tables(struct verification *v, const struct sqlite_store *copy) {
+static errint_t verify_tables(struct scrub_verification *v, const struct sqlite_store *copy) {
         struct history_meta meta;
         uint64_t faults = 0;
 
@@ -236,7 +236,7 @@ static errint_t verify_tables(struct verification *v, const struct sqlite_store 
         return r;
 }
 
-static errint_t load_and_compare(struct verification *v) {
+static errint_t load_and_compare(struct scrub_verification *v) {
         struct store_loaded loaded = {0};
         struct scrub_disk disk;
         struct state state;
@@ -273,7 +273,7 @@ static errint_t load_and_compare(struct verification *v) {
 
 errint_t store_read_back(struct disk *disk, const char *path,
                          const struct scrub_expectation *expected, struct scrub_findings *ret) {
-        struct verification v = {.disk = disk, .path = path, .expected = *expected};
+        struct scrub_verification v = {.disk = disk, .path = path, .expected = *expected};
         errint_t r = load_and_compare(&v);
 
         if (r == 0)
@@ -282,7 +282,7 @@ errint_t store_read_back(struct disk *disk, const char *path,
 }
 
 /* Under home_lock. */
-static void begin(struct verification *v) {
+static void begin(struct scrub_verification *v) {
         struct sqlite_store *s = v->store;
 
         (void)check_names(s); /* the sizes are compared later */
@@ -313,11 +313,11 @@ void store_check_ballast(struct sqlite_store *s) {
 errint_t store_verify(struct store *base, const struct scrub_request *request,
                       struct scrub_findings *ret) {
         struct sqlite_store *s = STORE_OF(base);
-        struct verification v = {.disk = s->disk,
-                                 .path = s->path,
-                                 .expected.memory = &s->scrub->memory,
-                                 .store = s,
-                                 .request = request};
+        struct scrub_verification v = {.disk = s->disk,
+                                       .path = s->path,
+                                       .expected.memory = &s->scrub->memory,
+                                       .store = s,
+                                       .request = request};
         errint_t r = 0;
 
         (void)pthread_mutex_lock(&s->scrub->erasing); /* its new files are not at their names */

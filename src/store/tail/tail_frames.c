@@ -144,7 +144,7 @@ void tail_frame_encode(const uint8_t key[TAIL_KEY_SIZE], const struct tail_frame
                 cell_encode(tag_of(key), frame->number, data + (i * DATA_SIZE), e);
 }
 
-struct walk {
+struct tail_walk {
         const uint8_t *tail, *key;
         uint32_t tag;
         size_t at, end; /* in cells */
@@ -153,7 +153,7 @@ struct walk {
 };
 
 /* -ENODATA: the cell was not written. */
-static errint_t take_cell(struct walk *w) {
+static errint_t take_cell(struct tail_walk *w) {
         if (w->at == w->end)
                 return -ENODATA;
         const uint8_t *cell = w->tail + (w->at * TAIL_CELL);
@@ -164,7 +164,7 @@ static errint_t take_cell(struct walk *w) {
         return w->data.err;
 }
 
-static errint_t take_frame(struct walk *w, struct tail_frame *ret) {
+static errint_t take_frame(struct tail_walk *w, struct tail_frame *ret) {
         uint8_t lengths[LENGTHS_SIZE];
 
         enc_reset(&w->data);
@@ -186,7 +186,7 @@ static errint_t take_frame(struct walk *w, struct tail_frame *ret) {
 }
 
 /* It looks only to the end of the row, since a slow dump reads the next one at a later time. */
-static bool later_frame_follows(const struct walk *w) {
+static bool later_frame_follows(const struct tail_walk *w) {
         const size_t row = w->at * TAIL_CELL / HOME_TAIL_ROW;
         const size_t end = MIN_OF(w->end, (row + 1) * HOME_TAIL_ROW / TAIL_CELL);
 
@@ -200,12 +200,12 @@ static bool later_frame_follows(const struct walk *w) {
 
 static errint_t walk_frames(const struct home_tail *tail, const uint8_t *key, tail_frame_fn fn,
                             void *ctx) {
-        struct walk w = {.tail = tail->data,
-                         .key = key,
-                         .tag = tag_of(key),
-                         .at = 1,
-                         .end = tail->size / TAIL_CELL,
-                         .number = 1};
+        struct tail_walk w = {.tail = tail->data,
+                              .key = key,
+                              .tag = tag_of(key),
+                              .at = 1,
+                              .end = tail->size / TAIL_CELL,
+                              .number = 1};
         struct tail_frame frame;
         errint_t r;
 

@@ -4,14 +4,14 @@
 #include "swap.h"
 #include "tail_rows.h"
 
-struct reader {
+struct tail_reader {
         struct home *home;
         struct home_meta *meta;
         struct enc prefix; /* after a frame: its rows */
 };
 
 static errint_t unpack_frame(void *reader, const struct tail_frame *frame) {
-        struct reader *x = reader;
+        struct tail_reader *x = reader;
         CLEANUP(enc_done) struct enc rows;
         errint_t r = 0;
 
@@ -29,7 +29,7 @@ static errint_t unpack_frame(void *reader, const struct tail_frame *frame) {
 }
 
 static errint_t apply_frame(void *reader, const struct tail_frame *frame) {
-        struct reader *x = reader;
+        struct tail_reader *x = reader;
         errint_t r = unpack_frame(x, frame);
 
         if (r == 0 && frame->number == 1) /* the transaction is never committed */
@@ -38,7 +38,7 @@ static errint_t apply_frame(void *reader, const struct tail_frame *frame) {
 }
 
 static errint_t note_seq(void *reader, const struct tail_frame *frame) {
-        struct reader *x = reader;
+        struct tail_reader *x = reader;
         errint_t r = unpack_frame(x, frame);
 
         if (r == 0)
@@ -63,7 +63,7 @@ static errint_t each_frame(struct home *h, const struct home_meta *meta, tail_fr
 }
 
 static errint_t read_frames(struct home *h, struct home_meta *meta, tail_frame_fn fn) {
-        struct reader reader = {.home = h, .meta = meta};
+        struct tail_reader reader = {.home = h, .meta = meta};
 
         enc_init(&reader.prefix, TAIL_RAW_MAX);
         errint_t r = each_frame(h, meta, fn, &reader);

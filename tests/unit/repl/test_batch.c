@@ -86,7 +86,7 @@ START_TEST(the_wait_for_others_is_bounded) {
 END_TEST
 
 START_TEST(a_deadline_stays_armed_while_writers_are_expected) {
-        struct batch b = {0};
+        struct order_batch b = {0};
 
         ck_assert_uint_eq(batch_deadline(&b, 100), 0);
         batch_answering(&b, WRITERS, 100);
@@ -110,7 +110,7 @@ START_TEST(a_late_writer_does_not_wait) {
 END_TEST
 
 START_TEST(waiting_in_vain_becomes_rare) {
-        struct batch b = {0};
+        struct order_batch b = {0};
         unsigned held = 0;
 
         for (uint64_t now_ms = 10; now_ms <= 10000; now_ms += 10) {

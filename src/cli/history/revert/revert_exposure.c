@@ -9,7 +9,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
-struct survey {
+struct revert_survey {
         const struct restoration *r;
         struct exposure *exposure;
         GHashTable *origins; /* set of the moments and directories that were added as such */
@@ -50,7 +50,7 @@ static int read_state(const struct restoration *r, const char *path, const char 
         return exit;
 }
 
-static int add_origins(struct survey *v, const char *path, const char *when) {
+static int add_origins(struct revert_survey *v, const char *path, const char *when) {
         g_autoptr(GPtrArray) above = path_directories_above(path);
 
         for (guint i = 0; i < above->len; i++) {
@@ -72,7 +72,7 @@ static int add_origins(struct survey *v, const char *path, const char *when) {
         return 0;
 }
 
-static int add(struct survey *v, struct exposure_change change) {
+static int add(struct revert_survey *v, struct exposure_change change) {
         g_autofree char *when = moment_of(v->r, change.path);
 
         change.source = when;
@@ -127,7 +127,7 @@ static GTreeNode *first_after_steps(const struct restoration *r) {
         return g_tree_node_first(r->moves.rest);
 }
 
-static int add_moved(struct survey *v) {
+static int add_moved(struct revert_survey *v) {
         struct exposure_change change;
         int exit = 0;
 
@@ -137,7 +137,7 @@ static int add_moved(struct survey *v) {
         return exit;
 }
 
-static int add_restored(struct survey *v) {
+static int add_restored(struct revert_survey *v) {
         int exit = 0;
 
         for (guint i = 0; i < v->r->paths->len && exit == 0; i++) {
@@ -172,7 +172,8 @@ static void take_mode_and_owner(int root, const char *path, struct txn_node *nod
 }
 
 /* The history is asked only about a path to which somebody gains access. */
-static int add_staying(struct survey *v, const char *path, const char *present, const char *when) {
+static int add_staying(struct revert_survey *v, const char *path, const char *present,
+                       const char *when) {
         CLEANUP(mounted_state_done) struct mounted_state now = {0};
         struct txn_node original = {0};
         struct path_change c;
@@ -198,7 +199,7 @@ static int add_staying(struct survey *v, const char *path, const char *present, 
         return add_origins(v, path, when);
 }
 
-static int add_entries(struct survey *v, const char *directory) {
+static int add_entries(struct revert_survey *v, const char *directory) {
         CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = v->r->session->root};
         const char *top = present_path(v->r, directory);
         g_autofree char *when = moment_of(v->r, directory);
@@ -218,7 +219,7 @@ static int add_entries(struct survey *v, const char *directory) {
         return exit;
 }
 
-static int add_reopened(struct survey *v) {
+static int add_reopened(struct revert_survey *v) {
         const struct restoration *r = v->r;
         int exit = 0;
 
@@ -249,7 +250,7 @@ int revert_exposure_ask(const struct restoration *r, bool dry_run) {
                 .origin_entitles = true};
         CLEANUP(exposure_freep) struct exposure *exposure = exposure_new(s->cli, s->root, options);
         g_autoptr(GHashTable) origins = new_set(), handled = new_set(), walked = new_set();
-        struct survey v = {r, exposure, origins, handled, walked};
+        struct revert_survey v = {r, exposure, origins, handled, walked};
 
         int exit = add_moved(&v);
         if (exit == 0)

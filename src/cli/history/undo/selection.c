@@ -10,20 +10,20 @@
 #define OBSTACLES_SHOWN 10u
 
 /* Consecutive numbers of one line of the list. */
-struct span {
+struct selection_span {
         unsigned first, last;
 };
 
-/* The chosen numbers as struct span, lowest first. Unref the array. */
+/* The chosen numbers as struct selection_span, lowest first. Unref the array. */
 static GArray *spans_of(const struct menu *m, const bool *chosen) {
-        GArray *spans = g_array_new(FALSE, FALSE, sizeof(struct span));
+        GArray *spans = g_array_new(FALSE, FALSE, sizeof(struct selection_span));
 
         for (unsigned number = 1; number <= menu_count(m); number++) {
                 if (!chosen[number])
                         continue;
-                const struct span single = {number, number};
+                const struct selection_span single = {number, number};
                 if (chosen[number - 1] && menu_same_line(m, number - 1, number))
-                        g_array_index(spans, struct span, spans->len - 1).last = number;
+                        g_array_index(spans, struct selection_span, spans->len - 1).last = number;
                 else
                         g_array_append_val(spans, single);
         }
@@ -31,7 +31,7 @@ static GArray *spans_of(const struct menu *m, const bool *chosen) {
 }
 
 /* "change 2" or "changes 1, 3 and 4-9"; g_free it. */
-static char *spans_text(const struct span *spans, unsigned count) {
+static char *spans_text(const struct selection_span *spans, unsigned count) {
         GString *text = g_string_new("change");
 
         g_string_append(text, count > 1 || spans[0].last > spans[0].first ? "s " : " ");
@@ -47,8 +47,8 @@ static char *spans_text(const struct span *spans, unsigned count) {
 
 /* Changes that are in the way, and that one message names. */
 struct obstacle {
-        const struct row *row; /* of the oldest */
-        struct span numbers;   /* zeros: it is not listed */
+        const struct row *row;         /* of the oldest */
+        struct selection_span numbers; /* zeros: it is not listed */
 };
 
 /* One for each line of the list, and for each change that it lacks; oldest first. */
@@ -63,9 +63,10 @@ static GArray *gather_obstacles(const struct menu *m, const struct recent *r,
                         continue;
                 const unsigned number = menu_number_of(m, row);
                 const struct obstacle single = {row, {number, number}};
-                struct span *same = NULL;
+                struct selection_span *same = NULL;
                 for (guint k = 0; number != 0 && k < found->len; k++) {
-                        struct span *known = &g_array_index(found, struct obstacle, k).numbers;
+                        struct selection_span *known =
+                                &g_array_index(found, struct obstacle, k).numbers;
                         if (known->first == number + 1 && menu_same_line(m, number, known->first))
                                 same = known;
                 }
@@ -137,7 +138,7 @@ static void show_spans(struct menu *m, const GArray *spans) {
         const struct recent *r = menu_recent(m);
 
         for (guint i = spans->len; i-- > 0;) {
-                const struct span span = g_array_index(spans, struct span, i);
+                const struct selection_span span = g_array_index(spans, struct selection_span, i);
                 struct user_change c = *menu_change(m, span.first);
                 c.first = menu_change(m, span.last)->first;
                 c.before = menu_change(m, span.last)->before;
@@ -190,6 +191,7 @@ int selection_undo(struct menu *m, const bool *chosen, const struct revert_reque
                                                .seen = options->seen,
                                                .from = beginning,
                                                .to = all.last->version.at.pos};
-        g_autofree char *names = spans_text(&g_array_index(spans, struct span, 0), spans->len);
+        g_autofree char *names =
+                spans_text(&g_array_index(spans, struct selection_span, 0), spans->len);
         return confirm_and_revert(r->listing.session, request, names);
 }

@@ -95,7 +95,7 @@ struct settling {
         unsigned failed_turns;      /* in a row, that could not wait for the paths to settle */
 };
 
-struct retry {
+struct runner_retry {
         uint64_t due_ms; /* 0: none is planned */
         unsigned count;
         enum step step; /* that has failed */
@@ -112,9 +112,10 @@ struct runner {
         const struct sight *sight; /* private from here */
         struct facts facts;        /* of this look */
         struct settling settling;
-        struct retry retry, catch_up; /* of the change; of the last good state while that is held */
-        struct position caught_up;    /* the good state that this runner has fetched */
-        bool has_turn, in_turn;       /* it has the lease; the running step ends with it */
+        struct runner_retry retry,
+                catch_up;          /* of the change; of the last good state while that is held */
+        struct position caught_up; /* the good state that this runner has fetched */
+        bool has_turn, in_turn;    /* it has the lease; the running step ends with it */
         bool probe_passed, good_is_known;
         uint64_t renewed_ms, ttl_ms, beat_ms, good_ms, probed_ms, restored_ms;
         char taken_back[STATE_TEXT]; /* the change that this runner last tried to revert */

@@ -113,7 +113,7 @@ void contents_choose(struct history *h, guint first) {
 
 /* --- deleting */
 
-struct held {
+struct held_content {
         uint64_t ino;
         struct history_ref ref;
         uint8_t *patch; /* if later ones were joined to it */
@@ -121,14 +121,14 @@ struct held {
 };
 
 static void held_clear(void *held) {
-        free(((struct held *)held)->patch);
+        free(((struct held_content *)held)->patch);
 }
 
-struct settling {
+struct contents_settling {
         struct pruning *pruning;
         GArray *ids;        /* of the rows that leave their entries */
         GHashTable *floors; /* by inode: the sequence up to which a limit took held contents */
-        GArray *held;       /* struct held */
+        GArray *held;       /* struct held_content */
         struct eviction *stranded; /* the rows that needed such a content, or an evicted one */
 };
 
@@ -155,7 +155,7 @@ errint_t contents_held_bytes(struct pruning *p, uint64_t ino, struct queue_key q
 }
 
 /* Dissolves the held entry of the inode. What is still needed gets a new one. */
-static errint_t release(struct settling *s, uint64_t ino) {
+static errint_t release(struct contents_settling *s, uint64_t ino) {
         struct pruning *p = s->pruning;
         char path[HELD_PATH];
         errint_t r = history_db_get_entry(p->home, held_path(ino, path), &p->entry);
@@ -166,7 +166,7 @@ static errint_t release(struct settling *s, uint64_t ino) {
         return prune_remove(p, path);
 }
 
-static errint_t release_all(struct settling *s) {
+static errint_t release_all(struct contents_settling *s) {
         char path[LIMIT_PATH + 1];
         errint_t r = history_db_next_entry(s->pruning->home, HELD_PREFIX, path, &s->pruning->entry);
 
@@ -186,7 +186,7 @@ static errint_t release_all(struct settling *s) {
         return r;
 }
 
-static errint_t strand_dependents(struct settling *s, uint64_t ino, uint64_t id) {
+static errint_t strand_dependents(struct contents_settling *s, uint64_t ino, uint64_t id) {
         for (;;) {
                 CLEANUP(history_row_done) struct history_row row = {0};
                 errint_t r = contents_get_dependent(&s->pruning->rows, ino, id, &row);
@@ -198,16 +198,16 @@ static errint_t strand_dependents(struct settling *s, uint64_t ino, uint64_t id)
 }
 
 /* False: the row is still needed. */
-static bool join_stored(struct settling *s, const struct history_row *older,
+static bool join_stored(struct contents_settling *s, const struct history_row *older,
                         const struct history_row *row) {
         struct history_place place = older->place;
         guint i = may_join(&place, &row->place) && has_number(s->ids, older->id) ? s->held->len : 0;
 
-        while (i > 0 && g_array_index(s->held, struct held, i - 1).ref.id != older->id)
+        while (i > 0 && g_array_index(s->held, struct held_content, i - 1).ref.id != older->id)
                 i--;
         if (i == 0)
                 return false;
-        struct held *x = &g_array_index(s->held, struct held, i - 1);
+        struct held_content *x = &g_array_index(s->held, struct held_content, i - 1);
         place.raw_len = x->patch_len;
         if (!may_join(&place, &row->place))
                 return false;
@@ -217,7 +217,7 @@ static bool join_stored(struct settling *s, const struct history_row *older,
                patches_join(&x->patch, &x->patch_len, newer, row->place.raw_len);
 }
 
-static errint_t put_joined(struct pruning *p, struct held *x) {
+static errint_t put_joined(struct pruning *p, struct held_content *x) {
         CLEANUP(history_row_done) struct history_row row = {0};
         errint_t r = history_rows_get(&p->rows, x->ref.id, &row);
         struct history_row next = {.version = row.version,
@@ -232,7 +232,7 @@ static errint_t put_joined(struct pruning *p, struct held *x) {
 }
 
 /* The rows with lower ids are settled already. */
-static errint_t settle(struct settling *s, uint64_t id) {
+static errint_t settle(struct contents_settling *s, uint64_t id) {
         CLEANUP(history_row_done) struct history_row row = {0}, dependent = {0};
         struct pruning *p = s->pruning;
         errint_t r = history_rows_get(&p->rows, id, &row);
@@ -247,7 +247,8 @@ static errint_t settle(struct settling *s, uint64_t id) {
             (!floor || row.version.at.pos.seq > floor->value)) {
                 if (join_stored(s, &dependent, &row))
                         return history_rows_remove(&p->rows, &row, p->freed);
-                const struct held held = {ino, history_row_ref(&row), NULL, row.place.raw_len};
+                const struct held_content held = {ino, history_row_ref(&row), NULL,
+                                                  row.place.raw_len};
                 g_array_append_val(s->held, held);
                 return 0;
         }
@@ -262,11 +263,11 @@ static errint_t put_held(struct pruning *p, GArray *held) {
         errint_t r = 0;
 
         for (guint i = 0; r == 0 && i < held->len; i++)
-                if (g_array_index(held, struct held, i).patch)
-                        r = put_joined(p, &g_array_index(held, struct held, i));
+                if (g_array_index(held, struct held_content, i).patch)
+                        r = put_joined(p, &g_array_index(held, struct held_content, i));
         g_array_sort(held, history_by_id); /* stable */
         for (guint i = 0, end = 0; r == 0 && i < held->len;) {
-                const struct held *all = (const void *)held->data;
+                const struct held_content *all = (const void *)held->data;
                 const uint64_t ino = all[i].ino;
                 while (end < held->len && all[end].ino == ino)
                         end++;
@@ -285,9 +286,9 @@ static errint_t put_held(struct pruning *p, GArray *held) {
 
 static errint_t settle_all(struct pruning *p, GArray *ids) {
         g_autoptr(GHashTable) floors = by_inode_new();
-        g_autoptr(GArray) held = g_array_new(FALSE, FALSE, sizeof(struct held));
+        g_autoptr(GArray) held = g_array_new(FALSE, FALSE, sizeof(struct held_content));
         CLEANUP(eviction_freep) struct eviction *stranded = eviction_new();
-        struct settling s = {p, ids, floors, held, stranded};
+        struct contents_settling s = {p, ids, floors, held, stranded};
 
         g_array_sort(ids, history_by_id);
         g_array_set_clear_func(held, held_clear);

@@ -3,15 +3,15 @@
 
 #include "core/limits.h"
 
-struct cursor {
+struct patch_cursor {
         struct dec d;
         uint64_t keep, size;
         uint64_t from, to; /* of the current range; UINT64_MAX after the last */
         const uint8_t *bytes;
 };
 
-static struct cursor cursor_of(const uint8_t *patch, size_t len) {
-        struct cursor c = {0};
+static struct patch_cursor cursor_of(const uint8_t *patch, size_t len) {
+        struct patch_cursor c = {0};
 
         dec_init(&c.d, patch, len);
         c.keep = dec_varint(&c.d);
@@ -20,7 +20,7 @@ static struct cursor cursor_of(const uint8_t *patch, size_t len) {
 }
 
 /* Returns the first offset from `at` on that the patch has a byte for. */
-static uint64_t seek(struct cursor *c, uint64_t at) {
+static uint64_t seek(struct patch_cursor *c, uint64_t at) {
         while (c->to <= at) {
                 size_t len = 0;
                 if (dec_left(&c->d) > 0) {
@@ -35,7 +35,7 @@ static uint64_t seek(struct cursor *c, uint64_t at) {
 }
 
 bool patches_join(uint8_t **older, uint64_t *older_len, const uint8_t *newer, size_t newer_len) {
-        struct cursor a = cursor_of(*older, *older_len), b = cursor_of(newer, newer_len);
+        struct patch_cursor a = cursor_of(*older, *older_len), b = cursor_of(newer, newer_len);
         CLEANUP(enc_done) struct enc e;
 
         enc_init(&e, 4 * PATCHES_JOIN_MAX);
@@ -44,7 +44,7 @@ bool patches_join(uint8_t **older, uint64_t *older_len, const uint8_t *newer, si
         for (uint64_t end = 0;;) {
                 const uint64_t in_a = seek(&a, end), in_b = seek(&b, end);
                 const uint64_t b_limit = MIN_OF(in_a, a.keep), from = in_b < b_limit ? in_b : in_a;
-                const struct cursor *c = from == in_a ? &a : &b;
+                const struct patch_cursor *c = from == in_a ? &a : &b;
                 if (from == UINT64_MAX)
                         break;
                 enc_varint(&e, from - end);

@@ -12,7 +12,7 @@
 #define CHUNK_EFFORT_MIN (64 * EFFORT_REMOVAL) /* rows are merged only within a chunk */
 
 /* The rows that need work, in the order of their paths. */
-struct chunk {
+struct sweep_chunk {
         struct pruning *pruning;
         GPtrArray *expired, *too_long; /* paths */
         GArray *bare;                  /* struct bare_row */
@@ -25,7 +25,7 @@ uint64_t sweep_bare_allowance(const struct pruning *p) {
 }
 
 static bool see_entry(void *chunk, const char *path, const struct history_entry *x) {
-        struct chunk *c = chunk;
+        struct sweep_chunk *c = chunk;
         struct pruning *p = c->pruning;
         struct history_sweep *s = &p->usage.sweep;
 
@@ -51,7 +51,7 @@ static bool see_entry(void *chunk, const char *path, const struct history_entry 
         return c->effort < c->effort_max;
 }
 
-static errint_t work_on(struct pruning *p, const struct chunk *c) {
+static errint_t work_on(struct pruning *p, const struct sweep_chunk *c) {
         struct history_sweep *s = &p->usage.sweep;
         const uint64_t removed = p->removed, bytes = p->meta.bytes;
         errint_t r = prune_merge_rows(p, c->bare, s->merge_level);
@@ -104,7 +104,7 @@ errint_t sweep_continue(struct pruning *p, uint64_t step_effort) {
         g_autoptr(GArray) bare = g_array_new(FALSE, FALSE, sizeof(struct bare_row));
         g_autoptr(GStringChunk) paths = g_string_chunk_new(16 * KIB);
         const uint64_t effort_max = MAX_OF(step_effort / 2, CHUNK_EFFORT_MIN);
-        struct chunk c = {p, expired, too_long, bare, paths, 0, effort_max};
+        struct sweep_chunk c = {p, expired, too_long, bare, paths, 0, effort_max};
 
         if (!s->active && p->usage.bare_bytes > sweep_bare_allowance(p))
                 s->merge_level = 1;

@@ -15,14 +15,14 @@ struct credit {
         bool begins_last_run;
 };
 
-struct save {
+struct thin_save {
         size_t first, end; /* its steps */
         double from, to;   /* of the state before it */
         uint64_t bytes;
 };
 
 struct choice {
-        struct save *kept;
+        struct thin_save *kept;
         size_t n;
         size_t recent, newest;        /* how many at the end should stay, and how many must */
         const struct credit *credits; /* by step */
@@ -58,7 +58,7 @@ static size_t count_versions(const struct choice *c, bool complete) {
 }
 
 static double worth(const struct choice *c, size_t k) {
-        const struct save *s = &c->kept[k];
+        const struct thin_save *s = &c->kept[k];
         const double lasted = MAX_OF(s->to - s->from, 0), age = c->kept[c->n - 1].from - s->to;
         const struct credit credit = c->credits[s->first];
         const double sum = OWN_WEIGHT * (lasted + credit.ns) + MAX_OF(s[1].from - s[-1].to, 0);
@@ -94,7 +94,7 @@ void thin_choose(struct thin_step *steps, size_t n, struct thin_goal goal) {
         const bool by_size = goal.bytes > 0;
         const uint64_t capacity = goal.capacity ?: thin_capacity(goal.versions);
         const bool all_fit = !by_size || goal.fitting >= goal.versions;
-        cleanup_free struct save *kept = xcalloc(by_size ? n : capacity + 2, sizeof(*kept));
+        cleanup_free struct thin_save *kept = xcalloc(by_size ? n : capacity + 2, sizeof(*kept));
         cleanup_free struct credit *credits = xcalloc(n, sizeof(*credits));
         struct choice c = {.kept = kept,
                            .credits = credits,
@@ -105,8 +105,8 @@ void thin_choose(struct thin_step *steps, size_t n, struct thin_goal goal) {
         credit_runs(steps, n, false, credits);
         credit_runs(steps, n, true, credits);
         for (size_t i = 0; i < n;) {
-                struct save s = {i, end_of_save(steps, n, i), (double)steps[i - (i > 0)].ns,
-                                 (double)steps[i].ns, 0};
+                struct thin_save s = {i, end_of_save(steps, n, i), (double)steps[i - (i > 0)].ns,
+                                      (double)steps[i].ns, 0};
                 for (; i < s.end; i++)
                         s.bytes += steps[i].bytes;
                 if (steps[s.first].fate == THIN_KEPT)

@@ -8,7 +8,7 @@
 #define FORGET_WAIT_MS 5000u
 
 /* One step back in an inode's contents: a stored version or one that waits. */
-struct step {
+struct restore_step {
         uint64_t id;
         const struct pending_content *pending;
 };
@@ -23,7 +23,8 @@ struct chain {
         bool damaged;  /* some step is */
 };
 
-static void chain_add(struct chain *c, struct position pos, struct step step, bool depends) {
+static void chain_add(struct chain *c, struct position pos, struct restore_step step,
+                      bool depends) {
         if (c->complete || position_cmp(pos, c->at) <= 0 || position_cmp(pos, c->live_pos) > 0)
                 return;
         g_array_append_val(c->steps, step);
@@ -63,7 +64,7 @@ static errint_t chain_add_stored(struct chain *c) {
                 if (r < 0)
                         return r == -ENOENT ? 0 : r;
                 if (!row.place.borrows)
-                        chain_add(c, row.version.at.pos, (struct step){.id = id},
+                        chain_add(c, row.version.at.pos, (struct restore_step){.id = id},
                                   row.place.kind == CONTENT_PATCH || row.place.lost);
         }
         return 0;
@@ -93,7 +94,7 @@ static errint_t chain_find(struct chain *c) {
         r = tables_count && meta.next_id > 0 ? chain_add_stored(c) : 0;
         for (guint i = pending->len; i-- > 0;) {
                 const struct pending *p = pending->pdata[i];
-                chain_add(c, p->at.pos, (struct step){.pending = p->content},
+                chain_add(c, p->at.pos, (struct restore_step){.pending = p->content},
                           p->content->place.kind == CONTENT_PATCH);
         }
         return r;
@@ -114,7 +115,8 @@ static errint_t restore(struct chain *c, const struct history_place *place, cons
                                             : history_patch_apply(data, place->raw_len, next, ret);
 }
 
-static errint_t step_back(struct chain *c, struct step step, struct blob *next, struct blob **ret) {
+static errint_t step_back(struct chain *c, struct restore_step step, struct blob *next,
+                          struct blob **ret) {
         CLEANUP(history_row_done) struct history_row row = {0};
 
         if (step.pending && step.pending->blob) {
@@ -166,7 +168,7 @@ errint_t history_content(struct history *h, const struct path_state *state, stru
         /* The checkpoint that follows a request to forget finds the content's other names. */
         for (unsigned waited = 0; waited < FORGET_WAIT_MS && is_forgetting(h); waited++)
                 (void)usleep(1000);
-        g_autoptr(GArray) steps = g_array_new(FALSE, FALSE, sizeof(struct step));
+        g_autoptr(GArray) steps = g_array_new(FALSE, FALSE, sizeof(struct restore_step));
         CLEANUP(blob_unrefp) struct blob *content = blob_ref(live);
         CLEANUP(history_rows_done)
         struct history_rows stored = {.home = h->config.home, .shared = h->unpacked};
@@ -175,7 +177,7 @@ errint_t history_content(struct history *h, const struct path_state *state, stru
         r = noting_damage(h, chain_find(&c));
         for (guint i = steps->len; r == 0 && i-- > 0;) {
                 struct blob *older = NULL;
-                r = step_back(&c, g_array_index(steps, struct step, i), content, &older);
+                r = step_back(&c, g_array_index(steps, struct restore_step, i), content, &older);
                 blob_unref(content);
                 content = older;
         }

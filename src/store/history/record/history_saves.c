@@ -17,7 +17,7 @@ enum phase {
         PATCHED, /* its bytes were overwritten; no write continues that */
 };
 
-struct save {
+struct open_save {
         uint64_t key;
         enum phase phase;
         bool stamped; /* the writer has set the file's times */
@@ -30,7 +30,7 @@ struct save {
 };
 
 struct saves {
-        GHashTable *young, *old; /* key -> struct save */
+        GHashTable *young, *old; /* key -> struct open_save */
 };
 
 static GHashTable *generation_new(void) {
@@ -55,21 +55,21 @@ void saves_end_all(struct saves *s) {
         g_hash_table_remove_all(s->old);
 }
 
-static struct save *find(const struct saves *s, uint64_t key) {
+static struct open_save *find(const struct saves *s, uint64_t key) {
         return g_hash_table_lookup(s->young, &key) ?: g_hash_table_lookup(s->old, &key);
 }
 
 /* Removes the save and returns it; all zeros if there is none. */
-static struct save take(struct saves *s, uint64_t key) {
-        const struct save *found = find(s, key), save = found ? *found : (struct save){0};
+static struct open_save take(struct saves *s, uint64_t key) {
+        const struct open_save *found = find(s, key), save = found ? *found : (struct open_save){0};
 
         if (found && !g_hash_table_remove(s->young, &key))
                 (void)g_hash_table_remove(s->old, &key);
         return save;
 }
 
-static void put(struct saves *s, struct save save) {
-        struct save *copy = NEW(struct save);
+static void put(struct saves *s, struct open_save save) {
+        struct open_save *copy = NEW(struct open_save);
 
         if (g_hash_table_size(s->young) == GENERATION) {
                 g_hash_table_destroy(s->old);
@@ -92,12 +92,12 @@ static uint64_t key_of(const struct version_item *n) {
         return n->was.mode == 0 ? vacant_key(n->path) : n->was.ino;
 }
 
-static bool follows(const struct save *last, const struct save *now, int64_t seconds) {
+static bool follows(const struct open_save *last, const struct open_save *now, int64_t seconds) {
         return last->key != 0 && last->pos.epoch == now->pos.epoch && last->node == now->node &&
                now->sec <= last->sec + seconds;
 }
 
-static bool same_process(const struct save *last, const struct save *now) {
+static bool same_process(const struct open_save *last, const struct open_save *now) {
         return follows(last, now, STEP_SECONDS) && last->pid != 0 && last->pid == now->pid;
 }
 
@@ -108,8 +108,8 @@ static bool extends(const struct op *op, uint64_t old_size) {
                op->write.extents[0].offset == old_size;
 }
 
-static bool write_continues(const struct save *last, const struct save *now, const struct op *op,
-                            uint64_t old_size) {
+static bool write_continues(const struct open_save *last, const struct open_save *now,
+                            const struct op *op, uint64_t old_size) {
         const bool appends = (op->write.flags & WRITE_APPEND) != 0;
         const bool destroys =
                 !appends && (MIN_OF(op->write.keep, op->write.size) < old_size ||
@@ -128,9 +128,9 @@ static bool write_continues(const struct save *last, const struct save *now, con
 }
 
 /* The file itself changes, under all its names. */
-static uint64_t step_in_place(struct saves *s, const struct op *op, struct save now,
+static uint64_t step_in_place(struct saves *s, const struct op *op, struct open_save now,
                               const struct version_item *n) {
-        const struct save last = take(s, n->was.ino);
+        const struct open_save last = take(s, n->was.ino);
         const bool writes = op->kind == OP_WRITE;
         const bool continues =
                 writes ? write_continues(&last, &now, op, n->was.size)
@@ -147,9 +147,9 @@ static uint64_t step_in_place(struct saves *s, const struct op *op, struct save 
 }
 
 /* A name is added, removed or given to another file. */
-static uint64_t step_of_name(struct saves *s, const struct op *op, struct save now,
+static uint64_t step_of_name(struct saves *s, const struct op *op, struct open_save now,
                              const struct version_item *n) {
-        const struct save last = take(s, key_of(n));
+        const struct open_save last = take(s, key_of(n));
 
         (void)take(s, n->ino_now);
         if (n->what & VERSION_DELETED && !S_ISDIR(n->was.mode)) {
@@ -168,12 +168,13 @@ static uint64_t step_of_name(struct saves *s, const struct op *op, struct save n
 
 /* Setting times makes no version. Neither does emptying an empty file, or writing the bytes that it
  * has already; but that shows that the file was opened again. */
-static void step_without_version(struct saves *s, const struct op *op, const struct save *now) {
+static void step_without_version(struct saves *s, const struct op *op,
+                                 const struct open_save *now) {
         const bool writes = op->kind == OP_WRITE;
 
         if (!writes && op->kind != OP_SETATTR)
                 return;
-        struct save *last = find(s, writes ? op->write.ino : op->setattr.ino);
+        struct open_save *last = find(s, writes ? op->write.ino : op->setattr.ino);
         if (!last)
                 return;
         if (writes && !(last->phase == CREATED && same_process(last, now)))
@@ -189,11 +190,11 @@ static bool changes_in_place(const struct op *op) {
 
 uint64_t saves_step(struct saves *s, const struct op *op, struct position pos,
                     const struct version_list *l, const char **ret_path) {
-        const struct save now = {.pos = pos,
-                                 .sec = op->time.sec,
-                                 .node = op->origin.node,
-                                 .uid = op->caller.uid,
-                                 .pid = op->caller.pid};
+        const struct open_save now = {.pos = pos,
+                                      .sec = op->time.sec,
+                                      .node = op->origin.node,
+                                      .uid = op->caller.uid,
+                                      .pid = op->caller.pid};
         uint64_t back = 0;
 
         *ret_path = NULL;

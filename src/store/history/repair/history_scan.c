@@ -12,7 +12,7 @@
 
 #define QUOTED_PATH 300u
 
-struct scanner {
+struct history_scanner {
         struct history_scan *scan;
         const struct history_scan_ops *ops;
         struct history_entry entry; /* scratch */
@@ -111,7 +111,7 @@ void history_scan_each_path(const struct history_scan *s, GTraverseFunc visit, v
                         break;
 }
 
-static void see_path(struct scanner *s, const struct history_raw_row *row) {
+static void see_path(struct history_scanner *s, const struct history_raw_row *row) {
         cleanup_free char *path = memcpy(xcalloc(row->key_len + 1, 1), row->key, row->key_len);
         cleanup_free uint8_t *value = memcpy(xmalloc(row->len + 1), row->value, row->len);
         const bool corrected = history_value_correct(path, row->key_len, value, row->len);
@@ -136,7 +136,7 @@ static void see_path(struct scanner *s, const struct history_raw_row *row) {
         }
 }
 
-static void see_segmented(struct scanner *s, const struct history_raw_row *row) {
+static void see_segmented(struct history_scanner *s, const struct history_raw_row *row) {
         cleanup_free char *key = memcpy(xcalloc(row->key_len + 1, 1), row->key, row->key_len);
         cleanup_free uint8_t *value = memcpy(xmalloc(row->len + 1), row->value, row->len);
         const bool corrected = history_value_correct(key, row->key_len, value, row->len);
@@ -156,7 +156,8 @@ static void see_segmented(struct scanner *s, const struct history_raw_row *row) 
 /* --- blocks */
 
 /* NULL: nothing of it can be saved. */
-static struct scanned_block *take_block(struct scanner *s, const struct history_raw_row *row,
+static struct scanned_block *take_block(struct history_scanner *s,
+                                        const struct history_raw_row *row,
                                         struct history_block *ret) {
         cleanup_free struct scanned_block *b = xmalloc(sizeof(*b) + row->len);
         uint8_t key[8];
@@ -177,7 +178,7 @@ static struct scanned_block *take_block(struct scanner *s, const struct history_
         return history_block_salvage(b->key, b->value, b->len, ret) == 0 ? steal_pointer(&b) : NULL;
 }
 
-static void see_versions(struct scanner *s, const struct history_raw_row *row) {
+static void see_versions(struct history_scanner *s, const struct history_raw_row *row) {
         CLEANUP(history_block_done) struct history_block b = {0};
         struct scanned_block *kept = take_block(s, row, &b);
 
@@ -207,7 +208,7 @@ static void place_free(void *place) {
         free(place);
 }
 
-static void see_places(struct scanner *s, const struct history_raw_row *row) {
+static void see_places(struct history_scanner *s, const struct history_raw_row *row) {
         CLEANUP(history_block_done) struct history_block b = {0};
 
         free(take_block(s, row, &b));
@@ -223,14 +224,14 @@ static void see_places(struct scanner *s, const struct history_raw_row *row) {
         }
 }
 
-static void see_index(struct scanner *s, const struct history_raw_row *row) {
+static void see_index(struct history_scanner *s, const struct history_raw_row *row) {
         const struct index_row found = {.id = row->second_number, .ino = row->number};
 
         if (row->well_typed)
                 g_array_append_val(s->index, found);
 }
 
-static void see_timeline(struct scanner *s, const struct history_raw_row *row) {
+static void see_timeline(struct history_scanner *s, const struct history_raw_row *row) {
         CLEANUP(timeline_freep) struct timeline *t = NULL;
         struct position end;
 
@@ -238,7 +239,7 @@ static void see_timeline(struct scanner *s, const struct history_raw_row *row) {
                 FAULT(s, "the record of this node's clock is damaged, but can be rebuilt");
 }
 
-static void see_usage(struct scanner *s, const struct history_raw_row *row) {
+static void see_usage(struct history_scanner *s, const struct history_raw_row *row) {
         if (!history_usage_is_sound(row->number, row->value, row->len))
                 FAULT(s, "the record of its usage is damaged, but can be rebuilt");
 }
@@ -246,8 +247,8 @@ static void see_usage(struct scanner *s, const struct history_raw_row *row) {
 /* --- tables */
 
 struct pass {
-        struct scanner *scanner;
-        void (*see)(struct scanner *s, const struct history_raw_row *row);
+        struct history_scanner *scanner;
+        void (*see)(struct history_scanner *s, const struct history_raw_row *row);
         GArray *seen; /* a hash of each row */
         guint sorted; /* of them, from the first pass */
 };
@@ -263,8 +264,8 @@ static void see_once(void *ctx, const struct history_raw_row *row) {
         p->see(p->scanner, row);
 }
 
-static void read_table(struct scanner *s, struct home *home, const char *table,
-                       void (*see)(struct scanner *s, const struct history_raw_row *row)) {
+static void read_table(struct history_scanner *s, struct home *home, const char *table,
+                       void (*see)(struct history_scanner *s, const struct history_raw_row *row)) {
         g_autoptr(GArray) seen = g_array_new(FALSE, FALSE, sizeof(uint64_t));
         struct pass p = {s, see, seen, 0};
         errint_t r = history_db_each(home, table, false, see_once, &p);
@@ -285,7 +286,7 @@ static void read_table(struct scanner *s, struct home *home, const char *table,
 /* --- whether the tables agree */
 
 struct linking {
-        struct scanner *scanner;
+        struct history_scanner *scanner;
         guint sound; /* the versions that have a record */
         uint64_t refs;
 };
@@ -309,7 +310,7 @@ static gboolean link_path(gpointer path, gpointer value, gpointer ctx) {
 }
 
 /* A version without a path may have been that of any path that has no row. */
-static void link_paths(struct scanner *s) {
+static void link_paths(struct history_scanner *s) {
         struct history_scan *scan = s->scan;
         struct linking l = {s, scan->versions->len, 0};
         struct history_mark next = scan->meta.span.end, newest = {0};
@@ -333,7 +334,7 @@ static void link_paths(struct scanner *s) {
               (uintmax_t)MAX_OF(nameless, scan->meta.count - MIN_OF(l.refs, scan->meta.count)));
 }
 
-static void check_index(struct scanner *s) {
+static void check_index(struct history_scanner *s) {
         uint64_t wanted = 0, found = 0;
 
         for (guint i = 0; i < s->index->len; i++) {
@@ -351,7 +352,7 @@ static void check_index(struct scanner *s) {
                 FAULT(s, "the index of the contents is damaged, but can be rebuilt");
 }
 
-static void check_versions(struct scanner *s) {
+static void check_versions(struct history_scanner *s) {
         char quoted[QUOTED_PATH], position[POSITION_TEXT];
 
         for (guint i = 0; i < s->scan->versions->len; i++) {
@@ -371,7 +372,7 @@ errint_t history_scan(struct home *home, const struct history_scan_ops *ops,
         if (!history_db_exists(home))
                 return -ENOENT;
         CLEANUP(history_scan_freep) struct history_scan *scan = NEW(struct history_scan);
-        cleanup_free struct scanner *s = NEW(struct scanner);
+        cleanup_free struct history_scanner *s = NEW(struct history_scanner);
         g_autoptr(GArray) index = g_array_new(FALSE, FALSE, sizeof(struct index_row));
 
         scan->paths = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, path_free);
