@@ -4,6 +4,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+import hardening
 from roots import Skip, group_options, need_programs, run, test
 
 group_options(__name__, tier='nightly', properties={'FIXTURES_REQUIRED': 'packages'})
@@ -84,6 +85,22 @@ fi
 def lint(work):
     need_programs('lintian')
     return run('lintian', '--allow-root', '--fail-on', 'error', *sorted(work.glob('*.deb')), timeout=1800).stdout
+
+
+@test
+def the_programs_are_hardened(work):
+    need_programs('readelf')
+    for package in work.glob('*.deb'):
+        run('dpkg-deb', '--extract', package, work / 'files')
+    elf = [path for path in (work / 'files').rglob('*')
+           if path.is_file() and not path.is_symlink() and path.read_bytes().startswith(b'\x7fELF')]
+    programs = [path for path in elf if path.suffix != '.debug']
+    assert len(programs) == 5 and len(elf) == 10, elf
+    source = Path(__file__).resolve().parents[2]
+    found = {path.name: hardening.faults(path, [source]) for path in programs}
+    found |= {path.name: hardening.faults_of_build(path, [source]) for path in elf if path not in programs}
+    assert not any(found.values()), found
+    shutil.rmtree(work / 'files')
 
 
 @test
