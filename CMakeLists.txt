@@ -24,6 +24,9 @@ set(COTERIE_LAYERS base core repl repo mounted rollout store net fs fuse ctl con
 foreach(layer ${COTERIE_LAYERS})
   add_subdirectory(src/${layer})
 endforeach()
+# The compiled programs of the packages.
+set(COTERIE_PROGRAMS coteried coterie coteried-pmxcfs mount.coterie coterie-generator)
+add_custom_target(programs DEPENDS ${COTERIE_PROGRAMS})
 add_subdirectory(src/adapter)
 add_subdirectory(docs/man)
 add_subdirectory(bench)

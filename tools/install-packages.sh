@@ -18,7 +18,7 @@ full="bindfs bpftrace corosync-qdevice corosync-qnetd git gnuplot-nox haproxy jq
       apache2-bin apache2-data apache2-utils bind9-host bind9-utils dbus
       age btrfs-progs bzip2 certbot cron pebble restic rrdcached rrdtool xz-utils
       clang-22 clang-format-22 clang-tidy-22 flake8 libnghttp2-dev mypy shellcheck"
-nightly="cppcheck lintian mmdebstrap qemu-system-x86 spin"
+nightly="lintian mmdebstrap qemu-system-x86 spin"
 
 wanted=$build
 case "$*" in

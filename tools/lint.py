@@ -29,11 +29,12 @@ CLANG_FORMAT, CLANG_TIDY = 'clang-format-22', 'clang-tidy-22'
 TIDY_BATCH = 16  # files per process; starting one costs more than checking most headers
 # All checks run, but the analyzer follows fewer paths per function (its default: 225,000 nodes).
 SHORT_ANALYSIS = ('-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=3000')
-IGNORE_GCC_FLAGS = ('-Wno-ignored-optimization-argument',)  # such as -ffat-lto-objects
 SETTINGS = ('.clang-format', '.clang-tidy', '.flake8', '.shellcheckrc', 'lint.py')
 INCLUDE = re.compile(rb'^ *# *include *["<](?:\.\./)*(.*?)[">]', re.M)
 BODY = re.compile(r'\) *\{')
-PRECOMPILED_HEADER = re.compile(r' -Winvalid-pch .*cmake_pch\.h"?')
+# What Clang cannot use of GCC's commands: the precompiled header, and some options.
+GCC_ONLY = re.compile(r' (-Winvalid-pch .*cmake_pch\.h"?|-fhardened|-Wno-hardened'
+                      r'|-fzero-init-padding-bits=all|-ffat-lto-objects)')
 
 
 def language(path: Path) -> str | None:
@@ -108,12 +109,12 @@ def with_headers(path: str) -> set[str]:
 
 
 def write_compile_commands(build: str, directory: str) -> dict[str, str]:
-    """Copies the build's commands without its precompiled header, which clang cannot read.
+    """Copies the build's commands in a form that Clang accepts.
     Returns those of each source, without the place of the clone."""
     entries = json.loads(Path(build, 'compile_commands.json').read_text())
     commands: dict[str, str] = {}
     for entry in entries:
-        entry['command'] = PRECOMPILED_HEADER.sub('', entry['command'])
+        entry['command'] = GCC_ONLY.sub('', entry['command'])
         path = os.path.relpath(entry['file'])
         commands[path] = commands.get(path, '') + entry['command'].replace(os.getcwd(), '')
     Path(directory, 'compile_commands.json').write_text(json.dumps(entries))
@@ -174,7 +175,7 @@ def lint(files: dict[str, list[str]], chosen: Sequence[str], build: str, deep: b
             sys.exit(f'lint.py: {build} has no compile_commands.json; '
                      f'run cmake -B {build} -G Ninja')
         flags = write_compile_commands(build, commands.name)
-    words = IGNORE_GCC_FLAGS + (() if deep else SHORT_ANALYSIS)
+    words = () if deep else SHORT_ANALYSIS
     # A header borrows the flags of a file nearby, whose program may use fewer layers.
     includes = tuple(f'-I{path.resolve()}' for path in sorted(Path('src').glob('*/include')))
     extra = [f'--extra-arg={word}' for word in words + includes]

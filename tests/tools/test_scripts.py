@@ -132,8 +132,7 @@ class Lint(Project):
     def test_missing_tools_fail(self):
         path = self.path_with('realpath')
         self.expect(1, '0 passed, 5 failed', sys.executable, 'tools/lint.py', PATH=path)
-        for what in ('cppcheck', 'shell', 'clang'):
-            self.expect(1, 'is not installed', 'cmake/lint.sh', what, '.', 'build', PATH=path)
+        self.expect(1, 'is not installed', 'cmake/lint.sh', '.', PATH=path)
 
 
 class SmallSuite(Project):
