@@ -138,15 +138,15 @@ def same_json_lines(got, expected):
     eq(got, [json.loads(line) for line in expected.read_text().splitlines()])
 
 
-def same_versions(command, mnt, expected):
+def same_versions(command, mnt, expected, top='app'):
     """Here and below, command(WORD...) runs coterie beside the daemon whose mount is `mnt`."""
-    versions = json.loads(command('history', f'{mnt}/app', '--json').stdout)['versions']
+    versions = json.loads(command('history', f'{mnt}/{top}', '--json').stdout)['versions']
     keys = 'position', 'path', 'change', 'node', 'uid', 'program'
     same_json_lines([[v[key] for key in keys] for v in versions], expected)
 
 
 def cksum(text):
-    return subprocess.check_output(['cksum'], input=text, text=True).strip()
+    return subprocess.check_output(['cksum'], input=os.fsencode(text)).decode().strip()
 
 
 def same_shown(command, mnt, expected):
@@ -168,3 +168,7 @@ def same_settings(command, expected):
     log = json.loads(command('log', '--json').stdout)
     texts = ''.join(entry['text'] + '\n' for entry in log if entry['tag'] == 'fixture')
     eq(command('get', 'locks_max').stdout.strip() + ' ' + texts, expected.read_text())
+
+
+def lease_token(command):
+    return int(command('lock', 'job', '--', 'printenv', 'COTERIE_LOCK_TOKEN').stdout)

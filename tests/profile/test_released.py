@@ -186,24 +186,25 @@ def serves_across_a_restart(host, expected, name, files):
     same_settings(host.coterie, expected / f'{name}-settings')
 
 
-def each_kind_of_copy_keeps_its_tail(t, version):
+def each_kind_of_copy_keeps_its_tail(t, version, copies):
+    """`copies` has the path of each copy, and the name of the files that it must have."""
     need_program('sqlite3')
     expected, host = unpack(t.dir, version), empty_host(t)
-    for name in 'profile2', 'profile4':  # by feature level
-        stored = t.dir / name
+    for stored in t.dir.glob('profile*'):
         run('sqlite3', stored / 'loaded.db', f".read '{stored}/dump.sql'")
-        for copy in 'live.db', 'online.db', 'loaded.db', 'host/config.db':
-            shutil.copy(stored / copy, host.path(DATABASE))
-            host.coterie('check', DATABASE)
-            serves_across_a_restart(host, expected, name, 'copy')
-            goes_on(host)
+    for copy, files in copies.items():
+        shutil.copy(t.dir / copy, host.path(DATABASE))
+        host.coterie('check', DATABASE)
+        serves_across_a_restart(host, expected, copy.split('/')[0], files)
+        goes_on(host)
 
 
-def a_killed_host_replays_its_log_beyond_the_tail(t, version):
+def a_host_replays_its_log_beyond_the_tail(t, version, directories):
     expected, host = unpack(t.dir, version), empty_host(t)
-    for name in 'profile2', 'profile4':
-        run('cp', '-aT', t.dir / name / 'host', host.path(STATE))
-        serves_across_a_restart(host, expected, name, 'host')
+    for directory in directories:
+        name, files = directory.split('/')
+        run('cp', '-aT', t.dir / directory, host.path(STATE))
+        serves_across_a_restart(host, expected, name, files)
         at, content = (expected / f'{name}-version').read_text().strip().split(' ', 1)
         guest = '/etc/pve/nodes/fixture/qemu-server/104.conf'
         eq(cksum(host.coterie('show', guest, '--at', at).stdout), content)
@@ -255,9 +256,18 @@ CHECKS = {
               the_copy_that_a_restore_has_kept_is_a_backup,
               what_a_join_leaves_of_a_killed_host_is_its_tree,
               a_stale_partner_waits_for_the_host_that_wrote_alone],
-    '0.9.0': [each_kind_of_copy_keeps_its_tail,
-              a_killed_host_replays_its_log_beyond_the_tail,
+    '0.9.0': [partial(each_kind_of_copy_keeps_its_tail,
+                      copies={f'profile{level}/{copy}': 'copy' for level in (2, 4) for copy in
+                              ('live.db', 'online.db', 'loaded.db', 'host/config.db')}),
+              partial(a_host_replays_its_log_beyond_the_tail,
+                      directories=['profile2/host', 'profile4/host']),
               a_split_pair_meets_and_loses_nothing],
+    '0.10.0': [partial(each_kind_of_copy_keeps_its_tail,
+                       copies={'profile/live.db': 'copy', 'profile/online.db': 'copy',
+                               'profile/loaded.db': 'copy', 'profile/killed/config.db': 'copy',
+                               'profile/read/config.db': 'read', 'profile/long.db': 'long'}),
+               partial(a_host_replays_its_log_beyond_the_tail,
+                       directories=['profile/killed', 'profile/read'])],
 }
 
 for release, checks in CHECKS.items():

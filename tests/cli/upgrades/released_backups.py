@@ -63,9 +63,24 @@ def a_repository_names_its_trees_and_gives_a_database(t, version):
     stop_and_check(d)
 
 
+def same_backups(t, expected):
+    repo = t.dir / 'repo'
+    coterie('repo', 'verify', repo)
+    manifests = list(expected.glob('repo-*'))
+    eq(len(manifests), 2)
+    for manifest in manifests:
+        backup = manifest.name.removeprefix('repo-')
+        coterie('repo', 'restore', repo, backup, '--to', t.dir / backup)
+        same_as_archived(t.dir / backup, manifest)
+
+
+def each_backup_of_a_repository_is_restored(t, version):
+    same_backups(t, unpack(t.dir, version))
+
+
 def a_backup_and_a_repository_are_restored(t, version, files='portable', settings=None):
     expected, repo = unpack(t.dir, version), t.dir / 'repo'
-    coterie('repo', 'verify', repo)
+    same_backups(t, expected)
     for name, command in (('from-backup', ['restore', t.dir / 'tree.backup']),
                           ('from-repo', ['repo', 'restore', repo, 'latest'])):
         d = t.daemon(name, start=False)
@@ -74,9 +89,3 @@ def a_backup_and_a_repository_are_restored(t, version, files='portable', setting
         if settings:
             same_settings(d.coterie, expected / settings)
         stop_and_check(d)
-    manifests = list(expected.glob('repo-*'))
-    eq(len(manifests), 2)
-    for manifest in manifests:
-        backup = manifest.name.removeprefix('repo-')
-        coterie('repo', 'restore', repo, backup, '--to', t.dir / backup)
-        same_as_archived(t.dir / backup, manifest)

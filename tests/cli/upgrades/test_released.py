@@ -5,6 +5,7 @@ import released_backups as backups
 import released_databases as databases
 import released_history as history
 import released_level_4 as level_4
+import released_segments as segments
 import released_services as services
 from harness import eq
 from registry import group_options, test, test_release
@@ -70,6 +71,12 @@ CHECKS = {
     '0.9.0': [databases.a_database_keeps_its_history_and_its_conflicts,
               partial(backups.a_backup_and_a_repository_are_restored, files='db-files',
                       settings='level4-settings')],
+    # test_stored_clusters.py has the stopped pair, and tests/profile the profile.
+    '0.10.0': [segments.a_database_keeps_its_segments_and_handed_over_directories,
+               segments.a_forgotten_path_is_erased_at_the_start,
+               segments.restored_databases_grant_higher_tokens,
+               segments.the_backup_of_a_discarded_tree_is_restored,
+               backups.each_backup_of_a_repository_is_restored],
 }
 
 for version, checks in CHECKS.items():
