@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(coterie VERSION 0.10.0 LANGUAGES C)
+project(coterie VERSION 0.11.0 LANGUAGES C)
 if(CMAKE_SIZEOF_VOID_P LESS 8)
   message(FATAL_ERROR "Coterie needs a 64-bit target, but this compiler builds for 32 bits.")
 endif()

@@ -13,8 +13,8 @@ import cache
 from machine import Skip, need_program
 
 ROOT = Path(__file__).resolve().parents[2]
-LAST = '0.9.0'
-COMMIT = '466771b9'
+LAST = '0.10.0'
+COMMIT = 'cff37633'
 NO_HISTORY = 'needs the commit of the last release, which a tarball or shallow clone lacks'
 
 
