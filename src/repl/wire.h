@@ -17,8 +17,7 @@
 #include "repl/repl.h"
 
 #define WIRE_MAGIC       0x01525443u
-/* That a header may name. Version 0.9.0 names its tree's level until a round has chosen, and 1 in a farewell. */
-#define WIRE_VERSION_MIN 1u
+#define WIRE_VERSION_MIN FEATURE_LEVEL_OLDEST
 #define WIRE_VERSION_MAX FEATURE_LEVEL_NEWEST
 #define WIRE_HEADER      56u
 #define WIRE_TYPE_AT     7u

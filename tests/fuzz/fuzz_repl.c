@@ -81,9 +81,9 @@ static void step(struct world *w, struct repl_event ev) {
 
 /* A message of member 2 in the round that the machine is in. */
 static void peer(struct world *w, enum wire_type type, uint32_t skip, const void *body, size_t len) {
-        struct wire_header h = {.version = 1,
-                                .lowest = 1,
-                                .highest = 1,
+        struct wire_header h = {.version = WIRE_VERSION_MAX,
+                                .lowest = WIRE_VERSION_MIN,
+                                .highest = WIRE_VERSION_MAX,
                                 .type = (uint8_t)type,
                                 .ring = w->r->ring,
                                 .members = w->r->members_hash,

@@ -12,12 +12,6 @@ EARLIER_STATES = 2  # each costs a process
 STARTS_ANEW = 'the history is damaged and starts anew'
 
 
-def is_faulty_release(status):
-    """0.9.0 drops its history when it loses a split, and can answer wrongly about a lost position
-    or a temporary file. Tests of upgrades run it."""
-    return status['version'] == '0.9.0'
-
-
 def at(entry):
     return position(entry['position'])
 
@@ -58,8 +52,6 @@ def choose_questions(facts, now):
 
 
 def wrong_answers(probe, facts, counts):
-    if is_faulty_release(probe.status):
-        return
     for fact in facts:
         answer = probe.show(fact.path, fact.at)
         counts['answers' if answer else 'refusals'] += 1
@@ -116,9 +108,7 @@ def may_begin_later(probe, earlier, now):
     return (any(earlier.limits.values()) or any(now.limits.values())
             or any(seen.status['counters']['history_pruned_by_size'] for seen in (earlier, now))
             or probe.ask('get', 'history_forget')[0]['value']
-            or STARTS_ANEW in probe.log()
-            or any(is_faulty_release(seen.status) and seen.status['mode'] == 'cluster'
-                   for seen in (earlier, now)))
+            or STARTS_ANEW in probe.log())
 
 
 def is_in_tree(version, earlier, now):

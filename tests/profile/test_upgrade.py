@@ -78,8 +78,6 @@ def roll(t, forward, back):
         for (programs, version, how), host in itertools.product(
                 ((BIN, new, forward), (old, releases.LAST, back)), hosts):
             with writing([h for h in hosts if h is not host or how == 'restart'], written):
-                if programs == old:
-                    host.coterie('history', 'downgrade')
                 install(programs, t.dir / f'installed{host.number}')
                 if how == 'restart':
                     host.run(programs / 'coterie', 'restart', '--within', '120')

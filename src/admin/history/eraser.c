@@ -21,14 +21,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STATUS_KEY    "coteried.erased"
-#define FIRST_VERSION "0.10.0" /* that erases */
-#define RETRY_MIN_MS  10000u   /* after a failure; it doubles */
-#define RETRY_MAX_MS  (3600u * 1000u)
-#define RUNNER_MS     250   /* between checks that the awaited runner still runs */
-#define REQUESTS_MAX  1024u /* that wait for a runner */
-#define COPIES_MAX    8u
-#define TEXT_MAX      1000u
+#define STATUS_KEY   "coteried.erased"
+#define RETRY_MIN_MS 10000u /* after a failure; it doubles */
+#define RETRY_MAX_MS (3600u * 1000u)
+#define RUNNER_MS    250   /* between checks that the awaited runner still runs */
+#define REQUESTS_MAX 1024u /* that wait for a runner */
+#define COPIES_MAX   8u
+#define TEXT_MAX     1000u
 
 struct eraser_request {
         char text[HISTORY_FORGET_TEXT];
@@ -49,7 +48,7 @@ struct eraser_outcome {
 
 struct eraser {
         struct eraser_config config;
-        char *runner_lock, *runner_bell, *runner_records;
+        char *runner_bell, *runner_records;
 
         pthread_mutex_t lock; /* guards what follows; taken after the state's lock */
         GArray *requests;     /* for the runner, oldest first */
@@ -82,7 +81,6 @@ struct eraser *eraser_new(const struct eraser_config *config) {
         struct eraser *x = NEW(struct eraser);
 
         x->config = *config;
-        x->runner_lock = g_build_filename(config->run_dir, RUNNER_LOCK, NULL);
         x->runner_bell = g_build_filename(config->run_dir, RUNNER_BELL, NULL);
         x->runner_records = g_strconcat(config->cluster->db, SERVICE_RECORDS, NULL);
         (void)pthread_mutex_init(&x->lock, NULL); /* default attributes: cannot fail */
@@ -98,7 +96,6 @@ void eraser_free(struct eraser *x) {
         (void)pthread_mutex_destroy(&x->lock); /* nobody holds it */
         g_free(x->runner_records);
         g_free(x->runner_bell);
-        g_free(x->runner_lock);
         free(x);
 }
 
@@ -177,17 +174,11 @@ static json_t *old_copies(const struct eraser *x) {
 
 /* --- the runner */
 
-enum runner { RUNNER_NONE, RUNNER_STOPPED, RUNNER_TOO_OLD, RUNNER_LISTENS };
-
-static bool runner_listens(const struct eraser *x) {
-        return lock_probe(x->runner_bell, LOCK_EX) == LOCK_IS_HELD;
-}
+enum runner { RUNNER_NONE, RUNNER_STOPPED, RUNNER_LISTENS };
 
 static enum runner find_runner(const struct eraser *x) {
-        if (runner_listens(x))
+        if (lock_probe(x->runner_bell, LOCK_EX) == LOCK_IS_HELD)
                 return RUNNER_LISTENS;
-        if (lock_probe(x->runner_lock, LOCK_SH) == LOCK_IS_HELD) /* it may have started just now */
-                return runner_listens(x) ? RUNNER_LISTENS : RUNNER_TOO_OLD;
         return access(x->runner_records, F_OK) == 0 ? RUNNER_STOPPED : RUNNER_NONE;
 }
 
@@ -217,9 +208,6 @@ static bool describe_runner(const struct eraser_outcome *o, enum runner runner, 
                 put_failure(status, o->runner_failure);
         else if (o->runner_answered)
                 put(status, "installed", o->installed);
-        else if (runner == RUNNER_TOO_OLD)
-                put_failure(status, "an older version runs the services; restart "
-                                    "coterie-service.service there");
         else if (runner == RUNNER_STOPPED)
                 (void)json_object_set_new(status, "runner_stopped", json_true());
         return true;
@@ -311,14 +299,10 @@ static void reply(struct ctl_call *c, const json_t *answer) {
 }
 
 static json_t *member_status(struct eraser *x, uint32_t node, const char *request) {
-        g_autofree char *version = nodekeys_value(x->config.nodekeys, node, "version");
         g_autofree char *text = nodekeys_value(x->config.nodekeys, node, STATUS_KEY);
         json_auto_t *status = json_loads(text, 0, NULL);
         const char *id = json_string_value(json_object_get(status, "request"));
 
-        if (version[0] && strverscmp(version, FIRST_VERSION) < 0)
-                return json_pack("{ssso}", "state", ERASURE_TOO_OLD, "version",
-                                 report_text(version));
         if (id && strncmp(id, request, HISTORY_FORGET_NONCE) == 0)
                 return json_incref(status);
         return json_pack("{ss}", "state", ERASURE_RUNNING);

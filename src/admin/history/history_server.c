@@ -30,16 +30,6 @@ static void answer_size(const struct history_sources *s, struct ctl_call *c) {
         ctl_call_reply(c, CTL_OK, "", reply, strlen(reply));
 }
 
-static void answer_downgrade(const struct history_sources *s, struct ctl_call *c) {
-        const errint_t r = history_downgrade(s->history);
-        const char *reply = "{\"format\": 2}";
-
-        if (r < 0)
-                ctl_call_fail(c, CTL_FAILED, "cannot rewrite the history: %s", strerror(-r));
-        else
-                ctl_call_reply(c, CTL_OK, "", reply, strlen(reply));
-}
-
 static const struct query_kind {
         const char *name;
         size_t words;
@@ -58,7 +48,6 @@ static const struct query_kind {
         {"content-of", 7, history_answer_content_of, true},
         {"hold", 2, answer_hold},
         {"release", 2, answer_hold},
-        {"downgrade", 1, answer_downgrade},
         {"size", 1, answer_size},
         {"unfinished", 4, history_answer_unfinished, true},
         {"recent", 3, history_answer_recent, true},

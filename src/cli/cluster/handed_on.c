@@ -66,10 +66,6 @@ static void report_port(const struct cli *cli, uint64_t offered, const json_t *s
                         const char *node, bool dry_run) {
         const uint64_t port = cli_number(settings, "direct_port");
 
-        if (dry_run && !settings && offered != 0)
-                (void)cli_done(cli,
-                               "would set direct_port = %" PRIu64 " on %s, unless it is set there",
-                               offered, node);
         if (port == 0)
                 return;
         if (dry_run)
@@ -85,8 +81,7 @@ void handed_on_report(const struct cli *cli, const json_t *status, const json_t 
                       const char *node, bool dry_run) {
         const json_t *settings = json_object_get(reply, "settings");
         cleanup_free char *group = cli_shown(cli_text(status, "control_group"));
-        cleanup_free char *problem = cli_shown(settings ? cli_text(settings, "group_problem")
-                                                        : "its version is too old for that");
+        cleanup_free char *problem = cli_shown(cli_text(settings, "group_problem"));
 
         report_port(cli, port_of(status), settings, node, dry_run);
         if (cli_text(settings, "control_group")[0])

@@ -3,8 +3,7 @@
  *
  * A request (setup.h) has `direct_port` (0: none), `control_group` ("": none) and `group_name`,
  * which is what the member calls that group if the option is a number. The reply's `settings` has
- * the first two as the node sets them, and `group_problem` if it refuses the group. Version 0.9.0
- * takes only the port, even if that is in use, and replies without `settings`. */
+ * the first two as the node sets them, and `group_problem` if it refuses the group. */
 #pragma once
 
 #include "host.h"

@@ -51,18 +51,10 @@ int listing_fetch(struct history_listing *l, const char *since) {
         return exit;
 }
 
-bool listing_fetch_pruned(struct history_listing *l, const char *since) {
-        struct session *s = l->session;
-        const char *const words[] = {"pruned", s->path, since};
-        const bool quiet = s->quiet;
-        const guint known = l->pruned->len;
+int listing_fetch_pruned(struct history_listing *l, const char *since) {
+        const char *const words[] = {"pruned", l->session->path, since};
 
-        s->quiet = true;
-        const int exit = session_ask(s, words, 3, false, take_item, l);
-        s->quiet = quiet;
-        if (exit != 0)
-                g_array_set_size(l->pruned, known);
-        return exit == 0;
+        return session_ask(l->session, words, 3, false, take_item, l);
 }
 
 int listing_add_results(struct history_listing *l) {

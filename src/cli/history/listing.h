@@ -27,9 +27,8 @@ struct history_listing listing_of(struct session *s);
 void listing_done(struct history_listing *l);
 /* Adds the versions after `since` (a WHEN, or ""), oldest first. Returns an exit status. */
 int listing_fetch(struct history_listing *l, const char *since);
-/* Likewise, but adds only the pruned paths. False, without a message: that has failed, perhaps
- * because the daemon is older. listing_fetch then does it, or says why not. */
-bool listing_fetch_pruned(struct history_listing *l, const char *since);
+/* Likewise, but adds only the pruned paths. */
+int listing_fetch_pruned(struct history_listing *l, const char *since);
 /* After listing_fetch since a position, or of all versions: sets their `after`. */
 int listing_add_results(struct history_listing *l);
 

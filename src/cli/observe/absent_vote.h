@@ -1,7 +1,7 @@
 /* absent_vote.h: what status and doctor say about the vote of a node without a daemon.
  *
  * `node` is an entry of "offline" in the daemon's status, which has the verdict of the code that
- * counts the votes (repl/quorum.h). A daemon before 0.9.0 gives none, and nothing is said. */
+ * counts the votes (repl/quorum.h). */
 #pragma once
 
 #include "cli.h"

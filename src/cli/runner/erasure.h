@@ -10,7 +10,7 @@ struct erasure {
         int bell, watch;
         bool due;
 };
-/* Call it before taking RUNNER_LOCK. Returns an exit status. */
+/* Returns an exit status. */
 int erasure_listen(struct erasure *x);
 void erasure_done(struct erasure *x);
 /* Does what is due, and then waits for the daemon to ring, for `ms` at most. */

@@ -71,7 +71,7 @@ static void ask_begin(struct repl *r) {
         c->last_piece = r->quiet;
         c->share = (struct share_attempt){.began_ms = r->now, .last_piece_ms = r->now};
         struct wish w = {.kind = OBJECT_BEGIN, .id = r->state->pos.seq, .offset = c->by_difference, .history = r->state->history};
-        catchup_send(r, (const struct wish[]){w, {.kind = OBJECT_SPARSE}}, 2);
+        catchup_send(r, &w, 1);
 }
 
 void catchup_begin(struct repl *r) {

@@ -20,7 +20,7 @@
  *   LOG_END   id: the first sequence not given; total 0
  *   CLUSTERLOG  the cluster log, as clusterlog_encode gives
  *   LINEAGE   as lineage_encode gives; asked only of a donor whose STATE had election info
- *   SPARSE    only a wish, after BEGIN. Without it, a donor of version 0.9.0 sends the holes of CONTENT as zeros
+ *   SPARSE    only a wish, which version 0.10.0 sends after BEGIN. The donor ignores it
  *
  * The digests in NODE, LEAF and INODE have 32 bytes, but 16 in a backup image (fingerprint.h). */
 #pragma once

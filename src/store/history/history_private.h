@@ -152,7 +152,6 @@ struct history {
         struct history_cache
                 unpacked[HISTORY_PLACES + 1]; /* by readers, since the last transaction */
         struct pruned_paths pruned_paths;
-        bool avoids_segments; /* see history_downgrade */
         /* Damage; likewise: */
         struct history_scan *salvage; /* replaces the tables, which nothing may use until then */
         bool pages_damaged;           /* the tables must be abandoned, not dropped */

@@ -83,7 +83,7 @@ def only_valid_words_are_offered(t):
         'edit ': ['<files>'], 'edit --mode ': [], 'edit -- -': ['<files>'],
         'edit --run-dir ': ['<directories>'], 'top --count "$N" --i': ['--interval'],
         'put <in ': ['<files>'], 'status 2> ': ['<files>'], 'status 2>&1 --j': ['--json'],
-        'history ': ['forget', 'downgrade', '<files>'], 'history --since 1.1 ': ['<files>'],
+        'history ': ['forget', '<files>'], 'history --since 1.1 ': ['<files>'],
         'diff x --j': [], 'log --append text -': ['--json', '--help'],
         'lock x ': ['--ttl', '--wait', *GLOBAL, '--'], 'lock x -- ': ['<programs>'],
         'lock x -- ls --t': ['<files>'],

@@ -86,21 +86,7 @@ def a_scrub_repairs_their_rows(t):
 
 
 @test
-def a_downgrade_keeps_all_versions_in_the_earlier_format(t):
-    d, checks = flooded(t)
-    before = listing(history(d))
-    d.coterie('history', 'downgrade')
-    eq(listing(history(d)), before)
-    checks.append(check_health(d, BATCH))
-    d.stop()
-    eq((format_of(d), d.check().returncode), (2, 0))
-    d.start()
-    for path, at in checks:
-        eq(shown(d, path, at), b'ok\n')
-
-
-@test
-def ordinary_use_keeps_the_earlier_format(t):
+def ordinary_use_makes_no_segments(t):
     d = t.daemon()
     for release in range(3):
         (d.mnt / str(release)).mkdir()

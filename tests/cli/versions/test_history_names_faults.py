@@ -11,7 +11,7 @@ from floods import BATCH, check_health, flooded, format_of, sql
 from harness import eq, group_options, test, volume
 from history_queries import history, now, shown
 from threads import threads_of
-from versions import listing, refused
+from versions import listing
 
 group_options(__name__, seconds=120, long=True)
 
@@ -85,44 +85,6 @@ def a_power_cut_in_their_checkpoint_loses_none(t):
         has_all(d.start() if died else d, checks, wanted)
     ends_sound(d)
     eq(format_of(d), 3)
-
-
-@test(programs=('strace',), timeout=600)
-def an_interrupted_downgrade_can_be_repeated(t):
-    image, d, checks = on_disk(t)
-    wanted, deaths = versions(d), 0
-    d.stop()
-    shutil.copytree(image.directory, t.dir / 'saved')
-    for number in moments():
-        shutil.copytree(t.dir / 'saved', image.directory, dirs_exist_ok=True)
-        d.start().sync(checkpoint=True)
-        os.sync()
-        died = dies_during(d, number, 'history', 'downgrade')
-        deaths += died
-        for each in cut_power(t, image, f'cut{number}'), d.start() if died else d:
-            has_all(each, checks, wanted)
-            each.coterie('history', 'downgrade')
-            ends_sound(each)
-            eq(format_of(each), 2)
-    eq(deaths > 0, True)
-
-
-@test(timeout=600)
-def a_downgrade_on_a_full_disk_loses_nothing(t):
-    image, d, checks = on_disk(t)
-    wanted, outcomes = versions(d), []
-    for free in 0, MIB // 8, MIB // 2, 16 * MIB:
-        filler = leave_free(image.directory, free)
-        done = d.coterie('history', 'downgrade', check=False)
-        outcomes.append(done.returncode)
-        if done.returncode != 0:
-            refused(done, 1, 'No space left')
-        (d.mnt / 'later').write_text(str(free))
-        d.coterie('sync', '--checkpoint', check=False)
-        has_all(d, checks, wanted)
-        os.unlink(filler)
-    ends_sound(d)
-    eq((outcomes[0], outcomes[-1], format_of(d)), (1, 0, 2))
 
 
 @test(timeout=600)

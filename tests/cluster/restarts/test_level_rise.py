@@ -1,15 +1,12 @@
-"""A cluster below feature level 4 rises with its first change, also beside the last release.
+"""A stored cluster below feature level 4 rises with its first change, also if it is not complete.
 
-An entry of the cluster log is a change too. Node 1 logs who joins and leaves, so the level stays
-only while that node runs the last release."""
+An entry of the cluster log is a change too, so the level can rise as soon as there is a quorum."""
 import json
 
 import damage
-import faults
-import releases
 from harness import eq, test
 from released_files import as_archived
-from upgrades import ALL, DB, released, restart, settle, start_released_at_level, writing
+from upgrades import ALL, DB, put_in_place, settle, unpacked
 
 TOKEN_MS = 1000
 
@@ -18,36 +15,34 @@ def levels(c, nodes=ALL):
     return [c.status(n)['feature_level'] for n in nodes]
 
 
-def record_paths(c, node):
-    return sorted(record['path'] for record in damage.conflicts(c, node))
+def put_stored_cluster(c, level):
+    """Leaves all daemons stopped. Node 3 is behind, and its conflict records are left out."""
+    with unpacked('0.9.0') as stored:
+        for node in ALL:
+            put_in_place(c, node, stored / f'level{level}/{node}')
+    c.inside(3, 'rm', '-r', DB + '-conflicts')
+
+
+def start_without_the_others(c, level, *nodes):
+    """The stored files are copies, so the nodes would wait for all members."""
+    for node in nodes:
+        c.boot(node)
+    eq(levels(c, nodes), [level] * len(nodes))
+    c.wait(lambda: len(c.status(nodes[0])['members']) == len(nodes), 60, 'they have met')
+    c.coterie(nodes[0], 'cluster', 'force-quorum', '--yes')
+    c.wait_primary(nodes, 60, len(nodes))
 
 
 @test(timeout=300)
 def a_node_that_is_offline_follows_the_rise(c):
-    start_released_at_level(c, 1)
-    restart(c, 2)
-    settle(c)
-    c.coterie(3, 'stop')
-    c.wait_primary((1, 2), 60, 2)
-    done = c.coterie(2, 'cluster', 'upgrade', check=False)
-    eq((done.returncode, 'node 3 (node3) is offline' in done.stderr), (1, True), done.stderr)
-    eq(levels(c, (1, 2)), [1, 1])
-    c.write(2, 'both', 'new')
+    put_stored_cluster(c, 1)
+    start_without_the_others(c, 1, 1, 2)
+    stored = set(as_archived(c.mnt(1)))
+    c.write(2, 'added', 'new')
+    eq(levels(c, (1, 2)), [4, 4])
     c.boot(3)
     settle(c)
-    eq((levels(c), c.read(3, 'both')), ([4, 4, 4], 'new'))
-
-
-@test(timeout=300)
-def a_rolling_upgrade_under_writers_loses_nothing(c):
-    start_released_at_level(c, 1)
-    stored = set(as_archived(c.mnt(1)))
-    for node, level in (3, 1), (2, 4), (1, 4):  # node 3 writes only from the second round on
-        with writing(c, *(n for n in ALL if n != node)):
-            restart(c, node)
-            c.wait_primary(ALL, 60, 3)
-        eq(levels(c), [level] * 3, node)
-        eq([c.status(n)['version'] == releases.LAST for n in ALL], [n < node for n in ALL])
+    eq((levels(c), c.read(3, 'added')), ([4, 4, 4], 'new'))
     for node in ALL:
         eq(stored - set(as_archived(c.mnt(node))), set())
         c.coterie(node, 'stop')
@@ -55,37 +50,25 @@ def a_rolling_upgrade_under_writers_loses_nothing(c):
 
 
 def lose_a_rise(c, level):
-    """Node 2 rises while it is cut off. The others run the last release, and win."""
+    """Both sides of a split rise by themselves. Node 2 is alone, and loses."""
     def has_the_winning_tree():
         c.wait_primary(ALL, 60, 3)
         c.wait_equal()
         eq((c.read(2, 'both'), (c.mnt(2) / 'mine').exists()), ('theirs', False))
-        eq(record_paths(c, 2), ['/mine'])
+        eq([record['path'] for record in damage.conflicts(c, 2)], ['/mine'])
         eq(c.coterie(2, 'conflicts', 'show', '/mine', '--content').stdout, 'mine')
-        c.wait(lambda: levels(c) == [4, 4, 4], 60, 'node 2 logs its records, and so rises again')
+        eq(levels(c), [4, 4, 4])
 
-    start_released_at_level(c, level)
-    restart(c, 2)
-    settle(c)
+    put_stored_cluster(c, level)
     c.script('partition', '1,3', 2)
-    c.wait_primary((1, 3), 60, 2)
-    c.wait(lambda: not c.status(2)['cluster']['quorate'], 60, 'node 2 has lost the quorum')
-    c.coterie(2, 'cluster', 'force-quorum', '--yes')
-    c.wait_primary([2], 60, 1)
+    start_without_the_others(c, level, 1, 3)
+    c.write(1, 'both', 'theirs')
+    start_without_the_others(c, level, 2)
     c.write(2, 'mine', 'mine')
     c.coterie(2, 'sync')
-    for _ in range(2):  # a higher epoch
-        with released(c):
-            restart(c, 3)
-        c.wait_primary((1, 3), 60, 2)
-    for i in range(10):  # and more operations
-        c.write(1, f'theirs{i}', '')
-    c.write(1, 'both', 'theirs')
-    eq(levels(c), [level, 4, level])
+    eq(levels(c), [4, 4, 4])
     c.script('heal')
     has_the_winning_tree()
-    if level == 1:
-        faults.forget_versions('a tree of level 1 has no history')
 
     damage.kill(c, 2)
     c.coterie(2, 'check', DB)
@@ -113,28 +96,3 @@ def a_rise_from_level_1_loses_a_split(c):
 @test(timeout=300)
 def a_rise_from_level_3_loses_a_split(c):
     lose_a_rise(c, 3)
-
-
-@test(timeout=300)
-def conflicts_apply_refuses_a_daemon_that_cannot_catch_up(c):
-    """At level 1, the last release's daemon answers that request without waiting."""
-    start_released_at_level(c, 1)
-    c.script('partition', '1,3', 2)
-    c.wait_primary((1, 3), 60, 2)
-    c.wait(lambda: not c.status(2)['cluster']['quorate'], 60, 'node 2 has lost the quorum')
-    c.coterie(2, 'cluster', 'force-quorum', '--yes')
-    c.wait_primary([2], 60, 1)
-    c.write(2, 'mine', 'mine')
-    for i in range(10):  # the side with more operations wins
-        c.write(1, f'theirs{i}', '')
-    c.script('heal')
-    c.wait_primary(ALL, 60, 3)
-    eq(record_paths(c, 2), ['/mine'])
-    assert 'level 1; `coterie cluster upgrade` raises it' in c.coterie(2, 'status').stdout
-    done = c.coterie(2, 'conflicts', 'apply', '/mine', check=False)
-    eq((done.returncode, 'run `coterie restart`' in done.stderr), (1, True), done.stderr)
-    eq((c.mnt(2) / 'mine').exists(), False)
-    restart(c, 2)
-    c.wait_primary(ALL, 60, 3)
-    c.coterie(2, 'conflicts', 'apply', '/mine')
-    eq((c.read(1, 'mine'), levels(c)), ('mine', [4, 4, 4]))

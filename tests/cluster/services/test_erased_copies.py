@@ -4,8 +4,6 @@ import os
 from erasure import found
 from harness import eq, group_options, test
 from rollout import ALL, Rollout
-from upgrades import build_release
-from versions import refused
 
 group_options(__name__, tier='full')
 
@@ -30,9 +28,3 @@ def runners_erase_or_the_command_names_them(c):
         eq('the copies of services on node 3' in said, True, said)
         app.start(3)
         c.wait(lambda: not has_it(3), 60, 'node 3 has erased')
-        app.kill(2, 'TERM')
-        app.start(2, build_release(c))
-        c.wait(lambda: c.inside(2, 'sh', '-c', 'flock -n -s /run/coterie/service.lock true',
-                                check=False).returncode != 0, 60, 'the old runner has started')
-        refused(app.coterie(1, 'history', 'forget', '/mnt/app/key', check=False), 1, 'node 2',
-                'restart coterie-service.service')

@@ -5,7 +5,6 @@ import shutil
 from erasure import found, leak, new_secrets
 from harness import eq, test
 from upgrades import ALL, DB, released, restart, settle
-from versions import refused
 
 TOKEN_MS = 1000
 OPTIONS = ['--ack-timeout=60s', '--log-size=1M']
@@ -50,19 +49,16 @@ def a_node_that_was_off_erases_when_it_returns(c):
 
 
 @test(timeout=300)
-def the_last_release_erases_once_it_is_upgraded(c):
+def a_member_of_the_last_release_erases_too(c):
     with released(c):
         restart(c, 2)
     settle(c)
     secrets = leak_everywhere(c, 'old')
     shutil.rmtree(c.mnt(1) / 'old')
-    refused(c.coterie(1, 'history', 'forget', '/mnt/old', check=False), 1, 'node 2', 'upgraded')
-    eq([found_on(c, n, secrets) != [] for n in ALL], [False, True, False])
-    refused(c.coterie(2, 'history', 'forget', '/mnt/old', check=False), 1, 'too old')
-    restart(c, 2)
-    c.wait(lambda: found_on(c, 2, secrets) == [], 60, 'node 2 has erased')
-    settle(c)
     c.coterie(1, 'history', 'forget', '/mnt/old')
+    eq([found_on(c, n, secrets) for n in ALL], [[]] * 3)
+    restart(c, 2)
+    settle(c)
     with released(c):  # it opens erased files
         restart(c, 1)
     settle(c)

@@ -45,7 +45,7 @@ static uint64_t create_as_user(struct hcluster *c, size_t i, const char *name) {
         return hc_submit(c, i, &op, (struct op_payload){0});
 }
 
-/* The node's next requests go without a rise, as those of version 0.9.0 do. */
+/* The node's next requests go without a rise, which gives it a past at its present level. */
 static void work_without_rise(struct hcluster *c, size_t i, unsigned n, const char *prefix) {
         struct settings *settings = (struct settings *)tree_settings(c->nodes[i].state.tree);
         const uint64_t level = settings->feature_level;
@@ -179,7 +179,7 @@ START_TEST(the_level_never_falls) {
 }
 END_TEST
 
-/* The context has a bit for each node that offers only the protocol versions 1 to 3. */
+/* The context has a bit for each node whose STATE offers only the protocol versions 1 to 3. */
 static void speak_older_protocol(struct hcluster *c, size_t i, const struct repl_effect *f) {
         struct wire_header h;
         const uint8_t *body = NULL;
@@ -188,6 +188,8 @@ static void speak_older_protocol(struct hcluster *c, size_t i, const struct repl
         if (f->kind != EFFECT_SEND || !(*(const unsigned *)c->hooks.ctx >> i & 1))
                 return;
         ck_assert_int_eq(wire_decode(f->send.data, f->send.len, &h, &body, &len), 0);
+        if (h.type != WIRE_STATE)
+                return;
         h.version = h.lowest = 1;
         h.highest = 3;
         wire_header_encode(&h, body, len, NULL, 0, (uint8_t *)f->send.data);

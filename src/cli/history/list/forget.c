@@ -181,17 +181,11 @@ static bool erase_copies_here(struct outcome *o, const char *node) {
 static void judge_node(struct outcome *o, const json_t *node) {
         g_autofree char *name = node_text(o, node);
         cleanup_free char *reason = cli_shown(cli_text(node, "reason"));
-        cleanup_free char *version = cli_shown(cli_text(node, "version"));
         g_auto(GStrv) services = g_strsplit(cli_text(node, "installed"), " ", -1);
         const json_t *copies = json_object_get(node, "copies");
 
         if (has_state(node, ERASURE_AWAY))
                 note_away(o, node);
-        else if (has_state(node, ERASURE_TOO_OLD))
-                o->exit = cli_fail(o->cli, CTL_FAILED,
-                                   "the versions are forgotten, but %s runs Coterie %s, which "
-                                   "cannot erase them from its files; it does once it is upgraded",
-                                   name, version);
         else if (!has_state(node, ERASURE_DONE))
                 o->exit = cli_fail(o->cli, CTL_FAILED,
                                    "the versions are forgotten, but %s has not erased them: %s, "
@@ -328,7 +322,8 @@ static int forget(struct history_listing *l) {
                                 "%s is the whole tree; give --all to forget all history on all "
                                 "nodes, or name a path in it",
                                 shown);
-        const int asked = cli_drop(cli_try_json(cli, ARRAY_LEN(ask_erasure), ask_erasure, &before));
+        /* If the daemon does not answer, the next request says so. */
+        (void)cli_drop(cli_try_json(cli, ARRAY_LEN(ask_erasure), ask_erasure, &before));
         s->quiet = true;
         if (listing_fetch(l, "") != 0 && is_unknown(s, before))
                 return cli_fail(cli, CTL_FAILED,
@@ -336,10 +331,6 @@ static int forget(struct history_listing *l) {
                                 "path. If it is right, create it as an empty file and forget that",
                                 shown);
         int exit = cli_ask(cli, 3, (const char *const[]){"history", "forget", s->path}, NULL);
-        if (exit == 0 && asked == CTL_USAGE)
-                return cli_fail(cli, CTL_FAILED,
-                                "the versions are forgotten, but the running coteried is too old "
-                                "to erase them; it does after `coterie restart`");
         if (exit == 0)
                 exit = await_nodes(cli, &erasure);
         return exit != 0 ? exit : report(l, shown, erasure);

@@ -1,7 +1,6 @@
 /* list.c: `coterie history`. */
 #include "list.h"
 #include "commands.h"
-#include "downgrade.h"
 #include "forget.h"
 #include "history/listing.h"
 #include "window.h"
@@ -399,9 +398,7 @@ const struct cli_command command_history = COMMAND(
         .options = OPTIONS(OPTION_SINCE("list only changes"),
                            OPTION("-n N", "list only the newest N changes", POSITIVE_COUNT),
                            OPTION_NO_FOLLOW, OPTION_JSON),
-        .subcommands = SUBCOMMANDS(
-                COMMAND("forget", "PATH", cli_history_forget,
-                        "erase the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
-                        .options = OPTIONS(OPTION("--all", "confirm that PATH is the whole tree"))),
-                COMMAND("downgrade", NULL, cli_history_downgrade,
-                        "prepare this node's history for going back to Coterie 0.9.0; no version is lost")));
+        .subcommands = SUBCOMMANDS(COMMAND(
+                "forget", "PATH", cli_history_forget,
+                "erase the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
+                .options = OPTIONS(OPTION("--all", "confirm that PATH is the whole tree")))));

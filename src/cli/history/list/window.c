@@ -61,14 +61,15 @@ static int fetch_anew(struct history_listing *l, const char *since) {
 int window_fetch_newest(struct history_listing *l, const char *since, uint64_t count) {
         CLEANUP(window_done) struct window w = window_new();
         struct session *s = l->session;
+        int exit = listing_fetch_pruned(l, since);
 
-        if (!listing_fetch_pruned(l, since))
-                return listing_fetch(l, since);
+        if (exit != 0)
+                return exit;
         g_autoptr(GArray) pruned = g_array_copy(l->pruned);
         const struct history_mark from = s->from;
         const uint64_t first = CLAMP(count, WINDOW_FIRST, UINT32_MAX);
         for (uint64_t versions = first;; versions *= WINDOW_GROWTH) {
-                int exit = window_open(&w, s, versions);
+                exit = window_open(&w, s, versions);
                 if (exit != 0)
                         return exit;
                 if (position_cmp(w.since.pos, from.pos) <= 0)

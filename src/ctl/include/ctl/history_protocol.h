@@ -20,12 +20,10 @@
  *   hold PATH, release PATH       suspend pruning for a revert, or end that; {"changed": BOOL}
  *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts
- *   downgrade                     {"format": NUMBER}, after history_downgrade
  *   forget PATH                   answers when this node has removed the versions
  *   erasure                       how far the members are with erasing for the last `forget`:
  *                                 {"request": TEXT, "writable": BOOL, "nodes": [{"node", "self",
- *                                 "state", "reason", "version", "runner_stopped", "installed",
- *                                 "copies"}]}
+ *                                 "state", "reason", "runner_stopped", "installed", "copies"}]}
  *   forgotten                     for the runner: [{"request", "time_us", "fresh"}], oldest first.
  *                                 A fresh request also covers files that were saved after its time,
  *                                 by a rollout that its command has been waiting for
@@ -50,7 +48,6 @@
 #define ERASURE_RUNNING "erasing"
 #define ERASURE_DONE    "erased"
 #define ERASURE_FAILED  "failed"
-#define ERASURE_TOO_OLD "too old" /* the member's version */
 #define ERASURE_AWAY    "not synced"
 
 enum history_item {

@@ -22,10 +22,9 @@ struct pruning {
         GHashTable *lost; /* uid -> versions, by size */
         struct early_pruning *early;
         struct pruned_paths *pruned_paths;
-        uint64_t removed;     /* saves, so far */
-        uint64_t most_saves;  /* of a path that has got a version */
-        bool avoids_segments; /* see history_downgrade */
-        bool into_segment;    /* where new rows go */
+        uint64_t removed;    /* saves, so far */
+        uint64_t most_saves; /* of a path that has got a version */
+        bool into_segment;   /* where new rows go */
         GArray *emptied; /* struct bare_row; see prune_collect_emptied. NULL: they are not collected
                           */
         struct history_entry entry; /* scratch */

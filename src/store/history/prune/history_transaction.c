@@ -34,7 +34,6 @@ struct pruning *pruning_new(struct history *h, enum transaction_purpose purpose)
         history_usage_reset(&p->usage, true);
         take_limits(h, p);
         history_trim_unpacked(h, 0);
-        p->avoids_segments = h->avoids_segments;
         p->pruned_paths = &h->pruned_paths;
         pruned_paths_settle(p->pruned_paths);
         h->purpose = purpose;

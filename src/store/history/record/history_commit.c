@@ -228,7 +228,7 @@ static errint_t put_paths(struct pruning *p, const GPtrArray *sorted, uint64_t v
                 if (x.versions[0]->path_len > 0)
                         g_array_append_val(paths, x);
         }
-        errint_t r = p->avoids_segments ? 0 : scatter_choose(p, paths, scattered);
+        errint_t r = scatter_choose(p, paths, scattered);
         if (r == 0)
                 r = add_to_paths(p, paths, versions_max);
         if (r < 0 || scattered->len == 0)

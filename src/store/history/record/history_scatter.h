@@ -1,10 +1,10 @@
 /* history_scatter.h (private to store): chooses the paths of a batch whose rows go into segments
  * (history_segments.h), if they are new.
  *
- * A row there takes longer to find, and releases up to 0.9.0 cannot read it. So a batch uses
- * segments only for a flood of unique names: if many names came and went within it, and their rows
- * would lie apart in a large table. Then it uses them for these names, and for the other ones that
- * it has created in their directories, most of which will soon be gone too.
+ * A row there takes longer to find. So a batch uses segments only for a flood of unique names: if
+ * many names came and went within it, and their rows would lie apart in a large table. Then it uses
+ * them for these names, and for the other ones that it has created in their directories, most of
+ * which will soon be gone too.
  *
  * The caller holds home_lock. */
 #pragma once

@@ -154,13 +154,6 @@ static void start_anew(struct history *h) {
         history_reset(h);
 }
 
-static bool must_leave_segments(const struct history *h) {
-        struct history_meta meta;
-
-        return h->avoids_segments && history_db_get_meta(h->config.home, &meta) == 0 &&
-               meta.has_segments;
-}
-
 errint_t history_examine(struct history *h, bool suspect) {
         CLEANUP(history_scan_freep) struct history_scan *scan = NULL;
         cleanup_free char *first = NULL;
@@ -171,17 +164,13 @@ errint_t history_examine(struct history *h, bool suspect) {
                 return 0;
         const uint64_t began_ms = env_now_ms();
         const struct history_scan_ops ops = {.fault = keep_first, .ctx = &first};
-        const bool downgrades = must_leave_segments(h);
-        const bool sound = !suspect && !downgrades && history_probe(h->config.home, NULL, NULL);
+        const bool sound = !suspect && history_probe(h->config.home, NULL, NULL);
         errint_t r = sound ? 0 : history_scan(h->config.home, &ops, &scan);
         h->check_due_ms = began_ms + CHECK_SHARE * (env_now_ms() - began_ms);
         if (sound || r < 0)
                 return r == -ENOENT ? 0 : r;
-        if (scan->faults == 0 && !suspect) {
-                if (downgrades)
-                        h->salvage = steal_pointer(&scan); /* a rewrite makes no segments */
+        if (scan->faults == 0 && !suspect)
                 return 0;
-        }
         h->pages_damaged = history_db_check(h->config.home, NULL) < 0;
         if (!scan->has_meta) {
                 start_anew(h);
@@ -193,35 +182,6 @@ errint_t history_examine(struct history *h, bool suspect) {
                     why);
         h->salvage = steal_pointer(&scan);
         return 0;
-}
-
-/* Sound tables stay in use. While a salvage is pending, readers fail, and a checkpoint that cannot
- * write it drops all versions. */
-static void cancel_downgrade(struct history *h, bool was_damaged) {
-        h->avoids_segments = false;
-        if (!was_damaged && h->salvage && h->salvage->faults == 0)
-                g_clear_pointer(&h->salvage, history_scan_free);
-}
-
-errint_t history_downgrade(struct history *h) {
-        struct history_meta meta;
-
-        if (!h)
-                return -ESTALE;
-        HOLD(h->config.home_lock);
-        h->avoids_segments = true;
-        errint_t r = history_db_get_meta(h->config.home, &meta);
-        if (r == -ENOENT || (r == 0 && !meta.has_segments))
-                return 0;
-        const bool was_damaged = history_needs_rewrite(h);
-        r = h->config.repair(h->config.ctx);
-        if (r == 0)
-                r = history_db_get_meta(h->config.home, &meta);
-        if (r == 0 && meta.has_segments)
-                r = -EAGAIN;
-        if (r < 0)
-                cancel_downgrade(h, was_damaged);
-        return r;
 }
 
 bool history_needs_rewrite(const struct history *h) {

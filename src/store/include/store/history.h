@@ -134,11 +134,6 @@ bool history_grant_start(struct history *h, struct hash128 stamp, struct history
 /* About what counts against history_bytes_max, with the versions that wait for a checkpoint. */
 uint64_t history_size(struct history *h);
 
-/* Rewrites the tables so that release 0.9.0 can open them, if it cannot already, and keeps them so
- * until the store is closed. It takes the time and memory of a repair. -EAGAIN: the next checkpoint
- * drops the tables. */
-errint_t history_downgrade(struct history *h);
-
 /* A view of `top` and what is below it, with all changes up to at least `live`.
  * -ENODATA: history is off. -ESTALE: the store does not record, as it is read-only. */
 struct history_view;
