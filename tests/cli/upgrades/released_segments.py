@@ -58,7 +58,8 @@ def a_database_keeps_its_segments_and_handed_over_directories(t, version):
     eq(cksum((d.mnt / path).read_text()), content)
     as_user = partial(run_as, t, d, USER)
     as_user('put', d.mnt / 'blog/index', content=b'new\n')
-    as_user('undo', d.mnt / 'shop/public', '--yes')
+    # The user's last save. For another job than theirs, the last change has two.
+    as_user('undo', d.mnt / 'shop/public', '--from', '1.10196', '--to', '1.10202', '--yes')
     eq([(d.mnt / top / 'index').read_text() for top in ('blog', 'shop/public')],
        ['new\n', 'checkpointed\n'])
     assert as_user('put', d.mnt / 'shop/key', content=b'new\n', check=False).returncode > 0
