@@ -7,7 +7,7 @@ from functools import partial
 
 from daemon import BIN, wait_until
 from harness import eq
-from released_files import (cksum, coterie, lease_token, same_as_archived, same_settings,
+from released_files import (ask, cksum, coterie, lease_token, same_as_archived, same_settings,
                             same_shown, same_versions, stop_and_check, unpack)
 
 USER, GROUP = 4242, 4243  # who owns the handed-over directories; the control group
@@ -58,13 +58,13 @@ def a_database_keeps_its_segments_and_handed_over_directories(t, version):
     eq(cksum((d.mnt / path).read_text()), content)
     as_user = partial(run_as, t, d, USER)
     as_user('put', d.mnt / 'blog/index', content=b'new\n')
-    # The user's last save. For another job than theirs, the last change has two.
+    # Only the last save. A caller from another job would get the last two as one change.
     as_user('undo', d.mnt / 'shop/public', '--from', '1.10196', '--to', '1.10202', '--yes')
     eq([(d.mnt / top / 'index').read_text() for top in ('blog', 'shop/public')],
        ['new\n', 'checkpointed\n'])
     assert as_user('put', d.mnt / 'shop/key', content=b'new\n', check=False).returncode > 0
     d.coterie('history', 'forget', d.mnt / 'health')
-    eq('health/' in d.coterie('history', d.mnt, '--json').stdout, False)
+    eq(ask(d, 'history', d.mnt / 'health')['versions'], [])
     stop_and_check(d)
 
 
