@@ -181,8 +181,7 @@ def lint(files: dict[str, list[str]], chosen: Sequence[str], build: str, deep: b
     extra = [f'--extra-arg={word}' for word in words + includes]
     # The other headers are checked by themselves, so exempt ones raise nothing where included.
     included = headers_with_a_source(files['c'])
-    if included:
-        extra.append(f'--header-filter=(^|/)({"|".join(map(re.escape, sorted(included)))})$')
+    extra.append(f'--header-filter=(^|/)({"|".join(map(re.escape, sorted(included)))})$')
 
     def inputs(linter: str, path: str) -> object:
         if linter == 'clang-tidy':

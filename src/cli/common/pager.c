@@ -27,8 +27,10 @@ static const char *pager_command(void) {
 
         if (!terminal_is_capable() || tcgetpgrp(STDOUT_FILENO) != getpgrp())
                 return NULL;
+        /* NOLINTBEGIN(clang-analyzer-security.ArrayBound): strspn stays within the string. */
         if (command)
                 return command[strspn(command, " \t")] ? command : NULL;
+        /* NOLINTEND(clang-analyzer-security.ArrayBound) */
         g_autofree char *found = g_find_program_in_path(DEFAULT_PAGER);
         return found ? DEFAULT_PAGER : NULL;
 }

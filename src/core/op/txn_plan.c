@@ -200,8 +200,10 @@ static void acl_follows_mode(struct txn_path *x) {
         size_t n = 0;
         const uint8_t *acl = get_xattr(x->xattrs, ACL_ACCESS, &n);
 
-        if (acl)
-                (void)acl_chmod(x->xattrs->data + (acl - x->xattrs->data), n, x->mode);
+        if (!acl)
+                return;
+        /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): `acl` points into the data. */
+        (void)acl_chmod(x->xattrs->data + (acl - x->xattrs->data), n, x->mode);
 }
 
 static const uint8_t *node_xattr(const struct txn_node *n, const char *name, size_t *ret_len) {
