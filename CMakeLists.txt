@@ -16,6 +16,7 @@ include(CoterieLint)       # the targets lint and tidy
 include(CTest)
 include(GNUInstallDirs)
 
+set(CMAKE_TEST_BUILD_DEPENDS ON) # the target test_prep/ENTRY builds what a CTest entry needs
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 include(CoterieLibraries)  # the targets PkgConfig::NAME
@@ -24,9 +25,11 @@ set(COTERIE_LAYERS base core repl repo mounted rollout store net fs fuse ctl con
 foreach(layer ${COTERIE_LAYERS})
   add_subdirectory(src/${layer})
 endforeach()
+include(CoterieAnalyzer)   # the preset `analyzer`
 # The compiled programs of the packages.
 set(COTERIE_PROGRAMS coteried coterie coteried-pmxcfs mount.coterie coterie-generator)
-add_custom_target(programs DEPENDS ${COTERIE_PROGRAMS})
+add_custom_target(programs)
+add_dependencies(programs ${COTERIE_PROGRAMS})
 add_subdirectory(src/adapter)
 add_subdirectory(docs/man)
 add_subdirectory(bench)
