@@ -2,8 +2,14 @@
 # build in the full tier; docs/CONTRIBUTING.md lists them.
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 
-# coterie_python_tests(): the entries that this folder's run.py derives from its tests (lib/registry.py).
+# The entries of the Python runners exist only when CTest runs, so they have no targets in test_prep. They share this one.
+add_custom_target(python_tests)
+
+# coterie_python_tests(): the entries that this folder's run.py derives from its tests (lib/registry.py). They may use the
+# folder's targets so far.
 function(coterie_python_tests)
+  get_directory_property(helpers BUILDSYSTEM_TARGETS)
+  add_dependencies(python_tests programs man completion ${helpers})
   configure_file(${CMAKE_SOURCE_DIR}/tests/lib/entries.cmake.in entries.cmake @ONLY)
   set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${CMAKE_CURRENT_BINARY_DIR}/entries.cmake)
 endfunction()
@@ -113,10 +119,10 @@ set_tests_properties(unit.profile PROPERTIES LABELS quick) # slow under ASan, so
 # These count heap bytes or install signal handlers, which a sanitizer prevents.
 set_tests_properties(unit.core unit.guardian PROPERTIES LABELS "quick;asan-nightly")
 # Minutes each under ASan, so only the nightly tier runs them there.
-set_tests_properties(unit.fs unit.repl unit.store PROPERTIES LABELS quick)
-if(COTERIE_SANITIZE AND COTERIE_TIER STREQUAL "full")
-  set_target_properties(unit_core unit_fs unit_fuse unit_guardian unit_profile unit_repl unit_store PROPERTIES EXCLUDE_FROM_ALL ON)
-endif()
+set_tests_properties(unit.fs unit.repl PROPERTIES LABELS quick)
+set_tests_properties(unit.store PROPERTIES LABELS "full;asan-nightly")
+add_test(NAME unit.store_long COMMAND unit_store)
+set_tests_properties(unit.store_long PROPERTIES LABELS nightly ENVIRONMENT COTERIE_LONG=1 SKIP_RETURN_CODE 77)
 # Drops the kernel's caches and occupies a processor at real-time priority.
 set_tests_properties(unit.fuse PROPERTIES RUN_SERIAL ON LABELS "quick;asan-nightly")
 

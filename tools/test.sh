@@ -80,15 +80,21 @@ phase() {
         return $status
 }
 
-# build PRESET DIR TARGETS OPTION...: configures and builds; a build that fails is one failed test.
+# targets DIR WHAT: for --label-regex=LABEL, the targets that the entries with that label need; else WHAT itself.
+targets() {
+        [[ $2 = --label-regex=* ]] || { echo "$2"; return; }
+        { echo python_tests; ctest --test-dir "$1" -N "$2" | sed -n 's|^ *Test *#[0-9]*: |test_prep/|p'; } |
+                grep -Fxf <(ninja -C "$1" -t targets all | cut -d: -f1)
+}
+
+# build PRESET DIR WHAT OPTION...: configures and builds; a build that fails is one failed test.
 build() {
-        local preset=$1 dir=$2 targets
-        read -r -a targets <<<"$3"
+        local preset=$1 dir=$2 what=$3
         shift 3
         local log=$dir.log
         # The packaged Python starts several times as fast as a version manager's, which may come first in PATH.
         [ ! -x /usr/bin/python3 ] || set -- -DPython3_EXECUTABLE=/usr/bin/python3 "$@"
-        if ! { cmake --preset "$preset" -B "$dir" "$@" && ninja -C "$dir" "${targets[@]}"; } >"$log" 2>&1; then
+        if ! { cmake --preset "$preset" -B "$dir" "$@" && targets "$dir" "$what" | xargs ninja -C "$dir"; } >"$log" 2>&1; then
                 grep -E -A5 'error|FAILED|undefined' "$log" | head -n 60
                 tail -n 10 "$log"
                 fail "build of $dir (whole output: $log)"
@@ -109,8 +115,10 @@ run() {
 }
 
 build_sanitized() {
-        phase "build: asan" build test-asan build/test-asan all "-DCOTERIE_TIER=$tier"
-        phase "build: tsan" build test-tsan build/test-tsan "coteried coterie coteried-pmxcfs mount.coterie coterie-generator"
+        local asan=all
+        [ "$tier" != full ] || asan='--label-regex=^asan$'
+        phase "build: asan" build test-asan build/test-asan "$asan"
+        phase "build: tsan" build test-tsan build/test-tsan programs
 }
 
 # What only computes gets the processor time that the other tests leave. Descriptor 4 is locked until the builds have ended.
@@ -167,7 +175,7 @@ run_rotation() {
 }
 
 run_tier() {
-        local unlabelled
+        local faults
         if [ "$tier" = release ] && grep -Eqsv '^\s*(#|$)' tests/known-failures.toml; then
                 fail "tests/known-failures.toml must be empty for a release"
         fi
@@ -176,13 +184,12 @@ run_tier() {
                 mkdir -p build/python && ln -sf /usr/bin/python3 build/python && PATH=$PWD/build/python:$PATH
         fi
         phase "build: release" build default build all "${werror[@]}" || return
-        unlabelled=$(ctest --test-dir build -N -LE '^(quick|standard|full|nightly|soak|fuzz)$' | sed -n 's/^ *Test *#[0-9]*: //p' | paste -sd' ')
-        [ -z "$unlabelled" ] || fail "no tier runs these entries; label them quick, standard, full, nightly or soak: $unlabelled"
         [ -z "$labels" ] || run_labels
         case $tier in
         changed) run_changed ;;
         nightly | soak | release) run_rotation ;;
         esac
+        faults=$(python3 -B tests/schedule/budget.py build 2>&1) || fail "$faults"
 }
 
 # What tests would leave behind if they cleaned up badly: mounts, loop devices and files below the directories of this run.

@@ -1,7 +1,5 @@
 # The commands of `coterie` against a standalone daemon: one CTest entry per group (test_GROUP.py), as in tests/mount.
 
-coterie_python_tests()
-
 # Loaded before the command, to make a slow disk.
 add_library(slowread MODULE slowread.c)
 target_link_libraries(slowread PRIVATE ${CMAKE_DL_LIBS})
@@ -15,3 +13,5 @@ set_target_properties(dieatstep PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNT
 add_library(largepages MODULE processes/largepages.c)
 target_link_libraries(largepages PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(largepages PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+
+coterie_python_tests()

@@ -1,5 +1,7 @@
+# Of an entry's rows, the last one counts in all builds.
 file(STRINGS "${CMAKE_CURRENT_LIST_DIR}/costs.txt" rows REGEX "^[^#]")
 foreach(row ${rows})
-  string(REGEX MATCH "(.+) (.+)" row "${row}")
+  string(REGEX REPLACE "-[at]san " " " row "${row}")
+  string(REGEX MATCH "(.+) (.+) .+" row "${row}")
   set_tests_properties(${CMAKE_MATCH_1} PROPERTIES COST ${CMAKE_MATCH_2})
 endforeach()

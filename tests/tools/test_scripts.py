@@ -139,6 +139,7 @@ class SmallSuite(Project):
     def prepare(self, script, label='quick'):
         """Ten entries that pass, and one that runs the script."""
         self.write('tools/install-packages.sh', '#!/bin/sh\n')
+        self.write('tests/schedule/budget.toml', '')
         entry = self.write('entry', '#!/bin/sh\n' + script)
         self.write('CMakeLists.txt', f'''cmake_minimum_required(VERSION 4.4)
             project(small NONE)
@@ -156,8 +157,8 @@ class SmallSuite(Project):
         self.write('a.c', source)
         with open(self.root / 'CMakeLists.txt', 'a') as f:
             f.write('enable_language(C)\ninclude(cmake/CoterieCompiler.cmake)\n')
-            for name in 'coteried coterie coteried-pmxcfs mount.coterie coterie-generator'.split():
-                f.write(f'add_executable({name} a.c)\n')
+            f.write('add_executable(programs a.c)\nadd_custom_target(python_tests)\n'
+                    'add_dependencies(python_tests programs)\n')
 
     def add_entry(self, name, labels, script='true', properties=''):
         """Each of its runs adds a line to the file that ran() reads."""
@@ -311,7 +312,7 @@ class Tier(SmallSuite):
         for n, clone in enumerate((self.root, other)):
             log = self.cache / f'log{n}'
             self.expect(0, '', clone / 'tools/test.sh', 'quick', CCACHE_STATSLOG=str(log))
-        self.assertEqual(log.read_text().count('direct_cache_hit'), 5)
+        self.assertEqual(log.read_text().count('direct_cache_hit'), 1)
 
     def test_no_second_try(self):
         self.prepare('test -e tried || { touch tried; exit 1; }')
@@ -365,6 +366,36 @@ class Tier(SmallSuite):
         self.write('src/a', 'good')
         self.assertNotIn('listed', self.ran(0, 'inputs.toml): listed', 'full'))
         self.assertIn('listed', self.ran(0, '', 'standard'))
+
+    def test_a_tier_must_stay_within_its_budget(self):
+        self.prepare('echo "2 passed, 0 failed"', 'standard')
+        self.write('tests/schedule/budget.toml', 'standard = 100\nfull = 110\n')
+        self.add_entry('sanitized', 'full;asan;tsan')
+        rows = '#\nsanitized 900 1\nsanitized-asan 4 1\nsanitized-tsan 6 1\n' + ''.join(
+            f'good{n} 1 1\n' for n in range(10))
+        self.write('tests/schedule/costs.txt', rows)
+        self.expect(1, 'record.py --new after they have passed: entry', 'tools/test.sh')
+        self.expect(0, 'recorded 1 entries', 'tests/schedule/record.py', '--new')
+        check = sys.executable, 'tests/schedule/budget.py', 'build'
+        self.expect(0, '', *check)
+        for row, status, text in (('entry 90 2', 0, ''),
+                                  ('entry 91 2', 1, 'standard tier costs 101 s, but'),
+                                  ('entry 46 1', 1, 'standard tier costs 102 s, but'),
+                                  ('entry 90 2\nsanitized-tsan 7 1', 1, 'full tier costs 111 s')):
+            self.write('tests/schedule/costs.txt', f'{rows}{row}\n')
+            self.expect(status, text, *check)
+
+    def test_the_sanitizer_build_has_only_what_its_entries_need(self):
+        self.prepare('true', 'full;tsan')
+        self.add_program('int main(void) { return 0; }\n')
+        with open(self.root / 'CMakeLists.txt', 'a') as f:
+            f.write('set(CMAKE_TEST_BUILD_DEPENDS ON)\n')
+            for name, labels in ('needed', 'full;asan'), ('other', 'full'):
+                f.write(f'add_executable({name} a.c)\nadd_test(NAME {name} COMMAND {name})\n'
+                        f'set_tests_properties({name} PROPERTIES LABELS "{labels}")\n')
+        self.expect(0, '\n14 passed, 0 failed\n', 'tools/test.sh', 'full')
+        self.assertEqual([(self.root / 'build/test-asan' / name).exists()
+                          for name in ('needed', 'other')], [True, False])
 
     def test_entry_without_a_tier_fails(self):
         self.prepare('true', label='other')

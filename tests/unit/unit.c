@@ -71,6 +71,8 @@ bool unit_needs(bool met, const char *what) {
         return met;
 }
 
+int unit_volume(int small, int large) { return getenv("COTERIE_LONG") ? large : small; }
+
 Suite *suite_of(const char *name, const TTest *const *tests, size_t n) {
         Suite *s = suite_create(name);
         TCase *tc = tcase_create(name);

@@ -21,6 +21,9 @@ int unit_run_suites(SRunner *runner);
  * the test must then return. */
 bool unit_needs(bool met, const char *what);
 
+/* `large` in the nightly entries, which set COTERIE_LONG, and else `small`. For amounts only. */
+int unit_volume(int small, int large);
+
 /* A suite with one case of these tests. */
 Suite *suite_of(const char *name, const TTest *const *tests, size_t n);
 /* splitmix64 (Steele, Lea, Flood 2014): the same seed, the same sequence. */

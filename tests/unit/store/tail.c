@@ -795,7 +795,7 @@ static Suite *suite(void) {
         TCase *c = tcase_create("tail");
 
         tcase_set_timeout(c, 60);
-        tcase_add_loop_test(c, a_copy_has_any_changes, 0, 12);
+        tcase_add_loop_test(c, a_copy_has_any_changes, 0, unit_volume(4, 12));
         tcase_add_test(c, an_append_writes_only_its_pages);
         tcase_add_test(c, what_does_not_fit_takes_a_checkpoint);
         tcase_add_test(c, a_copy_during_an_append_is_before_or_after_it);
@@ -804,10 +804,10 @@ static Suite *suite(void) {
         tcase_add_test(c, a_copy_during_an_append_over_old_frames_is_before_or_after_it);
         tcase_add_loop_test(c, frames_go_on_while_checkpoints_fail, 0, 2);
         tcase_add_test(c, a_copy_that_cannot_be_refreshed_is_refused_until_there_is_room);
-        tcase_add_loop_test(c, the_log_never_claims_more_than_the_tail_has, 0, 2);
+        tcase_add_loop_test(c, the_log_never_claims_more_than_the_tail_has, 0, unit_volume(1, 2));
         tcase_add_loop_test(c, a_file_that_lacks_a_flushed_frame_was_put_in_place, 0, 2);
         tcase_add_loop_test(c, a_checkpoint_erases_it, 0, 3);
-        tcase_add_loop_test(c, a_power_cut_harms_nothing, 0, 2);
+        tcase_add_loop_test(c, a_power_cut_harms_nothing, 0, unit_volume(1, 2));
         tcase_add_loop_test(c, a_failing_call_harms_nothing, 0, 5);
         tcase_add_test(c, a_full_disk_gets_no_tail);
         tcase_add_test(c, a_content_that_is_left_out_needs_another_refresh);
