@@ -2,7 +2,7 @@
 """Counts the bytes that reach the disk for what is written through a Coterie mount, and compares them with the bytes of content.
 
   tests/amplification/amplify.py                    the matrix: all sizes, patterns, random and text, one and many files, synced or not
-  tests/amplification/amplify.py --short            the named measurements that CI runs: replace, touch, mv, edits, creation, isolated updates, ...
+  tests/amplification/amplify.py --short            the named measurements that CI samples: replace, touch, mv, edits, creation, isolated updates, ...
   tests/amplification/amplify.py --named            more of them, and longer (20 minutes, of which most is waiting)
   tests/amplification/amplify.py --real             real text, certificates and random bytes at many sizes
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from harness import at_least, at_most, eq, group_options, test, volume
 from open_files import log_of
 
-group_options(__name__, tier='standard', seconds=140)
+group_options(__name__, seconds=140, long=True)
 
 ALL = (1, 2, 3)
 NO_ROOM = 'no disk space for a checkpoint'
@@ -24,13 +24,13 @@ class Writer:
         self.c, self.node, self.name = c, node, name
         self.log = c.dir / ('writer-%s-%d' % (name, time.monotonic_ns()))
         self.process = subprocess.Popen([sys.executable, str(Path(__file__).parent / 'writer.py'), str(c.mnt(node)), name, mode or self.mode, str(self.log),
-                                         str(volume(0.02, 0.005))],
+                                         str(volume(0.08, 0.005))],
                                         stdin=subprocess.PIPE)
 
     def count(self):
         return self.log.read_bytes().count(b'+') if self.log.exists() else 0
 
-    def goes_on(self, count=20):
+    def goes_on(self, count=volume(8, 20)):
         """So many writes more are acknowledged from now on."""
         before = self.count()
         self.c.wait(lambda: self.count() >= before + count, 30, 'the writer on node %d goes on' % self.node)
@@ -64,7 +64,7 @@ def healed(c):
     return took
 
 
-@test(timeout=90)
+@test(tier='standard', timeout=90)
 def partition_of_one(c):
     """The minority is read-only and readable, the majority goes on; after healing all are equal."""
     c.wait_primary(ALL, 30, synced=3)
@@ -107,7 +107,7 @@ def partition_of_all(c):
         w.check()
 
 
-@test(timeout=60)
+@test(tier='standard', timeout=60)
 def killed_daemon(c):
     """kill -9 of a daemon: the others go on; started again it catches up."""
     c.wait_primary(ALL, 30, synced=3)

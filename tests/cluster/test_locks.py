@@ -10,7 +10,7 @@ from pathlib import Path
 from cluster import FACTOR
 from harness import at_most, eq, group_options, test
 
-group_options(__name__, tier='standard', seconds=70)
+group_options(__name__, seconds=70)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow

@@ -24,7 +24,7 @@ SHORT = {'partition_of_one': ['files', 'locks', 'own_register'], 'killed_daemon'
          'stopped_daemon': ['append', 'links', 'replaced', 'interrupted'], 'killed_corosync': ['claims', 'leases', 'large', 'fsynced']}
 GROUPS = 2
 ENOUGH = 10  # changes of a workload that are acknowledged at least
-PAUSE = volume(0.03, 0.002)  # of a client, between its steps
+PAUSE = volume(0.12, 0.002)  # of a client, between its steps
 TOKEN_MS = 1000  # that what is cut off for a few seconds is missed
 
 

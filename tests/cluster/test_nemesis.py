@@ -16,7 +16,7 @@ from full_history import full_history
 from harness import at_least, eq, group_options, test, volume
 from test_faults import Writer
 
-group_options(__name__, tier='standard', seconds=50, long=True, serial_if_soak=True, release=True)
+group_options(__name__, seconds=50, long=True, serial_if_soak=True, release=True)
 
 ALL = (1, 2, 3)
 TOKEN_MS = 1000  # a cut is noticed soon

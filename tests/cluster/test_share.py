@@ -7,7 +7,7 @@ from cluster import NO_QUORUM
 from harness import eq, fails, group_options, test, volume
 from syscalls import as_user
 
-group_options(__name__, tier='standard', long=['nothing_is_stale'], serial_if_soak=True)
+group_options(__name__, long=['nothing_is_stale'], serial_if_soak=True)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=60s']  # nobody is expelled only because the machine is slow

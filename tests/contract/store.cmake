@@ -27,7 +27,7 @@ endforeach()
 # The short runs make the same assertions on a sample.
 set_tests_properties(store.faults store.flip store.lives store.powercut store.repair PROPERTIES LABELS nightly)
 # Slow under ASan, so only the nightly tier runs them there.
-set_tests_properties(store.lives-short store.powercut-short PROPERTIES LABELS quick)
+set_tests_properties(store.lives-short store.powercut-short PROPERTIES LABELS "full;asan-nightly")
 target_include_directories(store_lives PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # what the content file holds
 target_include_directories(store_flip PRIVATE ${CMAKE_SOURCE_DIR}/src/store) # the database's page size
 add_test(NAME store.lives-soak COMMAND store_lives soak)

@@ -16,7 +16,7 @@ from machine import need_program, run
 from model_worker import Worker
 from workload import difference, snapshot
 
-group_options(__name__, tier='standard', seconds=50, long=True)
+group_options(__name__, seconds=50, long=True)
 
 KILLS = volume(30, 300, soak=3000)
 

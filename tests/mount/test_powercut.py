@@ -18,7 +18,7 @@ from harness import at_least, eq, group_options, test, volume
 from machine import Image, run, syncfs
 from workload import Generator, Journal, Stopped, carry_out, difference, outcomes, snapshot
 
-group_options(__name__, tier='standard', long=True)
+group_options(__name__, long=True)
 
 ROUNDS = volume(5, 15, soak=50)
 SEQUENCE = 'user.sequence'

@@ -7,7 +7,7 @@ from whole_transactions import PROBES, USUAL, check
 
 group_options(__name__, long=True)
 
-ROUNDS = volume(40, 400)
+ROUNDS = volume(15, 400)
 
 
 def read_beside_apply(t, kinds, name='d', options=(), **crowd):

@@ -1,7 +1,7 @@
 """Each definition of docs/services.d, with Debian's package of its service, under systemd."""
 import re
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -11,9 +11,13 @@ import servers
 from examples import BUSY, CURL, EXAMPLES, Example, eventually
 from hosts import SOURCE, TREE
 from network import FACTOR, Network, Node, on_all
+from registry import volume
 from roots import Tests, group_options, need_programs, test
 
-group_options(__name__, steps=True, seconds=300)
+group_options(__name__, steps=True, seconds=300, long=True)
+
+# The examples that go through a typo, a package upgrade and a reboot.
+SAMPLE = volume(('nginx', 'sshd'), tuple(EXAMPLES))
 
 PAGE = manual.sections((manual.GUIDE / 'services.md').read_text())
 DEFINITIONS = '/etc/coterie/services.d'
@@ -27,8 +31,8 @@ def together(*jobs: Callable[[], object]) -> None:
         raise AssertionError('\n\n'.join(map(str, errors))) from errors[0]
 
 
-def for_each(function: Callable[[Example], object]) -> None:
-    together(*(lambda example=example: function(example) for example in EXAMPLES.values()))
+def for_each(function: Callable[[Example], object], names: Iterable[str] = EXAMPLES) -> None:
+    together(*(lambda name=name: function(EXAMPLES[name]) for name in names))
 
 
 def follow(node: Node, heading: str, number: int) -> str:
@@ -111,9 +115,9 @@ def a_typo_is_refused_or_held(net: Network, one: Node, two: Node) -> None:
         assert 'check' in example.wait(one, 1)
         assert one.run(f'cat {TREE}/{example.file}') == text
         example.check_answers(net, 2)
-        example.release(net, 3)
 
-    for_each(mistype)
+    for_each(mistype, SAMPLE)
+    for_each(lambda example: example.release(net, 3))
 
 
 @test
@@ -263,7 +267,7 @@ def a_failed_unit_is_left_to_a_cluster_manager(net: Network, one: Node, two: Nod
 def a_package_upgrade_stays_on_its_node(net: Network, one: Node, two: Node) -> None:
     on_all(lambda node: node.run(servers.INSTALL + '/upgrades/*.deb'), (one, two))
     two.run('systemctl disable --now ssh; systemctl enable --now ssh.socket')  # from now on
-    for_each(lambda example: example.release(net, 5))
+    for_each(lambda example: example.release(net, 5), SAMPLE)
     for package in ('apache2', 'bind9', 'sudo'):  # the tree has changed the others' conffiles
         assert examples.UPGRADED in two.run('cat ' + examples.CONFFILES[package])
     assert one.run(f'grep -r "{examples.UPGRADED}" {TREE}/*', 1) == ''
@@ -276,16 +280,16 @@ def a_reboot_during_a_held_typo_stops_nothing(net: Network, one: Node, two: Node
         example.put(one, example.content(6) + 'typo\n', '--no-check')
         example.wait(one, 1)
 
-    for_each(mistype)
+    for_each(mistype, SAMPLE)
     on_all(Node.shut_down, (one, two))
     on_all(Node.boot, (one, two))
     two.run('systemctl is-active ssh', 3)
     two.run('coterie-adapter sshd health 22; ! coterie-adapter sshd standby')
-    for_each(lambda example: example.check_answers(net, 5))
+    for_each(lambda example: example.check_answers(net, 5), SAMPLE)
     check_logins(one, two)
     for node in (one, two):
         node.wait_writable(2)
-    for_each(lambda example: example.release(net, 6))
+    for_each(lambda example: example.release(net, 6), SAMPLE)
 
 
 def main(tests: Tests, functions: list[Callable[..., None]], build: Path) -> None:

@@ -2,7 +2,7 @@
 from harness import eq, group_options, test
 from suite import add, differences
 
-group_options(__name__, tier='standard', seconds=50, labels=['asan-nightly'])
+group_options(__name__, seconds=50, labels=['asan-nightly'])
 
 FAMILIES = {  # and how many lines they have at least
     'open': 5000, 'paths': 1900, 'perm': 2800, 'create': 5500, 'link': 500, 'rename': 3000, 'unlink': 120, 'attr': 2900, 'times': 850,

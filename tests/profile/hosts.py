@@ -61,7 +61,9 @@ def corosync_conf(version, count=3):
     return ('logging {\nto_stderr: yes\nto_syslog: no\n}\nnodelist {\n%s}\n'
             'quorum {\nprovider: corosync_votequorum\n}\n'
             'system {\nallow_knet_handle_fallback: yes\nsched_rr: no\n}\n'
-            'totem {\nversion: 2\ncluster_name: grove\nconfig_version: %d\n}\n' % (nodes, version))
+            'totem {\nversion: 2\ncluster_name: grove\nconfig_version: %d\n'
+            'seqno_unchanged_const: %s\n}\n'
+            % (nodes, version, os.environ.get('COTERIE_IDLE_ROTATIONS', '30')))
 
 
 class Host:

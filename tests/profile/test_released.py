@@ -5,13 +5,11 @@ import os
 import shutil
 from functools import partial
 
-from harness import eq, group_options
+from harness import eq
 from hosts import DATABASE, PATIENCE, Host, Network, corosync_conf, wait_until
 from machine import need_program, run
 from registry import test_release
 from released_files import as_archived, cksum, same_lines, same_settings, stop_and_check, unpack
-
-group_options(__name__, tier='standard')
 
 STATE = '/var/lib/pve-cluster'
 

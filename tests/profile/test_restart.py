@@ -88,7 +88,7 @@ def in_a_cluster_of_one(t):
     restart_under_load(host)
 
 
-@test(tier='standard', timeout=600)
+@test(timeout=600)
 def in_a_pair(t):
     network = Network(t.dir, 2)
     alder, birch = network.hosts

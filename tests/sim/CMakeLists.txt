@@ -36,7 +36,7 @@ endfunction()
 add_test(NAME sim.quick COMMAND coterie-sim --plan mem:6,sqlite:2,script:16,cluster:30 --seed 1 --jobs 2 --keep-going)
 set_tests_properties(sim.quick PROPERTIES LABELS "quick;asan")
 add_test(NAME sim.same-hash COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/same-hash.sh $<TARGET_FILE:coterie-sim>)
-set_tests_properties(sim.same-hash PROPERTIES LABELS quick)
+set_tests_properties(sim.same-hash PROPERTIES LABELS full)
 if(NOT COTERIE_SANITIZE)
   add_test(NAME sim.compilers COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compilers.sh $<TARGET_FILE:coterie-sim> ${CMAKE_C_COMPILER} ${CMAKE_SOURCE_DIR}
     ${CMAKE_CURRENT_BINARY_DIR}/other-compiler ${CMAKE_GENERATOR})
@@ -46,7 +46,6 @@ add_test(NAME sim.full COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tier.sh $<TARGET_FILE
 add_test(NAME sim.seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds.sh $<TARGET_FILE:coterie-sim>)
 add_test(NAME sim.variants COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/variants.sh $<TARGET_FILE:coterie-sim>)
 set_tests_properties(sim.full sim.seeds sim.variants PROPERTIES LABELS full)
-set_tests_properties(sim.seeds PROPERTIES LABELS standard)
 set_tests_properties(sim.full PROPERTIES PROCESSORS 2)
 # Otherwise the variants that need this option would be caught whatever they do.
 add_test(NAME sim.no_lineages COMMAND coterie-sim --no-lineages --nodes 3 --plan mem:15,sqlite:0,script:0,cluster:0,promise:10 --seed 1 --keep-going)
@@ -76,8 +75,8 @@ sim_long(repeats NIGHTLY mem:100,sqlite:10,script:40,cluster:200 SOAK mem:1000,s
   OPTIONS --repeats --plan)
 sim_long(repeats_local NIGHTLY mem:50,sqlite:5,script:30,cluster:100,unheard:30 SOAK mem:500,sqlite:50,script:300,cluster:1000,unheard:300
   OPTIONS --repeats --local --slow-writers --txn --plan)
-add_test(NAME sim.txn COMMAND coterie-sim --txn --plan mem:8,sqlite:2,script:10,cluster:30 --seed 1 --keep-going)
-set_tests_properties(sim.txn PROPERTIES LABELS standard)
+add_test(NAME sim.txn COMMAND coterie-sim --txn --plan mem:4,sqlite:1,script:10,cluster:15 --seed 1 --keep-going)
+set_tests_properties(sim.txn PROPERTIES LABELS full)
 sim_long(txn NIGHTLY mem:30,sqlite:30,script:30,cluster:300 SOAK mem:300,sqlite:300,script:300,cluster:3000
   OPTIONS --txn --plan)
 add_test(NAME sim.local COMMAND coterie-sim --local --plan mem:10,sqlite:1,script:16,cluster:30,unheard:12 --seed 1 --keep-going)

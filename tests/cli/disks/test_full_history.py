@@ -10,7 +10,7 @@ from subprocess import CalledProcessError
 
 from daemon import wait_until
 from filler import leave_free, runaway_writer
-from harness import at_least, at_most, eq, fails, group_options, test
+from harness import at_least, at_most, eq, fails, group_options, test, volume
 from history_queries import now, shown
 from machine import syncfs
 from released_files import same_as_archived, unpack
@@ -20,10 +20,12 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / 'amplification'))
 
 from proxmox_idle import Pattern  # noqa: E402
 
-group_options(__name__, seconds=130)
+group_options(__name__, seconds=130, long=True)
 
 KIB, MIB = 1 << 10, 1 << 20
 SMALL_LOG = ('--log-size', '1M')
+# The short run has an eighth of the heartbeats, and an eighth of the log.
+HOUR, HEARTBEAT_LOG = volume((450, ('--log-size', '2M')), (3600, ()))
 
 
 def on_disk(t, fs='ext4', options=(), name='', start=True):
@@ -152,13 +154,13 @@ def heartbeats(d, seconds):
 
 
 @test(timeout=560)
-def three_hours_of_heartbeats(t):
+def hours_of_heartbeats(t):
     for fs in ('ext4', 'xfs'):
-        d = on_disk(t, fs)
+        d = on_disk(t, fs, HEARTBEAT_LOG)
         Pattern(ha=True, edits=True).prepare(d.mnt)
         left = edit(d)
         with runaway_writer(d.db.parent):
-            heartbeats(d, range(3 * 3600))
+            heartbeats(d, range(3 * HOUR))
             eq(d.status()['writable'], True)
         d.sync(checkpoint=True)
         at_least(left(), 100, 'of 108 versions on ' + fs)
@@ -168,17 +170,17 @@ def three_hours_of_heartbeats(t):
 @test(timeout=560)
 def heartbeats_go_on_after_a_reboot(t):
     for fs, end in ('ext4', 'stop'), ('xfs', 'kill'):
-        d = on_disk(t, fs)
+        d = on_disk(t, fs, HEARTBEAT_LOG)
         Pattern(ha=True, edits=True).prepare(d.mnt)
         left = edit(d)
         with runaway_writer(d.db.parent):
             for hour in range(3):
-                heartbeats(d, range(hour * 3600, (hour + 1) * 3600))
+                heartbeats(d, range(hour * HOUR, (hour + 1) * HOUR))
                 wanted = snapshot(d.mnt)
                 getattr(d, end)()
                 d.start()
                 eq(difference(snapshot(d.mnt), wanted), '')
-            heartbeats(d, range(600))
+            heartbeats(d, range(HOUR // 6))
         d.sync(checkpoint=True)
         at_least(left(), 100, 'of 108 versions on ' + fs)
         is_sound(d)
@@ -340,7 +342,8 @@ def a_history_that_fills_the_disk_refuses_no_write(t):
 
 @test(timeout=560)
 def tiny_versions_that_fill_the_disk_refuse_no_small_write(t):
-    for fs, log, renames in ('ext4', '4M', 150), ('btrfs', '16M', 450):
+    cases = ('ext4', '4M', 150), ('btrfs', '16M', 450)
+    for fs, log, renames in volume(cases[:1], cases):
         d = on_disk(t, fs, ('--log-size', log))
         leave_free(d.db.parent, 2 * MIB)
         top = tiny_versions(d, renames)
@@ -356,7 +359,8 @@ def tiny_versions_that_fill_the_disk_refuse_no_small_write(t):
 
 @test(timeout=560)
 def tiny_versions_that_outrun_the_checkpoints_refuse_no_small_write(t):
-    for fs, log, renames in ('ext4', '4M', 40), ('xfs', '4M', 40), ('btrfs', '16M', 100):
+    cases = ('xfs', '4M', 40), ('ext4', '4M', 40), ('btrfs', '16M', 100)
+    for fs, log, renames in volume(cases[:1], cases):
         d = on_disk(t, fs, ('--log-size', log))
         top = directory_of(d, 4000)
         d.sync(checkpoint=True)
@@ -370,7 +374,8 @@ def tiny_versions_that_outrun_the_checkpoints_refuse_no_small_write(t):
 @test(timeout=560)
 def deleting_gets_out_of_a_disk_full_of_small_files(t):
     """Small writes stop while a checkpoint of deletions still has room."""
-    for fs, victims in ('ext4', 'large'), ('ext4', 'small'), ('xfs', 'small'), ('btrfs', 'large'):
+    cases = ('ext4', 'small'), ('btrfs', 'large'), ('ext4', 'large'), ('xfs', 'small')
+    for fs, victims in volume(cases[:2], cases):
         d = on_disk(t, fs, ('--log-size', '4M'), victims)
         for name in ('large', 'small'):
             (d.mnt / name).mkdir()

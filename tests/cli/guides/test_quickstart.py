@@ -5,10 +5,8 @@ import shutil
 from pathlib import Path
 
 from daemon import BIN
-from harness import eq, group_options, test
+from harness import eq, test
 from machine import own_mounts, run
-
-group_options(__name__, tier='standard')
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = 'docs/guide/install.md'

@@ -7,7 +7,7 @@ from daemon import BIN, process_state, wait_until
 from harness import eq, group_options, test
 from terminals import Terminal
 
-group_options(__name__, tier='standard', labels=['asan'])
+group_options(__name__, labels=['asan'])
 
 # `job NAME` writes its pid to NAME, and runs until the pipe `gate` has a line.
 SCRIPTS = {

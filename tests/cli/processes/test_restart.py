@@ -17,7 +17,7 @@ from inotify_watch import IN_CLOSE_WRITE, Watch
 from observation import FACTOR
 from syscalls import link_fd
 
-group_options(__name__, tier='standard', labels=['asan'])
+group_options(__name__, labels=['asan'])
 
 
 class Installed:

@@ -14,7 +14,7 @@ from harness import eq, group_options, test
 from machine import need_program
 from service_stage import ROOT, Stage
 
-group_options(__name__, tier='standard', seconds=80, labels=['asan-nightly'])
+group_options(__name__, seconds=80, labels=['asan-nightly'])
 
 
 class App(Stage):

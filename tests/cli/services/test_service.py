@@ -9,7 +9,7 @@ from daemon import wait_until
 from harness import eq, group_options, test
 from service_stage import ROOT, Stage
 
-group_options(__name__, tier='standard', labels=['asan-nightly'])
+group_options(__name__, labels=['asan-nightly'])
 
 
 def keys_of(value):

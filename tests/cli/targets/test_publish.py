@@ -8,7 +8,7 @@ from harness import eq, group_options, test
 from target_site import USER, Site, attributes, contents, write
 from test_group import open_way
 
-group_options(__name__, tier='standard', labels=['asan-nightly'])
+group_options(__name__, labels=['asan-nightly'])
 
 
 def says(said, *texts):

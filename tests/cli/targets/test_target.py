@@ -9,7 +9,7 @@ from daemon import BIN
 from harness import eq, group_options, test
 from target_site import USER, Site, attributes, contents, write
 
-group_options(__name__, tier='standard', labels=['asan-nightly'])
+group_options(__name__, labels=['asan-nightly'])
 
 
 @test

@@ -12,7 +12,7 @@ from registry import group_options, test, test_release
 from released_files import DATA
 from releases import LAST
 
-group_options(__name__, tier='quick', labels=['asan-nightly'])
+group_options(__name__, labels=['asan-nightly'])
 
 CHECKS = {
     '0.1.0': [databases.after_a_clean_stop,

@@ -8,7 +8,7 @@ from pathlib import Path
 from daemon import BIN
 from harness import eq, group_options, test
 
-group_options(__name__, tier='quick', labels=['asan-nightly'])
+group_options(__name__, labels=['asan-nightly'])
 
 # These would configure the machine or run for long, if their arguments were accepted.
 GLOBAL = ('--run-dir', '--timeout', '--color', '--no-pager')

@@ -4,14 +4,12 @@ import re
 import subprocess
 
 from daemon import BIN
-from harness import eq, group_options, test
+from harness import eq, test
 from history_queries import now
 from path_records import item, save
 from repositories import Repository
 from target_site import Site
 from test_words import on_terminal
-
-group_options(__name__, tier='standard')
 
 ODD = 'a b\'s "$c"'
 

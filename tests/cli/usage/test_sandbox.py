@@ -5,10 +5,8 @@ import shlex
 import subprocess
 
 from daemon import BIN
-from harness import eq, group_options, test
+from harness import eq, test
 from history_queries import now
-
-group_options(__name__, tier='standard')
 
 HIDDEN = 'is not visible to this process'
 

@@ -9,7 +9,7 @@ from daemon import BIN, wait_until
 from harness import at_least, at_most, eq, group_options, test
 from history_queries import now, shown
 
-group_options(__name__, tier='standard', labels=['tsan'])
+group_options(__name__, labels=['tsan'])
 
 KIB, MIB = 1 << 10, 1 << 20
 

@@ -196,7 +196,7 @@ def use_temporary_name(rng, temporary, text):
         temporary.rename(temporary.parent / rng.choice(names))
 
 
-@test(tier='standard', timeout=900)
+@test(timeout=900)
 def model_a_temporary_name_gets_its_content_or_a_refusal(t):
     for seed in range(SEEDS):
         d, rng, facts = t.daemon(f'd{seed}'), random.Random(seed), []

@@ -13,7 +13,7 @@ from terminals import Terminal
 from versions import position, refused, state
 from workload import difference
 
-group_options(__name__, tier='standard', labels=['asan-nightly'], long=True)
+group_options(__name__, labels=['asan-nightly'], long=True)
 
 SEEDS = volume(1, 10, soak=60)
 

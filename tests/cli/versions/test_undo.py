@@ -13,7 +13,7 @@ from saving import WAYS, save
 from terminals import Terminal
 from versions import state
 
-group_options(__name__, labels=['asan-nightly'])
+group_options(__name__, tier='standard', labels=['asan-nightly'])
 
 ENV = dict(os.environ, PATH=f'{BIN}:{os.environ["PATH"]}', GIT_CONFIG_GLOBAL='/dev/null',
            GIT_AUTHOR_NAME='a', GIT_AUTHOR_EMAIL='a@example.org', GIT_COMMITTER_NAME='a',

@@ -16,7 +16,7 @@ from daemon import BIN, read_varint, receive, varint, wait_until
 from harness import eq, group_options, test
 from machine import need_program, run
 
-group_options(__name__, tier='standard', labels=['asan'])
+group_options(__name__, labels=['asan'])
 
 USER, GROUP = 4242, 4243
 AS_USER = {'user': USER, 'group': USER, 'extra_groups': [GROUP]}

@@ -10,7 +10,7 @@ from harness import at_least, eq, group_options, test
 from machine import run
 from transactions import snapshot
 
-group_options(__name__, tier='standard', labels=['asan-nightly'])
+group_options(__name__, labels=['asan-nightly'])
 
 RECIPES = Path(__file__).resolve().parents[3] / 'docs/guide/recipes.md'
 DIRECTORIES = 'a', 'ab', 'keys'

@@ -17,7 +17,7 @@ from syscalls import as_user
 from terminals import Terminal
 from transactions import snapshot
 
-group_options(__name__, tier='standard', labels=['asan-nightly'])
+group_options(__name__, labels=['asan-nightly'])
 
 
 def sh(where, script):

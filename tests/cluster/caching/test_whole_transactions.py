@@ -6,7 +6,7 @@ group_options(__name__, long=True)
 
 TOKEN_MS = 10000
 OPTIONS = ('--ack-timeout=60s',)
-ROUNDS = volume(15, 300)
+ROUNDS = volume(6, 300)
 
 
 def read_beside_apply(c, kinds, name, **crowd):

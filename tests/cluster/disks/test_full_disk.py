@@ -115,6 +115,8 @@ def member_that_is_left_behind_says_so(c):
 
 @test(timeout=120)
 def calls_end_on_a_member_whose_log_the_others_fill(c):
+    c.down()
+    c.up('--log-size=1M')  # which is soon full
     c.wait_primary(ALL, 30, synced=3)
     c.write(1, 'old', 'content')
     c.coterie(2, 'stop')

@@ -11,7 +11,7 @@ from pathlib import Path
 from harness import eq, group_options, test
 from lock_actor import start
 
-group_options(__name__, tier='standard', seconds=50)
+group_options(__name__, seconds=50)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--ack-timeout=3s']

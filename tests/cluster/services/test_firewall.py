@@ -7,7 +7,7 @@ from cluster import TWO_NODE, on
 from harness import eq, group_options, test
 from rollout import ALL, Rollout
 
-group_options(__name__, tier='standard', seconds=60)
+group_options(__name__, seconds=60)
 
 TOKEN_MS = 1000
 OPEN = 'flush ruleset\n'

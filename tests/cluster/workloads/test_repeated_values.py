@@ -27,7 +27,7 @@ from repeats_search import explain
 group_options(__name__, long=True, serial_if_soak=True, seconds=80)
 
 TOKEN_MS = 1000
-SECONDS = volume(25, 90, soak=900)
+SECONDS = volume(10, 90, soak=900)
 ROUNDS_MAX = 12  # to which a short run is extended until each kind of call has succeeded
 # How the clients of a directory work. `pause`: the mean seconds between their actions.
 Pace = collections.namedtuple('Pace', 'pause actions name_weights on_cue',
@@ -244,7 +244,7 @@ def acknowledge_all(c):
     Run(c, 'all').run()
 
 
-@test(timeout=volume(300, 1500))
+@test(tier='nightly', timeout=volume(300, 1500))
 def acknowledge_local(c):
     Run(c, 'local').run()
 

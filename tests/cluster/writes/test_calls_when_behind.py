@@ -2,7 +2,7 @@
 import calls_when_behind
 from harness import group_options
 
-group_options(__name__, tier='standard', seconds=25, includes=[calls_when_behind])
+group_options(__name__, seconds=25, includes=[calls_when_behind])
 
 OPTIONS = calls_when_behind.OPTIONS
 TOKEN_MS = calls_when_behind.TOKEN_MS
