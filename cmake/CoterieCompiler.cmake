@@ -44,6 +44,10 @@ add_compile_options(
   -Wall -Wextra -Wconversion -Wshadow -Wmissing-prototypes -Wstrict-prototypes -Wformat=2 -Wundef -Wpointer-arith -Wwrite-strings
   -Wno-sign-conversion -Wno-missing-field-initializers -fno-common
   -Werror=incompatible-pointer-types -Werror=return-type)
+# Without optimization, GCC takes a constant argument of MIN_OF or MAX_OF for a variable.
+if(CMAKE_BUILD_TYPE STREQUAL Debug AND NOT CMAKE_C_FLAGS_DEBUG MATCHES "-O[1-3]")
+  add_compile_options(-Wno-sign-compare)
+endif()
 if(COTERIE_WERROR)
   add_compile_options(-Werror)
 endif()
