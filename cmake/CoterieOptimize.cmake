@@ -18,6 +18,8 @@ endif()
 function(coterie_optimize target)
   if(COTERIE_LTO)
     target_compile_options(${target} PRIVATE -flto -ffat-lto-objects)
+    # In such objects, -ffile-prefix-map misses the directory of the line table.
+    target_compile_options(${target} PRIVATE -Xassembler --debug-prefix-map=${CMAKE_BINARY_DIR}=build)
     set_target_properties(${target} PROPERTIES COTERIE_LTO ON)
   endif()
 endfunction()
