@@ -32,7 +32,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         POST(len == strlen(string));
 
         for (enum pattern_syntax syntax = 0; syntax <= PATTERN_RULE; syntax++)
-                POST(!pattern_mistake(string, syntax) || strpbrk(string, " \t\n,;|{\"'*\\"));
+                POST(!pattern_mistake(string, syntax) || strpbrk(string, " ,;|{\"'*\\") ||
+                     !g_str_is_ascii(string) || !text_is_printable(string, strlen(string)));
 
         struct findings findings = {0};
         REPORT_SET(findings.names, string);

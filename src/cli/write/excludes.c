@@ -4,6 +4,7 @@
 #include "excludes.h"
 
 #include "base/pattern.h"
+#include "common/pattern_file.h"
 
 #include <fnmatch.h>
 #include <glib.h>
@@ -38,6 +39,19 @@ static size_t token_length(const char *p) {
         return 1;
 }
 
+/* In such a pattern, rsync takes a backslash literally too. */
+static bool is_literal(const char *pattern) {
+        return !strpbrk(pattern, "*?[");
+}
+
+/* Names have backslashes before letters and digits, as those of systemd's units do. */
+static bool seems_to_escape(const char *pattern) {
+        for (const char *p = pattern; *p; p++)
+                if (*p == '\\' && p[1] && !g_ascii_isalnum(p[1]))
+                        return true;
+        return false;
+}
+
 const char *excludes_mistake(const char *pattern) {
         g_autoptr(GString) plain = g_string_new(NULL);
 
@@ -49,6 +63,9 @@ const char *excludes_mistake(const char *pattern) {
         if (g_str_has_prefix(pattern, "./") || g_str_has_prefix(pattern, "../") ||
             strstr(pattern, "/./") || strstr(pattern, "/../") || strstr(pattern, "//"))
                 return "it matches nothing; write /NAME for an entry at the top of DIR";
+        if (is_literal(pattern) && seems_to_escape(pattern))
+                return "without a wildcard, a backslash is part of the name; remove it, or write "
+                       "* for the character after it";
         for (const char *p = pattern; *p; p += token_length(p)) {
                 if (token_length(p) == 0)
                         return "a bracket is not closed; write \\[ for that character of a name";
@@ -60,6 +77,33 @@ const char *excludes_mistake(const char *pattern) {
                         g_string_append_len(plain, p, (gssize)token_length(p));
         }
         return pattern_mistake(plain->str, PATTERN_EXCLUDE);
+}
+
+static bool has_pattern(const char *line) {
+        return line[strspn(line, " \t")] && line[0] != '#' && line[0] != ';';
+}
+
+static const char *line_mistake(const char *line) {
+        if (strstr(line, " #") || strstr(line, " ;"))
+                return "a comment must begin its line; move it, or write ? for a space of a name";
+        return excludes_mistake(line);
+}
+
+struct cli_problem excludes_read_file(const char *file, GPtrArray *into) {
+        g_auto(GStrv) lines = nullptr;
+        const struct cli_problem problem = pattern_file_read(file, &lines);
+
+        if (problem.exit != 0)
+                return problem;
+        for (size_t i = 0; lines[i]; i++) {
+                const char *mistake = has_pattern(lines[i]) ? line_mistake(lines[i]) : nullptr;
+                if (mistake)
+                        return pattern_file_problem(file, i, lines[i], mistake);
+        }
+        for (size_t i = 0; lines[i]; i++)
+                if (has_pattern(lines[i]))
+                        g_ptr_array_add(into, g_strdup(lines[i]));
+        return CLI_NO_PROBLEM;
 }
 
 static bool token_takes(const char *token, size_t len, char c) {
@@ -85,7 +129,7 @@ static void advance(bool *reached, const char *text, size_t n, const char *token
 }
 
 static bool matches(const char *pattern, const char *text, bool anchored) {
-        const bool is_literal = !strpbrk(pattern, "*?["); /* then a backslash is, too */
+        const bool literal = is_literal(pattern);
         const size_t n = strlen(text);
         cleanup_free bool *reached = xcalloc(n + 1, sizeof(bool));
 
@@ -93,7 +137,7 @@ static bool matches(const char *pattern, const char *text, bool anchored) {
         for (size_t i = 1; i < n && !anchored; i++)
                 reached[i] = text[i - 1] == '/';
         for (const char *p = pattern; *p;) {
-                const size_t len = is_literal ? 1 : token_length(p);
+                const size_t len = literal ? 1 : token_length(p);
                 if (len == 0)
                         return false;
                 advance(reached, text, n, p, len);
