@@ -103,7 +103,9 @@ target_include_directories(unit_undo PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/history
 coterie_unit(exposure base) # likewise
 target_sources(unit_exposure PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/exposure/gain.c)
 target_include_directories(unit_exposure PRIVATE ${CMAKE_SOURCE_DIR}/src/cli)
-coterie_unit(service rollout)
+coterie_unit(service rollout ctl)
+target_sources(unit_service PRIVATE ${CMAKE_SOURCE_DIR}/src/cli/write/excludes.c ${CMAKE_SOURCE_DIR}/src/cli/common/pattern_file.c)
+target_include_directories(unit_service PRIVATE ${CMAKE_SOURCE_DIR}/src/cli)
 coterie_unit(arguments arguments_rig)
 coterie_unit(admin admin memstore)
 target_sources(unit_admin PRIVATE unit/engine/engine_rig.c)

@@ -2,6 +2,7 @@
 #include "config/options.h"
 
 #include "base/nearest.h"
+#include "base/pattern.h"
 #include "base/wrap.h"
 #include "core/history_settings.h"
 #include "core/settings.h"
@@ -162,7 +163,7 @@ errint_t options_set(struct options *o, const char *name, const char *value, cha
         struct option_value *to = value_of(o, info);
         const char *fault = to == &o->lazy_paths ? history_exclude_fault(value, strlen(value)) : NULL;
         if (fault) {
-                (void)snprintf(reason, OPTIONS_REASON, "%s: %s", info->name, fault);
+                (void)snprintf(reason, OPTIONS_REASON, "%s: %s", info->name, pattern_invisible_mistake(value) ?: fault);
                 return -EINVAL;
         }
         to->number = v;

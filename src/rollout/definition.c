@@ -237,6 +237,12 @@ char *definition_value(const char *text, const char *key) {
         return NULL;
 }
 
+static const char *exclusion_mistake(const char *pattern) {
+        if (!g_utf8_validate(pattern, -1, nullptr))
+                return PATTERN_NOT_UTF8;
+        return pattern_mistake(pattern, PATTERN_EXCLUDE);
+}
+
 /* Reads on after a fault: `coterie put` needs to know which paths the file is meant to protect. */
 struct definition *definition_parse(const char *name, const char *file, FILE *f) {
         struct definition *d = NEW(struct definition);
@@ -262,7 +268,7 @@ struct definition *definition_parse(const char *name, const char *file, FILE *f)
                         d->problem = g_strdup_printf("%s:%u: %s", file, k.line, fault);
         }
         for (char **p = d->excluded; *p && !d->mistake; p++) {
-                const char *mistake = pattern_mistake(*p, PATTERN_EXCLUDE);
+                const char *mistake = exclusion_mistake(*p);
                 cleanup_free char *shown = text_shown(*p);
                 if (mistake)
                         d->mistake = g_strdup_printf("%s: exclude %s: %s", file, shown, mistake);

@@ -1,8 +1,8 @@
 /* rule_text.c: see rule_text.h. */
 #include "rule_text.h"
 
-#include "base/resolve.h"
 #include "base/units.h"
+#include "common/pattern_file.h"
 #include "core/rule.h"
 #include "txn/tree_path.h"
 
@@ -52,7 +52,8 @@ static int append_word(const struct cli *cli, GString *text, const char *word) {
                 return cli_bad_value(cli, "owner", user, "a user of this machine, or a number");
         if (is_name(group) && !gr)
                 return cli_bad_value(cli, "group", group, "a group of this machine, or a number");
-        if ((word[0] == '/' || !strchr(word, '=')) && cli_check_pattern(cli, word, PATTERN_RULE))
+        const bool is_key = word[0] != '/' && strchr(word, '=') && !pattern_invisible_mistake(word);
+        if (!is_key && cli_check_pattern(cli, word, PATTERN_RULE))
                 return CTL_USAGE;
         if (text->len > 0 && text->str[text->len - 1] != '\n')
                 g_string_append_c(text, ' ');
@@ -68,30 +69,34 @@ static int append_word(const struct cli *cli, GString *text, const char *word) {
 }
 
 /* Comments are dropped. Their lines stay, so that messages give the right line numbers. */
-static int append_line(const struct cli *cli, GString *text, const char *line) {
-        g_auto(GStrv) words = g_strsplit_set(line, " \t\r", -1);
+static int append_line(const struct cli *cli, GString *text, const char *file, size_t index,
+                       const char *line) {
+        g_auto(GStrv) words = g_strsplit_set(line, " \t", -1);
         int exit = 0;
 
-        for (char **word = words; exit == 0 && *word && (*word)[0] != '#'; word++)
-                exit = (*word)[0] ? append_word(cli, text, *word) : 0;
+        for (char **word = words; exit == 0 && *word && (*word)[0] != '#'; word++) {
+                /* In any word, since it may stand for the space before a pattern. */
+                const char *mistake = pattern_invisible_mistake(*word);
+                if (mistake)
+                        return cli_tell(cli, pattern_file_problem(file, index, *word, mistake));
+                if ((*word)[0])
+                        exit = append_word(cli, text, *word);
+        }
         g_string_append_c(text, '\n');
         return exit;
 }
 
 static int append_file(const struct cli *cli, GString *text, const char *file) {
-        cleanup_free char *bytes = NULL;
-        char why[RESOLVE_WHY];
-        size_t len = 0;
-        int exit = 0;
+        g_auto(GStrv) lines = nullptr;
+        int exit = cli_tell(cli, pattern_file_read(file, &lines));
 
-        if (resolve_read(strcmp(file, "-") == 0 ? "/dev/stdin" : file, MIB, &bytes, &len, why) < 0)
-                return cli_fail(cli, CTL_FAILED, "%s: %s", file, why);
-        if (strlen(bytes) != len)
-                return cli_fail(cli, CTL_USAGE, "%s is not a text file", file);
-        const char *line_end = strchr(g_strchomp(bytes), '\n') ? "\n" : "\r";
-        g_auto(GStrv) lines = g_strsplit(bytes, line_end, -1);
-        for (char **line = lines; exit == 0 && *line; line++)
-                exit = append_line(cli, text, *line);
+        if (exit != 0)
+                return exit;
+        guint n = g_strv_length(lines);
+        while (n > 1 && !lines[n - 1][strspn(lines[n - 1], " \t")])
+                n--;
+        for (guint i = 0; exit == 0 && i < n; i++)
+                exit = append_line(cli, text, file, i, lines[i]);
         return exit;
 }
 
@@ -102,7 +107,7 @@ static int make_text(const struct cli *cli, GString *text) {
 
         for (size_t i = 1; exit == 0 && i < cli->args.n; i++)
                 exit = append_word(cli, text, cli->args.words[i]);
-        if (!file)
+        if (!g_str_has_suffix(text->str, "\n"))
                 g_string_append_c(text, '\n');
         if (exit == 0 && rule_text_check(text->str, text->len, fault) < 0)
                 return cli_fail(cli, CTL_USAGE, "%s", fault);
