@@ -83,8 +83,7 @@ static void check_definitions(struct doctor *d, const struct view *v, const stru
                               : "unless that is intended, copy the right one, then " RESTART,
                       "%s: the definition on %s differs from that on %s", v->service, others->str,
                       first->name);
-        if (x && first->self && !first->report.stopped &&
-            definition_ids_differ(definition_id_of(x, v->mountpoint), first->report.definition))
+        if (roster_runs_other_definition(v, first, x))
                 found(d, LEVEL_ADVICE, "service", RESTART,
                       "%s: the definition has changed since the runner started", v->service);
 }

@@ -164,10 +164,16 @@ void roster_update(const struct view *v, struct report *report) {
         update_left(v, &r, report);
 }
 
-static bool is_defined_here(const char *service) {
+bool roster_is_defined_here(const char *service) {
         g_autoptr(GPtrArray) definitions = definitions_load();
 
         return definitions_find(definitions, service);
+}
+
+bool roster_runs_other_definition(const struct view *v, const struct node_report *n,
+                                  const struct definition *d) {
+        return d && !d->problem && n->self && n->reported && !n->report.stopped &&
+               definition_ids_differ(definition_id_of(d, v->mountpoint), n->report.definition);
 }
 
 static bool is_stopped_here(const struct cli *cli) {
@@ -199,13 +205,16 @@ char *roster_complaint(const struct view *v, const struct node_report *n) {
         g_autofree char *adoption = unreported ? roster_adoption_advice(v) : NULL;
 
         if (unreported &&
-            (n->self ? !is_defined_here(v->service) : omits(v, n->name, SERVICE_NAMES_KEY)))
+            (n->self ? !roster_is_defined_here(v->service) : omits(v, n->name, SERVICE_NAMES_KEY)))
                 return g_strdup_printf("%s had the service %s, but lacks it now; %s", n->name,
                                        v->service, adoption);
         if (unreported && !n->self)
                 return g_strdup_printf(
                         "%s had the service %s, but its runner is stopped; start coterie-service.service there, or if the machine was replaced, %s",
                         n->name, v->service, adoption);
+        if (unreported && omits(v, n->name, SERVICE_NAMES_KEY))
+                return g_strdup_printf("%s is defined on %s, but " RUNNER_READS_ONCE " there",
+                                       v->service, n->name);
         if (unreported || n->report.stopped || (n->self && is_stopped_here(v->cli)))
                 return g_strdup_printf(
                         "the runner of %s on %s is stopped; restart coterie-service.service there",
@@ -223,7 +232,7 @@ void roster_add_unreported(struct view *v) {
                 if (reports(v, id))
                         continue;
                 if (contains(&listed, id) ||
-                    (cli_flag(member, "self") && is_defined_here(v->service)))
+                    (cli_flag(member, "self") && roster_is_defined_here(v->service)))
                         view_add_unreported(v, member);
         }
 }

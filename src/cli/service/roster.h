@@ -8,6 +8,14 @@
 
 #include "view.h"
 
+#define RUNNER_READS_ONCE                                                                          \
+        "the runner reads definitions only when it starts; restart coterie-service.service"
+
+bool roster_is_defined_here(const char *service);
+/* Whether that is this node, and its runner works with another definition than `d`, which may be
+ * NULL. */
+bool roster_runs_other_definition(const struct view *v, const struct node_report *n,
+                                  const struct definition *d);
 /* Publishes the names of this node's services, and withdraws the others. Returns an exit status. */
 int roster_publish(const struct cli *cli, const GPtrArray *definitions);
 /* Updates the list in this node's report. */

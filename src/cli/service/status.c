@@ -217,8 +217,13 @@ static void clear_view(void *view) {
 static int fail_unknown(const struct cli *cli, const char *name) {
         cleanup_free char *shown = cli_shown(name);
 
+        if (roster_is_defined_here(name))
+                return cli_fail(
+                        cli, CTL_FAILED,
+                        "no present node runs the service %s; it is defined here, but " RUNNER_READS_ONCE,
+                        shown);
         return cli_fail(cli, CTL_FAILED,
-                        "no present node runs the service %s; define it in %s, and start "
+                        "no present node runs the service %s; define it in %s, and restart "
                         "coterie-service.service",
                         shown, definitions_directory());
 }
@@ -476,6 +481,18 @@ static void note_last_turns(const struct view *v) {
         }
 }
 
+/* The verdict is about the definition that the runner has read. */
+static void note_changed_definition(const struct view *v) {
+        g_autoptr(GPtrArray) definitions = definitions_load();
+        const struct definition *d = definitions_find(definitions, v->service);
+
+        FOR_NODES (n, v)
+                if (roster_runs_other_definition(v, n, d))
+                        (void)cli_fail(v->cli, 0,
+                                       "note that %s.conf has changed, but " RUNNER_READS_ONCE,
+                                       v->service);
+}
+
 static uint64_t conflict_records(const struct cli *cli) {
         json_auto_t *s = cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
 
@@ -549,6 +566,7 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
                 standby += n->report.standby;
         }
         note_last_turns(v);
+        note_changed_definition(v);
         const size_t differences = print_differences(stderr, v);
         note_offline(v, stderr, "coterie service: note that ");
         if (exit != 0)
