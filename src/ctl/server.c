@@ -55,6 +55,8 @@ struct ctl_call {
         uint8_t *data;
         size_t data_len;
         struct enc reply;
+        void (*rest)(struct ctl_call *c, const void *state); /* see ctl_call_continue */
+        void *state;                                         /* NULL unless that is due */
 };
 
 struct ctl_server {
@@ -114,20 +116,36 @@ void ctl_call_deny(struct ctl_call *c) {
         ctl_call_fail(c, CTL_FAILED, "permission denied: members of the control group cannot use this command (run as root)");
 }
 
-void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *message, const void *body, size_t len) {
+/* Gives the call back to the server's thread. */
+static void call_return(struct ctl_call *c) {
         struct ctl_server *s = c->server;
 
+        (void)pthread_mutex_lock(&s->lock);
+        c->next = s->answered;
+        s->answered = c;
+        (void)pthread_mutex_unlock(&s->lock);
+        waker_wake(s->wake);
+}
+
+void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *message, const void *body, size_t len) {
         enc_init(&c->reply, CTL_REPLY_MAX + CTL_HEADER);
         if (ctl_reply_encode(&c->reply, status, message, body, len) < 0) {
                 enc_reset(&c->reply);
                 c->reply.err = 0;
                 (void)ctl_reply_encode(&c->reply, CTL_FAILED, "the reply is too large", NULL, 0); /* this one fits */
         }
-        (void)pthread_mutex_lock(&s->lock);
-        c->next = s->answered;
-        s->answered = c;
-        (void)pthread_mutex_unlock(&s->lock);
-        waker_wake(s->wake);
+        call_return(c);
+}
+
+void ctl_call_continue(struct ctl_call *c, void (*rest)(struct ctl_call *c, const void *state),
+                       const void *state, size_t len) {
+        if (!c->peer.reader) {
+                rest(c, state);
+                return;
+        }
+        c->rest = rest;
+        c->state = memcpy(xmalloc(len), state, len);
+        call_return(c);
 }
 
 void ctl_call_fail(struct ctl_call *c, enum ctl_status status, const char *fmt, ...) {
@@ -148,6 +166,7 @@ static void call_free(struct ctl_call *c) {
         if (c->has_turn)
                 *turn_of(c) = false;
         free(c->data);
+        free(c->state);
         cleanup_fdp_(&c->attached);
         ctl_request_done(&c->request);
         enc_done(&c->reply);
@@ -184,16 +203,21 @@ static void client_answer(struct client *c, const struct enc *reply, bool closin
         c->begun_ms = env_monotonic_ms(env_system());
 }
 
-int ctl_call_take(struct ctl_call *c) {
-        struct ctl_server *s = c->server;
-        int fd = -1;
+static struct client *client_of(const struct ctl_call *call) {
+        struct ctl_server *s = call->server;
 
-        for (size_t i = 0; i < CTL_CLIENTS_MAX; i++)
-                if (s->clients[i].fd >= 0 && s->clients[i].id == c->client) {
-                        fd = steal_fd(&s->clients[i].fd);
-                        client_close(&s->clients[i]);
-                }
-        POST(fd >= 0); /* a client stays as long as its command runs on this thread */
+        for (struct client *c = s->clients; c < s->clients + CTL_CLIENTS_MAX; c++)
+                if (c->fd >= 0 && c->id == call->client)
+                        return c;
+        return nullptr;
+}
+
+int ctl_call_take(struct ctl_call *c) {
+        struct client *client = client_of(c);
+
+        POST(client != nullptr); /* it stays as long as its command runs on this thread */
+        const int fd = steal_fd(&client->fd);
+        client_close(client);
         call_free(c);
         return fd;
 }
@@ -403,13 +427,21 @@ static void take_answers(struct ctl_server *s) {
 
         (void)pthread_mutex_lock(&s->lock);
         list = steal_pointer(&s->answered);
+        const bool stopping = s->stopping;
         (void)pthread_mutex_unlock(&s->lock);
         while (list) {
                 struct ctl_call *call = list;
+                struct client *client = client_of(call);
                 list = call->next;
-                for (size_t i = 0; i < CTL_CLIENTS_MAX; i++)
-                        if (s->clients[i].fd >= 0 && s->clients[i].id == call->client)
-                                client_answer(&s->clients[i], &call->reply, false);
+                if (client && call->state && !stopping) {
+                        cleanup_free void *state = steal_pointer(&call->state);
+                        call->rest(call, state);
+                        continue;
+                }
+                if (client && call->state)
+                        client_close(client);
+                else if (client)
+                        client_answer(client, &call->reply, false);
                 call_free(call);
         }
 }

@@ -19,7 +19,7 @@ group_options(__name__, tier='quick', labels=['asan'])
 
 NOBODY, OWN, GROUP, OTHER = 65534, 65533, 4242, 4243
 LOOKS = {('status',), ('metrics',), ('locks',), ('get',), ('log', 'read'), ('node', 'get')}
-DELEGATED = ['delegated-txn', 'delegation', 'catch-up', 'events', 'history']  # cli.writes.delegation tries these
+DELEGATED = ['delegated-txn', 'delegation', 'catch-up', 'events', 'history', 'lease']  # cli.writes.delegation tries these
 REFUSED = 'permission denied: members of the control group cannot use this command (run as root)'
 
 

@@ -88,14 +88,15 @@ void lease_server_load(struct lease_server *s, struct dec *d, const struct fdlis
         PRE(!s->loop.running && !s->leases);
         s->next_owner = dec_varint(d);
         for (struct lease **end = &s->leases; !d->err && dec_left(d) > 0; end = &(*end)->next) {
-                if (s->n == LEASES_MAX) {
-                        dec_fail(d);
-                        break;
-                }
                 *end = NEW(struct lease);
                 (*end)->server = s;
                 load_lease(*end, d, fds);
-                s->n++;
+                if (lease_room_take(&s->room, (*end)->name, (*end)->caller.uid) != 0) {
+                        dec_fail(d);
+                        cleanup_fdp_(&(*end)->fd);
+                        free(steal_pointer(end));
+                        break;
+                }
                 if ((*end)->token != 0)
                         fs_lease_taken(s->fs, (*end)->owner, (*end)->caller.pid,
                                        holder_connection((*end)->fd));

@@ -3,8 +3,8 @@
 
 #include "admin/leases.h"
 #include "base/thread.h"
+#include "lease_room.h"
 
-#define LEASES_MAX      256u
 #define LEASE_WORDS_MAX 64u /* bytes of a request of a connection that has its lease */
 
 /* The numbers of the phases are part of the handed-over state. */
@@ -48,7 +48,7 @@ struct lease_server {
         struct thread_loop loop;
         pthread_mutex_t lock;
         struct lease *arrived; /* protected by lock, and what follows */
-        unsigned n;
+        struct lease_room room;
         bool moved;           /* something happened to locks */
         struct lease *leases; /* the thread's own, and what follows */
         uint64_t next_owner;

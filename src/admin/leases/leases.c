@@ -16,6 +16,7 @@
 #include "base/utc.h"
 #include "base/waker.h"
 #include "ctl/service_report.h"
+#include "lease_rights.h"
 #include <glib.h>
 #include <poll.h>
 #include <pthread.h>
@@ -29,6 +30,7 @@
 #define LEASE_LOOK_MS   1000u /* a history that was taken over tells no events */
 #define LEASE_RETRY_MS  500u  /* giving up what could not be given up */
 #define LEASE_SHORT_MS  30000u /* how long a lease that no command uses may block others */
+#define LEASE_READS_MAX 4u     /* from one connection, before the others have their turn */
 #define FOREVER         UINT64_MAX
 
 /* --- what the client is told */
@@ -364,8 +366,9 @@ static bool obey(struct lease *l, const uint8_t *body, size_t n) {
         return known;
 }
 
+/* A client that never stops sending must not keep the others from their renewals. */
 static void hear(struct lease *l) {
-        while (l->fd >= 0) {
+        for (unsigned i = 0; i < LEASE_READS_MAX && l->fd >= 0; i++) {
                 size_t n = 0;
                 ssize_t got = recv(l->fd, l->in + l->in_len, sizeof(l->in) - l->in_len, MSG_DONTWAIT);
                 if (got < 0 && errno == EINTR)
@@ -434,10 +437,10 @@ static void drop_gone(struct lease_server *s) {
                 *link = l->next;
                 fs_lease_ended(s->fs, l->owner);
                 cleanup_fdp_(&l->fd);
-                free(l);
                 (void)pthread_mutex_lock(&s->lock);
-                s->n--;
+                lease_room_release(&s->room, l->name, l->caller.uid);
                 (void)pthread_mutex_unlock(&s->lock);
+                free(l);
         }
 }
 
@@ -525,7 +528,7 @@ void lease_server_moved(struct lease_server *s) {
         if (!s)
                 return;
         (void)pthread_mutex_lock(&s->lock);
-        bool anybody = s->n > 0;
+        bool anybody = s->room.n > 0;
         s->moved = s->moved || anybody;
         (void)pthread_mutex_unlock(&s->lock);
         if (anybody)
@@ -534,49 +537,60 @@ void lease_server_moved(struct lease_server *s) {
 
 /* --- the command */
 
-/* A place for one more. */
-static bool reserve(struct lease_server *s) {
+struct lease_request {
+        struct lease_server *server;
+        char name[LIMIT_NAME + 1];
+        uint64_t ttl_ms, wait_ms;
+        bool forever;
+        struct op_caller caller;
+};
+
+/* On the control socket's own thread, since it takes the connection. */
+static void admit(struct ctl_call *c, const void *request) {
+        const struct lease_request *r = request;
+        struct lease_server *s = r->server;
+        const uint64_t now = env_monotonic_ms(env_system());
+
         (void)pthread_mutex_lock(&s->lock);
-        bool room = s->n < LEASES_MAX;
-        s->n += room;
+        const unsigned limit = lease_room_take(&s->room, r->name, r->caller.uid);
         (void)pthread_mutex_unlock(&s->lock);
-        return room;
-}
-
-void lease_command(struct lease_server *s, struct ctl_call *c) {
-        const char *name = ctl_call_word(c, 0), *wait = ctl_call_word(c, 2);
-        uint64_t ttl_ms, wait_ms = 0, now = env_monotonic_ms(env_system());
-        bool forever = strcmp(wait, "forever") == 0;
-
-        if (!op_name_valid(name, strlen(name))) {
-                ctl_call_fail(c, CTL_USAGE, "a lease name must be 1 to %u bytes long, contain no slash, and not be \".\" or \"..\"", LIMIT_NAME);
-                return;
-        }
-        if (!g_ascii_string_to_unsigned(ctl_call_word(c, 1), 10, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS, &ttl_ms, NULL) ||
-            (!forever && !g_ascii_string_to_unsigned(wait, 10, 0, LIMIT_LEASE_TTL_MS, &wait_ms, NULL))) {
-                ctl_call_fail(c, CTL_USAGE, "usage: lease NAME TTL_MS forever|WAIT_MS; the time to live is 1 s to 24 h");
-                return;
-        }
-        if (!reserve(s)) {
-                ctl_call_fail(c, CTL_FAILED, "too many leases are held or awaited on this node (the limit is %u)", LEASES_MAX);
+        if (limit != 0) {
+                ctl_call_fail(c, CTL_FAILED, "too many leases are held or awaited on this node (the limit is %u)", limit);
                 return;
         }
         struct lease *l = NEW(struct lease);
         *l = (struct lease){.server = s,
                             .fd = -1,
-                            .ttl_ms = ttl_ms,
-                            .wait_ms = wait_ms,
+                            .ttl_ms = r->ttl_ms,
+                            .wait_ms = r->wait_ms,
                             .told_ms = now,
                             .looked_ms = now,
                             .phase = WAITING,
                             .fresh = true,
-                            .caller = caller_of(c)};
-        memcpy(l->name, name, strlen(name));
-        l->until_ms = forever ? FOREVER : wait_ms ? now + wait_ms : 0;
+                            .caller = r->caller};
+        memcpy(l->name, r->name, sizeof(l->name));
+        l->until_ms = r->forever ? FOREVER : r->wait_ms ? now + r->wait_ms : 0;
         l->fd = ctl_call_take(c);
         (void)pthread_mutex_lock(&s->lock);
         l->next = s->arrived;
         s->arrived = l;
         (void)pthread_mutex_unlock(&s->lock);
         waker_wake(s->loop.wake);
+}
+
+void lease_command(struct lease_server *s, struct ctl_call *c) {
+        const char *wait = ctl_call_word(c, 2);
+        struct lease_request r = {.server = s, .forever = strcmp(wait, "forever") == 0};
+        g_autofree char *name = lease_name_for(c, s->state, ctl_call_word(c, 0));
+
+        if (!name)
+                return;
+        if (!g_ascii_string_to_unsigned(ctl_call_word(c, 1), 10, LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS, &r.ttl_ms, NULL) ||
+            (!r.forever && !g_ascii_string_to_unsigned(wait, 10, 0, LIMIT_LEASE_TTL_MS, &r.wait_ms, NULL))) {
+                ctl_call_fail(c, CTL_USAGE, "usage: lease NAME TTL_MS forever|WAIT_MS; the time to live is 1 s to 24 h");
+                return;
+        }
+        memcpy(r.name, name, strlen(name));
+        r.caller = caller_of(c);
+        ctl_call_continue(c, admit, &r, sizeof(r));
 }

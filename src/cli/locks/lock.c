@@ -10,7 +10,9 @@
 #include "base/child.h"
 #include "commands.h"
 #include "common/progress.h"
+#include "ctl/user_lease.h"
 #include "descendants.h"
+#include "txn/tree_path.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -36,6 +38,7 @@
 struct lock {
         struct cli *cli;
         const char *name;
+        const char *path; /* in the tree, if a user other than root has given one as the name; else NULL */
         uint64_t ttl_ms, grace_ms;
         char **command;
         char token[24], why[CTL_MESSAGE_MAX]; /* why: it was lost, or was not kept last */
@@ -74,10 +77,11 @@ static void kept(struct lock *k, uint64_t sent) {
 static void tell_holder(void *ctx, char buf[PROGRESS_TOLD]) {
         const struct lock *k = ctx;
         json_auto_t *locks = cli_ask_quietly(k->cli, 500, 1, (const char *const[]){"locks"});
+        g_autofree char *name = k->path ? user_lease_name(geteuid(), k->path) : g_strdup(k->name);
 
         for (size_t i = 0; i < json_array_size(locks); i++) {
                 const json_t *l = json_array_get(locks, i);
-                if (strcmp(cli_text(l, "lease"), k->name) != 0)
+                if (strcmp(cli_text(l, "lease"), name) != 0)
                         continue;
                 cleanup_free char *command = cli_shown(cli_text(l, "command"));
                 if (strcmp(cli_text(l, "state"), "held") == 0)
@@ -95,7 +99,7 @@ static struct cli_problem try_take(struct lock *k, uint64_t wait_ms) {
         errint_t error = ctl_connect(k->cli->run_dir, k->cli->timeout_ms, &fd);
 
         if (error == 0)
-                error = ctl_ask(fd, 4, (const char *const[]){"lease", k->name, ttl, wait_ms == NEVER ? "forever" : wait}, &r);
+                error = ctl_ask(fd, 4, (const char *const[]){"lease", k->path ?: k->name, ttl, wait_ms == NEVER ? "forever" : wait}, &r);
         const bool granted = error == 0 && r.status == CTL_OK;
         if (granted)
                 (void)snprintf(k->token, sizeof(k->token), "%s", r.message);
@@ -435,15 +439,29 @@ static int run_front(struct lock *k) {
         return exit_status(k);
 }
 
+/* No symlink in the tree is followed, since the command may point it elsewhere while it holds the lease. */
+static int find_path(const struct cli *cli, const char *name, char **ret) {
+        cleanup_fd int root = -1;
+
+        if (geteuid() == 0 || !strchr(name, '/'))
+                return 0;
+        return tree_path_open(cli, name, (struct tree_path_options){.follow = true, .literal = true}, &root, ret);
+}
+
 static int cli_lock(struct cli *cli) {
         struct lock k = {.cli = cli, .name = cli->args.words[0], .command = cli->args.rest, .fd = -1, .signals = -1};
         const uint64_t wait_ms = arg_number(&cli->args, "--wait");
+        cleanup_free char *path = NULL;
+        int exit = find_path(cli, k.name, &path);
 
+        if (exit != 0)
+                return exit;
+        k.path = path;
         k.ttl_ms = arg_number(&cli->args, "--ttl");
         k.grace_ms = MIN_OF(k.ttl_ms / 4, (uint64_t)GRACE_MAX_MS);
         progress_step(cli, "waiting for the lease", 0, PROGRESS_SHARE);
         progress_ask(tell_holder, &k);
-        int exit = take(&k, wait_ms == 0 && arg_given(&cli->args, "--wait") ? NEVER : wait_ms);
+        exit = take(&k, wait_ms == 0 && arg_given(&cli->args, "--wait") ? NEVER : wait_ms);
         progress_end();
         if (exit == 0)
                 exit = catch_signals(&k);
@@ -462,6 +480,7 @@ const struct cli_command command_lock = COMMAND(
                 "reject an earlier holder. SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1 and SIGUSR2 are forwarded to all processes of "
                 "COMMAND, or only to COMMAND if standard input is a terminal. SIGTERM also resumes a paused COMMAND. If coterie is "
                 "killed with SIGKILL, so are the processes of COMMAND, except for daemons.\n\n"
+                "A user other than root gives as NAME a path in a directory that root has handed over to that user.\n\n"
                 "Examples of a DURATION: 500ms, 30s, 5min, 1h.",
         .examples = "coterie lock backup -- /usr/local/sbin/backup --full\n"
                     "coterie lock deploy --ttl 1min --wait=5min -- sh -c 'echo $COTERIE_LOCK_TOKEN; make deploy'",

@@ -9,7 +9,7 @@ import socket
 import sqlite3
 import struct
 import subprocess
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 from daemon import BIN, read_varint, receive, varint, wait_until
@@ -548,3 +548,46 @@ def the_guide_works(t):
     s.user('touch shop/public/new', 1)
     s.user('echo x | coterie put shop/public/index.html', 1)
     s.user('echo x >shop/public/index.html', 1)
+
+
+@test
+def a_users_lock_keeps_that_users_other_jobs_out(t):
+    s = Site(t).grant().grant('/sites/blog', USER + 9)
+    s.user('mkdir ~/site; touch ~/site/index; ln -s index ~/site/current')
+    for second in s.shop, '/sites/shop', 'sites/shop/', './sites/shop/.':
+        said = s.user(f"""coterie lock {s.shop} -- sh -ec '
+            coterie apply ~/site --to sites/shop --delete >/dev/null
+            coterie lock sites/shop/current -- coterie lock sites/shop/index -- echo other
+            coterie lock {second} -- echo twice'""", 1)
+        assert said.startswith('other\n') and 'is held by' in said, said
+    for name, says in (('deploy', 'such as "/sites/shop"'), ('sites/blog', 'not in a directory'),
+                       ('sites/shop/../blog', 'not in a directory'), ('sites/', 'denied'),
+                       (f'coterie.user.{USER + 9}:sites:blog', 'only root')):
+        assert says in s.user(f'coterie lock {name} -- true', 1), name
+    assert 'too long' in s.user(f'coterie lock sites/shop/{"x" * 250} -- true', 2)
+    for path in '/sites/shop/../blog', '/sites/shop/', '':
+        eq(s.ask('lease', path, 1000, 0)[0], 1, path)
+    with s.connection() as held:
+        send_request(held, 'lease', '/sites/shop', 60000, 0)
+        eq(read_reply(held)[0], 0)
+        s.root(f'coterie restart; coterie lock coterie.user.{USER}:sites:shop -- true', 1)
+        send_request(held, 'keep')
+        eq(read_reply(held)[0], 0)
+        s.grant(uid=USER + 9)
+        s.user('coterie lock sites/shop/index -- true', 1)
+        s.sh('coterie lock sites/shop -- true', 0, **{**AS_USER, 'user': USER + 9})
+
+
+@test
+def a_users_leases_leave_room_for_the_others(t):
+    s = Site(t).grant().grant('/sites/blog', USER + 9)
+    with ExitStack() as stack:
+        for i in range(16):
+            held = stack.enter_context(s.connection())
+            send_request(held, 'lease', f'/sites/shop/{i}', 60000, 0)
+            eq(read_reply(held)[0], 0)
+        for _ in range(2):
+            assert 'the limit is 16' in s.user('coterie lock sites/shop -- true', 1)
+            s.sh('coterie lock sites/blog -- true', 0, **{**AS_USER, 'user': USER + 9})
+            s.root('coterie lock deploy -- true; coterie restart')
+    wait_until(lambda: not s.user('coterie lock sites/shop -- true', None), 100, 'room again')

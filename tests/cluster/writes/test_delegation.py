@@ -3,6 +3,7 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import eq, test
+from upgrades import released, restart, settle
 
 ALL = (1, 2, 3)
 OPTIONS = ['--stall-timeout=3600s', '--read-only-grace=300s', '--control-group=4243']
@@ -31,6 +32,27 @@ def a_change_is_undone_on_another_node(c):
     assert '4242' in sh(c, 1, 'coterie changes shop/top', USER).stdout
     sh(c, 3, 'coterie undo shop/top --yes', USER)
     eq([c.read(node, 'shop/top/file') for node in ALL], ['kept\n'] * 3)
+
+
+@test(timeout=600)
+def a_users_lock_holds_on_all_nodes_beside_the_last_release(c):
+    begin(c, 'shop')
+    with released(c):
+        restart(c, 3)
+    settle(c)
+    name = 'coterie.user.4242:shop:top'
+    with ThreadPoolExecutor(1) as pool:
+        job = pool.submit(sh, c, 1, """coterie lock shop/top -- sh -c '
+            touch shop/top/held; until [ -e shop/top/finish ]; do sleep 0.1; done'""", USER)
+        try:
+            c.wait((c.mnt(3) / 'shop/top/held').exists, 60, 'the job runs')
+            assert 'is held by' in sh(c, 2, 'coterie lock shop/top -- true', USER, False).stderr
+            assert 'is held by' in c.coterie(3, 'lock', name, '--', 'true', check=False).stderr
+        finally:
+            c.write(3, 'shop/top/finish', '')
+        job.result()
+    sh(c, 2, 'coterie lock shop/top --wait=1min -- true', USER)
+    settle(c)
 
 
 @test(timeout=240)

@@ -36,9 +36,12 @@ void ctl_call_deny(struct ctl_call *c); /* answers that readers may not ask this
 void ctl_call_reply(struct ctl_call *c, enum ctl_status status, const char *message, const void *body, size_t len);
 void ctl_call_fail(struct ctl_call *c, enum ctl_status status, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
-/* The connection becomes the caller's, who closes it: the server neither reads nor writes it any more. It does not block. Instead of a reply, and from the
- * command's `run` alone; the call is gone then. */
+/* The connection becomes the caller's, who closes it: the server neither reads nor writes it any more. It does not block. Instead of a reply, and on the
+ * server's thread alone; the call is gone then. */
 int ctl_call_take(struct ctl_call *c);
+/* From a command's `run`, instead of a reply: `rest` goes on with the call on the server's thread. It gets the `len` bytes at `state`, or
+ * a copy. For a reader it runs later, and not at all if the client has left or the server stops. */
+void ctl_call_continue(struct ctl_call *c, void (*rest)(struct ctl_call *c, const void *state), const void *state, size_t len);
 
 struct ctl_command {
         const char *name;
