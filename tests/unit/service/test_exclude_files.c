@@ -10,13 +10,12 @@
 /* The patterns with | between them, or the problem. */
 static char *read_from_input(const char *text) {
         g_autoptr(GPtrArray) patterns = g_ptr_array_new_null_terminated(1, g_free, true);
-        cleanup_fd int input = dup(STDIN_FILENO);
         cleanup_fd int file = memfd_create("patterns", MFD_CLOEXEC);
 
+        POST(file >= 0);
         ck_assert_int_eq(pwrite(file, text, strlen(text), 0), (ssize_t)strlen(text));
         ck_assert_int_eq(dup2(file, STDIN_FILENO), STDIN_FILENO);
         const struct cli_problem problem = excludes_read_file("-", patterns);
-        (void)dup2(input, STDIN_FILENO); /* the tests do not read it */
         if (problem.exit == 0)
                 return g_strjoinv("|", (char **)patterns->pdata);
         ck_assert_uint_eq(patterns->len, 0);
