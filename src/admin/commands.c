@@ -469,7 +469,7 @@ const struct ctl_command daemon_commands[] = {
         {"scrub", 0, 0, "scrub", run_scrub, NULL},
         {"set", 2, 3, "set NAME VALUE [check]", run_set, NULL},
         {"get", 0, 1, "get [NAME]", run_get, ""},
-        {"rule", 1, 5, RULE_USAGE, run_rule, NULL, "list"},
+        {"rule", 1, 6, RULE_USAGE, run_rule, NULL, "list"},
         {"log", 1, 5, "log append SEVERITY TAG TEXT | read AFTER COUNT SEVERITY SINCE", run_log, "read"},
         {"node", 1, 3, "node set KEY VALUE | unset KEY | get [NODE [KEY]]", run_node, "get"},
         {"changed-since", 2, 2, "changed-since POSITION PATH", run_changed_since, NULL},

@@ -248,15 +248,16 @@ void txn_command(const struct command_targets *t, struct ctl_call *c) {
 
 /* --- of a member of the control group */
 
-static void refuse_user(const struct submission *s, const struct delegation *d,
-                        const struct delegation_refusal *r) {
+static void refuse_user(const struct submission *s, const struct tree *tree,
+                        const struct delegation *d, const struct delegation_refusal *r) {
         g_autofree char *directory =
                 S_ISDIR(r->entry.node.mode) ? g_strdup(r->path) : g_path_get_dirname(r->path);
+        const char *vacant = delegation_is_vacant(tree, directory) ? directory : nullptr;
 
         if (r->judgement.verdict == DELEGATION_CONDITION)
                 refuse_path(s, -ECANCELED, r->path, &r->entry);
         else
-                scope_refuse(s->call, d, r->path, directory, r->judgement);
+                scope_refuse(s->call, d, r->path, vacant, r->judgement);
 }
 
 /* Replaces the operation by what the rules of this state admit. False: the call was answered. */
@@ -269,7 +270,7 @@ static bool admit(struct submission *s, const struct tree *tree) {
         errint_t r = delegation_admit(d, tree, &s->op, s->guarded, &refusal)
                              ?: txn_builder_finish(s->guarded, &s->op);
         if (r == -EPERM)
-                refuse_user(s, d, &refusal);
+                refuse_user(s, tree, d, &refusal);
         else if (r < 0)
                 refuse(s, r, strerror(-r));
         return r == 0;

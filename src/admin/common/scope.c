@@ -90,8 +90,6 @@ static bool is_plain(char c) {
 static char *command_for(const char *directory, struct ctl_peer user) {
         g_autoptr(GString) name = g_string_new(NULL), pattern = g_string_new(NULL);
 
-        if (txn_path_check(directory) < 0 || !directory[1])
-                directory = "DIRECTORY";
         for (const char *c = directory; *c; c++) {
                 if (is_plain(*c) || *c == '/')
                         g_string_append_c(pattern, *c);
@@ -108,18 +106,22 @@ static char *command_for(const char *directory, struct ctl_peer user) {
                                user.uid, name->str, quote, pattern->str, quote, user.uid, user.gid);
 }
 
-static char *lack_of_rule(const struct delegation *d, const char *directory, struct ctl_peer user) {
-        g_autofree char *command = command_for(directory, user);
+static char *lack_of_rule(const struct delegation *d, const char *vacant, struct ctl_peer user) {
+        GString *text = g_string_new("is not in a directory of yours");
         char quoted[512];
 
-        if (delegation_count(d) == 0)
-                return g_strdup_printf("is not in a directory of yours; root can hand one over "
-                                       "with: %s",
-                                       command);
-        const char *top = delegation_grant(d, 0)->top;
-        return g_strdup_printf("is not in a directory of yours, such as %s; root can hand one over "
-                               "with: %s",
-                               log_quote(top, strlen(top), quoted, sizeof(quoted)), command);
+        if (delegation_count(d) > 0) {
+                const char *top = delegation_grant(d, 0)->top;
+                g_string_append_printf(text, ", such as %s",
+                                       log_quote(top, strlen(top), quoted, sizeof(quoted)));
+        }
+        if (vacant) {
+                g_autofree char *command = command_for(vacant, user);
+                g_string_append_printf(text, "; root can hand one over with: %s", command);
+        } else if (delegation_count(d) == 0) {
+                g_string_append(text, "; ask root to hand a new directory over to you");
+        }
+        return g_string_free(text, FALSE);
 }
 
 static const char *cause_of(enum delegation_verdict verdict) {
@@ -130,8 +132,12 @@ static const char *cause_of(enum delegation_verdict verdict) {
                 return "lies above your directory, so it must belong to root, be searchable by "
                        "all, be writable by nobody else, and have no ACL; root can correct that";
         case DELEGATION_EXCLUDED:
-                return "is not yours, since a rule gives it another owner, restricts its owner's "
-                       "permissions, or makes it a lock; see `coterie rule list`";
+                return "is not yours, since a rule gives it another owner or restricts its owner's "
+                       "permissions; see `coterie rule list`";
+        case DELEGATION_DIVIDED:
+                return "is not wholly yours, since a rule gives paths in it another owner or "
+                       "restricts their owner's permissions; root must " SCOPE_DIVIDED_REMEDY
+                       "; `coterie doctor` tells root which rule";
         case DELEGATION_LOSES_TOP:
                 return "is the directory that was handed over; only root can remove or replace it";
         case DELEGATION_DEVICE:
@@ -148,13 +154,35 @@ static const char *cause_of(enum delegation_verdict verdict) {
         }
 }
 
+/* A directory of the user's below that path, whose remedy helps more than "not yours". */
+static const struct grant *find_divided_below(const struct delegation *d, const char *path) {
+        for (size_t i = 0; txn_path_check(path) == 0 && i < delegation_count(d); i++) {
+                const struct grant *g = delegation_grant(d, i);
+                if (g->verdict == DELEGATION_DIVIDED && history_path_within(g->top, path))
+                        return g;
+        }
+        return nullptr;
+}
+
+const char *scope_if_vacant(struct shared_state *state, const char *directory) {
+        const bool vacant = delegation_is_vacant(shared_state_read(state)->tree, directory);
+
+        shared_state_done_read(state);
+        return vacant ? directory : nullptr;
+}
+
 void scope_refuse(struct ctl_call *c, const struct delegation *d, const char *path,
-                  const char *directory, struct judgement judgement) {
-        g_autofree char *cause = judgement.verdict == DELEGATION_NO_RULE
-                                         ? lack_of_rule(d, directory, ctl_call_peer(c))
-                                         : g_strdup(cause_of(judgement.verdict));
+                  const char *vacant, struct judgement judgement) {
+        const struct grant *divided = find_divided_below(d, path);
         char quoted[1024];
 
+        if (divided && judgement.verdict == DELEGATION_NO_RULE) {
+                path = divided->top;
+                judgement = delegation_judge(d, path);
+        }
+        g_autofree char *cause = judgement.verdict == DELEGATION_NO_RULE
+                                         ? lack_of_rule(d, vacant, ctl_call_peer(c))
+                                         : g_strdup(cause_of(judgement.verdict));
         ctl_call_fail(c, CTL_FAILED, "permission denied: %s %s",
                       log_quote(path, judgement.fault_len, quoted, sizeof(quoted)), cause);
 }

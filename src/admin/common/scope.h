@@ -22,6 +22,12 @@ bool scope_shows(const struct scope *s, const char *path, size_t len, struct pos
  * what was read must be withheld. */
 bool scope_still_holds(const struct scope *s);
 
-/* Answers the call. If a rule is missing, it is named for `directory`. */
+/* The files go first, because a change of that rule would give them to the user. */
+#define SCOPE_DIVIDED_REMEDY                                                                       \
+        "move such files out of the directory, and then make that rule match only outside it"
+
+/* The directory if delegation_is_vacant says so, else NULL. Takes the state's lock. */
+const char *scope_if_vacant(struct shared_state *state, const char *directory);
+/* Answers the call. If a rule is missing, it names one for `vacant`, unless that is NULL. */
 void scope_refuse(struct ctl_call *c, const struct delegation *d, const char *path,
-                  const char *directory, struct judgement judgement);
+                  const char *vacant, struct judgement judgement);

@@ -155,7 +155,7 @@ static int cli_doctor(struct cli *cli) {
                 check_files,  check_scrub,    check_usage,    check_level,   check_conflicts, check_clock, check_kernel,
                 check_slow,   check_memory,   check_fencing, check_services_state, check_backup, check_owners, check_hidden,
                 check_etckeeper,
-                check_exclusions, check_wear, check_proxmox};
+                check_exclusions, check_hand_overs, check_wear, check_proxmox};
         struct doctor d = {.cli = cli, .findings = json_array(), .table = table_new(cli_terminal_width() > 0 ? 3 : 4)};
 
         d.config = arg_text(&cli->args, "--config");

@@ -51,6 +51,8 @@ void check_clock(struct doctor *d);
 void check_kernel(struct doctor *d);
 /* doctor_history.c */
 void check_exclusions(struct doctor *d);
+/* doctor_rules.c */
+void check_hand_overs(struct doctor *d);
 /* doctor_wear.c */
 void check_wear(struct doctor *d);
 /* doctor_etckeeper.c */

@@ -1,5 +1,6 @@
 /* rule.c: `coterie rule`: adds, lists and removes path rules. */
 #include "commands.h"
+#include "outsiders.h"
 #include "pmxcfs_rules.h"
 #include "rule_text.h"
 #include "txn/submit.h"
@@ -56,7 +57,7 @@ static int check_removal(const struct cli *cli, const char *name) {
 
 /* --- changes */
 
-/* Unlike other refusals, this one has a body: the paths. */
+/* Unlike other refusals, this one has a body: the paths. Removed symlinks are listed too. */
 static int ask(const struct cli *cli, size_t n, const char *const *words) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
         int exit = cli_request(cli, n, words, &r);
@@ -71,7 +72,7 @@ static int ask(const struct cli *cli, size_t n, const char *const *words) {
 
 static int change(const struct cli *cli, bool adds) {
         const char *name = cli->args.words[0];
-        const char *words[6] = {"rule", cli->args.command->name, name};
+        const char *words[7] = {"rule", cli->args.command->name, name};
         g_autoptr(GString) text = g_string_new("");
         size_t n = 3;
 
@@ -88,6 +89,11 @@ static int change(const struct cli *cli, bool adds) {
                 words[n++] = "fix";
         /* The daemon words its answer by the rules that it has now. */
         (void)cli_drop(submit_try_catch_up(cli));
+        g_autofree char *users = arg_given(&cli->args, "--take-back")
+                                         ? g_strdup("take-back")
+                                         : outsiders_word(cli, text->str);
+        if (users)
+                words[n++] = users;
         return ask(cli, n, words);
 }
 
@@ -103,6 +109,9 @@ static int add(struct cli *cli) {
 static int remove_rule(struct cli *cli) {
         return change(cli, false);
 }
+
+#define OPTION_TAKE_BACK                                                                           \
+        OPTION("--take-back", "take a directory back also from a user who has left control_group")
 
 const struct cli_command command_rule = COMMAND(
         "rule", NULL, NULL,
@@ -124,7 +133,12 @@ const struct cli_command command_rule = COMMAND(
                 "on the node that created it; setting it to 0 breaks one that was not "
                 "renewed for TIME\n\n"
                 "A PATTERN is a path, with or without the mount point. Its names may hold *, ?, "
-                "[a-z], {a,b}, <number>, <u32> and <label>.",
+                "[a-z], {a,b}, <number>, <u32> and <label>.\n\n"
+                "A mode rule without wildcards that forces an owner and a group hands a directory "
+                "over, if that owner is in control_group. No rule may then keep paths in it from "
+                "that user. Replacing or removing the rule takes the directory back: the user "
+                "loses its files, others lose permission to write, and symlinks that lead outside "
+                "are removed.",
         .examples = "coterie rule add secrets mode /secrets owner=root file=0600 dir=0700 --fix\n"
                     "coterie rule add ids unique '/hosts/*/*.conf'\n"
                     "coterie rule add locks lock '/locks/*' after=120s\n"
@@ -139,9 +153,12 @@ const struct cli_command command_rule = COMMAND(
                                        "read the rule's lines from FILE (- for standard input); they take effect together"),
                                 OPTION("--replace", "replace a rule of this name"),
                                 OPTION("--fix",
-                                       "correct wrong owners and modes instead of refusing")),
+                                       "correct wrong owners and modes instead of refusing"),
+                                OPTION_TAKE_BACK),
                         .syntax = SYNTAX_EMPTY),
                 COMMAND("list", NULL, list, "list the rules"),
                 COMMAND("remove", "NAME", remove_rule, "remove a rule",
-                        .options = OPTIONS(OPTION(
-                                "--fix", "correct wrong owners and modes instead of refusing")))));
+                        .options = OPTIONS(
+                                OPTION("--fix",
+                                       "correct wrong owners and modes instead of refusing"),
+                                OPTION_TAKE_BACK))));

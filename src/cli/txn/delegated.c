@@ -18,14 +18,6 @@ bool delegated_user(const struct cli *cli) {
         return stat(socket, &st) == 0 && st.st_uid != geteuid();
 }
 
-/* A rule for a directory within another user's would only take it away from that user. */
-static bool lies_in_roots(int root, const char *directory) {
-        g_autofree char *above = g_path_get_dirname(directory);
-        CLEANUP(mounted_state_done) struct mounted_state state = {0};
-
-        return mounted_read(root, above, &state) == 0 && state.node.uid == 0;
-}
-
 struct cli_problem delegated_try_path(const struct cli *cli, int root, const char *path,
                                       enum delegated_use use) {
         CLEANUP(ctl_result_done) struct ctl_result result = {0};
@@ -35,8 +27,7 @@ struct cli_problem delegated_try_path(const struct cli *cli, int root, const cha
         const bool is_directory = use == DELEGATED_DIRECTORY ||
                                   (use == DELEGATED_HISTORY && S_ISDIR(mounted_type(root, path)));
         g_autofree char *directory = is_directory ? g_strdup(path) : g_path_get_dirname(path);
-        const char *const words[] = {"delegation", path,
-                                     lies_in_roots(root, directory) ? directory : "", "or-above"};
+        const char *const words[] = {"delegation", path, directory, "or-above"};
         const struct cli_problem p = cli_try(cli, use == DELEGATED_HISTORY ? 4 : 3, words, &result);
         if (p.exit == 0 && result.message[0])
                 return cli_problem(0, "%s", result.message);
@@ -82,17 +73,32 @@ static bool belongs_to(const struct delegated_grants *g, const char *whole, uint
         return st.st_uid == uid;
 }
 
-/* The rules tell whose a link is. The link itself may have been moved away since it was read. */
-static const char *find_link_outwards(const struct delegated_grants *g, char *const *links,
-                                      const char *end) {
+/* The user who decides what the directory of that link holds; 0 if the rules name none. */
+static uint32_t user_at_link(const struct delegated_grants *g, const char *link) {
+        g_autofree char *directory = g_path_get_dirname(link);
+        g_autofree char *path = path_in_tree(g, directory);
+
+        if (!path)
+                return 0;
+        return rule_shaper_taken_from(g->rules, path) ?: forced_owner(g->rules, path);
+}
+
+/* The link's owner tells nothing: the rule forces it also on root's links, the user can give those
+ * any name, and the link may have been moved away since it was read. */
+static struct cli_problem refuse_link_outwards(const struct delegated_grants *g, char *const *links,
+                                               const char *end) {
         for (char *const *link = links; *link; link++) {
-                g_autofree char *directory = g_path_get_dirname(*link);
-                g_autofree char *path = path_in_tree(g, directory);
-                const uint32_t uid = path ? forced_owner(g->rules, path) : 0;
-                if (uid != 0 && uid != geteuid() && !belongs_to(g, end, uid))
-                        return *link;
+                const uint32_t uid = user_at_link(g, *link);
+                if (uid == 0 || uid == geteuid() || belongs_to(g, end, uid))
+                        continue;
+                cleanup_free char *shown_link = cli_shown(*link), *shown_end = cli_shown(end);
+                return cli_problem(CTL_FAILED,
+                                   "the symlink %s lies where user %u can replace it, and leads to "
+                                   "a path that is not that user's; nothing was changed; if you "
+                                   "mean to write there, give %s",
+                                   shown_link, uid, shown_end);
         }
-        return nullptr;
+        return CLI_NO_PROBLEM;
 }
 
 /* A user can replace the directories above a link, but not the root of the mount. */
@@ -137,15 +143,7 @@ static struct cli_problem try_links(const struct cli *cli, char *const *links, c
         p = submit_try_rules(cli, rules);
         if (p.exit != 0)
                 return p;
-        const char *link =
-                find_link_outwards(&(struct delegated_grants){mountpoint, rules}, links, end);
-        if (!link)
-                return p;
-        cleanup_free char *shown_link = cli_shown(link), *shown_end = cli_shown(end);
-        return cli_problem(CTL_FAILED,
-                           "the symlink %s is another user's, and leads to a path that is not; "
-                           "nothing was changed; to write there, give %s",
-                           shown_link, shown_end);
+        return refuse_link_outwards(&(struct delegated_grants){mountpoint, rules}, links, end);
 }
 
 struct cli_problem delegated_try_links(const struct cli *cli, int root, const GPtrArray *links,

@@ -19,8 +19,9 @@ struct cli_problem delegated_try_path(const struct cli *cli, int root, const cha
                                       enum delegated_use use);
 #define delegated_check_path(cli, ...) cli_tell(cli, delegated_try_path(cli, __VA_ARGS__))
 
-/* A symlink in a directory that was handed over is the user's choice. So the following refuse one
- * that leads to something which is not that user's. They are for paths that are to be written. */
+/* A symlink in a directory that was handed over may be the user's choice. So the following refuse
+ * one that leads to something which is not that user's. They are for paths that are to be written.
+ */
 
 /* For a path that may lie anywhere. It asks the daemon only about a link in a tree. */
 struct resolve_guard delegated_guard(const struct cli *cli);

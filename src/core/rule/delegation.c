@@ -54,20 +54,12 @@ static size_t find_grant(const struct delegation *d, const char *path) {
 
         for (size_t i = 0; i < d->n; i++) {
                 const size_t len = strlen(d->grants[i].top);
-                if (len < shortest && strncmp(path, d->grants[i].top, len) == 0 &&
-                    (path[len] == '\0' || path[len] == '/')) {
+                if (len < shortest && hand_over_path_within(path, d->grants[i].top)) {
                         found = i;
                         shortest = len;
                 }
         }
         return found;
-}
-
-/* RULE_UNSET has all bits, so a mode that is not forced restricts nothing. */
-static bool is_owners(const struct rule_place *p, uint32_t uid) {
-        return p->forced.uid == uid && p->lock_after_ms == 0 &&
-               (p->forced.dir & S_IRWXU) == S_IRWXU &&
-               (p->forced.file & (S_IRUSR | S_IWUSR)) == (S_IRUSR | S_IWUSR);
 }
 
 struct judgement delegation_judge(const struct delegation *d, const char *path) {
@@ -76,19 +68,7 @@ struct judgement delegation_judge(const struct delegation *d, const char *path) 
         if (index == d->n)
                 return (struct judgement){DELEGATION_NO_RULE, .fault_len = strlen(path)};
         const struct grant *g = &d->grants[index];
-        if (g->verdict != DELEGATION_PERMITTED)
-                return (struct judgement){g->verdict, index, g->fault_len};
-
-        struct rule_place place = place_of_path(d->rules, g->top);
-        size_t len = strlen(g->top);
-        while (is_owners(&place, d->uid)) {
-                if (path[len] == '\0')
-                        return (struct judgement){DELEGATION_PERMITTED, index, len};
-                const struct op_name name = {path + len + 1, strcspn(path + len + 1, "/")};
-                place = place_step(d->rules, &place, name);
-                len += name.len + 1;
-        }
-        return (struct judgement){DELEGATION_EXCLUDED, index, len};
+        return (struct judgement){g->verdict, index, g->fault_len};
 }
 
 /* --- the list of rules */

@@ -11,6 +11,7 @@
 
 #define XATTR_USER    "user."
 #define XATTR_TRUSTED "trusted."
+#define XATTR_LABEL   "security.selinux"
 
 /* --- xattrs */
 
@@ -43,8 +44,10 @@ static bool is_named(const struct xattr *x, const char *name) {
         return x->name.len == strlen(name) && memcmp(x->name.text, name, x->name.len) == 0;
 }
 
-/* Whether the owner of an inode with that mode could set it. */
+/* Whether the owner of an inode with that mode could set it. For a label, see keep_label. */
 static enum delegation_verdict judge_xattr(const struct xattr *x, uint32_t mode) {
+        if (is_named(x, XATTR_LABEL))
+                return DELEGATION_PERMITTED;
         if (is_in(x, XATTR_USER) && (S_ISREG(mode) || S_ISDIR(mode)))
                 return DELEGATION_PERMITTED;
         if (!(is_named(x, ACL_ACCESS) && !S_ISLNK(mode)) &&
@@ -216,11 +219,36 @@ static void force_owner(const struct rule_set *rules, struct txn_entry *e) {
         e->set |= TXN_SET_UID | TXN_SET_GID;
 }
 
+/* With SELinux, every file has a label, which its owner can neither choose nor remove. So the entry
+ * gets the one that the path has. Its xattrs then point into *ret_buffer, which the caller frees.
+ */
+static errint_t keep_label(struct txn_entry *e, const struct inode *old,
+                           struct xattrs **ret_buffer) {
+        const struct op_name name = {XATTR_LABEL, strlen(XATTR_LABEL)};
+        cleanup_free struct xattrs *given = nullptr;
+        const uint8_t *label = nullptr;
+        size_t len = 0;
+        errint_t r = xattrs_copy(e->node.xattrs, e->node.xattrs_len, &given);
+
+        if (r < 0)
+                return r;
+        if (old && xattrs_find(old->xattrs, name.text, name.len, &label, &len))
+                r = xattrs_put(given, name.text, name.len, label, len, ret_buffer);
+        else if (xattrs_find(given, name.text, name.len, &label, &len))
+                r = xattrs_drop(given, name.text, name.len, ret_buffer);
+        else
+                return 0;
+        e->node.xattrs = *ret_buffer ? (*ret_buffer)->data : nullptr;
+        e->node.xattrs_len = xattrs_len(*ret_buffer);
+        return r;
+}
+
 /* A state that does not hold now could be the one that root gives the path later. Only a file that
  * is written without a condition may change meanwhile, as it may for root. */
 static errint_t add_guarded(const struct delegation *d, const struct tree *t, struct txn_entry e,
                             struct txn_builder *b, size_t *names, struct delegation_refusal *ret) {
         const struct inode *old = txn_path_inode(t, e.path);
+        cleanup_free struct xattrs *labelled = nullptr;
 
         if (e.condition != TXN_IF_SHA256 && !txn_condition_holds(&e, old))
                 return refuse_for(&e, DELEGATION_CONDITION, ret);
@@ -231,6 +259,8 @@ static errint_t add_guarded(const struct delegation *d, const struct tree *t, st
         if (e.action == TXN_PUT)
                 force_owner(delegation_rules(d), &e);
         errint_t r = e.path[1] ? guard_way(t, e.path, b, names) : 0;
+        if (r == 0 && e.set & TXN_SET_XATTRS)
+                r = keep_label(&e, old, &labelled);
         if (r == 0)
                 r = txn_builder_add(b, &e);
         return r == -E2BIG ? refuse_for(&e, DELEGATION_TOO_LARGE, ret) : r;

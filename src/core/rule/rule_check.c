@@ -128,7 +128,7 @@ static const char *plain_problem(const struct rule_place *p, const struct inode 
         if (place_forbids_type(p, in->mode))
                 return S_ISLNK(in->mode) ? "is a symbolic link" : "is a special file";
         if (!inode_is_dir(in) && in->nlink > 1)
-                return "has several hard links";
+                return RULE_HARD_LINKS;
         return has_forbidden_xattr(p, in->mode, in->xattrs) ? "has extended attributes" : NULL;
 }
 
@@ -140,7 +140,7 @@ static void report_attrs(struct rule_check *c, const struct entry *e, const stru
         (void)snprintf(problem, sizeof(problem), "is %u:%u %04o%s, must be %u:%u %04o%s", in->uid,
                        in->gid, in->mode & 07777u, f->drops_acls ? " with an ACL" : "",
                        f->attrs.uid, f->attrs.gid, f->attrs.mode & 07777u,
-                       linked ? ", and has several hard links" : "");
+                       linked ? ", and " RULE_HARD_LINKS : "");
         report(c, e, problem, !linked);
 }
 

@@ -4,14 +4,12 @@
 #include <glib.h>
 
 #define SEARCHABLE (S_IXUSR | S_IXGRP | S_IXOTH)
+#define READABLE   (S_IRUSR | S_IRGRP | S_IROTH)
 
-char *grant_top(const struct rule_set *set, unsigned index) {
-        const struct rule_pattern *p = &set->patterns[index];
-        const struct rule_line *l = &set->lines[p->line];
+char *grant_only_path(const struct rule_pattern *p) {
         char name[LIMIT_NAME + 1];
 
-        if (l->kind != RULE_MODE || l->forced.uid == RULE_UNSET || l->forced.uid == 0 ||
-            l->forced.gid == RULE_UNSET || p->anywhere || p->depth == 0)
+        if (p->anywhere || p->depth == 0)
                 return NULL;
         g_autoptr(GString) top = g_string_new(NULL);
         for (unsigned i = 0; i < p->depth; i++) {
@@ -20,6 +18,16 @@ char *grant_top(const struct rule_set *set, unsigned index) {
                 g_string_append_printf(top, "/%s", name);
         }
         return g_string_free(g_steal_pointer(&top), FALSE);
+}
+
+char *grant_top(const struct rule_set *set, unsigned index) {
+        const struct rule_pattern *p = &set->patterns[index];
+        const struct rule_line *l = &set->lines[p->line];
+
+        if (l->kind != RULE_MODE || l->forced.uid == RULE_UNSET || l->forced.uid == 0 ||
+            l->forced.gid == RULE_UNSET)
+                return nullptr;
+        return grant_only_path(p);
 }
 
 static struct op_name name_at(const char *slash) {
@@ -36,6 +44,39 @@ bool grant_is_concerned(const char *top, const struct rule_pattern *p) {
         return true;
 }
 
+/* RULE_UNSET has all bits, so a mode that is not forced restricts nothing. */
+static bool restricts_owner(struct rule_forced forced) {
+        return (forced.dir & S_IRWXU) != S_IRWXU ||
+               (forced.file & (S_IRUSR | S_IWUSR)) != (S_IRUSR | S_IWUSR);
+}
+
+bool grant_is_owners(struct rule_forced forced, uint32_t uid) {
+        return forced.uid == uid && !restricts_owner(forced);
+}
+
+bool grant_is_divided_by(const struct rule_set *set, unsigned index, const char *top,
+                         uint32_t uid) {
+        const struct rule_pattern *p = &set->patterns[index];
+        struct rule_forced forced = set->lines[p->line].forced;
+
+        if (forced.uid == RULE_UNSET)
+                forced.uid = uid;
+        if (grant_is_owners(forced, uid))
+                return false;
+        return p->anywhere ||
+               (p->depth > delegation_count_names(top) && grant_is_concerned(top, p));
+}
+
+static enum delegation_verdict judge_rules(const struct rule_set *set, const char *top,
+                                           uint32_t uid) {
+        if (!grant_is_owners(place_of_path(set, top).forced, uid))
+                return DELEGATION_EXCLUDED;
+        for (unsigned i = 0; i < set->n_patterns; i++)
+                if (grant_is_divided_by(set, i, top, uid))
+                        return DELEGATION_DIVIDED;
+        return DELEGATION_PERMITTED;
+}
+
 /* --- stamps */
 
 static void stamp_numbers(struct hash128 *stamp, const uint64_t *numbers, size_t n) {
@@ -47,7 +88,7 @@ static void stamp_numbers(struct hash128 *stamp, const uint64_t *numbers, size_t
         }
 }
 
-/* Only these two kinds of lines decide which paths are permitted. */
+/* Stamps are stored, so what goes into them must stay the same across releases. */
 static void stamp_rules(struct grant *g, const struct rule_set *set) {
         for (const struct rule_pattern *p = set->patterns; p < set->patterns + set->n_patterns;
              p++) {
@@ -98,7 +139,34 @@ struct grant grant_examine(const struct tree *t, unsigned index, char *top) {
         const uint64_t owner = grant_owner(t->rules, index);
         stamp_numbers(&g.stamp, &owner, 1);
         stamp_rules(&g, t->rules);
+        g.verdict = judge_rules(t->rules, top, grant_owner(t->rules, index));
         return g;
+}
+
+static bool is_claimed(const struct rule_set *set, const char *directory) {
+        for (unsigned i = 0; set && i < set->n_patterns; i++) {
+                const struct rule_forced forced = set->lines[set->patterns[i].line].forced;
+                if ((forced.uid != RULE_UNSET || restricts_owner(forced)) &&
+                    grant_is_concerned(directory, &set->patterns[i]))
+                        return true;
+        }
+        return false;
+}
+
+bool delegation_is_vacant(const struct tree *t, const char *directory) {
+        const struct inode *dir = inode_find(t, INO_ROOT);
+
+        if (txn_path_check(directory) < 0 || !directory[1] || is_claimed(t->rules, directory))
+                return false;
+        for (const char *at = directory; at[0]; at += name_at(at).len + 1) {
+                const struct entry *e = entry_find(t, dir->ino, name_at(at).text, name_at(at).len);
+                if (!is_roots(dir) || (e && !inode_is_dir(e->child)))
+                        return false;
+                if (!e)
+                        return true;
+                dir = e->child;
+        }
+        return is_roots(dir) && (dir->mode & READABLE) == READABLE && dir->dir->entries.live == 0;
 }
 
 struct grant_stamps *grant_stamps_of(const struct tree *t) {

@@ -239,6 +239,15 @@ static void parse_line(struct parser *p, struct op_name rest) {
                 p->set->lines[p->set->n_lines++] = l;
 }
 
+/* The name goes into the room that the last rule has left behind its text. */
+static void name_lines(struct rule_set *set, unsigned first, struct op_name name) {
+        if (name.len == 0)
+                return;
+        name.text = memcpy(set->texts + set->used - name.len, name.text, name.len);
+        for (unsigned i = first; i < set->n_lines; i++)
+                set->lines[i].rule = name;
+}
+
 static void parse_rule(void *ctx, struct op_name name, const char *text, size_t len) {
         struct parser *p = ctx;
         struct rule_set *set = p->set;
@@ -254,6 +263,7 @@ static void parse_rule(void *ctx, struct op_name name, const char *text, size_t 
                         p->line_number = numbered ? n : 0;
                         parse_line(p, take_until(&rest, '\n'));
                 }
+                name_lines(set, first_line, name);
         }
         p->line_number = 0;
         if (set->n_lines == first_line)

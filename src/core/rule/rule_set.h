@@ -16,6 +16,7 @@ struct rule_forced {
 };
 
 struct rule_line {
+        struct op_name rule; /* the name of the rule that has it */
         enum rule_kind kind;
         struct rule_forced forced; /* mode */
         uint32_t add;              /* mode */
@@ -36,7 +37,7 @@ struct rule_set {
         struct rule_line lines[RULE_PATTERNS_MAX];
         struct rule_pattern patterns[RULE_PATTERNS_MAX];
         size_t used;
-        char texts[RULE_BYTES_MAX]; /* the patterns point into it */
+        char texts[RULE_BYTES_MAX]; /* the patterns and the names of rules point into it */
 };
 
 /* rule_parse.c. The rules among the root's attributes, to be given to free(); NULL if there are

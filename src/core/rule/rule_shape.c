@@ -1,7 +1,7 @@
 /* rule_shape.c: see rule_shape.h. */
 #include "core/rule_shape.h"
 
-#include "rule_set.h"
+#include "rule_grant.h"
 
 #include <glib.h>
 
@@ -91,6 +91,10 @@ bool rule_shaper_share_unique(const struct rule_shaper *s, const char *path, uin
 
 bool rule_shaper_is_unique(const struct rule_shaper *s, const char *path, uint32_t mode) {
         return rule_shaper_share_unique(s, path, mode, path, mode);
+}
+
+uint32_t rule_shaper_taken_from(const struct rule_shaper *s, const char *path) {
+        return hand_over_taken_from(s->set, path);
 }
 
 bool rule_shaper_has_locks(const struct rule_shaper *s) {

@@ -56,6 +56,17 @@ class Site:
                   f'owner={uid} group={uid} --replace --fix')
         return self
 
+    @contextmanager
+    def without_group(self):
+        """Rules that are added meanwhile hand nothing over, so all of them are accepted."""
+        options, self.d.options = self.d.options, []
+        self.d.stop()
+        self.d.start()
+        yield
+        self.d.options = options
+        self.d.stop()
+        self.d.start()
+
     def now(self):
         return '{epoch}.{sequence}'.format(**self.d.status())
 
@@ -158,7 +169,7 @@ def a_refusal_names_a_rule_that_works(t):
     s.user("echo x | coterie put 'sites/my $shop*/file'")
     assert 'such as "/sites/my $shop*"' in s.user('coterie changes sites/other', 1)
     s.root('mkdir sites/other/below; chown 5 sites/other')
-    assert 'mode DIRECTORY' in s.user('coterie changes sites/other/below', 1)
+    assert 'rule add' not in s.user('coterie changes sites/other/below', 1)
     for harm, repair in (('chmod g+w sites', 'chmod g-w sites'), ('chown 5 sites', 'chown 0 sites'),
                          ('setfacl -m u:5:rx sites', 'setfacl -b sites')):
         s.root(harm)
@@ -169,20 +180,18 @@ def a_refusal_names_a_rule_that_works(t):
 @test
 def nothing_outside_changes(t):
     s = Site(t).grant().grant('/sites/blog', 4300)
-    s.root(f'''mkdir system sites/shop/keys; install -d -o {USER} own; mkdir own/roots
-        install -d -m 1777 drop; coterie rule add keys mode /sites/shop/keys owner=0 --fix
-        echo kept | tee {{system,sites/blog,sites/shop/keys,own/roots,drop}}/file
+    s.root(f'''mkdir system; install -d -o {USER} own; mkdir own/roots; install -d -m 1777 drop
+        echo kept | tee {{system,sites/blog,own/roots,drop}}/file
         cd; mkdir device capable; mknod device/null c 1 3; echo x >capable/program
         setfattr -n security.capability -v 0x0100000200040000000000000000000000000000 capable/*''')
     s.user('mkdir ~/empty; ln -s ../../system/file sites/shop/link')
     s.root('coterie set user_size_max=100K')
     listing = 'find . -name .coterie -prune -o -printf "%p %i %C@\\n"'
     before = s.root(listing)
-    for directory in 'system', 'sites/blog', 'sites/shop/keys', 'own', 'own/roots', 'drop', 'sites':
+    for directory in 'system', 'sites/blog', 'own', 'own/roots', 'drop', 'sites':
         s.user(f'echo x | coterie put {directory}/file', 1)
         s.user(f'coterie apply ~/empty --to {directory} --delete', 1)
     for command in ('echo x | coterie put sites/shop/link',
-                    'coterie apply ~/empty --to sites/shop --delete',
                     'coterie apply ~/device --to sites/shop/device',
                     'coterie apply ~/capable --to sites/shop/capable',
                     'head -c 500K /dev/urandom | coterie put sites/shop/large',
@@ -192,24 +201,23 @@ def nothing_outside_changes(t):
     eq(s.root(listing), before)
     s.user('echo x | coterie put sites/shop/given --owner 0:0 --mode 6755')
     eq(s.root('stat -c %u:%g:%a sites/shop/given'), f'{USER}:{USER}:755\n')
-    s.user('coterie apply ~/empty --to sites/shop --delete --exclude /keys')
-    eq(os.listdir(s.shop), ['keys'])
+    s.user('coterie apply ~/empty --to sites/shop --delete --exclude /given')
+    eq(os.listdir(s.shop), ['given'])
 
 
 @test
 def a_users_symlink_does_not_lead_root_outside(t):
     s = Site(t).grant().grant('/sites/blog', 4300).grant('/sites/wiki')
-    s.root(f'''mkdir system sites/shop/keys ~/source; install -d -o {USER} own
-        coterie rule add keys mode /sites/shop/keys owner=0 --fix
-        echo kept | tee {{system,sites/blog,sites/shop/keys}}/file; echo new >~/source/new
+    s.root(f'''mkdir system ~/source; install -d -o {USER} own
+        echo kept | tee {{system,sites/blog}}/file; echo new >~/source/new
         ln -s sites/shop/system via; ln -s system roots; ln -s "$PWD/system" ~/back''')
-    s.user('''cd sites/shop; mkdir v1; ln -s v1 current; ln -s keys inner
+    s.user('''cd sites/shop; mkdir v1; ln -s v1 current
         ln -s ../../{system,system/file,system/missing,own} ../blog ../wiki ~/back .''')
     listing = 'find . -name .coterie -prune -o -printf "%p %i %C@\\n"'
     before = s.root(listing)
     for link in 'file', 'missing':
         assert f'give {s.d.mnt}/system/{link}' in s.root(f'coterie put sites/shop/{link}', 1)
-    for link in 'via', *(f'sites/shop/{name}' for name in ('system', 'blog', 'inner', 'back')):
+    for link in 'via', *(f'sites/shop/{name}' for name in ('system', 'blog', 'back')):
         for command in (f'coterie put {link}/file', f'coterie put {link}/new --if-absent',
                         f'EDITOR="sed -i s/kept/edited/" coterie edit {link}/file',
                         f'coterie apply ~/source --to {link} --delete',
@@ -273,7 +281,7 @@ def no_command_of_root_writes_behind_a_users_symlink(t):
     for link in 'sites/shop/system', 'sites/shop/outside', '~/via':
         commands += commands_that_write(link)
     eq([command for command in commands
-        if "is another user's" not in s.root(f'! {command}', None)], [])
+        if f'user {USER} can replace it' not in s.root(f'! {command}', None)], [])
     eq(s.root(listing), before)
     s.root('coterie repo list sites/shop/outside/old')
 
@@ -286,7 +294,8 @@ def root_still_writes_behind_harmless_symlinks(t):
     s.root('\n'.join(commands_that_write_outside_a_tree('sites/shop/own')))
     s.root('coterie history forget roots/file; coterie history forget sites/shop/current/file')
     s.root('coterie --run-dir ~/none load ~/tree.tar --into roots --merge')
-    s.root('''coterie rule remove shop; coterie load ~/tree.tar --into sites/shop/outside --merge
+    s.root('''coterie rule remove shop; ln -s ~/outside ../../system sites/shop
+        coterie load ~/tree.tar --into sites/shop/outside --merge
         coterie history forget sites/shop/system/file''')
 
 
@@ -298,9 +307,9 @@ def nothing_from_before_the_hand_over_is_shown(t):
         'former': ('mkdir former; coterie rule add former mode /former owner=5 group=5 --fix', ''),
         'closed/top': (f'''mkdir -p closed/top; coterie rule add top mode /closed/top owner={USER} \
                            group={USER} --fix; chmod 700 closed''', 'chmod 755 closed'),
-        'keys': (f'''mkdir keys; coterie rule add keys mode /keys owner={USER} group={USER} --fix
-                     coterie rule add secret mode '/keys/*' owner=0 --fix''',
-                 'coterie rule remove secret --fix')}
+        'keys': ('', 'coterie rule remove secret --fix')}
+    with s.without_group():
+        s.grant('/keys').root("coterie rule add secret mode '/keys/*' owner=0")
     for top, (prepare, finish) in cases.items():
         s.root(f'{prepare}\necho HIDDEN | tee {top}/file {top}/HIDDEN-name')
         then = s.now()
@@ -326,12 +335,12 @@ def other_names_and_roots_xattrs_are_hidden(t):
     s.root('''mkdir -m 700 private; echo x >private/HIDDEN-in; echo y >sites/shop/out
               coterie rule add HIDDEN mode /private/HIDDEN file=0600
               coterie rule add both plain /private/HIDDEN /sites/shop/plain
-              coterie rule add keys mode '*.key' owner=0''')
+              coterie rule add keys mode '*.key' file=0600''')
     then = s.now()
     s.root('''echo z >sites/shop/file; setfattr -n trusted.HIDDEN -v HIDDEN sites/shop/file
               ln sites/shop/file private/HIDDEN-link; echo more >>sites/shop/file
-              echo HIDDEN >sites/shop/a.key; echo z >sites/shop/a.key
-              mv sites/shop/{a.key,file}''')
+              echo HIDDEN >private/a.key; echo z >private/a.key
+              mv private/a.key sites/shop/file''')
     for move in 'private/HIDDEN-in sites/shop/in', 'sites/shop/out private/HIDDEN-out':
         s.root(f'mv {move}')
         assert 'only root can undo that' in s.user('coterie undo sites/shop --yes', 1)
@@ -448,10 +457,9 @@ def two_directories_of_one_user_work_together(t):
 
 
 @test
-def a_mode_is_restored_beside_roots_file(t):
+def a_mode_is_restored_beside_an_unreadable_file(t):
     s = Site(t).grant()
-    s.root('''coterie rule add key mode /sites/shop/key owner=0 group=0 file=0600
-              echo x >sites/shop/key''')
+    s.root('echo x >sites/shop/key; chmod 0 sites/shop/key')
     then = s.now()
     s.user(f'chmod 750 sites/shop; coterie revert sites/shop --to {then} --yes')
     eq(s.root('stat -c %a sites/shop'), '755\n')

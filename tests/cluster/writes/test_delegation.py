@@ -60,7 +60,8 @@ def taking_it_back_counts_on_a_node_that_is_behind(c):
     changes = {'removed': 'coterie rule remove removed',
                'given': 'coterie rule add given mode /given/top owner=0 group=0 --replace --fix',
                'closed': 'chmod 700 closed',
-               'narrowed': 'coterie rule add key mode /narrowed/top/file owner=0 --fix',
+               'narrowed': 'coterie rule add narrowed mode /narrowed/top/part owner=4242 '
+                           'group=4242 --replace',
                'stays': 'true'}
     begin(c, *changes)
     with ThreadPoolExecutor(len(changes)) as pool:
@@ -83,3 +84,23 @@ def taking_it_back_counts_on_a_node_that_is_behind(c):
         done = run.result()
         eq((done.returncode, 'permission denied' in done.stderr, c.read(1, f'{top}/top/file')),
            (0, False, 'new\n') if top == 'stays' else (1, True, 'kept\n'), (top, done.stderr))
+
+
+@test
+def a_user_at_work_on_another_node_keeps_nothing(c):
+    commands = {'gone': 'coterie rule remove gone',
+                'roots': 'coterie rule add roots mode /roots/top owner=0 group=0 --replace --fix'}
+    begin(c, *commands)
+    for top, command in commands.items():
+        busy = f'''cd {top}/top; mkdir sub; while [ ! -e /mnt/{top}/end ]; do
+                       chmod 777 . sub || :; ln -sf ../../../key sub/link || :
+                   done'''
+        with ThreadPoolExecutor(1) as pool:
+            pool.submit(sh, c, 2, busy, USER)
+            try:
+                c.wait(lambda top=top: (c.mnt(1) / top / 'top/sub/link').is_symlink(), 60,
+                       'the user has made a link')
+                sh(c, 1, command)
+            finally:
+                sh(c, 1, f'touch {top}/end')
+        eq(sh(c, 2, f'find {top}/top -type l -o -perm /022 -o ! -uid 0').stdout, '')

@@ -43,8 +43,14 @@ struct command_targets {
 extern const struct ctl_command daemon_commands[];
 extern const size_t daemon_commands_n;
 
-#define RULE_USAGE "rule add NAME TEXT [replace] [fix] | remove NAME [fix] | list"
+#define RULE_USAGE                                                                                 \
+        "rule add NAME TEXT [replace] [fix] [USERS] | remove NAME [fix] [USERS] | faults [USERS] " \
+        "| list"
 
+/* The daemon looks up no accounts here, so USERS says to whom a rule can hand a directory over:
+ * with `outsiders=UID,UID…` to all users but those, and with `take-back` to all. Without it, that
+ * depends on whether there is a control group. `faults` answers with a JSON array of objects, with
+ * "finding" and "remedy", about such directories. */
 void rules_command(const struct command_targets *t, struct ctl_call *c);
 
 /* `txn TABLE-LENGTH` comes with a memfd, sealed against writing and shrinking, that holds the
@@ -58,8 +64,8 @@ void txn_command(const struct command_targets *t, struct ctl_call *c);
 void delegated_txn_command(const struct command_targets *t, struct ctl_call *c);
 
 /* `delegation PATH DIRECTORY` fails unless the caller may use PATH. If a rule is missing, the
- * message names one for DIRECTORY. With `or-above`, a directory above one of the caller's passes
- * too, with a message that says so. */
+ * message names one for DIRECTORY, provided that this is vacant (core/delegation.h). With
+ * `or-above`, a directory above one of the caller's passes too, with a message that says so. */
 void delegation_command(const struct command_targets *t, struct ctl_call *c);
 
 /* `catch-up` sends this node's gathered writes, and is answered when the node shows every change

@@ -2,9 +2,10 @@
  * (docs/internals/decisions/0045-delegation.md).
  *
  * A *grant* is a literal pattern of a `mode` line that forces an owner other than root, and a
- * group. It is in force while its directory, the *top*, exists, and all directories above that are
- * root's, searchable by all, writable by nobody else, and without ACLs. The user owns everything at
- * the permitted paths, so no mode or ACL there can keep anything from that user.
+ * group. It is in force while its directory, the *top*, exists, all directories above that are
+ * root's, searchable by all, writable by nobody else, and without ACLs, and no rule keeps any path
+ * at or below the top from the user. The user then owns everything there, so no mode or ACL can
+ * keep anything from that user. core/hand_over.h judges changes of the rules.
  *
  * Pure. Functions that take a tree need it locked as for tree.h. */
 #pragma once
@@ -26,7 +27,8 @@ enum delegation_verdict {
         DELEGATION_NO_RULE,
         DELEGATION_NO_TOP,    /* it does not exist, or is no directory */
         DELEGATION_NOT_ROOTS, /* a directory above the top is not as it must be */
-        DELEGATION_EXCLUDED,  /* by another rule */
+        DELEGATION_EXCLUDED,  /* the rules give the top another owner, or restrict its owner */
+        DELEGATION_DIVIDED,   /* they do so for paths below it */
         DELEGATION_LOSES_TOP, /* this one and the following are about transactions */
         DELEGATION_DEVICE,
         DELEGATION_ROOTS_XATTR,
@@ -67,6 +69,11 @@ struct judgement {
 /* The one decision. The path need not exist, and the answer does not tell whether it does. */
 struct judgement delegation_judge(const struct delegation *d, const char *path);
 
+/* Whether handing that directory over would take nothing from anybody: it is missing, or root's and
+ * empty, and no rule claims a path at, above or below it. False where not all users can see that.
+ */
+bool delegation_is_vacant(const struct tree *t, const char *directory);
+
 /* As rule_each, but without the patterns that cannot match at, above or below the user's tops. */
 void delegation_each_rule(const struct tree *t, uint32_t uid, rule_fn fn, void *ctx);
 /* Appends those of the encoded xattrs that the owner of a file can read. */
@@ -79,7 +86,8 @@ struct delegation_refusal {
 };
 /* Judges all entries of a user's transaction, and adds them to `into` in a form that stays
  * harmless if root takes the directory back before it is applied: with the owners and modes that
- * the rules force, and with a condition for each directory on the way. `d` must be of the same
- * state of the tree. -EPERM, with *ret_refusal; -ENOMEM. */
+ * the rules force, and with a condition for each directory on the way. Each path keeps the SELinux
+ * label that it has, whatever its entry says. `d` must be of the same state of the tree.
+ * -EPERM, with *ret_refusal; -ENOMEM. */
 errint_t delegation_admit(const struct delegation *d, const struct tree *t, const struct op *op,
                           struct txn_builder *into, struct delegation_refusal *ret_refusal);

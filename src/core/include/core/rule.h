@@ -41,6 +41,7 @@ unsigned rule_text_level(const char *text, size_t len);
 struct op rule_op(const char *name, char buffer[RULE_XATTR_MAX], const char *text, size_t len,
                   uint32_t flags);
 
+#define RULE_HARD_LINKS "has several hard links" /* how such a problem ends */
 typedef void (*rule_violation_fn)(void *ctx, const char *path, const char *problem, bool fixable);
 /* Reports what makes apply refuse that operation with -EUCLEAN. Returns as apply would. */
 errint_t rule_violations(const struct tree *t, const struct op *op, rule_violation_fn fn,

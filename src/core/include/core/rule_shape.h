@@ -19,6 +19,8 @@ bool rule_shaper_allows_type(const struct rule_shaper *s, const char *path, uint
 bool rule_shaper_is_unique(const struct rule_shaper *s, const char *path, uint32_t mode);
 bool rule_shaper_share_unique(const struct rule_shaper *s, const char *path, uint32_t mode,
                               const char *other, uint32_t other_mode);
+/* The user from whom that path is still being taken back (core/hand_over.h), or 0. */
+uint32_t rule_shaper_taken_from(const struct rule_shaper *s, const char *path);
 bool rule_shaper_has_locks(const struct rule_shaper *s);
 /* Whether a directory at that path is a lock. */
 bool rule_shaper_is_lock(const struct rule_shaper *s, const char *path);
