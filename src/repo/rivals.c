@@ -81,15 +81,20 @@ static const struct backup *first_of(const struct backup *b, const struct backup
 static const struct backup *source_of(struct chunks *c, const struct backup *all,
                                       const struct backup *first, const struct backup *b) {
         unsigned tried = 0;
+        if (backup_same_tree(b, first))
+                return NULL;
         for (size_t i = (size_t)(b - all) + 1; i-- > 0 && tried < SOURCES_MAX;) {
                 if (all[i].error < 0 || !backup_same_tree(&all[i], b) ||
                     all[i].info.pos.seq > first->info.pos.seq)
                         continue;
-                if (!backup_same_tree(b, first) && descends(c, first, &all[i], b->info.inodes))
+                if (descends(c, first, &all[i], b->info.inodes))
                         return &all[i];
                 /* After a leap, positions do not tell which backups are too new. */
                 tried += first->info.pos.seq - all[i].info.pos.seq < LEAP_MIN;
         }
+        /* Only a restored database continues the positions. Restored files begin anew. */
+        if (b->info.pos.seq > first->info.pos.seq && descends(c, first, b, b->info.inodes))
+                return b;
         return NULL;
 }
 
