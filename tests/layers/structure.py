@@ -14,7 +14,7 @@ Sources = dict[str, str]  # path below src -> text
 ORDER = {
     'admin': ['common', 'cluster', 'feed', 'history', 'images', 'leases', 'scrub', 'settings',
               'report', ''],
-    'cli': ['options', 'common', 'txn', 'exposure', 'history', 'conflicts', 'archive', 'pmxcfs',
+    'cli': ['options', 'common', 'txn', 'exposure', 'plan', 'extract', 'history', 'conflicts', 'archive', 'pmxcfs',
             'check', 'repo', 'measure', 'cluster', 'service', 'runner', 'adopt', 'write', 'observe',
             'control', 'locks', 'rule', 'doctor', 'help', ''],
 }
@@ -40,9 +40,9 @@ PLUMBING = [
 ]
 
 PLANTED = [
-    ('cli/txn/x.c', '#include "service/check.h"', 'may not include'),
+    ('cli/txn/x.c', '#include "service/view.h"', 'may not include'),
     ('cli/common/x.h', '# include <conflicts/item.h>', 'may not include'),
-    ('cli/cli.h', '#include "txn/plan.h"', 'may not include'),
+    ('cli/cli.h', '#include "plan/plan.h"', 'may not include'),
     ('admin/scrub/x.c', '#include "report/report_locks.h"', 'may not include'),
     ('admin/include/admin/scrubber.h', '#include "admin/report.h"', 'may not include'),
     ('cli/new/x.c', '', 'ORDER'),

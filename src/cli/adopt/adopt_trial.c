@@ -26,16 +26,15 @@ static json_t *pack_bytes(const void *bytes, size_t len) {
         return json_string(text);
 }
 
-json_t *adopt_trial_pack(struct plan *plan, struct rule_shaper *rules) {
+json_t *adopt_trial_pack(struct plan *plan) {
         g_autoptr(GArray) entries = plan ? plan_entries(plan) : NULL;
         json_t *copy = json_array();
 
         for (guint i = 0; entries && i < entries->len; i++) {
                 const struct txn_entry *e = &g_array_index(entries, struct txn_entry, i);
-                struct txn_node shaped = e->node, *n = &shaped;
+                const struct txn_node *n = &e->node;
                 if (e->action != TXN_PUT)
                         continue;
-                (void)rule_shape(rules, e->path, n); /* the plan's dry run has passed the rules */
                 (void)json_array_append_new(
                         copy, json_pack("{sosIsIsIsIsoso}", "path",
                                         pack_bytes(e->path, strlen(e->path) + 1), "set",

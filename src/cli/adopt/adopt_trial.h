@@ -5,9 +5,8 @@
 #pragma once
 
 #include "adopt_node.h"
-#include "core/rule_shape.h"
 
 /* The "copy" of a request: what `plan`, which may be NULL, would put into the tree. */
-json_t *adopt_trial_pack(struct plan *plan, struct rule_shaper *rules);
+json_t *adopt_trial_pack(struct plan *plan);
 /* Adds what would become of the local files to `changes` (adopt_changes.h). */
 char *adopt_trial_run(const struct adopt_node *n, const json_t *copy, json_t *changes);

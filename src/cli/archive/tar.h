@@ -12,12 +12,6 @@ struct losses;
 /* Writes the whole tree to fd, but for the files that `damage` has; -errno with a line in fault. lent: has the content of files,
  * or is NULL. -ECANCELED: it has failed and said why, and the archive ends inside a member, so that its reader fails too. */
 errint_t tar_write(const struct tree *t, struct lent_files *lent, const struct losses *damage, bool owner_names, int fd, struct tar_counts *ret, char *fault, size_t fault_size);
-/* A member could not be made as it is in the archive; error is an errno, or 0. */
-typedef void (*tar_problem_fn)(struct cli *cli, const char *path, const char *why, int error);
-/* Extracts into the current directory. -EBADMSG, with a line in fault; -ECANCELED: it has refused, and said why; other errors are the directory's. */
-errint_t tar_extract(struct cli *cli, int fd, bool numeric_owner, tar_problem_fn problem, struct tar_counts *ret, uint64_t *ret_problems, char *fault, size_t fault_size);
-struct tar_reader;
-void tar_note_pause(const struct cli *cli, const struct tar_reader *reader); /* if tar_reader_paused */
 struct archive;
 /* Why the library failed last, with the system's words if it leaves them out. */
 void tar_fault(struct archive *a, const char *otherwise, char *buf, size_t size);

@@ -104,7 +104,7 @@ errint_t tar_reader_copy_error(const struct tar_reader *r) {
 
 char *tar_normalise(const char *path) {
         g_auto(GStrv) parts = g_strsplit(path, "/", -1);
-        GString *out = g_string_new(".");
+        GString *out = g_string_new(NULL);
 
         for (char **part = parts; *part; part++) {
                 if (strcmp(*part, "..") == 0)
@@ -112,15 +112,9 @@ char *tar_normalise(const char *path) {
                 if (**part && strcmp(*part, ".") != 0)
                         g_string_append_printf(out, "/%s", *part);
         }
+        if (out->len == 0)
+                g_string_append_c(out, '/');
         return g_string_free(out, false);
-}
-
-bool tar_is_directory(struct archive_entry *entry) {
-        return !archive_entry_hardlink(entry) && archive_entry_filetype(entry) == AE_IFDIR;
-}
-
-bool tar_has_default_acl(struct archive_entry *entry) {
-        return archive_entry_acl_count(entry, ARCHIVE_ENTRY_ACL_TYPE_DEFAULT) > 0;
 }
 
 static void reject(struct tar_member *m, const char *why) {

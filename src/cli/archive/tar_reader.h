@@ -30,7 +30,5 @@ const char *tar_reader_fault(const struct tar_reader *r);         /* the reason 
 bool tar_reader_paused(const struct tar_reader *r);         /* an idle pipe was taken for the end */
 errint_t tar_reader_copy_error(const struct tar_reader *r); /* as tar_stream_copy_error */
 
-/* Returns "." or "./a/b", without a leading slash as in tar(1). NULL if the path contains "..". */
+/* Returns "/" or "/a/b", below the directory that is extracted into. NULL if it contains "..". */
 char *tar_normalise(const char *path);
-bool tar_is_directory(struct archive_entry *entry);
-bool tar_has_default_acl(struct archive_entry *entry);

@@ -8,19 +8,23 @@
 #include "cli.h"
 
 struct consent {
-        const char *option; /* of the running command; it allows this harm, as "--expose" does */
-        bool dry_run;       /* nothing will be changed, so the harm is only named */
+        const char *option;    /* of the running command; it allows this harm, as "--expose" does */
+        const char *companion; /* keeps it from doing more than that; may be NULL */
+        bool dry_run;          /* nothing will be changed, so the harm is only named */
 };
 
 /* The message names the harm, and a safe way around it if there is one. Returns 0 if the command
  * may go on, and else an exit status. */
 int consent_ask(const struct cli *cli, struct consent consent, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
+/* The same, but it returns the refusal, or the note of a dry run. */
+struct cli_problem consent_try(const struct cli *cli, struct consent consent, const char *harm);
 
 /* Whether a person can answer. Input from a pipe or a file may be meant for something else. */
 bool consent_can_ask(const struct cli *cli);
 /* Asks a question whose answer is no if nobody can answer it. */
 bool consent_answers_yes(const struct cli *cli, const char *question);
-/* Prints one line with the harm and the running command, to which it adds the further words up to
- * the first NULL. Returns an exit status. */
+/* The running command, with the further words up to the first NULL. g_free it. */
+char *consent_command(const struct cli *cli, ...) __attribute__((sentinel));
+/* Prints one line with the harm and that command. Returns an exit status. */
 int consent_refuse(const struct cli *cli, const char *harm, ...) __attribute__((sentinel));

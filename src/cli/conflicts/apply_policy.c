@@ -1,5 +1,4 @@
 /* apply_policy.c: what `conflicts apply` holds back, refuses, or asks about; see apply_run.h. */
-#include "apply_check.h"
 #include "apply_run.h"
 
 #include "common/consent.h"
@@ -7,6 +6,7 @@
 #include "common/progress.h"
 #include "item.h"
 #include "later.h"
+#include "plan/spared.h"
 #include "unique.h"
 
 #include <sys/stat.h>
@@ -21,12 +21,10 @@ static bool is_of_lock(const struct run *run, const struct discarded_item *x) {
 
         if (x->kind == DISCARDED_SETTING || x->path[0] != '/' || !rule_shaper_has_locks(rules))
                 return false;
-        g_autoptr(GPtrArray) above = path_directories_above(x->path);
-        for (guint i = 0; i < above->len; i++)
-                if (rule_shaper_is_lock(rules, above->pdata[i]))
-                        return true;
-        return rule_shaper_is_lock(rules, x->path) &&
-               (S_ISDIR(x->attr.mode) || mounted_type(run->target->root, x->path) == S_IFDIR);
+        const bool is_directory =
+                S_ISDIR(x->attr.mode) || (rule_shaper_is_lock(rules, x->path) &&
+                                          mounted_type(run->target->root, x->path) == S_IFDIR);
+        return spared_is_in_lock(rules, "/", x->path, is_directory);
 }
 
 static void take_out_locks(struct run *run, GPtrArray *locks) {
@@ -191,8 +189,31 @@ static int refuse_undecided(const struct run *run) {
                         counted(n, "path", "paths").text);
 }
 
+/* A record that the review leaves out stays open, for the user to name or to drop. */
+static int review_records(struct run *run) {
+        const struct apply_target *target = run->target;
+        const struct review_options options = {.command = target->in_bulk ? PLAN_CONFLICTS
+                                                                          : PLAN_CONFLICT};
+        g_autoptr(GHashTable) directories =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
+        const int exit = cli_tell(target->cli,
+                                  review_open(target->cli, target->root, options, &run->review));
+
+        if (exit != 0)
+                return exit;
+        for (guint i = 0; i < run->records->len; i++) {
+                struct stored_conflict *s = run->records->pdata[i];
+                if (s->record.item.kind == DISCARDED_SETTING || !policy_is_due(run, s) ||
+                    source_add(run, s, directories))
+                        continue;
+                g_hash_table_add(run->tried, s);
+                g_hash_table_remove(run->chosen, s);
+                run->exit = CTL_FAILED;
+        }
+        return cli_tell(target->cli, review_check(run->review, nullptr, 0));
+}
+
 int policy_check(struct run *run, GPtrArray *locks) {
-        g_autoptr(GPtrArray) due = g_ptr_array_new();
         const bool in_bulk = run->target->in_bulk;
 
         if (in_bulk)
@@ -205,12 +226,5 @@ int policy_check(struct run *run, GPtrArray *locks) {
         if (interrupted())
                 return 0; /* nothing will be applied */
         const int exit = in_bulk ? refuse_undecided(run) : ask_about_rivals(run);
-        if (exit != 0)
-                return exit;
-        for (size_t i = 0; i < run->records->len; i++) {
-                struct stored_conflict *s = run->records->pdata[i];
-                if (s->record.item.kind != DISCARDED_SETTING && policy_is_due(run, s))
-                        g_ptr_array_add(due, s);
-        }
-        return due->len > 0 ? apply_check(run, due) : 0;
+        return exit ?: review_records(run);
 }

@@ -1,10 +1,11 @@
 /* apply_run.h: one run of `conflicts apply`, which the files apply*.c share. Main thread only.
  *
  * apply_policy.c decides what may be applied, before any change. apply_keep.c saves what will be
- * replaced. apply.c then goes through the records in order, and hands them to apply_txn.c. */
+ * replaced. apply.c then goes through the records in order, and hands them to apply_parts.c. */
 #pragma once
 
 #include "apply.h"
+#include "plan/review.h"
 
 struct run {
         const struct apply_target *target;
@@ -20,6 +21,7 @@ struct run {
         GHashTable *looks;         /* in bulk: record -> struct later_look, before any change */
         GHashTable *seen;          /* likewise -> struct discarded_item, as far as memory allows */
         struct unique_names *unique;
+        struct review *review;
         const struct stored_conflict *putting;
         bool keep_failed;
         int exit;
@@ -55,7 +57,13 @@ bool policy_is_due(const struct run *run,
 void keep_in_advance(const struct run *run);
 errint_t keep_one(struct run *run, const struct discarded_item *old);
 
-/* --- apply_txn.c */
+/* --- apply_source.c */
+
+/* Tells the review about the record of a path, and about the directories above it that are not in
+ * that set yet. False: the path has to stay as it is, and that was said. */
+bool source_add(const struct run *run, const struct stored_conflict *s, GHashTable *directories);
+
+/* --- apply_parts.c */
 
 bool txn_can_put(const struct discarded_item *x); /* a transaction makes no hard links */
 /* One transaction for the record. If its unique name is at another path, that is removed in the

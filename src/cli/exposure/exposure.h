@@ -1,67 +1,60 @@
-/* exposure.h: the check that comes before a command writes modes or owners. It finds the paths that
- * somebody could read, write or enter afterwards who cannot now, or whom a directory kept from them
- * where they come from, and those that get a new owner. gain.h decides that for each path.
+/* exposure.h: finds the paths of a change that somebody could read, write or enter afterwards who
+ * cannot now, the contents that somebody could read who cannot where they come from, and the paths
+ * that get a new owner. gain.h decides that for each path.
  *
- * The caller adds the states that it is about to write, in any order, and then asks. Paths are
- * "/a/b", below the directory that is written to. Main thread only. */
+ * plan/review.h adds the results that a command is about to write, in any order, and then asks.
+ * Paths are "/a/b", below the directory that is written to. Main thread only. */
 #pragma once
 
 #include "cli.h"
-#include "core/txn.h"
-
-#define EXPOSE_HELP "go on even if other users gain access, or a path gets a new owner"
+#include "present.h"
 
 struct exposure_options {
         const char *shown_top; /* the directory's name in messages */
         const char *origin;    /* completes "it was more private", as "then" does; or NULL */
-        const char *remedy;    /* a safe way around the harm */
-        bool dry_run;
-        bool origin_entitles; /* for a revert: access that users had then is no gain */
-        /* TXN_SET_UID, TXN_SET_GID: the user has named that part of each path's new owner. */
-        unsigned named;
+        bool origin_entitles;  /* access that users have at the origin is no gain */
+        /* The directories above this path protect nothing, as it is copied elsewhere; or NULL. */
+        const char *copied;
 };
 
 struct exposure;
-/* Borrows the descriptor and the texts. */
-struct exposure *exposure_new(const struct cli *cli, int top, struct exposure_options options);
-/* The same for paths that the inode writer will fill from an archive or a backup. They are subject
- * to the caller's rights, and in the tree to the path rules. An empty directory that is the top, or
- * is open to all, may take any attributes, and so may what an interrupted run has left. */
-struct exposure *exposure_new_extraction(const struct cli *cli, int top,
-                                         struct exposure_options options);
+/* Borrows `present` and the texts. */
+struct exposure *exposure_new(struct present *present, struct exposure_options options);
 void exposure_free(struct exposure *x);
-DEFINE_FREEP(exposure_free, struct exposure)
 
+/* Of the states, only the rights count. */
 struct exposure_change {
         const char *path;
-        struct txn_node node; /* only its mode, owner and ACL count; mode 0 deletes the path */
-        bool brings_content;  /* a file gets bytes that it does not have now */
-        /* Without an ACL of its own, a directory keeps the one that it has. */
-        bool keeps_acl;
-        bool inherits_acl;        /* likewise, anything new gets the default ACL */
-        const char *link_to;      /* it is a hard link, and so gets the rights of that path */
-        const char *present_path; /* if it is yet to be renamed; else NULL */
-        const char *source;       /* tells apart several origins; may be NULL */
-        /* Its own state at the origin; NULL: `node`. Mode 0: it was not there. */
-        const struct txn_node *original;
+        const char *present_path; /* it differs if the path is yet to be renamed */
+        const char *origin_key;   /* tells apart several origins; may be NULL */
+        /* The present state, with that part of the change made which needs no consent. */
+        struct txn_node before;
+        struct txn_node after;                 /* mode 0 deletes the path */
+        struct txn_node origin;                /* mode 0: it was not there */
+        bool brings_content;                   /* a file gets bytes that it does not have now */
+        bool owner_is_forced, group_is_forced; /* as in struct gain_case */
 };
 /* Copies what it needs. A later change of a path replaces the earlier one. */
-void exposure_add(struct exposure *x, struct exposure_change change);
-/* What a path has now, if the caller has read that anyway. It is then not read again. */
-void exposure_add_present(struct exposure *x, const char *path, const struct txn_node *node);
-/* A directory's state at the origin. Give at least those that will have another state here. */
-void exposure_add_origin(struct exposure *x, const char *source, const char *directory,
-                         const struct txn_node *node);
+void exposure_add(struct exposure *x, const struct exposure_change *change);
+/* What a path has once the changes so far are made. */
+const struct txn_node *exposure_result(struct exposure *x, const char *path);
 
-/* For files that are not known yet: one in the top directory, which only that protects. */
-#define EXPOSURE_ANY_FILE "/*"
-void exposure_add_any_file(struct exposure *x);
+/* A directory's state at the origin. Give at least those that will have another state here. */
+void exposure_add_origin(struct exposure *x, const char *key, const char *directory,
+                         const struct txn_node *node);
+/* A directory that protects all of that origin, and has no counterpart here. */
+void exposure_add_barrier(struct exposure *x, const char *key, const char *name,
+                          const struct txn_node *node);
 
 /* Whether somebody gains access to a path that was added. Ask after adding its directories. */
 bool exposure_opens(struct exposure *x, const char *path);
 /* The same, but even if they had that access at the origin. */
 bool exposure_widens(struct exposure *x, const char *path);
+/* Counts the paths to which somebody gains access, and adds a line for the first `shown`. */
+size_t exposure_list(struct exposure *x, size_t shown, GPtrArray *lines);
 
-/* Names the harm, if there is any, and asks for consent with --expose, which the running command
- * must have. Returns 0 if it may go on, and else an exit status. */
-int exposure_ask(struct exposure *x);
+/* Whether somebody who can reach the path now could read or enter it with the rights of `wider`,
+ * and not with those of `narrower`. Without a path, no directory keeps anybody out.
+ * *ret_line says who, to g_free; it may be NULL. */
+bool exposure_shuts_out(struct exposure *x, const char *path, const struct txn_node *wider,
+                        const struct txn_node *narrower, char **ret_line);

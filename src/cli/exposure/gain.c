@@ -77,17 +77,31 @@ static bool allowed_by(const struct gain_case *c, const struct gain_view *v, str
         return allows(v, who, kind) && (kind != GAIN_SET_ID || keeps_ids(&v->self, &c->after.self));
 }
 
-/* A file is no secret from its owner, wherever it comes from. */
-static bool is_barred_at_origin(const struct gain_case *c, struct acl_user who) {
-        return c->origin.self.mode != 0 && who.uid != c->origin.self.uid &&
-               barrier_of(&c->origin, who) < c->origin.depth;
+static bool is_anybody(struct acl_user who) {
+        return who.uid == ACL_NO_ID && who.n_groups == 0;
+}
+
+/* Whether the origin kept that user from the content. A file is no secret from its owner. A user
+ * or group that may write to the new file has been named by somebody, unlike all others. */
+static bool was_kept_out(const struct gain_case *c, struct acl_user who, enum gain_kind kind) {
+        const struct gain_view *origin = &c->origin;
+
+        if (origin->self.mode == 0 || who.uid == origin->self.uid)
+                return false;
+        if (barrier_of(origin, who) < origin->depth)
+                return true;
+        if (!c->brings_content)
+                return false;
+        if (kind == GAIN_READ || (kind == GAIN_WRITE && is_anybody(who)))
+                return !allows(origin, who, kind);
+        return false;
 }
 
 static bool gains(const struct gain_case *c, struct acl_user who, enum gain_kind kind) {
         if (!allows(&c->after, who, kind))
                 return false;
         const bool had = existed(c) && allowed_by(c, &c->before, who, kind);
-        if (c->brings_content && is_barred_at_origin(c, who) &&
+        if (c->brings_content && was_kept_out(c, who, kind) &&
             (kind == GAIN_READ || (kind == GAIN_WRITE && !had)))
                 return true;
         if (had || !existed(c))
@@ -97,14 +111,15 @@ static bool gains(const struct gain_case *c, struct acl_user who, enum gain_kind
         return who.uid != c->origin.self.uid && !allowed_by(c, &c->origin, who, kind);
 }
 
-/* Reading still counts, since a mode such as 0600 is a deliberate one. */
 static bool is_tolerated(const struct gain_case *c, struct acl_user who, enum gain_kind kind) {
-        if (!c->root_group_is_empty || who.uid != ACL_NO_ID)
+        if (kind == GAIN_READ || kind == GAIN_ENTER)
                 return false;
-        for (size_t i = 0; i < who.n_groups; i++)
-                if (who.groups[i] == 0)
-                        return kind == GAIN_WRITE || kind == GAIN_DELETE;
-        return false;
+        if (c->only_reading)
+                return true;
+        if (kind == GAIN_SET_ID)
+                return false;
+        return (c->owner_is_forced && who.uid == c->after.self.uid) ||
+               (c->group_is_forced && acl_in_group(who, c->after.self.gid));
 }
 
 static bool find_for(const struct gain_case *c, struct acl_user who, struct gain *ret) {
@@ -118,7 +133,7 @@ static bool find_for(const struct gain_case *c, struct acl_user who, struct gain
                                      .uid = who.uid,
                                      .gid = ACL_NO_ID,
                                      .n_groups = who.n_groups,
-                                     .by_origin = is_barred_at_origin(c, who),
+                                     .by_origin = was_kept_out(c, who, kinds[i]),
                                      .barrier = barrier_of(&c->origin, who)};
                 if (who.n_groups > 0)
                         ret->gid = who.groups[0];
@@ -171,7 +186,10 @@ static bool find_for_users(const struct gain_case *c, const GArray *uids, struct
 }
 
 /* It may take one group to enter the directory, and another to read the file. */
-static bool find_for_groups(const struct gain_case *c, const GArray *gids, struct gain *ret) {
+static bool find_for_groups(const struct gain_case *c, GArray *gids, struct gain *ret) {
+        for (guint i = gids->len; i-- > 0;)
+                if (c->is_private_group(c->ctx, g_array_index(gids, uint32_t, i)))
+                        g_array_remove_index(gids, i);
         const uint32_t *all = (const void *)gids->data;
 
         for (guint i = 0; i < gids->len; i++)
@@ -196,6 +214,8 @@ static bool find_for_groups(const struct gain_case *c, const GArray *gids, struc
 static bool gets_new_owner(const struct gain_case *c) {
         const uint32_t uid = c->after.self.uid;
 
+        if (c->only_reading || c->owner_is_forced)
+                return false;
         if (c->origin_entitles && c->origin.self.mode != 0 && c->origin.self.uid == uid)
                 return false;
         return existed(c) && uid != c->before.self.uid && uid != 0 && uid != c->caller;
@@ -207,7 +227,8 @@ static bool may_gain(const struct gain_case *c) {
                 return false;
         if (existed(c) && !same_view(&c->before, &c->after))
                 return true;
-        return c->brings_content && c->origin.self.mode != 0 && c->origin.depth > 0;
+        return c->brings_content && c->origin.self.mode != 0 &&
+               (c->origin.depth > 0 || !gain_same_rights(&c->origin.self, &c->after.self));
 }
 
 struct gain gain_find(const struct gain_case *c) {

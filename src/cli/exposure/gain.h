@@ -3,7 +3,10 @@
  *
  * Access depends only on the ids that the modes and ACLs name, so a few people stand for everybody:
  * each user who is named, with the groups of that account, and a stranger who is in some of the
- * groups that are named, or in none. An owner can do anything, by changing the mode. */
+ * groups that are named, or in none. An owner can do anything, by changing the mode.
+ *
+ * There are two comparisons. A path that exists is compared with what it is before the change. New
+ * content is compared with its origin: nobody may read it who could not read it there. */
 #pragma once
 
 #include "base/acl.h"
@@ -20,13 +23,18 @@ struct gain_view {
 
 struct gain_case {
         struct gain_view before, after;
-        struct gain_view origin;  /* in the source directory, archive, backup or history */
-        bool brings_content;      /* the file gets bytes that it does not have before */
-        bool origin_entitles;     /* whoever had some access at the origin may have it again */
-        uint32_t caller;          /* gains nothing, like root */
-        bool root_group_is_empty; /* only root is in group 0, which may therefore get to write */
+        struct gain_view origin; /* in the source directory, archive, backup or history */
+        bool brings_content;     /* the file gets bytes that it does not have before */
+        bool origin_entitles;    /* whoever had some access at the origin may have it again */
+        bool only_reading;       /* and entering; no other kind is looked for */
+        /* A path rule gives the path to after.self.uid, or to its gid. They may then write to it,
+         * as to all else in that place, but not read what was kept from them. */
+        bool owner_is_forced, group_is_forced;
+        uint32_t caller; /* gains nothing, like root */
         /* Returns the number of groups. */
         size_t (*groups_of)(void *ctx, uint32_t uid, uint32_t ret[GAIN_GROUPS_MAX]);
+        /* Whether no stranger can be in that group. */
+        bool (*is_private_group)(void *ctx, uint32_t gid);
         void *ctx;
 };
 
@@ -45,7 +53,9 @@ struct gain {
         uint32_t uid; /* who gains; ACL_NO_ID: anybody who is in n_groups certain groups */
         uint32_t gid; /* the first of those */
         size_t n_groups;
-        bool by_origin; /* origin.directories[barrier] has kept them out */
+        /* The origin has kept them out: origin.directories[barrier], or with a barrier of
+         * origin.depth the file's own rights. */
+        bool by_origin;
         size_t barrier;
 };
 

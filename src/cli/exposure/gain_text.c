@@ -8,10 +8,15 @@
 #include <pwd.h>
 #include <sys/stat.h>
 
-static char *shown_below(const char *top, const char *path) {
+char *gain_text_path(const char *top, const char *path) {
         if (!path[1])
-                return cli_shown(top);
-        g_autofree char *whole = g_build_filename(top, path, NULL);
+                return g_strdup(top);
+        return g_build_filename(top, path, NULL);
+}
+
+static char *shown_below(const char *top, const char *path) {
+        g_autofree char *whole = gain_text_path(top, path);
+
         return cli_shown(whole);
 }
 
@@ -43,9 +48,7 @@ static const char *verb_of(const struct gain_report *r) {
         return verbs[r->gain.kind];
 }
 
-static char *cause_of(const struct gain_report *r) {
-        const struct acl_file *was = &r->before, *is = &r->after;
-
+static char *cause_of(const struct acl_file *was, const struct acl_file *is) {
         if (gain_same_rights(was, is))
                 return g_strdup("only a directory protects it now");
         if (was->uid != is->uid || was->gid != is->gid) {
@@ -62,7 +65,7 @@ static char *cause_of(const struct gain_report *r) {
 
 char *gain_text(const struct gain_report *r, const char *top, const char *origin) {
         cleanup_free char *path = shown_below(top, r->path);
-        g_autofree char *who = who_text(&r->gain), *cause = cause_of(r);
+        g_autofree char *who = who_text(&r->gain), *cause = cause_of(&r->before, &r->after);
 
         if (r->gain.kind == GAIN_OWNER)
                 return g_strdup_printf("%s would own %s: %s", who, path, cause);
@@ -70,7 +73,19 @@ char *gain_text(const struct gain_report *r, const char *top, const char *origin
                 return g_strdup_printf("%s could %s %s: %s", who, verb_of(r), path, cause);
         if (!origin)
                 return g_strdup_printf("%s could %s %s", who, verb_of(r), path);
-        cleanup_free char *directory = shown_below(top, r->barrier);
-        return g_strdup_printf("%s was more private %s, so %s could %s %s", directory, origin, who,
-                               verb_of(r), path);
+        if (r->barrier) {
+                cleanup_free char *directory = cli_shown(r->barrier);
+                return g_strdup_printf("%s was more private %s, so %s could %s %s", directory,
+                                       origin, who, verb_of(r), path);
+        }
+        g_autofree char *difference = cause_of(&r->origin, &r->after);
+        return g_strdup_printf("%s could %s %s, but not %s: %s", who, verb_of(r), path, origin,
+                               difference);
+}
+
+char *gain_text_of_loss(const struct gain_report *r, const char *top) {
+        cleanup_free char *path = shown_below(top, r->path);
+        g_autofree char *who = who_text(&r->gain), *cause = cause_of(&r->before, &r->after);
+
+        return g_strdup_printf("%s could no longer %s %s: %s", who, verb_of(r), path, cause);
 }

@@ -6,9 +6,13 @@
 struct gain_report {
         struct gain gain;
         const char *path;
-        const char *barrier; /* the directory, if gain.by_origin */
-        struct acl_file before, after;
+        const char *barrier; /* if gain.by_origin: a directory as it is shown; NULL: the file */
+        struct acl_file before, after, origin;
 };
 
-/* The paths are shown below `top`. `origin` is as in struct exposure_options. g_free it. */
+/* The path is shown below `top`. `origin` is as in struct exposure_options. g_free the results. */
 char *gain_text(const struct gain_report *r, const char *top, const char *origin);
+/* For the reverse of a change: r->gain is what somebody has with r->before, and would lose. */
+char *gain_text_of_loss(const struct gain_report *r, const char *top);
+/* A path below `top`, not yet escaped. */
+char *gain_text_path(const char *top, const char *path);

@@ -3,24 +3,20 @@
 
 #include "core/limits.h"
 #include "repo/inode_writer.h"
+#include "rights.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
-struct present_rights {
-        struct acl_file rights;
-        const uint8_t *default_acl;
-        size_t default_len;
-};
-
 struct present {
         int top;
-        GHashTable *paths; /* path -> struct present_rights */
-        GPtrArray *acls;   /* owns their bytes */
-        GArray *above;     /* NULL until it is needed */
-        char *open_path;   /* the directory that was opened last */
+        bool top_is_empty;  /* it was found so */
+        GHashTable *paths;  /* path -> struct txn_node */
+        GStringChunk *acls; /* owns their xattrs */
+        GArray *above;      /* NULL until it is needed */
+        char *open_path;    /* the directory that was opened last */
         int open_fd;
         errint_t error;
         char *error_path;
@@ -32,14 +28,14 @@ struct present *present_new(int top) {
 
         p->top = top;
         p->paths = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-        p->acls = g_ptr_array_new_with_free_func(g_free);
+        p->acls = g_string_chunk_new(4 * KIB);
         p->open_fd = -1;
         return p;
 }
 
 void present_free(struct present *p) {
         g_hash_table_unref(p->paths);
-        g_ptr_array_unref(p->acls);
+        g_string_chunk_free(p->acls);
         g_clear_pointer(&p->above, g_array_unref);
         g_free(p->open_path);
         cleanup_fdp_(&p->open_fd);
@@ -98,79 +94,80 @@ static ssize_t get_xattr(struct present *p, int dir, const char *name, const cha
 }
 
 static errint_t read_acl(struct present *p, int dir, const char *name, const char *kind,
-                         const uint8_t **ret, size_t *ret_len) {
+                         struct enc *xattrs) {
         const ssize_t n = get_xattr(p, dir, name, kind);
 
         if (n == -ENODATA || n == -EOPNOTSUPP)
                 return 0;
         if (n <= 0)
                 return (errint_t)n;
-        g_ptr_array_add(p->acls, g_memdup2(p->buffer, (size_t)n));
-        *ret = p->acls->pdata[p->acls->len - 1];
-        *ret_len = (size_t)n;
-        return 0;
+        enc_text(xattrs, kind);
+        enc_bytes(xattrs, p->buffer, (size_t)n);
+        return xattrs->err;
 }
 
-static errint_t read_inode(struct present *p, int dir, const char *name, struct present_rights *k) {
+static errint_t read_inode(struct present *p, int dir, const char *name, struct txn_node *ret) {
+        CLEANUP(enc_done) struct enc xattrs = {};
         struct stat st;
 
         if (dir < 0)
                 return dir;
         if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
                 return -errno;
-        k->rights = (struct acl_file){.mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid};
+        *ret = (struct txn_node){.mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid};
         if (S_ISLNK(st.st_mode))
                 return 0;
-        const errint_t r = read_acl(p, dir, name, ACL_ACCESS, &k->rights.acl, &k->rights.len);
-        if (r < 0 || !S_ISDIR(st.st_mode))
-                return r;
-        return read_acl(p, dir, name, ACL_DEFAULT, &k->default_acl, &k->default_len);
+        enc_init(&xattrs, SSIZE_MAX);
+        errint_t r = read_acl(p, dir, name, ACL_ACCESS, &xattrs);
+        if (r == 0 && S_ISDIR(st.st_mode))
+                r = read_acl(p, dir, name, ACL_DEFAULT, &xattrs);
+        ret->xattrs = xattrs.data;
+        ret->xattrs_len = xattrs.len;
+        *ret = rights_copy(p->acls, ret);
+        return r;
 }
 
-static const struct present_rights *look_up(struct present *p, const char *path) {
-        struct present_rights *k = g_hash_table_lookup(p->paths, path);
+/* Nothing needs to be read below a path that is known to have no entries. */
+static bool is_known_absent(const struct present *p, const char *parent) {
+        const struct txn_node *above = g_hash_table_lookup(p->paths, parent);
 
-        if (k)
-                return k;
+        return p->top_is_empty || (above && !S_ISDIR(above->mode));
+}
+
+const struct txn_node *present_rights(struct present *p, const char *path) {
+        static const struct txn_node absent = {};
+        struct txn_node *node = g_hash_table_lookup(p->paths, path);
+
+        if (node)
+                return node;
         g_autofree char *parent = g_path_get_dirname(path);
         const char *name = ".";
+        if (path[1] && is_known_absent(p, parent))
+                return &absent;
         if (path[1])
                 name = strrchr(path, '/') + 1;
-        k = g_new0(struct present_rights, 1);
-        note_error(p, path, read_inode(p, open_directory(p, parent), name, k));
-        g_hash_table_insert(p->paths, g_strdup(path), k);
-        return k;
+        node = g_new0(struct txn_node, 1);
+        note_error(p, path, read_inode(p, open_directory(p, parent), name, node));
+        g_hash_table_insert(p->paths, g_strdup(path), node);
+        return node;
 }
 
-void present_learn(struct present *p, const char *path, struct acl_file rights) {
-        const struct present_rights k = {.rights = rights};
-
-        PRE(!S_ISDIR(rights.mode));
-        g_hash_table_replace(p->paths, g_strdup(path), g_memdup2(&k, sizeof(k)));
-}
-
-struct acl_file present_rights(struct present *p, const char *path) {
-        return look_up(p, path)->rights;
-}
-
-const uint8_t *present_default_acl(struct present *p, const char *path, size_t *ret_len) {
-        g_autofree char *at = g_strdup(path);
-        const struct present_rights *k = NULL;
-
-        do {
-                char *parent = g_path_get_dirname(at);
-                g_free(at);
-                at = parent;
-                k = look_up(p, at);
-        } while (!S_ISDIR(k->rights.mode) && at[1]);
-        *ret_len = k->default_len;
-        return k->default_acl;
+void present_learn(struct present *p, const char *path, const struct txn_node *node) {
+        if (g_hash_table_contains(p->paths, path))
+                return;
+        const struct txn_node rights = rights_copy(p->acls, node);
+        g_hash_table_insert(p->paths, g_strdup(path), g_memdup2(&rights, sizeof(rights)));
 }
 
 bool present_is_empty(struct present *p, const char *directory) {
+        if (!directory[1] && p->top_is_empty)
+                return true;
         const int fd = open_directory(p, directory);
-
-        return fd >= 0 && faccessat(fd, ".", R_OK, AT_EACCESS) == 0 && !inode_has_entries(fd);
+        const bool is_empty =
+                fd >= 0 && faccessat(fd, ".", R_OK, AT_EACCESS) == 0 && !inode_has_entries(fd);
+        if (!directory[1])
+                p->top_is_empty = is_empty;
+        return is_empty;
 }
 
 /* A parent that is left out can only lead to a needless question, so errors end the list. */
@@ -185,11 +182,12 @@ const GArray *present_above(struct present *p) {
         cleanup_fd int fd = inode_open(p->top, ".", O_PATH, INODE_ANY);
         while (fstat(fd, &here) == 0 && fstatat(fd, "..", &up, 0) == 0) {
                 const bool same_device = up.st_dev == here.st_dev;
-                struct present_rights k = {0};
+                struct txn_node node = {};
                 if ((same_device && up.st_ino == here.st_ino) || (!same_device && in_tree) ||
-                    read_inode(p, fd, "..", &k) < 0)
+                    read_inode(p, fd, "..", &node) < 0)
                         break;
-                g_array_prepend_val(p->above, k.rights);
+                const struct acl_file rights = rights_of(&node);
+                g_array_prepend_val(p->above, rights);
                 cleanup_fd int below = fd;
                 fd = inode_open(below, "..", O_PATH, INODE_ANY);
         }

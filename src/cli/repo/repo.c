@@ -6,7 +6,7 @@
 #include "common/interrupt.h"
 #include "common/output.h"
 #include "common/progress.h"
-#include "exposure/exposure.h"
+#include "plan/review.h"
 
 #include <linux/magic.h>
 #include <signal.h>
@@ -34,15 +34,15 @@ static void warn(void *ctx, const char *text) {
 /* Backups hold every secret of the tree, and count on a private directory. */
 static bool accepts_open(void *ctx, int directory) {
         const struct cli *cli = ctx;
-        const struct exposure_options options = {
-                .shown_top = cli->repository,
-                .remedy = "the filesystem does not let the directory be made private; mount it "
-                          "with private modes, or below a private directory"};
-        CLEANUP(exposure_freep) struct exposure *x = exposure_new(cli, directory, options);
+        const struct review_options options = {.command = PLAN_REPOSITORY,
+                                               .shown_top = cli->repository};
+        CLEANUP(review_freep) struct review *review = nullptr;
 
-        exposure_add_origin(x, NULL, "/", &(struct txn_node){.mode = S_IFDIR | S_IRWXU});
-        exposure_add_any_file(x);
-        return exposure_ask(x) == 0;
+        if (cli_tell(cli, review_open(cli, directory, options, &review)) != 0)
+                return false;
+        review_skip_top(review, &(struct txn_node){.mode = S_IFDIR | S_IRWXU});
+        review_add_any_file(review);
+        return cli_tell(cli, review_check(review, nullptr, 0)) == 0;
 }
 
 /* FUSE filesystems, such as sshfs, ignore syncfs(2). */
@@ -168,7 +168,7 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--to DIRECTORY",
                                        "as files: these paths of the tree, or all"),
                                 OPTION("--overwrite", "replace files that exist in DIRECTORY"),
-                                OPTION("--expose", EXPOSE_HELP),
+                                OPTION_EXPOSE,
                                 OPTION("--dry-run", "only show what would be restored"),
                                 OPTION("--numeric-owner", "restore owners by id (the default)"),
                                 OPTION("--owner-names",

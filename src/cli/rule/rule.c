@@ -1,7 +1,9 @@
 /* rule.c: `coterie rule`: adds, lists and removes path rules. */
 #include "commands.h"
 #include "outsiders.h"
+#include "plan/review.h"
 #include "pmxcfs_rules.h"
+#include "rule_fix.h"
 #include "rule_text.h"
 #include "txn/submit.h"
 
@@ -89,6 +91,10 @@ static int change(const struct cli *cli, bool adds) {
                 words[n++] = "fix";
         /* The daemon words its answer by the rules that it has now. */
         (void)cli_drop(submit_try_catch_up(cli));
+        if (arg_given(&cli->args, "--fix"))
+                exit = cli_tell(cli, rule_fix_review(cli, name, text->str));
+        if (exit != 0)
+                return exit;
         g_autofree char *users = arg_given(&cli->args, "--take-back")
                                          ? g_strdup("take-back")
                                          : outsiders_word(cli, text->str);
@@ -111,7 +117,7 @@ static int remove_rule(struct cli *cli) {
 }
 
 #define OPTION_TAKE_BACK                                                                           \
-        OPTION("--take-back", "take a directory back also from a user who has left control_group")
+        OPTION("--take-back", "take a directory back, also from a user who has left control_group")
 
 const struct cli_command command_rule = COMMAND(
         "rule", NULL, NULL,
@@ -136,7 +142,8 @@ const struct cli_command command_rule = COMMAND(
                 "[a-z], {a,b}, <number>, <u32> and <label>.\n\n"
                 "A mode rule without wildcards that forces an owner and a group hands a directory "
                 "over, if that owner is in control_group. No rule may then keep paths in it from "
-                "that user. Replacing or removing the rule takes the directory back: the user "
+                "that user. Replacing or removing the rule with --fix or --take-back takes the "
+                "directory back: the user "
                 "loses its files, others lose permission to write, and symlinks that lead outside "
                 "are removed.",
         .examples = "coterie rule add secrets mode /secrets owner=root file=0600 dir=0700 --fix\n"
@@ -154,11 +161,11 @@ const struct cli_command command_rule = COMMAND(
                                 OPTION("--replace", "replace a rule of this name"),
                                 OPTION("--fix",
                                        "correct wrong owners and modes instead of refusing"),
-                                OPTION_TAKE_BACK),
+                                OPTION_EXPOSE, OPTION_TAKE_BACK),
                         .syntax = SYNTAX_EMPTY),
                 COMMAND("list", NULL, list, "list the rules"),
                 COMMAND("remove", "NAME", remove_rule, "remove a rule",
                         .options = OPTIONS(
                                 OPTION("--fix",
                                        "correct wrong owners and modes instead of refusing"),
-                                OPTION_TAKE_BACK))));
+                                OPTION_EXPOSE, OPTION_TAKE_BACK))));

@@ -5,8 +5,10 @@
 #include "base/resolve.h"
 #include "core/feed.h"
 #include "history/revert/restoration.h"
+#include "history/revert/revert_source.h"
+#include "history/revert/ring_conf.h"
 #include "mounted/mounted.h"
-#include "txn/plan.h"
+#include "plan/plan.h"
 #include "txn/submit.h"
 
 #include <string.h>
@@ -18,7 +20,7 @@ struct rollback {
         struct reporter *reporter;
         bool would_undo, applied;
         const char *good;
-        struct rule_shaper *rules;
+        struct review *review;
         struct plan *plan;
         char exclude[SETTING_TEXT_MAX]; /* history_exclude */
         GPtrArray *planned;             /* the paths that are taken back */
@@ -29,7 +31,7 @@ struct rollback {
 static bool keeps(void *rollback, const char *path, bool is_directory) {
         const struct rollback *r = rollback;
 
-        return restoration_leaves_alone(r->exclude, r->rules, path, is_directory);
+        return restoration_leaves_alone(r->exclude, review_rules(r->review), path, is_directory);
 }
 
 static bool is_ignored(const struct rollback *r, const char *path) {
@@ -60,10 +62,13 @@ static int plan_restoration(struct rollback *r, const struct restoration *x) {
         (void)g_strlcpy(r->exclude, x->session->exclude, sizeof(r->exclude));
         g_ptr_array_add(r->planned, g_strdup(x->session->path));
         plan_cover(r->plan, x->session->path, ignores);
+        if (exit == 0)
+                exit = revert_source_add(r->review, x);
         for (guint i = 0; exit == 0 && i < x->paths->len; i++) {
                 const struct restored *path = &g_array_index(x->paths, struct restored, i);
                 if (!path->implied)
-                        exit = plan_want(r->plan, path->path, &path->node);
+                        exit = cli_tell(r->view->cli,
+                                        plan_take(r->plan, path->path, nullptr, &path->node));
         }
         return exit;
 }
@@ -101,8 +106,10 @@ static int compare_path(struct rollback *r, const char *path,
                         int (*use)(struct rollback *r, const struct restoration *x)) {
         SESSION(s, r->view->cli);
         CLEANUP(restoration_done)
-        struct restoration x = {
-                .session = &s, .rules = r->rules, .when = r->good, .no_renames = true};
+        struct restoration x = {.session = &s,
+                                .rules = review_rules(r->review),
+                                .when = r->good,
+                                .no_renames = true};
         g_autofree char *whole = g_strconcat(r->view->mountpoint, path, NULL);
         g_autoptr(GTree) changes = NULL;
         int exit = session_open_as(&s, whole, true);
@@ -110,6 +117,7 @@ static int compare_path(struct rollback *r, const char *path,
         if (exit != 0 || (exit = session_compare(&s, r->good, "", &changes)) != 0)
                 return exit;
         skip_ignored(r, changes);
+        (void)ring_conf_leave_out(&s, changes); /* the rest goes back all the same */
         x.changes = changes;
         restoration_skip_locks(&x);
         return restoration_make(&x) ?: use(r, &x);
@@ -150,34 +158,43 @@ static int plan_paths(struct rollback *r, const json_t *paths, uint64_t left_alo
         return exit;
 }
 
+static void rollback_done(struct rollback *r) {
+        plan_free(r->plan);
+        review_free(r->review);
+        g_clear_pointer(&r->planned, g_ptr_array_unref);
+}
+
+static int begin_plan(struct rollback *r) {
+        const struct view *v = r->view;
+        const struct review_options options = {.command = PLAN_ROLLBACK};
+        const int exit = cli_tell(v->cli, review_open(v->cli, v->root, options, &r->review));
+
+        if (exit != 0)
+                return exit;
+        r->plan = plan_new(r->review, (struct plan_options){.keeps = keeps, .ctx = r});
+        r->planned = g_ptr_array_new_with_free_func(g_free);
+        return 0;
+}
+
 char *rollback_foresee(const struct view *view, const json_t *paths, struct position good,
                        char *(*use)(void *ctx, GArray *entries), void *ctx) {
         g_autofree char *error = NULL;
         struct view quiet = *view;
         struct cli cli = *view->cli;
         char position[POSITION_TEXT];
-        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
-        g_autoptr(GPtrArray) planned = g_ptr_array_new_with_free_func(g_free);
-        struct rollback r = {.view = &quiet,
-                             .good = position,
-                             .rules = rules,
-                             .planned = planned,
-                             .paths = paths};
+        CLEANUP(rollback_done)
+        struct rollback r = {.view = &quiet, .good = position, .paths = paths};
 
         position_text(good, position);
         cli.error = &error;
         quiet.cli = &cli;
-        CLEANUP(plan_freep)
-        struct plan *plan =
-                plan_new(&cli, view->root, (struct plan_options){.keeps = keeps, .ctx = &r});
-        int exit = submit_load_rules(&cli, rules);
-        r.plan = plan;
+        int exit = begin_plan(&r);
         for (size_t i = 0; exit == 0 && i < json_array_size(paths); i++)
                 exit = compare_path(&r, json_string_value(json_array_get(paths, i)),
                                     plan_restoration);
         if (exit != 0)
                 return g_strdup(error ?: "the history cannot be read");
-        g_autoptr(GArray) entries = plan_entries(plan);
+        g_autoptr(GArray) entries = plan_entries(r.plan);
         return use(ctx, entries);
 }
 
@@ -226,7 +243,7 @@ static void name_files(const struct rollback *r, GArray *entries) {
 
 static int submit_plan(struct rollback *r) {
         g_autoptr(GArray) entries = plan_entries(r->plan);
-        int exit = plan_submit(r->plan);
+        int exit = cli_tell(r->view->cli, plan_submit(r->plan));
 
         r->applied = exit == 0;
         if (r->applied)
@@ -261,17 +278,9 @@ static int submit(struct rollback *r, const struct failure *failure) {
 static int revert(struct rollback *r) {
         const struct view *v = r->view;
         const struct failure *failure = &r->reporter->report->failure;
-        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
-        CLEANUP(plan_freep)
-        struct plan *plan =
-                plan_new(v->cli, v->root, (struct plan_options){.keeps = keeps, .ctx = r});
-        g_autoptr(GPtrArray) planned = g_ptr_array_new_with_free_func(g_free);
         json_auto_t *paths = path_set_list(&failure->paths);
-        int exit = submit_load_rules(v->cli, rules);
+        int exit = begin_plan(r);
 
-        r->rules = rules;
-        r->plan = plan;
-        r->planned = planned;
         r->paths = paths;
         r->direct = failure->paths.direct;
         exit = exit ?: plan_paths(r, paths, failure->not_to_revert);
@@ -280,9 +289,10 @@ static int revert(struct rollback *r) {
         const struct paths_digests now = paths_read(v->root, &failure->paths, NULL);
         if (strcmp(now.change, failure->change) != 0)
                 return cli_fail(v->cli, CTL_CONDITION, "the paths have changed again");
-        if (plan_count(plan) == 0)
+        if (plan_count(r->plan) == 0)
                 return cli_fail(v->cli, CTL_FAILED, "the paths are as in the last good state");
-        return refuse_to_undo(r) ?: submit(r, failure);
+        exit = refuse_to_undo(r) ?: cli_tell(v->cli, plan_check(r->plan));
+        return exit ?: submit(r, failure);
 }
 
 enum attempt rollback(struct reporter *reporter, struct position good, char **ret_problem) {
@@ -290,6 +300,7 @@ enum attempt rollback(struct reporter *reporter, struct position good, char **re
         struct view quiet = *reporter->view;
         struct cli cli = *quiet.cli;
         char position[POSITION_TEXT];
+        CLEANUP(rollback_done)
         struct rollback r = {.view = &quiet, .reporter = reporter, .good = position};
 
         position_text(good, position);

@@ -6,16 +6,14 @@
  * into the tree (rollout/target_memory.h), so it can correct that or take it back. */
 #include "base/io.h"
 #include "base/resolve.h"
-#include "check.h"
 #include "links.h"
 #include "mounted/links.h"
+#include "plan/plan.h"
 #include "publish_guards.h"
 #include "rollout/paths.h"
 #include "rollout/target_disk.h"
 #include "rollout/target_memory.h"
 #include "service.h"
-#include "txn/plan.h"
-#include "txn/read_only.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
 
@@ -30,14 +28,16 @@ struct publication {
         char *mountpoint;
         int root;
         GTree *wanted;       /* what the tree would install */
-        GHashTable *sources; /* the paths of the tree that are published -> their target_change */
+        GHashTable *sources; /* set of the paths of the tree that are published */
         GTree *ahead;        /* see target_published_ahead */
         GTree *sent;         /* what the tree gets, by local paths */
+        struct review *review;
         struct plan *plan;
 };
 
 static void publication_done(struct publication *p) {
         plan_free(p->plan);
+        review_free(p->review);
         g_clear_pointer(&p->wanted, g_tree_unref);
         g_clear_pointer(&p->sources, g_hash_table_unref);
         g_clear_pointer(&p->ahead, g_tree_unref);
@@ -148,48 +148,6 @@ static char *fit_to_source(const struct publication *p, const char *path, const 
         return disk_refusal(path, text);
 }
 
-/* --- who may read a published file */
-
-/* Of the group's and the others' read permission, what a directory lets through. */
-static uint32_t passable(uint32_t mode, gid_t gid, const struct txn_node *file) {
-        if (mode & S_IXOTH)
-                return S_IRGRP | S_IROTH;
-        return mode & S_IXGRP && gid == file->gid ? S_IRGRP : 0;
-}
-
-/* The directories above `top` do not count, nor those that also hold the mount point. In the tree,
- * one that is yet to be published is like the local one. */
-static uint32_t readers(const struct publication *p, const char *path, const char *top,
-                        const struct txn_node *file) {
-        g_autofree char *at = g_path_get_dirname(path);
-        uint32_t bits = file->mode & (file->gid == getegid() ? S_IROTH : S_IRGRP | S_IROTH);
-
-        for (; at[0] && resolve_below(top, at) && !path_is_below(p->mountpoint, at);
-             *strrchr(at, '/') = '\0') {
-                const char *source = resolve_below(p->mountpoint, at);
-                const struct target_change *c =
-                        source ? g_hash_table_lookup(p->sources, source) : NULL;
-                const struct statx st = disk_stat(c ? c->path : at);
-                bits &= passable(st.stx_mode, st.stx_gid, file);
-        }
-        return bits;
-}
-
-/* For a file that the tree has already, the directories above the target have never counted. */
-static char *refuse_exposure(const struct publication *p, const char *path, const char *source,
-                             const struct txn_node *node, bool is_new) {
-        const char *below = "";
-        const char *top =
-                is_new ? "" : tree_path_target(p->selection->definition, path, &below)->local;
-        g_autofree char *shared = g_strconcat(p->mountpoint, source, NULL);
-
-        if (!S_ISREG(node->mode) || !(readers(p, shared, "", node) & ~readers(p, path, top, node)))
-                return NULL;
-        return disk_refusal(path, "only a local directory keeps users from reading it, and the "
-                                  "tree would not; run `chmod go=` on it, or on its directory in "
-                                  "the tree");
-}
-
 /* --- what the tree gets */
 
 static uint32_t published_mode(const struct target_change *c, const struct txn_node *local) {
@@ -244,6 +202,17 @@ static char *refuse_file(const struct publication *p, const struct target_change
         return NULL;
 }
 
+/* A file that the tree has already came from there, so nothing above the target has protected it.
+ */
+static const char *origin_of(const struct publication *p, const char *path, bool is_new) {
+        g_autofree char *directory = g_path_get_dirname(path);
+        const char *top = "", *below = "";
+
+        if (!is_new)
+                top = tree_path_target(p->selection->definition, path, &below)->local;
+        return review_add_local_origin(p->review, directory, top);
+}
+
 static int publish_file(struct publication *p, const struct target_change *c) {
         g_autofree char *source = NULL;
         DISK_STATE(local);
@@ -252,7 +221,7 @@ static int publish_file(struct publication *p, const struct target_change *c) {
 
         if (problem || !source)
                 return refuse(p, problem);
-        if (!g_hash_table_insert(p->sources, g_strdup(source), (void *)(uintptr_t)c))
+        if (!g_hash_table_add(p->sources, g_strdup(source)))
                 return refuse(p, disk_refusal(c->path, "another changed file is a copy of the same "
                                                        "file; name the one to publish"));
         problem = disk_problem(c->path, disk_read(c->path, &local)
@@ -261,10 +230,12 @@ static int publish_file(struct publication *p, const struct target_change *c) {
         if (problem || (problem = refuse_file(p, c, &local.node, &shared.node)))
                 return refuse(p, problem);
         const struct txn_node node = published_node(c, &local.node, &shared.node);
-        if ((problem = refuse_exposure(p, c->path, source, &node, !shared.node.mode)))
-                return refuse(p, problem);
         target_files_add(p->sent, c->path, &node, NULL);
-        return plan_want_instead(p->plan, source, &shared.node, &node);
+        const struct wanted_path wanted = {.path = source,
+                                           .node = node,
+                                           .now = &shared.node,
+                                           .origin_key = origin_of(p, c->path, !shared.node.mode)};
+        return cli_tell(p->selection->cli, plan_want(p->plan, wanted));
 }
 
 /* --- the transaction */
@@ -288,18 +259,19 @@ static int keep_other_files(const struct publication *p) {
         for (size_t i = 0; i < json_array_size(paths); i++)
                 plan_cover(p->plan, json_string_value(json_array_get(paths, i)), is_ignored);
         FOR_FILES (f, p->wanted)
-                exit = exit ?: plan_keep(p->plan, f->source);
+                exit = exit ?: cli_tell(p->selection->cli, plan_keep(p->plan, f->source));
         return exit;
 }
 
 static int open_tree(struct publication *p, const struct cli *cli) {
         cleanup_free char *top = NULL;
-        char link[32];
+        const struct review_options options = {.command = PLAN_PUBLISH};
         int exit = tree_path_open(cli, NULL, (struct tree_path_options){0}, &p->root, &top);
 
-        if (exit == 0)
-                p->mountpoint = g_file_read_link(fd_path(p->root, link), NULL) ?: g_strdup("");
-        return exit;
+        if (exit != 0)
+                return exit;
+        p->mountpoint = tree_mount_path(p->root);
+        return cli_tell(cli, review_open(cli, p->root, options, &p->review));
 }
 
 static int publish_nothing(const struct publication *p) {
@@ -341,10 +313,7 @@ static int publish(struct publication *p) {
                 exit = exit ?: publish_file(p, c);
         if (exit != 0 || (exit = keep_other_files(p)) != 0)
                 return exit;
-        g_autoptr(GArray) entries = plan_entries(p->plan);
-        const struct txn_entry *all = (const void *)entries->data;
-        exit = read_only_refuse_entries(s->cli, p->root, NULL, all, entries->len);
-        if (exit != 0 || (exit = check_services(s->cli, all, entries->len)) != 0)
+        if ((exit = cli_tell(s->cli, plan_check(p->plan))) != 0)
                 return exit;
         FOR_FILES (f, p->sent) {
                 link_respell(f->path, &f->node);
@@ -357,7 +326,7 @@ static int publish(struct publication *p) {
                                         "it keeps its old time, so the service may not notice it"));
         }
         /* A name that has appeared in the tree just now takes nothing from this. */
-        if ((exit = plan_submit(p->plan)) != 0)
+        if ((exit = cli_tell(s->cli, plan_submit(p->plan))) != 0)
                 return exit;
         remember(p);
         plan_print(p->plan);
@@ -378,8 +347,8 @@ int service_publish(struct cli *cli) {
 
         if (exit != 0)
                 return exit;
-        p.plan = plan_new(cli, p.root,
-                          (struct plan_options){.keeps = is_unselected, .ctx = p.sources});
+        p.plan =
+                plan_new(p.review, (struct plan_options){.keeps = is_unselected, .ctx = p.sources});
         if ((exit = refuse(&p, target_take(s.definition, p.mountpoint, true, &p.wanted))) != 0)
                 return exit;
         p.ahead = target_published_ahead(s.definition->name, p.wanted);

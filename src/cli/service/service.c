@@ -1,8 +1,8 @@
 /* service.c: the table of `coterie service`. */
 #include "service.h"
 
-#include "check.h"
 #include "commands.h"
+#include "plan/review.h"
 
 const struct cli_command command_service = COMMAND(
         "service", NULL, NULL, "check changes, and reload services one node at a time",
@@ -27,6 +27,7 @@ const struct cli_command command_service = COMMAND(
                                 OPTION_YES("accept the changes to files, and `install = merge`"),
                                 OPTION("--delete",
                                        "save and remove the files that the tree lacks, except excluded ones"),
+                                OPTION_EXPOSE,
                                 OPTION("--replace-definitions",
                                        "with --all, give this node's definition to nodes that have another"),
                                 OPTION("--exclude PATTERN",
@@ -46,7 +47,7 @@ const struct cli_command command_service = COMMAND(
                         .options = OPTIONS(
                                 OPTION("--new",
                                        "also the new files that are not named, except excluded ones"),
-                                OPTION_NO_CHECK)),
+                                OPTION_EXPOSE, OPTION_NO_CHECK)),
                 COMMAND("discard", "NAME [FILE…]", service_discard,
                         "save local changes, put the installed files back, and reload"),
                 COMMAND("leave", "NAME", service_leave,

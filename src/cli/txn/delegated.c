@@ -73,14 +73,24 @@ static bool belongs_to(const struct delegated_grants *g, const char *whole, uint
         return st.st_uid == uid;
 }
 
-/* The user who decides what the directory of that link holds; 0 if the rules name none. */
+/* A directory stays its user's when only the rule is removed. */
+static uint32_t owner_of_both(const char *directory, const char *link) {
+        struct stat above, own;
+
+        if (lstat(directory, &above) < 0 || lstat(link, &own) < 0 || own.st_uid != above.st_uid)
+                return 0;
+        return own.st_uid;
+}
+
+/* The user who decides where that link leads; 0 if there is none. */
 static uint32_t user_at_link(const struct delegated_grants *g, const char *link) {
         g_autofree char *directory = g_path_get_dirname(link);
         g_autofree char *path = path_in_tree(g, directory);
 
         if (!path)
                 return 0;
-        return rule_shaper_taken_from(g->rules, path) ?: forced_owner(g->rules, path);
+        const uint32_t uid = rule_shaper_taken_from(g->rules, path) ?: forced_owner(g->rules, path);
+        return uid ?: owner_of_both(directory, link);
 }
 
 /* The link's owner tells nothing: the rule forces it also on root's links, the user can give those

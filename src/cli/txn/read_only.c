@@ -9,7 +9,6 @@
 #include <sys/statvfs.h>
 
 struct read_only {
-        const struct cli *cli;
         char *mountpoint;
         bool bypassed;
         GHashTable *writable; /* set of directories */
@@ -31,10 +30,9 @@ struct cli_problem read_only_problem(const char *path) {
         return submit_path_problem(CTL_FAILED, path, why);
 }
 
-struct read_only *read_only_new(const struct cli *cli, int root, const char *given) {
+struct read_only *read_only_new(int root, const char *given) {
         struct read_only *r = NEW(struct read_only);
 
-        r->cli = cli;
         r->mountpoint = tree_mount_path(root);
         r->writable = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         if (given) {
@@ -60,26 +58,16 @@ static bool is_mount_point(const char *path) {
 }
 
 /* Each statfs is a request to the daemon, so a directory answers for its entries. */
-int read_only_refuse(struct read_only *r, const char *path) {
+struct cli_problem read_only_try(struct read_only *r, const char *path) {
         g_autofree char *whole = g_strconcat(r->mountpoint, path, NULL);
         g_autofree char *directory = g_path_get_dirname(whole);
 
         if (r->bypassed ||
             (g_hash_table_contains(r->writable, directory) && !is_mount_point(whole)))
-                return 0;
+                return CLI_NO_PROBLEM;
         if (read_only_at(whole))
-                return cli_tell(r->cli, read_only_problem(whole));
+                return read_only_problem(whole);
         if (!is_mount_point(whole))
                 g_hash_table_add(r->writable, g_steal_pointer(&directory));
-        return 0;
-}
-
-int read_only_refuse_entries(const struct cli *cli, int root, const char *given,
-                             const struct txn_entry *entries, size_t n) {
-        CLEANUP(read_only_freep) struct read_only *mounts = read_only_new(cli, root, given);
-        int exit = 0;
-
-        for (size_t i = 0; i < n && exit == 0; i++)
-                exit = read_only_refuse(mounts, entries[i].path);
-        return exit;
+        return CLI_NO_PROBLEM;
 }

@@ -3,7 +3,6 @@
 #pragma once
 
 #include "cli.h"
-#include "core/txn.h"
 
 /* Whether the path, or the nearest directory above it that exists, is on a read-only mount. A
  * symlink in its last component is not followed. */
@@ -14,11 +13,8 @@ struct cli_problem read_only_problem(const char *path);
 struct read_only;
 /* `given` is the tree's path that the user gave, or NULL. If that is read-only below `root`, it was
  * reached through a writable mount elsewhere, and nothing is refused. */
-struct read_only *read_only_new(const struct cli *cli, int root, const char *given);
+struct read_only *read_only_new(int root, const char *given);
 void read_only_free(struct read_only *r);
 DEFINE_FREEP(read_only_free, struct read_only)
-/* Returns an exit status, after printing one line, if that path of the tree is read-only. */
-int read_only_refuse(struct read_only *r, const char *path);
-/* The same for each path of a transaction. */
-int read_only_refuse_entries(const struct cli *cli, int root, const char *given,
-                             const struct txn_entry *entries, size_t n);
+/* A problem if that path of the tree is read-only. */
+struct cli_problem read_only_try(struct read_only *r, const char *path);

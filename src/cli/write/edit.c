@@ -6,9 +6,9 @@
 #include "common/command_line.h"
 #include "forewarn.h"
 #include "mounted/mounted.h"
-#include "service/check.h"
+#include "plan/plan.h"
+#include "plan/put_entry.h"
 #include "txn/delegated.h"
-#include "txn/plan.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
 
@@ -19,6 +19,7 @@
 struct edit {
         const struct cli *cli;
         const char *argument;
+        struct review *review;
         struct txn_entry entry; /* owns its content */
         char *original;         /* what the tree had */
         size_t original_len;
@@ -26,6 +27,7 @@ struct edit {
 };
 
 static void edit_done(struct edit *e) {
+        review_free(e->review);
         blob_unref(e->entry.node.content);
         free(e->original);
         g_free(e->mountpoint);
@@ -116,21 +118,17 @@ static errint_t read_copy(struct edit *e, bool *ret_changed) {
         return r ?: blob_from_bytes(text, len, &e->entry.node.content);
 }
 
-/* Asks before the editor too, so that nobody types a change that cannot be saved. */
-static int send(const struct edit *e, bool dry_run, const struct txn_entry *entry) {
-        CLEANUP(txn_builder_done) struct txn_builder b;
+static int send(const struct edit *e, bool dry_run) {
+        CLEANUP(plan_freep)
+        struct plan *plan = plan_new(e->review, (struct plan_options){.is_step = true});
 
-        txn_builder_init(&b);
-        errint_t r = txn_builder_add(&b, entry);
-        if (r < 0)
-                return fail_file(e, e->argument, r);
-        const struct cli_problem p = (dry_run ? submit_try_dry_run : submit_try_txn)(e->cli, &b);
-        g_autofree char *error = p.text;
-        if (p.exit == CTL_CONDITION)
-                return submit_fail_path(
-                        e->cli, p.exit, e->argument,
-                        "somebody else changed it while you were editing; their version stays");
-        return p.exit == 0 || !error ? p.exit : cli_fail(e->cli, p.exit, "%s", error);
+        plan_add(plan, &e->entry);
+        const struct cli_problem p = dry_run ? plan_dry_run(plan) : plan_submit(plan);
+        if (p.exit != CTL_CONDITION)
+                return cli_tell(e->cli, p);
+        return submit_fail_path(
+                e->cli, cli_drop(p), e->argument,
+                "somebody else changed it while you were editing; their version stays");
 }
 
 static bool edits_again(const struct edit *e) {
@@ -173,7 +171,7 @@ static int give_up(const struct edit *e) {
         return CTL_FAILED;
 }
 
-static int edit(struct edit *e, int root) {
+static int edit(struct edit *e) {
         bool changed = false;
         int exit = 0;
 
@@ -190,18 +188,42 @@ static int edit(struct edit *e, int root) {
                 }
                 if (r < 0 || !succeeded)
                         return keep_copy(e, CTL_FAILED);
-                exit = check_services(e->cli, &e->entry, 1);
+                exit = cli_tell(e->cli, review_check(e->review, &e->entry, 1));
         } while (exit == CTL_FAILED && edits_again(e));
-        exit = exit ?: plan_put_mode(e->cli, root, &e->entry) ?: send(e, false, &e->entry);
+        if (exit == 0)
+                exit = cli_tell(e->cli, put_entry_inherit(e->review, &e->entry));
+        if (exit == 0)
+                exit = send(e, false);
         if (exit != 0)
                 return keep_copy(e, exit);
         remove_copy(e);
         return 0;
 }
 
+/* Asks before the editor, so that nobody types a change that cannot be saved. */
+static int prepare(struct edit *e, int root) {
+        const struct review_options options = {
+                .command = PLAN_PUT, .given = e->entry.path, .warn = forewarn};
+        const struct txn_entry unknown = {.path = e->entry.path, .action = TXN_CHECK};
+        struct cli_problem p = review_open(e->cli, root, options, &e->review);
+
+        if (p.exit != 0)
+                return cli_tell(e->cli, p);
+        if (review_present(e->review, e->entry.path)->mode != 0) /* the options are for a new one */
+                e->entry.set = TXN_SET_CONTENT;
+        int exit = cli_tell(e->cli, put_entry_review(e->review, &e->entry));
+        if (exit == 0)
+                exit = read_original(e, root);
+        if (exit == 0) /* it needs a quorum */
+                exit = cli_tell(e->cli, submit_entries(e->cli, nullptr, 0, false, nullptr));
+        if (exit == 0)
+                exit = cli_tell(e->cli, review_check(e->review, &unknown, 1));
+        return exit ?: send(e, true);
+}
+
 static int cli_edit(struct cli *cli) {
         CLEANUP(edit_done)
-        struct edit e = {.cli = cli, .argument = cli->args.words[0], .entry = plan_put_entry()};
+        struct edit e = {.cli = cli, .argument = cli->args.words[0], .entry = put_entry_new()};
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
         const struct tree_path_options options = {.follow = true, .writes = true};
@@ -213,12 +235,7 @@ static int cli_edit(struct cli *cli) {
                 return exit;
         e.mountpoint = tree_mount_path(root);
         e.entry.path = path;
-        exit = plan_protect(cli, root, &e.entry) ?: read_original(&e, root);
-        exit = exit ?: send(&e, false, &(struct txn_entry){.path = "/", .action = TXN_CHECK});
-        exit = exit ?: send(&e, true, &e.entry);
-        if (exit == 0)
-                forewarn(cli, root, &(struct txn_entry){.path = path, .action = TXN_CHECK}, 1);
-        return exit ?: make_copy(&e) ?: edit(&e, root);
+        return prepare(&e, root) ?: make_copy(&e) ?: edit(&e);
 }
 
 const struct cli_command command_edit = COMMAND(
@@ -229,5 +246,5 @@ const struct cli_command command_edit = COMMAND(
                 "is 5.",
         .examples = "coterie edit /etc/cluster.d/nginx/nginx.conf",
         .options = OPTIONS(OPTION_MODE("permissions of a new file, in octal"),
-                           OPTION("--owner USER[:GROUP]", "the owner of a new file"),
+                           OPTION("--owner USER[:GROUP]", "the owner of a new file"), OPTION_EXPOSE,
                            OPTION_NO_CHECK));

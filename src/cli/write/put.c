@@ -3,9 +3,9 @@
 #include "commands.h"
 #include "forewarn.h"
 #include "mounted/mounted.h"
-#include "service/check.h"
+#include "plan/plan.h"
+#include "plan/put_entry.h"
 #include "txn/delegated.h"
-#include "txn/plan.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
 
@@ -53,13 +53,11 @@ static int read_input(const struct cli *cli, struct blob **ret) {
 }
 
 /* Whether the file already has all that the entry would give it, as far as the rules allow. */
-static int compare(const struct cli *cli, int root, const struct txn_entry *e, bool *ret_same) {
-        CLEANUP(rule_shaper_freep) struct rule_shaper *rules = rule_shaper_new();
-        CLEANUP(mounted_state_done) struct mounted_state now = {0};
-        int exit = submit_catch_up(cli) ?: submit_load_rules(cli, rules);
+static bool is_unchanged(const struct review *review, const struct txn_entry *e) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {};
 
-        if (exit != 0 || mounted_read(root, e->path, &now) < 0 || !S_ISREG(now.node.mode))
-                return exit;
+        if (mounted_read(review_top(review), e->path, &now) < 0 || !S_ISREG(now.node.mode))
+                return false;
         struct txn_node wanted = now.node;
         wanted.content = e->node.content;
         if (e->set & TXN_SET_MODE)
@@ -68,36 +66,46 @@ static int compare(const struct cli *cli, int root, const struct txn_entry *e, b
                 wanted.uid = e->node.uid;
         if (e->set & TXN_SET_GID)
                 wanted.gid = e->node.gid;
-        *ret_same = rule_shape(rules, e->path, &wanted) == 0 &&
-                    hash128_equal(txn_node_state(&wanted), txn_node_state(&now.node));
-        return 0;
+        return rule_shape(review_rules(review), e->path, &wanted) == 0 &&
+               hash128_equal(txn_node_state(&wanted), txn_node_state(&now.node));
 }
 
 /* A caller who is told that nothing has changed must not find a new mtime. Without --json, the file
  * is always written, and so its watchers always wake up. */
-static int submit(const struct cli *cli, int root, const struct txn_entry *e,
-                  struct txn_builder *b) {
-        bool same = false;
-        int exit = cli->json ? compare(cli, root, e, &same) : 0;
+static struct cli_problem submit(const struct cli *cli, int root, struct txn_entry *e,
+                                 bool *ret_changed) {
+        const struct review_options options = {
+                .command = PLAN_PUT, .given = e->path, .warn = forewarn};
+        CLEANUP(review_freep) struct review *review = nullptr;
+        struct cli_problem p = CLI_NO_PROBLEM;
 
-        if (exit == 0 && !same)
-                forewarn(cli, root, e, 1);
-        if (exit == 0 && same)
-                exit = submit_dry_run(cli, b); /* the condition may still fail */
-        else if (exit == 0)
-                exit = check_services(cli, e, 1) ?: submit_txn(cli, b);
-        return exit ?: cli_changed(cli, !same);
+        if (cli->json)
+                p = submit_try_catch_up(cli);
+        if (p.exit == 0)
+                p = review_open(cli, root, options, &review);
+        if (p.exit == 0)
+                p = put_entry_review(review, e);
+        if (p.exit == 0)
+                p = put_entry_inherit(review, e);
+        if (p.exit != 0)
+                return p;
+        *ret_changed = !cli->json || !is_unchanged(review, e);
+        if (!*ret_changed) /* the condition may still fail */
+                return submit_entries(cli, e, 1, true, nullptr);
+        CLEANUP(plan_freep)
+        struct plan *plan = plan_new(review, (struct plan_options){.is_step = true});
+        plan_add(plan, e);
+        return plan_submit(plan);
 }
 
 static int cli_put(struct cli *cli) {
-        struct txn_entry e = plan_put_entry();
-        CLEANUP(txn_builder_done) struct txn_builder b;
+        struct txn_entry e = put_entry_new();
         CLEANUP(blob_unrefp) struct blob *content = NULL;
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
         const char *argument = cli->args.words[0];
+        bool changed = false;
 
-        txn_builder_init(&b);
         int exit = take_options(cli, &e);
         const bool follow = e.condition != TXN_IF_ABSENT; /* like O_EXCL */
         const struct tree_path_options options = {.follow = follow, .writes = true};
@@ -112,14 +120,13 @@ static int cli_put(struct cli *cli) {
                 return submit_fail_path(cli, CTL_FAILED, argument, strerror(EISDIR));
         e.path = path;
         exit = delegated_check_path(cli, root, path, DELEGATED_FILE);
-        exit = exit ?: read_input(cli, &content) ?: plan_protect(cli, root, &e);
-        exit = exit ?: plan_put_mode(cli, root, &e);
+        if (exit == 0)
+                exit = read_input(cli, &content);
         if (exit != 0)
                 return exit;
         e.node.content = content;
-        errint_t r = txn_builder_add(&b, &e);
-        return r < 0 ? submit_fail_path(cli, CTL_FAILED, argument, strerror(-r))
-                     : submit(cli, root, &e, &b);
+        exit = cli_tell(cli, submit(cli, root, &e, &changed));
+        return exit ?: cli_changed(cli, changed);
 }
 
 const struct cli_command command_put = COMMAND(
@@ -134,5 +141,5 @@ const struct cli_command command_put = COMMAND(
                 OPTION("--if-absent", "only if PATH does not exist"),
                 OPTION_MODE("permissions, in octal"),
                 OPTION("--owner USER[:GROUP]", "names or numbers; :GROUP alone keeps the user"),
-                OPTION_NO_CHECK,
+                OPTION_EXPOSE, OPTION_NO_CHECK,
                 OPTION("--json", "write only if the file differs, and print whether it did")));

@@ -97,11 +97,19 @@ uint32_t rule_shaper_taken_from(const struct rule_shaper *s, const char *path) {
         return hand_over_taken_from(s->set, path);
 }
 
-bool rule_shaper_has_locks(const struct rule_shaper *s) {
+static bool has_kind(const struct rule_shaper *s, enum rule_kind kind) {
         for (unsigned i = 0; s->set && i < s->set->n_lines; i++)
-                if (s->set->lines[i].kind == RULE_LOCK)
+                if (s->set->lines[i].kind == kind)
                         return true;
         return false;
+}
+
+bool rule_shaper_has_modes(const struct rule_shaper *s) {
+        return has_kind(s, RULE_MODE);
+}
+
+bool rule_shaper_has_locks(const struct rule_shaper *s) {
+        return has_kind(s, RULE_LOCK);
 }
 
 bool rule_shaper_is_lock(const struct rule_shaper *s, const char *path) {

@@ -231,6 +231,9 @@ def a_planted_directory_does_not_reveal_what_the_real_one_hides(t):
             says(w.run(), 'belongs to another user')
             eq(os.listdir(w.target / 'keys'), [])
             w.argv[-1] = '--overwrite'
+        else:
+            says(w.run(), 'could no longer enter')
+            w.argv.append('--restrict')
         need_program('strace')
         w.run('strace', '-qq', '-o', '/dev/null', '-e', 'inject=pwrite64:signal=KILL')
         eq((facts(w.target / 'keys')[:2], len(os.listdir(w.target / 'keys'))),

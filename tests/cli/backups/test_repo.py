@@ -44,7 +44,7 @@ def everything_comes_back_without_a_daemon(t):
 
     image = t.image(size=64 << 20)  # ext4 has no room for the large attribute
     done = r.run('restore', 'latest', '--to', image.directory, status=1)
-    says(done, '/sparse: cannot set the extended attributes', '1 path could not')
+    says(done, '"/sparse": cannot set "trusted.large"', '1 path could not')
     target = t.daemon('target').mnt / 'files'
     r.run('restore', made['id'][:8], '--to', target)
     eq(compare(os.fsencode(d.mnt), os.fsencode(target))[1], [])

@@ -209,7 +209,7 @@ def the_check_sees_what_the_tree_will_be(t):
         fill(rng, t.dir / str(seed), 2)
         (t.dir / str(seed) / 'seed').write_text(str(seed))
         s.run('apply', t.dir / str(seed), *rng.choice(([], ['--to', s.d.mnt / 'z'])),
-              *rng.choice(([], ['--delete'])), '--yes', '--expose')
+              *rng.choice(([], ['--delete'])), '--yes', '--expose', '--restrict')
         eq((t.dir / 'seen').read_text(), subprocess.check_output(listing, shell=True, text=True),
            'seed %d' % seed)
 

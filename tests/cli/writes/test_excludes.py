@@ -1,4 +1,4 @@
-"""`coterie apply --exclude`, beside rsync, and the guide's recipe for git that uses it."""
+"""`coterie apply --exclude` and `--chmod`, beside rsync, and the guide's recipe for git that uses it."""
 import os
 import random
 import re
@@ -49,6 +49,27 @@ def the_result_is_that_of_rsync(t):
         eq(snapshot(ours), snapshot(theirs), patterns)
         effective += snapshot(ours) != snapshot(source)
     at_least(effective, 80, 'cases in which a pattern matched')
+
+
+@test(programs=['rsync'])
+def chmod_gives_new_paths_the_modes_that_rsync_does(t):
+    d, rng, source = t.daemon(), random.Random(1), t.dir / 'source'
+    run('sh', '-ec', 'mkdir -p source/d; cd source; touch a b c; chmod 600 a; chmod 751 b; '
+        'chmod 4664 c; chmod 1750 d; ln -s a link', cwd=t.dir)
+
+    def clause():
+        symbolic = (''.join(rng.sample('ugoa', rng.choice((1, 1, 2)))) + rng.choice('+-=')
+                    + ''.join(rng.sample('rw' + rng.choice('xX'), rng.randrange(3))))
+        return rng.choice(('', '', 'D', 'F')) + rng.choice(
+            (symbolic, symbolic, f'{rng.randrange(0o10000):o}', 'g+s', 'u-s', 'o+t', 'a-t'))
+    for n in range(60):
+        option = '--chmod=' + ','.join(clause() for _ in range(1 + n % 3))
+        run('rsync', '-a', option, f'{source}/', t.dir / f'theirs{n}')
+        d.coterie('apply', source, '--to', d.mnt / str(n), option)
+        eq(snapshot(d.mnt / str(n)), snapshot(t.dir / f'theirs{n}'), option)
+    for text in 'D', '755,', '888', '17777', 'u', 'u+z', 'DF755', 'go-w, a+r', '\ufeff755':
+        done = d.coterie('apply', source, f'--chmod={text}', check=False)
+        eq((done.returncode, 'such as D755,F644' in done.stderr), (2, True), done.stderr)
 
 
 @test

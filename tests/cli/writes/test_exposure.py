@@ -49,7 +49,7 @@ def expect(d, harm, *words, data=b'', dry_run=False):
     eq((status, harm in said), (1, True), said)
     eq(snapshot(d.mnt, times=True), before)
     printed = shlex.split(said.split('to go on anyway: coterie ')[1])
-    eq(printed[-1], '--expose')
+    assert '--expose' in printed[-2:], printed
     subprocess.run([BIN / 'coterie', *printed], input=data, capture_output=True, check=True)
     assert snapshot(d.mnt, times=True) != before, words
 
@@ -78,7 +78,8 @@ CASES = (
     ('chmod 640 f; chgrp 7 f', 'chmod 640 f; chgrp 8 f', 'members of group lp could read'),
     ('chmod 640 f; setfacl -m u:4711:r f', 'chmod 640 f', 'user 4711 could read'),
     (':', 'setfacl -m u:4711:- f', 'its ACL would change'),
-    ('chmod 640 f', 'setfacl -m g::-,u:7:r,o::- f', 'members of group root could read'),
+    ('chmod 640 f; chgrp 8 f', 'chgrp 8 f; setfacl -m g::-,u:7:r,o::- f', 'of group mail could read'),
+    ('chmod 660 f', 'chmod 600 f', None),
     ('chown 4711 f', ':', 'user 4711 would own'),
     ('chmod 4755 f', ':', 'could take on another id'),
 )
@@ -90,23 +91,18 @@ def prepare(top, source, tree):
 
 
 @test(programs=['setfacl'])
-def apply_load_and_restore_decide_alike(t):
+def an_exact_copy_and_a_restore_decide_alike(t):
     d = t.daemon()
     repo = Repository(t.dir / 'repo', d)
     resets = [prepare(d.mnt / str(n), source, tree) for n, (source, tree, _) in enumerate(CASES)]
     repo.backup()
     run('cp', '-a', d.mnt, t.dir / 'copy')
     for n, (reset, (_, _, harm)) in enumerate(zip(resets, CASES, strict=True)):
-        app, tar = f'{n}/app', t.dir / 'in.tar'
-        run('tar', '--acls', '-C', t.dir / 'copy', '-cf', tar, app)
+        app = f'{n}/app'
+        exact = 'apply', t.dir / 'copy' / app, '--to', d.mnt / app, '--delete', '--times'
         reset()
-        expect(d, harm, 'apply', t.dir / 'copy' / app, '--to', d.mnt / app, dry_run=True)
-        expect(d, None, 'apply', t.dir / 'copy' / app, '--to', d.mnt / app)
-        reset()
-        expect(d, harm, 'load', tar, '--merge')
-        expect(d, None, 'load', tar, '--merge')
-        reset()
-        expect(d, harm, 'load', '--merge', data=tar.read_bytes())
+        expect(d, harm, *exact, dry_run=True)
+        expect(d, None, *exact)
         reset()
         if 'ln -s' not in CASES[n][0]:
             expect(d, harm, 'repo', 'restore', repo.path, 'latest', '/' + app, '--to', d.mnt,
@@ -118,17 +114,16 @@ def abilities(top):
     names = [top, top / 'd', top / 'f', top / 'd/f']
 
     def try_all():
-        return [f'{path.name} {i} {want}' for i, path in enumerate(names)
+        return [f'{i} {want}' for i, path in enumerate(names)
                 for want in ((4, 3, 1) if i < 2 else (4, 2)) if os.access(path, want)]
-    people = [(4711, ()), (4712, ()), (4713, ()), (4713, (0,)), (4713, (7,)), (4713, (0, 7))]
+    people = [(4711, ()), (4712, ()), (4713, ()), (4713, (8,)), (4713, (7,)), (4713, (8, 7))]
     return {(person, ability) for person in people
-            for ability in as_user(person[0], try_all, groups=person[1])
-            if 0 not in person[1] or ability[-1] in '41'}  # root's group may get to write
+            for ability in as_user(person[0], try_all, groups=person[1])}
 
 
-@test(programs=['setfacl'])
-def apply_refuses_exactly_if_the_kernel_lets_somebody_do_more(t):
-    d, rng, refusals = t.daemon(), random.Random(1), 0
+def random_pairs(t, d, count):
+    """Yields a source and a directory of the tree, whose rights differ a little."""
+    rng = random.Random(1)
 
     def change():
         name = rng.choice(('.', 'd', 'f', 'd/f'))
@@ -136,15 +131,42 @@ def apply_refuses_exactly_if_the_kernel_lets_somebody_do_more(t):
         return rng.choice((f'chmod o={bits} {name}', f'chmod g={bits} {name}', f'chgrp 7 {name}',
                            f'setfacl -m u:4711:{bits} {name}', f'setfacl -m g:7:{bits} {name}',
                            f'chmod go= {name}')).replace('=- ', '= ')
-    for n in range(60):
-        common = '; '.join((START, *(change() for _ in range(3))))
+    for n in range(count):
+        common = '; '.join((START, 'chgrp -R 8 .', *(change() for _ in range(3))))
         source, target = t.dir / str(n), d.mnt / str(n)
         sh(source, f'{common}; {change()}')
         sh(target, f'{common}; {change()}')
+        yield source, target
+
+
+@test(programs=['setfacl'])
+def an_exact_copy_is_refused_exactly_if_the_kernel_lets_somebody_do_more(t):
+    d, refusals = t.daemon(), 0
+    for source, target in random_pairs(t, d, 60):
         before = abilities(target)
-        status, said = attempt(d, 'apply', source, '--to', target)
-        d.coterie('apply', source, '--to', target, '--expose')
-        eq(status, int(bool(abilities(target) - before)), (n, said))
+        exact = 'apply', source, '--to', target, '--delete', '--times'
+        status, said = attempt(d, *exact)
+        d.coterie(*exact, '--expose')
+        eq(status, int(bool(abilities(target) - before)), (source, said))
+        refusals += status
+    at_least(min(refusals, 60 - refusals), 10, 'cases of each kind')
+
+
+@test(programs=['setfacl'])
+def a_deployment_changes_nothing_about_who_may_use_a_path(t):
+    d, refusals, tar = t.daemon(), 0, t.dir / 'in.tar'
+    t.dir.chmod(0o755)
+    for n, (source, target) in enumerate(random_pairs(t, d, 60)):
+        sh(source, 'echo new | tee f >d/f')
+        run('tar', '--acls', '-C', t.dir, '-cf', tar, source.name)
+        words = [('apply', source, '--to', target), ('load', tar, '--merge')][n % 2]
+        before, allowed = abilities(target), abilities(source)
+        loses = any(ability[-1] in '41' for _, ability in before - allowed)
+        status, said = attempt(d, *words)
+        eq((status, '--restrict' in said), (int(loses), loses), (source, said))
+        if loses:
+            d.coterie(*words, '--keep-rights')
+        eq((abilities(target), (target / 'd/f').read_text()), (before, 'new\n'), source)
         refusals += status
     at_least(min(refusals, 60 - refusals), 10, 'cases of each kind')
 
@@ -155,12 +177,25 @@ def owner_names_the_new_owner_but_no_wider_mode(t):
     sh(source, 'echo text >f; chmod 640 f; chown -R 4711:4711 .')
     sh(d.mnt / 'app', 'echo old >f; chmod 640 f')
     apply = 'apply', source, '--to', d.mnt / 'app'
-    eq(attempt(d, *apply, '--owner', ':7')[0], 1)
-    eq(attempt(d, *apply, '--yes')[0], 1)
-    expect(d, None, *apply, '--owner', '7:8')
+    for options, owner in ((), (0, 0)), (('--owner', ':7'), (0, 7)), (('--owner', '7:8'), (7, 8)):
+        expect(d, None, *apply, *options)
+        eq(snapshot(d.mnt)['app/f'][:3], (0o100640, *owner))
     expect(d, None, 'apply', source, '--to', d.mnt / 'new')
     (source / 'f').chmod(0o644)
-    expect(d, 'other users could read', *apply, '--owner', '7:8')
+    expect(d, None, *apply, '--owner', '7:8')
+    eq(snapshot(d.mnt)['app/f'][:3], (0o100640, 7, 8))
+    expect(d, 'other users could read', *apply, '--owner', '7:7')
+
+
+@test
+def a_kept_program_runs_only_with_the_id_that_its_author_has(t):
+    d, source = t.daemon(), t.dir / 'source'
+    for n, (owner, options, mode) in enumerate(((0, (), 0o4755), (4711, (), 0o755),
+                                                (0, ('--owner', '7'), 0o755))):
+        sh(source, f'echo {n} >f; chown {owner} f; chmod 755 f')
+        sh(d.mnt / str(n), 'echo old >f; chmod 4755 f')
+        expect(d, None, 'apply', source, '--to', d.mnt / str(n), *options)
+        eq(stat.S_IMODE((d.mnt / f'{n}/f').stat().st_mode), mode)
 
 
 @test
@@ -170,7 +205,7 @@ def a_terminal_is_asked(t):
     sh(d.mnt, 'echo text >f; chmod 600 f')
     for answer, status, mode in ('n', 1, 0o600), ('y', 0, 0o644):
         with Terminal() as terminal:
-            process = terminal.start(argv(d, 'apply', source))
+            process = terminal.start(argv(d, 'apply', source, '--delete', '--times'))
             terminal.read_until(rb'could read.*\n.*\n.*\[y/N\] ')
             terminal.type(answer + '\n')
             eq((process.wait(), stat.S_IMODE((d.mnt / 'f').stat().st_mode)), (status, mode))
@@ -197,7 +232,7 @@ def files_do_not_leave_a_private_origin(t):
     expect(d, 'closed was more private in the backup', *restore, dry_run=True)
     sh(keys, 'echo other >key; chmod 600 key')
     run('tar', '-C', keys, '-cf', tar, '.')
-    expect(d, None, 'load', tar, '--merge', '--into', d.mnt / 'open')
+    expect(d, None, 'load', tar, '--merge', '--into', d.mnt / 'open', '--restrict')
 
 
 @test
@@ -220,8 +255,8 @@ def an_empty_target_takes_a_backup_with_its_modes(t):
 @test
 def a_large_pipe_is_refused_before_its_first_transaction(t):
     d, source = t.daemon(), t.dir / 'source'
-    sh(source, 'seq 5000 | xargs touch; echo text >z')
-    sh(d.mnt, 'echo text >z; chmod 600 z')
+    sh(source, 'seq 5000 | xargs touch; echo text >z; chmod 600 z')
+    d.coterie('rule', 'add', 'open', 'mode', '/z', 'file=0644')
     data = subprocess.check_output(['tar', '--sort=name', '-C', source, '-cz', '.'])
     expect(d, 'other users could read', 'load', '--merge', data=data)
 
@@ -248,9 +283,9 @@ def rules_and_default_acls_count_as_they_will_act(t):
     d.coterie('rule', 'add', 'closed', 'mode', '/ruled', 'dir=0700', 'file=0600', 'quiet=yes')
     for _ in range(2):
         expect(d, None, 'load', tar, '--merge')
-    sh(d.mnt, 'setfacl -dm g:7:rx,g::- team')
+    sh(d.mnt, 'setfacl -dm g:7:rx,g::- team; rm team/f')
     expect(d, 'members of group lp could read', 'load', tar, '--merge')
-    expect(d, None, 'load', tar, '--merge')
+    expect(d, None, 'load', tar, '--merge', '--keep-rights')
 
 
 @test
@@ -344,9 +379,10 @@ def the_group_of_root_is_no_stranger(t):
     d, source = t.daemon(), t.dir / 'source'
     sh(d.mnt, 'mkdir app; echo old >app/f')
     sh(source, 'echo new >f; chmod -R g+w .')
-    expect(d, None, 'apply', source, '--to', d.mnt / 'app')
+    exact = 'apply', source, '--to', d.mnt / 'app', '--delete', '--times'
+    expect(d, None, *exact)
     sh(source, 'chgrp 4711 f')
-    expect(d, 'could write', 'apply', source, '--to', d.mnt / 'app')
+    expect(d, 'could write', *exact)
 
 
 @test

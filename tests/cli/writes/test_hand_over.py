@@ -4,12 +4,13 @@ import pwd
 import re
 import subprocess
 
+from delegated_site import AS_USER, GUIDE, USER, Site
 from harness import eq, test
-from test_delegation import AS_USER, GUIDE, USER, Site
 
 OTHER = 4300
 SHOP = f'mode /sites/shop owner={USER} group={USER}'
 TO_ROOT = 'coterie rule add shop mode /sites/shop owner=0 group=0 --replace --fix'
+REMOVE = 'coterie rule remove shop --fix'
 LISTING = 'find . -name .coterie -prune -o -printf "%p %i %C@\\n"; coterie rule list'
 
 
@@ -132,9 +133,9 @@ def check_closed(s, owner=0):
 @test
 def each_end_of_a_hand_over_leaves_no_way_in(t):
     s = Site(t)
-    for command, owner in ((guides_command(), 0), (TO_ROOT, 0), ('coterie rule remove shop', 0),
-                           (TO_ROOT.replace('=0', f'={OTHER}'), OTHER),
-                           (f'coterie rule add shop {SHOP.replace("shop", "new")} --replace', 0),
+    for command, owner in ((guides_command(), 0), (TO_ROOT, 0), (REMOVE, 0),
+                           (TO_ROOT.replace('=0', f'={OTHER}') + ' --expose', OTHER),
+                           (f'coterie rule add shop {SHOP.replace("shop", "new")} --replace --fix', 0),
                            (TO_ROOT.replace('add shop', 'add wins'), 0)):
         s.root('rm -rf sites/shop; coterie rule add shop plain /none --replace')
         plant_ways_in(s.grant())
@@ -162,10 +163,21 @@ def a_removed_link_can_be_restored_and_roots_links_work(t):
 
 
 @test
+def removing_only_the_rule_leaves_the_files_and_trusts_no_link(t):
+    s = Site(t).grant()
+    plant_ways_in(s)
+    listing = 'find sites -printf "%p %i %C@\\n"'
+    before = s.root(listing)
+    s.root('coterie rule remove shop')
+    assert f'user {USER} can replace it' in s.root('echo x | coterie put sites/shop/robots', 1)
+    eq(s.root(listing), before)
+
+
+@test
 def a_part_can_stay_the_users(t):
     s = Site(t).grant()
     s.user('cd sites/shop; mkdir -m 777 part rest; ln -s /etc part; ln -s /etc rest')
-    s.root(f'coterie rule add shop {SHOP.replace("shop", "shop/part")} --replace')
+    s.root(f'coterie rule add shop {SHOP.replace("shop", "shop/part")} --replace --fix')
     eq(s.root('stat -c %u:%a sites/shop/{.,*,*/*}').split(),
        ['0:755', f'{USER}:777', '0:755', f'{USER}:777'])
 
@@ -173,7 +185,7 @@ def a_part_can_stay_the_users(t):
 @test
 def an_interrupted_command_is_finished_by_the_next(t):
     s = Site(t)
-    for command in 'coterie rule remove shop', TO_ROOT:
+    for command in REMOVE, TO_ROOT:
         s.root('rm -rf sites/shop')
         plant_ways_in(s.grant())
         s.d.stop()
@@ -216,7 +228,7 @@ for n in itertools.count():
 @test
 def a_user_who_is_at_work_keeps_nothing(t):
     s = Site(t)
-    for command in (TO_ROOT, 'coterie rule remove shop') * 3:
+    for command in (TO_ROOT, REMOVE) * 3:
         s.grant()
         with subprocess.Popen(['/usr/bin/python3', '-c', BUSY_USER], cwd=s.shop,
                               stdout=subprocess.PIPE, **AS_USER) as user:

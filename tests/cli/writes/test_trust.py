@@ -155,7 +155,7 @@ def apply_without_a_target_leaves_the_root_alone(t: Context) -> None:
     eq(d.coterie('apply', src, '--expose').stdout, 'create  /app.conf\n')
     d.coterie('apply', src, '--owner', '5:6', '--times', '--delete')
     eq((snapshot(d.mnt)['.'], d.mnt.stat().st_mtime_ns), (before, src.stat().st_mtime_ns))
-    d.coterie('apply', src, '--to', d.mnt, '--expose')
+    d.coterie('apply', src, '--to', d.mnt, '--expose', '--restrict')
     eq(snapshot(d.mnt), snapshot(src))
 
 

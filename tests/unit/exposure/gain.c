@@ -55,7 +55,7 @@ static struct world random_world(uint64_t *seed) {
                 w.before[i] = w.after[i] = w.origin[i] = random_inode(seed, type);
                 if (pick(seed, 3) == 0)
                         w.before[i] = random_inode(seed, type);
-                if (i < DEPTH && pick(seed, 3) == 0)
+                if (pick(seed, 3 + i / DEPTH * 3) == 0)
                         w.origin[i] = random_inode(seed, type);
         }
         w.brings_content = w.after[DEPTH].type == S_IFREG && pick(seed, 2) == 0;
@@ -100,9 +100,13 @@ static bool is_harmed_by(const struct world *w, uint32_t uid, unsigned groups) {
                 if (!reaches(w->after, uid, groups) ||
                     !grants(&w->after[DEPTH], uid, groups, wants[i]))
                         continue;
-                if (w->exists && !could && !(w->origin_entitles && is_trusted))
+                const bool had_it = is_trusted && grants(&w->origin[DEPTH], uid, groups, wants[i]);
+                const bool is_anybody = uid > IDS && groups == 0;
+                if (w->exists && !could && !(w->origin_entitles && had_it))
                         return true;
-                if (w->brings_content && !is_trusted && (wants[i] == 4 || !could))
+                if (w->brings_content && wants[i] == 4 && !had_it)
+                        return true;
+                if (w->brings_content && !could && (!is_trusted || (is_anybody && !had_it)))
                         return true;
         }
         return false;
@@ -111,7 +115,9 @@ static bool is_harmed_by(const struct world *w, uint32_t uid, unsigned groups) {
 static bool is_harmful(const struct world *w) {
         const uint32_t owner = w->after[DEPTH].uid;
 
-        if (w->exists && !w->origin_entitles && owner != 0 && owner != w->before[DEPTH].uid)
+        const bool is_entitled = w->origin_entitles && owner == w->origin[DEPTH].uid;
+
+        if (w->exists && !is_entitled && owner != 0 && owner != w->before[DEPTH].uid)
                 return true;
         for (uint32_t uid = 1; uid <= IDS; uid++)
                 if (is_harmed_by(w, uid, w->member_of[uid]))
@@ -168,6 +174,10 @@ static size_t groups_of(void *world, uint32_t uid, uint32_t ret[GAIN_GROUPS_MAX]
         return n;
 }
 
+static bool is_group_nine(void *, uint32_t gid) {
+        return gid == 9;
+}
+
 static enum gain_kind decide(struct world *w) {
         struct acl_file before[DEPTH], after[DEPTH], origin[DEPTH];
         struct gain_case c = {.before = view_of(w->before, before),
@@ -176,6 +186,7 @@ static enum gain_kind decide(struct world *w) {
                               .brings_content = w->brings_content,
                               .origin_entitles = w->origin_entitles,
                               .groups_of = groups_of,
+                              .is_private_group = is_group_nine,
                               .ctx = w};
 
         if (!w->exists)
@@ -215,6 +226,8 @@ START_TEST(special_bits_and_harmless_modes) {
                 {{.mode = S_IFREG | 0644}, {.mode = S_IFREG | 0644, .gid = 5}, GAIN_NONE},
                 {{.mode = S_IFREG | 0600}, {.mode = S_IFLNK | 0777}, GAIN_NONE},
                 {{.mode = S_IFREG | 0600, .uid = 5}, {.mode = S_IFREG | 0600}, GAIN_NONE},
+                {{.mode = S_IFREG | 0600}, {.mode = S_IFREG | 0660, .gid = 9}, GAIN_NONE},
+                {{.mode = S_IFREG | 0600}, {.mode = S_IFREG | 0660, .gid = 8}, GAIN_READ},
                 {{.mode = S_IFREG | 0755}, {.mode = S_IFREG | 04755}, GAIN_SET_ID},
                 {{.mode = S_IFREG | 04755, .uid = 5}, {.mode = S_IFREG | 04755}, GAIN_SET_ID},
                 {{.mode = S_IFREG | 04755}, {.mode = S_IFREG | 04750}, GAIN_NONE},
@@ -226,7 +239,8 @@ START_TEST(special_bits_and_harmless_modes) {
         for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
                 const struct gain_case c = {.before.self = cases[i].before,
                                             .after.self = cases[i].after,
-                                            .groups_of = groups_of};
+                                            .groups_of = groups_of,
+                                            .is_private_group = is_group_nine};
                 ck_assert_msg(gain_find(&c).kind == cases[i].kind, "case %zu", i);
         }
 }

@@ -4,6 +4,7 @@
 
 #include "base/scratch.h"
 #include "mounted/mounted.h"
+#include "plan/spared.h"
 
 #include <sys/stat.h>
 
@@ -15,6 +16,7 @@ static void restored_clear(void *item) {
 
         g_free(x->path);
         g_free(x->xattrs);
+        g_free(x->xattrs_then);
         blob_unref(x->node.content);
 }
 
@@ -87,19 +89,6 @@ static bool is_pinned(void *restoration, const char *path) {
         return holds(restoration, path, NULL, is_kept_by_path);
 }
 
-/* A path without versions is a directory if something below it has any. */
-static bool is_in_lock(const struct restoration *r, const char *path) {
-        g_autofree char *at = g_strdup(path);
-
-        for (char *slash; (slash = strrchr(at, '/')); *slash = '\0') {
-                const struct path_change *c = g_tree_lookup(r->changes, at);
-                if ((!c || S_ISDIR(c->from.state.mode) || S_ISDIR(c->to.state.mode)) &&
-                    rule_shaper_is_lock(r->rules, at))
-                        return true;
-        }
-        return false;
-}
-
 void restoration_skip_locks(struct restoration *r) {
         g_autoptr(GPtrArray) skipped = g_ptr_array_new();
 
@@ -107,7 +96,8 @@ void restoration_skip_locks(struct restoration *r) {
                 return;
         for (GTreeNode *at = g_tree_node_first(r->changes); at; at = g_tree_node_next(at)) {
                 const struct path_change *c = g_tree_node_value(at);
-                if (!is_in_lock(r, c->path))
+                const bool is_directory = S_ISDIR(c->from.state.mode) || S_ISDIR(c->to.state.mode);
+                if (!spared_is_in_lock(r->rules, "/", c->path, is_directory))
                         continue;
                 g_ptr_array_add(skipped, c->path);
                 r->skips_locks |= !path_state_equal(&c->from.state, &c->to.state);
@@ -282,6 +272,8 @@ static void add(struct restoration *r, const char *path, const struct path_state
                              .implied = parent_of(r, path) == PARENT_GOES,
                              .node = restoration_node(then)};
 
+        x.then = x.node;
+        x.then.xattrs = x.xattrs_then = g_memdup2(x.node.xattrs, x.node.xattrs_len);
         /* Otherwise the plan would report a change that the rule then takes back. */
         if (then->mode != 0 && rule_shape(r->rules, path, &x.node) == 0) {
                 r->forced += x.node.mode != then->mode || x.node.uid != then->uid ||

@@ -16,7 +16,8 @@ struct restored {
         bool gets_content;     /* a file gets another content, which is not empty */
         uint64_t replaced_ino; /* of the file that gives way to one with another content, or 0 */
         struct txn_node node;  /* as the path rules shape it */
-        void *xattrs;          /* of `node` */
+        struct txn_node then;  /* as the history has it, without the content */
+        void *xattrs, *xattrs_then; /* of these two */
 };
 
 struct restoration {

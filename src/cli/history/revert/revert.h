@@ -1,10 +1,8 @@
 /* revert.h: a revert of the session's path, for `coterie revert` and `coterie undo`. */
 #pragma once
 
-#include "exposure/exposure.h"
 #include "history/grouping.h"
-
-#define OPTION_EXPOSE OPTION("--expose", EXPOSE_HELP)
+#include "plan/review.h"
 
 struct revert_request {
         const char *when; /* as session_when gives it */

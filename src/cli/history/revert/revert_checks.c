@@ -2,7 +2,7 @@
 #include "revert_checks.h"
 #include "hazards.h"
 #include "history/unfinished.h"
-#include "revert_exposure.h"
+#include "revert_source.h"
 
 #include "common/consent.h"
 #include "txn/read_only.h"
@@ -115,37 +115,23 @@ static void note_losses(const struct revert *r) {
                 hazards_name_in_use(&r->restoration);
 }
 
-/* Also for the list that an undo prints before its question. */
-static int check_mounts(const struct revert *r) {
+/* The mount through which the user has named the path may be another than the daemon's. */
+static int review(const struct revert *r) {
         const struct session *s = r->session;
-        const GArray *paths = r->restoration.paths;
-        int exit = 0;
 
-        if (arg_given(&r->cli->args, "--dry-run"))
-                return 0;
-        if (s->read_only)
+        if (s->read_only && !arg_given(&r->cli->args, "--dry-run"))
                 return cli_tell(r->cli, read_only_problem(r->cli->args.words[0] ?: s->mountpoint));
-        CLEANUP(read_only_freep) struct read_only *mounts = read_only_new(r->cli, s->root, s->path);
-        for (guint i = 0; i < paths->len && exit == 0; i++)
-                exit = read_only_refuse(mounts, g_array_index(paths, struct restored, i).path);
-        for (guint i = 0; i < revert_count_moves(r) && exit == 0; i++) {
-                const struct move *m = revert_move_at(r, i);
-                exit = read_only_refuse(mounts, m->to);
-                if (exit == 0 && m->from)
-                        exit = read_only_refuse(mounts, m->from);
-        }
-        return exit;
+        const int exit = revert_source_add(r->review, &r->restoration);
+        return exit ?: cli_tell(r->cli, review_check(r->review, nullptr, 0));
 }
 
 int revert_check(struct revert *r) {
-        int exit = check_mounts(r);
+        int exit = review(r);
 
         if (exit == 0)
                 exit = check_resumable(r);
         if (exit == 0)
                 exit = check_whole_saves(r);
-        if (exit == 0)
-                exit = revert_exposure_ask(&r->restoration, r->request->dry_run);
         if (exit == 0)
                 note_losses(r);
         if (exit == 0)

@@ -7,12 +7,12 @@
 #include "restoration.h"
 #include "revert.h"
 
-#include "txn/plan.h"
+#include "plan/plan.h"
 
 struct revert {
         const struct cli *cli;
         struct session *session;
-        struct rule_shaper *rules;
+        struct review *review;
         struct restoration restoration;
         struct plan *plan;
         const struct revert_request *request;
@@ -29,7 +29,7 @@ struct revert {
         char *incomplete;    /* restoration_shortfall */
 };
 
-/* Frees what the stages have made. The session, the rules and the request are the caller's. */
+/* Frees what the stages have made. The session, the review and the request are the caller's. */
 void revert_done(struct revert *r);
 /* The steps that come before the transaction (moves.h). */
 guint revert_count_moves(const struct revert *r);

@@ -1,12 +1,9 @@
-/* ring_conf.h: keeps a revert away from the tree's corosync.conf while that is the file which
- * corosync has. Corosync would not follow, so the tree would show a file that no node runs. A copy
- * that was deleted, or edited and not applied, is restored like any other file. Main thread only.
- */
+/* ring_conf.h: keeps a revert away from the corosync.conf in force (plan/spared.h), before its
+ * renames are worked out. Main thread only. */
 #pragma once
 
 #include "history/session.h"
-
-#define RING_CONF_PATH "/corosync.conf"
+#include "plan/spared.h"
 
 /* Takes that path out of a comparison with the present, if a revert would replace the content that
  * is in force. Returns whether it has done so. */

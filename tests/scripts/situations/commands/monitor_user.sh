@@ -8,6 +8,7 @@ deploy_app
 coterie stop >&2
 coteried --standalone --db /var/lib/coterie/tree.db --log-size 1M --run-dir /run/coterie \
         --control-group nogroup --log-file /run/coteried.log "$TREE"
+getfattr "$APP" # the status has a key for each kind of request so far
 for command in status members metrics locks usage get log 'rule list' 'service status' \
         'set history=off' 'history /app' 'changes /app' 'undo /app --yes' 'put /app/a' stop; do
         # shellcheck disable=SC2086
