@@ -55,27 +55,28 @@ static bool is_trusted(const struct passwd *user) {
         return user && (user->pw_uid == 0 || user->pw_uid == geteuid());
 }
 
-static void stream_closep(FILE **stream) {
-        if (*stream)
-                (void)fclose(*stream); /* it was only read */
-}
-
 static bool is_local_group(uint32_t gid) {
-        CLEANUP(stream_closep) FILE *file = fopen("/etc/group", "re");
+        FILE *file = fopen("/etc/group", "re");
+        bool found = false;
 
-        for (const struct group *group; file && (group = fgetgrent(file));)
-                if (group->gr_gid == gid)
-                        return true;
-        return false;
+        if (!file)
+                return false;
+        for (const struct group *group; !found && (group = fgetgrent(file));)
+                found = group->gr_gid == gid;
+        (void)fclose(file); /* it was only read */
+        return found;
 }
 
 static bool is_primary_group_of_stranger(uint32_t gid) {
-        CLEANUP(stream_closep) FILE *file = fopen("/etc/passwd", "re");
+        FILE *file = fopen("/etc/passwd", "re");
+        bool found = false;
 
-        for (const struct passwd *user; file && (user = fgetpwent(file));)
-                if (user->pw_gid == gid && !is_trusted(user))
-                        return true;
-        return !file;
+        if (!file)
+                return true;
+        for (const struct passwd *user; !found && (user = fgetpwent(file));)
+                found = user->pw_gid == gid && !is_trusted(user);
+        (void)fclose(file); /* it was only read */
+        return found;
 }
 
 static bool is_primary_group_of(uint32_t gid, uint32_t uid) {

@@ -63,7 +63,7 @@ static void item_free(void *item) {
         g_free((void *)(uintptr_t)m->target);
         g_free((void *)(uintptr_t)m->node.xattrs);
         blob_unref(m->node.content);
-        g_free(item);
+        free(item);
 }
 
 static void item_freep(struct extract_item **item) {
@@ -78,7 +78,7 @@ static void set_node(struct extract_item *item, struct txn_node node) {
 }
 
 static struct extract_item *item_new(const struct extract_member *m) {
-        struct extract_item *item = g_new0(struct extract_item, 1);
+        struct extract_item *item = NEW(struct extract_item);
 
         item->member = *m;
         item->member.path = g_strdup(m->path);

@@ -79,7 +79,7 @@ static struct cli_problem submit(const struct cli *cli, int root, struct txn_ent
         CLEANUP(review_freep) struct review *review = nullptr;
         struct cli_problem p = CLI_NO_PROBLEM;
 
-        if (cli->json)
+        if (cli->json || e->set & TXN_SET_MODE) /* the file or the rules must be up to date */
                 p = submit_try_catch_up(cli);
         if (p.exit == 0)
                 p = review_open(cli, root, options, &review);

@@ -198,7 +198,8 @@ def a_new_file_stays_as_private_as_it_is(t):
     write(s.target, {'keys/new': 'SECRET', 'closed/key': 'SECRET'})
     for name in ('keys', 'closed'):
         (s.target / name).chmod(0o700)
-    says(publish(s, '--new', status=1), f'{s.target}/keys was more private on this node', 'keys/new')
+    says(publish(s, '--new', status=1), 'keys/new',
+         f'{s.target}/keys was more private on this node')
     (s.target / 'keys/new').chmod(0o600)
     publish(s, '--new')
     eq([attributes(s.app / name)[2] for name in ('keys/new', 'closed')], [0o600, 0o700])

@@ -4,16 +4,13 @@ import hashlib
 import json
 import os
 import re
-import shutil
-import socket
 import sqlite3
 import struct
 import subprocess
-from contextlib import ExitStack, closing, contextmanager
-from pathlib import Path
+from contextlib import ExitStack, closing
 
-from daemon import BIN, read_varint, receive, varint, wait_until
-from delegated_site import AS_USER, GROUP, GUIDE, USER, Site, frame, read_frame, read_reply, send_request
+from daemon import BIN, varint, wait_until
+from delegated_site import AS_USER, GUIDE, USER, Site, frame, read_frame, read_reply, send_request
 from harness import eq, group_options, test
 from machine import need_program, run
 

@@ -83,7 +83,8 @@ SERVICES = {
                      'checkout 022 new; echo more >site/more; deploy; is $T/more "root:team 664"',
     'a rule for secrets': 'coterie rule add $N mode $P file=0600 dir=0700; checkout 022 new; '
                           'deploy; is $T/index.html "root:root 600"; settled deploy',
-    'opening on purpose': 'closed; checkout 022 new; deploy --expose; reads guest $T/index.html new',
+    'opening on purpose': 'closed; checkout 022 new; deploy --expose; '
+                          'reads guest $T/index.html new',
     'closing on purpose': 'public; checkout 022 new; deploy --chmod=o= --owner :www-data; '
                           'serves new; cannot_read guest $T/index.html',
 }

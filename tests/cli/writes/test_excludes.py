@@ -1,4 +1,4 @@
-"""`coterie apply --exclude` and `--chmod`, beside rsync, and the guide's recipe for git that uses it."""
+"""`coterie apply --exclude` and `--chmod`, beside rsync, and the guide's recipe for git."""
 import os
 import random
 import re

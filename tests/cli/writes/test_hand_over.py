@@ -10,6 +10,7 @@ from harness import eq, test
 OTHER = 4300
 SHOP = f'mode /sites/shop owner={USER} group={USER}'
 TO_ROOT = 'coterie rule add shop mode /sites/shop owner=0 group=0 --replace --fix'
+MOVED = SHOP.replace('shop', 'new')
 REMOVE = 'coterie rule remove shop --fix'
 LISTING = 'find . -name .coterie -prune -o -printf "%p %i %C@\\n"; coterie rule list'
 
@@ -135,7 +136,7 @@ def each_end_of_a_hand_over_leaves_no_way_in(t):
     s = Site(t)
     for command, owner in ((guides_command(), 0), (TO_ROOT, 0), (REMOVE, 0),
                            (TO_ROOT.replace('=0', f'={OTHER}') + ' --expose', OTHER),
-                           (f'coterie rule add shop {SHOP.replace("shop", "new")} --replace --fix', 0),
+                           (f'coterie rule add shop {MOVED} --replace --fix', 0),
                            (TO_ROOT.replace('add shop', 'add wins'), 0)):
         s.root('rm -rf sites/shop; coterie rule add shop plain /none --replace')
         plant_ways_in(s.grant())

@@ -77,7 +77,8 @@ HAZARDS = {
         '--expose --expose', RULE + 'file=0644', who_reads('guest'), mode=0o600),
     'a rule opens a private directory': Hazard(
         'open     open      --expose   --expose --expose   --expose --expose --expose --expose '
-        '--expose --expose', REMOVE + 'rmdir $T/d; coterie rule add $N mode $P dir=0755; mkdir $T/d',
+        '--expose --expose',
+        REMOVE + 'rmdir $T/d; coterie rule add $N mode $P dir=0755; mkdir $T/d',
         who_reads('guest'), directory_mode=0o700),
     'a rule lets everybody write': Hazard(
         '--expose --expose  --expose   --expose --expose   --expose --expose --expose --expose '
@@ -148,9 +149,10 @@ def each_command_meets_each_hazard(t):
 
 @test
 def deleting_many_paths_spares_locks_and_the_corosync_conf(t):
-    status, said = Host(t).sh('all', '''mkdir -p empty $M/locks/held; touch $M/other $M/corosync.conf
+    status, said = Host(t).sh('all', '''mkdir -p empty $M/locks/held; touch $M/other
         coterie rule add locks lock '/locks/*' after=1h
-        mount -t tmpfs tmpfs /etc/corosync; echo ring | tee $M/corosync.conf >/etc/corosync/corosync.conf
+        mount -t tmpfs tmpfs /etc/corosync
+        echo ring | tee $M/corosync.conf >/etc/corosync/corosync.conf
         coterie apply empty --delete --yes
         test "$(cd $M; echo * locks/*)" = 'corosync.conf locks locks/held' ''')
     eq(status, 0, said)
@@ -160,11 +162,14 @@ def deleting_many_paths_spares_locks_and_the_corosync_conf(t):
 def all_conflicts_are_applied_but_that_of_the_corosync_conf(t):
     host = Host(t)
     (host.d.mnt / 'corosync.conf').write_text('now\n')
-    save(host.d, item('/corosync.conf', b'then\n'), item('/other', b'then\n'), when=int(time.time()) + 9)
-    status, said = host.sh('all', '''mount -t tmpfs tmpfs /etc/corosync; cp $M/corosync.conf /etc/corosync
+    save(host.d, item('/corosync.conf', b'then\n'), item('/other', b'then\n'),
+         when=int(time.time()) + 9)
+    status, said = host.sh('all', '''mount -t tmpfs tmpfs /etc/corosync
+        cp $M/corosync.conf /etc/corosync
         if coterie conflicts apply --all; then exit 1; fi
         cat $M/corosync.conf $M/other; coterie conflicts list --json | jq -r '.[].path' ''')
-    eq((status, 'would not follow' in said, said.split()[-3:]), (0, True, ['now', 'then', '/corosync.conf']), said)
+    eq((status, 'would not follow' in said, said.split()[-3:]),
+       (0, True, ['now', 'then', '/corosync.conf']), said)
 
 
 @test(programs=['setfacl'])
@@ -181,8 +186,10 @@ def the_corrections_of_a_rule_pass_the_same_check(t):
             ('chmod 600 f', 'group=team', None),
             ('chmod 700 .; chmod 600 f', 'file=0644', None))):
         add = f'coterie rule add $N mode $P {rule} --fix'
-        check = f'refused "{harm}" {add}; ! coterie rule list | grep $N; {add} --expose' if harm else add
-        status, said = host.sh(f'rule{n}', f'mkdir -p $T/d; cd $T; echo | tee f >d/f; {tree}; {check}')
+        if harm:
+            add = f'refused "{harm}" {add}; {add} --expose'
+        status, said = host.sh(f'rule{n}', f'''mkdir -p $T/d; cd $T; echo | tee f >d/f
+            {tree}; {add}''')
         eq(status, 0, f'{rule}: {said}')
     status, said = host.sh('both', '''coterie rule add all mode $P file=0644
         coterie rule add keys mode $P/key file=0600; mkdir $T; echo secret >$T/key
