@@ -39,9 +39,11 @@ static void keep_members(struct rule_users users, GPtrArray *hand_overs) {
 
 char *rule_users_describe(const struct hand_over *h) {
         char quoted[1024];
+        const char *top = log_quote(h->top, strlen(h->top), quoted, sizeof(quoted));
 
-        return g_strdup_printf("the directory %s of user %" PRIu32,
-                               log_quote(h->top, strlen(h->top), quoted, sizeof(quoted)), h->uid);
+        if (h->uid == 0)
+                return g_strdup_printf("the directory %s", top);
+        return g_strdup_printf("the directory %s of user %" PRIu32, top, h->uid);
 }
 
 static char *describe_division(const struct hand_over *h) {
@@ -72,11 +74,13 @@ static gboolean is_same_directory(const void *one, const void *other) {
 }
 
 GPtrArray *rule_users_taken(struct rule_users users, const struct tree *t, const struct op *change,
-                            guint *ret_marked) {
+                            const char *rule, guint *ret_marked) {
         GPtrArray *all = hand_overs_marked(t, change), *ending = hand_overs_ending(t, change);
 
         if (!users.takes_from_all)
                 keep_members(users, ending);
+        if (users.takes_from_all && ending->len == 0)
+                g_ptr_array_extend_and_steal(ending, hand_overs_named(t, change, rule));
         for (guint i = all->len; i-- > 0;)
                 if (g_ptr_array_find_with_equal_func(ending, all->pdata[i], is_same_directory,
                                                      nullptr))

@@ -21,6 +21,6 @@ char *rule_users_refusal(struct rule_users users, const struct tree *t, const st
 /* The directories (struct hand_over) to take back with the change. The first *ret_marked are only
  * left over from an earlier one. */
 GPtrArray *rule_users_taken(struct rule_users users, const struct tree *t, const struct op *change,
-                            guint *ret_marked);
+                            const char *rule, guint *ret_marked);
 json_t *rule_users_faults(struct rule_users users, const struct tree *t);
 char *rule_users_describe(const struct hand_over *h); /* the directory "/a" of user 7 */

@@ -136,8 +136,18 @@ static struct cli_problem verify(const struct load *l) {
                            l->file, fault);
 }
 
+/* Somebody has given the directory its owner or group on purpose. */
+static bool is_set_up(const struct load *l) {
+        struct stat st;
+
+        return fstat(l->root, &st) == 0 && (st.st_uid != geteuid() || st.st_gid != getegid());
+}
+
 static struct cli_problem check(struct load *l) {
-        const struct review_options options = {.command = PLAN_LOAD, .shown_top = l->into};
+        const struct review_options options = {.command = PLAN_LOAD,
+                                               .keeps_top = arg_given(&l->cli->args, "--merge") &&
+                                                            is_set_up(l),
+                                               .shown_top = l->into};
         struct cli_problem p = review_open(l->cli, l->root, options, &l->review);
 
         if (p.exit != 0)

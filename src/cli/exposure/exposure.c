@@ -73,6 +73,10 @@ void exposure_add(struct exposure *x, const struct exposure_change *change) {
         g_hash_table_replace(x->changes, path, c);
 }
 
+bool exposure_has(const struct exposure *x, const char *path) {
+        return g_hash_table_contains(x->changes, path);
+}
+
 const struct txn_node *exposure_result(struct exposure *x, const char *path) {
         const struct exposure_change *c = g_hash_table_lookup(x->changes, path);
 
@@ -199,8 +203,11 @@ static bool judge(struct exposure *x, const char *path, bool origin_entitles, ch
         c.owner_is_forced = change->owner_is_forced;
         c.group_is_forced = change->group_is_forced;
         const struct gain gain = gain_find(&c);
+        if (gain.kind == GAIN_NONE && change->way_in && ret_line)
+                *ret_line = gain_text_of_way_in(change->origin.uid, x->options.shown_top, path,
+                                                change->way_in);
         if (gain.kind == GAIN_NONE || !ret_line)
-                return gain.kind != GAIN_NONE;
+                return gain.kind != GAIN_NONE || change->way_in;
         struct gain_report report = {.gain = gain,
                                      .path = path,
                                      .before = rights_of(state_now(x, change->present_path)),

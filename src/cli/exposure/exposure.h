@@ -33,9 +33,11 @@ struct exposure_change {
         struct txn_node origin;                /* mode 0: it was not there */
         bool brings_content;                   /* a file gets bytes that it does not have now */
         bool owner_is_forced, group_is_forced; /* as in struct gain_case */
+        const char *way_in;                    /* from way_in_find; may be NULL */
 };
 /* Copies what it needs. A later change of a path replaces the earlier one. */
 void exposure_add(struct exposure *x, const struct exposure_change *change);
+bool exposure_has(const struct exposure *x, const char *path); /* whether it was added */
 /* What a path has once the changes so far are made. */
 const struct txn_node *exposure_result(struct exposure *x, const char *path);
 

@@ -89,3 +89,10 @@ char *gain_text_of_loss(const struct gain_report *r, const char *top) {
 
         return g_strdup_printf("%s could no longer %s %s: %s", who, verb_of(r), path, cause);
 }
+
+char *gain_text_of_way_in(uint32_t uid, const char *top, const char *path, const char *way_in) {
+        g_autofree char *who = who_text(&(struct gain){.uid = uid});
+        cleanup_free char *shown = shown_below(top, path);
+
+        return g_strdup_printf("a rule takes %s from %s, but %s", shown, who, way_in);
+}

@@ -16,3 +16,5 @@ char *gain_text(const struct gain_report *r, const char *top, const char *origin
 char *gain_text_of_loss(const struct gain_report *r, const char *top);
 /* A path below `top`, not yet escaped. */
 char *gain_text_path(const char *top, const char *path);
+/* `uid` has owned the path at its origin, and `way_in` is from way_in_find. */
+char *gain_text_of_way_in(uint32_t uid, const char *top, const char *path, const char *way_in);

@@ -124,6 +124,26 @@ void rights_set_mode(GStringChunk *arena, struct txn_node *node, uint32_t mode) 
         set_xattr(arena, node, ACL_ACCESS, acl);
 }
 
+void rights_let_readers_execute(GStringChunk *arena, struct txn_node *node) {
+        struct rights_xattr acl = find_xattr(node, ACL_ACCESS);
+        CLEANUP(enc_done) struct enc e = {};
+        struct acl_entry entry;
+
+        if (!acl.value)
+                return;
+        enc_init(&e, SSIZE_MAX);
+        for (size_t i = 0; acl_get(acl.value, acl.len, i, &entry); i++) {
+                const bool is_masked = entry.tag == ACL_USER || entry.tag == ACL_GROUP ||
+                                       entry.tag == ACL_OWN_GROUP;
+                if (is_masked && entry.perm & S_IROTH)
+                        entry.perm |= S_IXOTH;
+                acl_put(&e, i, entry);
+        }
+        acl.value = e.data;
+        acl.len = e.len;
+        set_xattr(arena, node, ACL_ACCESS, acl);
+}
+
 void rights_inherit(GStringChunk *arena, struct txn_node *node, const struct txn_node *directory) {
         struct txn_node heir = {.mode = node->mode, .uid = node->uid, .gid = node->gid};
         cleanup_free void *buffer = nullptr;

@@ -21,6 +21,8 @@ void rights_take_xattr(GStringChunk *arena, struct txn_node *node, const struct 
                        const char *name);
 /* Like chmod(2), which also changes an access ACL. */
 void rights_set_mode(GStringChunk *arena, struct txn_node *node, uint32_t mode);
+/* Lets all who are named in its access ACL, and may read, execute. The mask stays. */
+void rights_let_readers_execute(GStringChunk *arena, struct txn_node *node);
 /* Like open(2) or mkdir(2) in that directory, if it has a default ACL. */
 void rights_inherit(GStringChunk *arena, struct txn_node *node, const struct txn_node *directory);
 

@@ -586,6 +586,8 @@ bool extractor_review(struct extractor *x, const struct extract_member *member) 
                 return true; /* the second pass reports it */
         if (review_spares(x->review, path, &m->node))
                 return false;
+        if (m->target) /* the review looks at where it leads; an empty target leads nowhere */
+                (void)blob_from_bytes(m->target, strlen(m->target), &item->member.node.content);
         if (m->keeps_attributes)
                 review_add_origin(x->review, nullptr, path, &m->node);
         else

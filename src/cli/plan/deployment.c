@@ -50,6 +50,8 @@ struct cli_problem deployment_take_options(struct deployment *d, const struct cl
 
 void deployment_done(struct deployment *d) {
         g_free(d->chmod);
+        g_free(d->first_kept);
+        g_free(d->loss_by_link);
         g_clear_pointer(&d->losses, g_ptr_array_unref);
 }
 
@@ -86,6 +88,10 @@ void deployment_adjust(const struct deployment *d, struct txn_node *source) {
                 rights_set_mode(d->arena, source, changed_mode(d, source->mode));
 }
 
+bool deployment_lets_group_write(const struct deployment *d, const struct txn_node *source) {
+        return d->exposes || changed_mode(d, source->mode & ~(uint32_t)S_IWGRP) & S_IWGRP;
+}
+
 /* --- a path that exists */
 
 /* Those who may read a file that becomes executable may run it. */
@@ -117,6 +123,8 @@ struct txn_node deployment_keep(const struct deployment *d, const struct txn_nod
                         mode &= source->mode | ~SET_ID;
         }
         mode &= changed_mode(d, mode);
+        if (mode & ~now->mode & S_IXGRP)
+                rights_let_readers_execute(d->arena, &kept);
         if (mode != now->mode)
                 rights_set_mode(d->arena, &kept, mode);
         return kept;
@@ -138,7 +146,7 @@ static bool is_set_up_for_team(const struct txn_node *now, const struct txn_node
 
 enum deployment_verdict deployment_decide(struct deployment *d, const char *path,
                                           const struct txn_node *now, const struct txn_node *kept,
-                                          const struct txn_node *source) {
+                                          const struct txn_node *source, bool holds_acls) {
         struct exposure *x = d->exposure;
         g_autofree char *loss = nullptr;
 
@@ -157,7 +165,7 @@ enum deployment_verdict deployment_decide(struct deployment *d, const char *path
                 note_loss(d, g_steal_pointer(&loss));
                 return DEPLOYMENT_OVERRIDES;
         }
-        if (is_set_up_for_team(now, source))
+        if (holds_acls && is_set_up_for_team(now, source))
                 return DEPLOYMENT_KEEPS;
         if (d->exposes)
                 return DEPLOYMENT_COPIES;
@@ -167,6 +175,13 @@ enum deployment_verdict deployment_decide(struct deployment *d, const char *path
                 d->n_copied++;
                 return DEPLOYMENT_COPIES;
         }
-        d->n_kept++;
+        if (d->n_kept++ == 0)
+                d->first_kept = g_strdup(path);
         return DEPLOYMENT_KEEPS;
+}
+
+void deployment_link(struct deployment *d, const char *path, const struct txn_node *now,
+                     const struct txn_node *result) {
+        if (!d->restricts && !d->loss_by_link && !rights_equal(now, result))
+                (void)exposure_shuts_out(d->exposure, path, now, result, &d->loss_by_link);
 }

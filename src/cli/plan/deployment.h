@@ -24,8 +24,10 @@ struct deployment {
         /* What the decisions so far have met. */
         GPtrArray *losses; /* lines for the first paths whose source is more private */
         size_t n_losses;
-        size_t n_kept;   /* paths that --expose would give other rights */
-        size_t n_copied; /* paths that get the source's rights without it */
+        char *loss_by_link; /* the line for the first such hard link; else NULL */
+        char *first_kept;   /* of the following */
+        size_t n_kept;      /* paths that --expose would give other rights */
+        size_t n_copied;    /* paths that get the source's rights without it */
 };
 
 struct cli_problem deployment_take_options(struct deployment *d, const struct cli *cli);
@@ -33,6 +35,8 @@ void deployment_done(struct deployment *d);
 
 /* Applies --owner and --chmod to a state of the source. */
 void deployment_adjust(const struct deployment *d, struct txn_node *source);
+/* Whether the user has asked for that permission, and not only the source has it. */
+bool deployment_lets_group_write(const struct deployment *d, const struct txn_node *source);
 /* Applies --owner to a state of the tree. */
 void deployment_name_owner(const struct deployment *d, struct txn_node *node);
 /* The source's state with the rights of `now`, as far as it keeps them. */
@@ -45,7 +49,11 @@ enum deployment_verdict {
         DEPLOYMENT_COPIES,
         DEPLOYMENT_RESTRICTS, /* it copies them, and nothing of the tree's may stay */
 };
-/* For a path that exists with the source's type. The path rules have shaped all three states. */
+/* For a path that exists with the source's type. The path rules have shaped all three states.
+ * With `holds_acls`, a directory that has a default ACL keeps its rights even with --expose. */
 enum deployment_verdict deployment_decide(struct deployment *d, const char *path,
                                           const struct txn_node *now, const struct txn_node *kept,
-                                          const struct txn_node *source);
+                                          const struct txn_node *source, bool holds_acls);
+/* For a path that exists, and becomes a hard link. It cannot keep rights of its own. */
+void deployment_link(struct deployment *d, const char *path, const struct txn_node *now,
+                     const struct txn_node *result);

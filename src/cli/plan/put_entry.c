@@ -48,6 +48,24 @@ struct cli_problem put_entry_inherit(const struct review *review, struct txn_ent
         return p;
 }
 
+/* The mode asks for a secret, but a user who shares the directory would own it. */
+static struct cli_problem refuse_teammates_file(struct review *review, const struct txn_entry *e) {
+        g_autofree char *parent = g_path_get_dirname(e->path);
+
+        if (!(e->set & TXN_SET_MODE) || e->set & TXN_SET_UID || e->node.mode & (S_IRGRP | S_IROTH))
+                return CLI_NO_PROBLEM;
+        const struct txn_node *directory = review_present(review, parent);
+        const struct txn_node *now = review_present(review, e->path);
+        if (!(directory->mode & (S_IWGRP | S_IWOTH)) || now->uid == 0 || now->uid == geteuid() ||
+            now->uid == directory->uid)
+                return CLI_NO_PROBLEM;
+        g_autofree char *why = g_strdup_printf(
+                "user %u owns it in a shared directory, and could read it despite that --mode; "
+                "name the owner with --owner",
+                now->uid);
+        return submit_path_problem(CTL_FAILED, e->path, why);
+}
+
 /* The transaction reports a parent that is missing. */
 static struct cli_problem refuse_planted(struct review *review, struct txn_entry *e) {
         g_autofree char *parent = g_path_get_dirname(e->path);
@@ -81,5 +99,8 @@ struct cli_problem put_entry_review(struct review *review, struct txn_entry *e) 
                                                               .node = typed,
                                                               .brings_content = true});
         }
-        return refuse_planted(review, e);
+        const struct cli_problem p = refuse_planted(review, e);
+        if (p.exit != 0)
+                return p;
+        return refuse_teammates_file(review, e);
 }

@@ -1,11 +1,12 @@
 /* review.c: works out the result for each path; see review.h. */
 #include "review_private.h"
 
+#include "exposure/gain_text.h"
 #include "exposure/rights.h"
+#include "exposure/way_in.h"
 #include "mounted/mounted.h"
 #include "spared.h"
 #include "txn/delegated.h"
-#include "txn/submit.h"
 #include "txn/tree_path.h"
 
 #include <fcntl.h>
@@ -20,35 +21,24 @@ struct cli_problem review_check_options(const struct cli *cli) {
         return deployment_take_options(&d, cli);
 }
 
-/* A user who may write to the mount need not be allowed to ask its daemon. */
-static struct cli_problem find_rules(struct review *r) {
-        if (r->policy->extracts && r->directory[0])
-                r->rules = tree_path_rules(r->cli, r->directory, &r->top_in_tree);
-        if (!r->rules)
-                r->rules = rule_shaper_new();
-        if (r->policy->extracts || r->policy->is_foreseen)
-                return CLI_NO_PROBLEM;
-        r->top_in_tree = xstrdup("/");
-        return submit_try_rules(r->cli, r->rules);
-}
-
 struct cli_problem review_open(const struct cli *cli, int top, struct review_options options,
                                struct review **ret) {
         CLEANUP(review_freep) struct review *r = NEW(struct review);
         struct cli_problem p = CLI_NO_PROBLEM;
 
-        *r = (struct review){.cli = cli,
-                             .top = top,
-                             .options = options,
-                             .policy = plan_policy_of(options.command),
-                             .directory = tree_mount_path(top),
-                             .present = present_new(top),
-                             .arena = g_string_chunk_new(4 * KIB),
-                             .bytes = g_string_chunk_new(64 * KIB),
-                             .bequests =
-                                     g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
-                             .local_keys = g_hash_table_new(g_str_hash, g_str_equal),
-                             .announced = g_ptr_array_new()};
+        *r = (struct review){
+                .cli = cli,
+                .top = top,
+                .options = options,
+                .policy = plan_policy_of(options.command),
+                .directory = tree_mount_path(top),
+                .present = present_new(top),
+                .arena = g_string_chunk_new(4 * KIB),
+                .bytes = g_string_chunk_new(64 * KIB),
+                .bequests = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
+                .local_keys = g_hash_table_new(g_str_hash, g_str_equal),
+                .entrances = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free),
+                .announced = g_ptr_array_new()};
         r->options.shown_top = options.shown_top ?: r->directory;
         const struct exposure_options exposure = {.shown_top = r->options.shown_top,
                                                   .origin = r->policy->origin,
@@ -59,7 +49,7 @@ struct cli_problem review_open(const struct cli *cli, int top, struct review_opt
         if (r->policy->takes_rights)
                 p = deployment_take_options(&r->deployment, cli);
         if (p.exit == 0)
-                p = find_rules(r);
+                p = review_find_rules(r);
         if (p.exit != 0)
                 return p;
         if (r->policy->extracts)
@@ -81,6 +71,7 @@ void review_free(struct review *r) {
         g_string_chunk_free(r->bytes);
         g_hash_table_unref(r->bequests);
         g_hash_table_unref(r->local_keys);
+        g_hash_table_unref(r->entrances);
         g_ptr_array_unref(r->announced);
         blob_unref(r->ring_conf);
         free(r);
@@ -103,37 +94,36 @@ const struct txn_node *review_present(struct review *r, const char *path) {
 }
 
 bool review_is_trivial(struct review *r) {
-        return present_is_empty(r->present, "/") && !rule_shaper_has_modes(r->rules) &&
+        return !r->options.keeps_top && present_is_empty(r->present, "/") &&
+               !rule_shaper_has_modes(r->rules) &&
                !txn_node_default_acl(review_present(r, "/"), &(size_t){});
-}
-
-static char *path_in_tree(const struct review *r, const char *path) {
-        if (!r->top_in_tree || !r->top_in_tree[1])
-                return g_strdup(path);
-        if (!path[1])
-                return g_strdup(r->top_in_tree);
-        return g_strconcat(r->top_in_tree, path, nullptr);
 }
 
 /* --- what is left out */
 
-static bool is_in_lock(const struct review *r, const char *path, bool is_directory) {
-        if (!review_runs(r, CHECK_LOCKS) || !rule_shaper_has_locks(r->rules))
+static bool is_in_lock(struct review *r, const char *path, bool is_directory) {
+        g_autofree char *whole = review_path_in_tree(r, path);
+
+        if (!whole || !review_runs(r, CHECK_LOCKS) || !rule_shaper_has_locks(r->rules))
                 return false;
-        g_autofree char *top = path_in_tree(r, r->options.given ?: "/");
-        g_autofree char *whole = path_in_tree(r, path);
-        return spared_is_in_lock(r->rules, top, whole, is_directory);
+        g_autofree char *top = review_path_in_tree(r, r->options.given ?: "/");
+        return spared_is_in_lock(r->rules, top ?: "/", whole, is_directory);
 }
 
-bool review_needs_content(const struct review *r, const char *path) {
-        return r->top_in_tree && !r->top_in_tree[1] && strcmp(path, RING_CONF_PATH) == 0;
+bool review_needs_content(struct review *r, const char *path) {
+        if (!g_str_has_suffix(path, RING_CONF_PATH))
+                return false;
+        g_autofree char *whole = review_path_in_tree(r, path);
+        return g_strcmp0(whole, RING_CONF_PATH) == 0;
 }
 
 static bool is_ring_conf(struct review *r, const char *path, enum plan_check check) {
         if (!review_runs(r, check) || !review_needs_content(r, path))
                 return false;
+        g_autofree char *whole = g_strconcat(r->directory, path, nullptr);
+        g_autofree char *mountpoint = g_path_get_dirname(whole);
         if (!r->ring_conf_is_read)
-                r->ring_conf = spared_ring_conf(r->directory);
+                r->ring_conf = spared_ring_conf(mountpoint);
         r->ring_conf_is_read = true;
         return r->ring_conf != nullptr;
 }
@@ -180,10 +170,10 @@ struct review_result {
 };
 
 static struct txn_node ruled(struct review *r, const char *path, struct txn_node node) {
-        g_autofree char *whole = path_in_tree(r, path);
+        g_autofree char *whole = review_path_in_tree(r, path);
         struct txn_node rights = rights_copy(r->arena, &node);
 
-        if (node.mode != 0 && rule_shape(r->rules, whole, &rights) == 0) /* else it is no ACL */
+        if (whole && node.mode != 0 && rule_shape(r->rules, whole, &rights) == 0) /* else no ACL */
                 rights_take(r->arena, &node, &rights);
         return node;
 }
@@ -254,6 +244,8 @@ static bool is_free_to_take(struct review *r, const char *path, const struct txn
                 return false;
         if (inode_is_unfinished(now->mode))
                 return true;
+        if (!path[1] && r->options.keeps_top)
+                return false;
         if (!S_ISDIR(now->mode) || (path[1] && (r->policy->deploys || !(now->mode & S_IXOTH))))
                 return false;
         return present_is_empty(r->present, path);
@@ -275,14 +267,21 @@ static bool may_keep_rights(struct review *r, const struct wanted_path *w,
         return !is_free_to_take(r, w->path, now) && !is_planted(r, w->path, now, source);
 }
 
-/* A directory keeps its ACLs unless the source has some, and gets the mode as their mask. */
+/* Few archives have ACLs, and a team's directory is set up by hand. Other paths inherit theirs
+ * anew. */
+static bool holds_acls(const struct review *r, const char *path, const struct txn_node *now) {
+        return S_ISDIR(now->mode) &&
+               (r->policy->extracts || strcmp(path, r->options.given ?: "/") == 0);
+}
+
+/* Such a directory keeps its ACLs unless the source has some, and gets the mode as their mask. */
 static void copy_rights(struct review *r, const char *path, const struct txn_node *now,
                         enum deployment_verdict verdict, struct txn_node *node) {
         const uint32_t mode = node->mode;
 
         if (txn_node_has_acl(node) || !txn_node_has_acl(now))
                 return;
-        if (S_ISDIR(mode)) {
+        if (holds_acls(r, path, now)) {
                 rights_take_xattr(r->arena, node, now, ACL_ACCESS);
                 rights_take_xattr(r->arena, node, now, ACL_DEFAULT);
                 rights_set_mode(r->arena, node, mode);
@@ -301,8 +300,8 @@ static void deploy(struct review *r, const struct wanted_path *w, const struct t
                 limit_to_caller(r, now, &kept);
                 const struct txn_node ruled_kept = ruled(r, w->path, kept);
                 const struct txn_node ruled_source = ruled(r, w->path, *source);
-                verdict =
-                        deployment_decide(&r->deployment, w->path, now, &ruled_kept, &ruled_source);
+                verdict = deployment_decide(&r->deployment, w->path, now, &ruled_kept,
+                                            &ruled_source, holds_acls(r, w->path, now));
                 result->overrides = verdict == DEPLOYMENT_OVERRIDES;
                 if (result->overrides || verdict == DEPLOYMENT_KEEPS) {
                         result->unruled = kept;
@@ -310,6 +309,29 @@ static void deploy(struct review *r, const struct wanted_path *w, const struct t
                 }
         }
         copy_rights(r, w->path, now, verdict, &result->unruled);
+}
+
+static const struct txn_node *existing_directory_above(struct review *r, const char *path) {
+        g_autoptr(GPtrArray) above = path_directories_above(path);
+
+        for (guint i = above->len; i-- > 0;)
+                if (S_ISDIR(review_present(r, above->pdata[i])->mode))
+                        return review_present(r, above->pdata[i]);
+        return review_present(r, "/");
+}
+
+/* The source lets its own group write, as with the umask 002. A group that a rule puts in its place
+ * gets that only where it can write already. */
+static void withhold_group_write(struct review *r, const char *path, struct txn_node *node) {
+        if (!r->policy->deploys || !(node->mode & S_IWGRP) || S_ISLNK(node->mode) ||
+            txn_node_has_acl(node) || deployment_lets_group_write(&r->deployment, node))
+                return;
+        const uint32_t gid = ruled(r, path, *node).gid;
+        if (gid == node->gid)
+                return;
+        const struct txn_node *directory = existing_directory_above(r, path);
+        if (directory->gid != gid || !(directory->mode & S_IWGRP))
+                node->mode &= ~(uint32_t)S_IWGRP;
 }
 
 static struct review_result work_out(struct review *r, const struct wanted_path *w) {
@@ -326,10 +348,12 @@ static struct review_result work_out(struct review *r, const struct wanted_path 
         if (w->now && delegated_user(r->cli))
                 rights_take_xattr(r->arena, &result.source, now, SELINUX_LABEL);
         result.unruled = result.source;
-        if (!has_same_type(now, &w->node))
+        if (!has_same_type(now, &w->node)) {
                 inherit(r, w->path, &result.unruled);
-        else if (r->policy->deploys)
+                withhold_group_write(r, w->path, &result.unruled);
+        } else if (r->policy->deploys) {
                 deploy(r, w, now, &result);
+        }
         result.node = ruled(r, w->path, result.unruled);
         bequeath(r, w->path, &result);
         return result;
@@ -363,6 +387,29 @@ static struct txn_node state_before(struct review *r, const struct exposure_chan
         return now;
 }
 
+/* The name gets the rights of another path. If that is not from the source, its directories are all
+ * that has protected its content. */
+static void take_link_target(struct review *r, const char *target, struct exposure_change *c) {
+        const struct txn_node *now = review_present(r, c->path);
+
+        c->after = c->origin = *exposure_result(r->exposure, target);
+        if (r->policy->deploys && has_same_type(now, &c->after))
+                deployment_link(&r->deployment, c->path, now, &c->after);
+        if (exposure_has(r->exposure, target))
+                return;
+        g_autoptr(GPtrArray) above = path_directories_above(target);
+        c->origin_key = target;
+        for (guint i = 0; i < above->len; i++) {
+                g_autofree char *name = gain_text_path(r->options.shown_top, above->pdata[i]);
+                exposure_add_barrier(r->exposure, target, name, review_present(r, above->pdata[i]));
+        }
+}
+
+static bool is_taken_from_owner(struct review *r, const char *path, const struct txn_node *origin) {
+        return origin->mode != 0 && origin->uid != 0 && origin->uid != geteuid() &&
+               ruled(r, path, *origin).uid != origin->uid;
+}
+
 static void add_change(struct review *r, const struct wanted_path *w,
                        const struct review_result *res) {
         struct exposure_change c = {.path = w->path,
@@ -375,7 +422,7 @@ static void add_change(struct review *r, const struct wanted_path *w,
         const struct txn_node *unruled = &res->unruled;
 
         if (w->link_to)
-                c.after = c.origin = *exposure_result(r->exposure, w->link_to);
+                take_link_target(r, w->link_to, &c);
         if (w->original)
                 c.origin = *w->original;
         if (r->policy->is_foreseen)
@@ -385,6 +432,8 @@ static void add_change(struct review *r, const struct wanted_path *w,
                 res->node.gid != unruled->gid || (res->node.mode ^ unruled->mode) & S_IWGRP;
         limit_to_caller(r, now, &c.after);
         c.before = state_before(r, &c);
+        if (is_taken_from_owner(r, c.path, &c.origin))
+                c.way_in = way_in_find(now, &c.after, &c.origin);
         /* A file that is renamed into the reach of a rule is as good as a new one there. */
         if (strcmp(c.present_path, c.path) != 0 && !rights_equal(&res->node, unruled))
                 c.brings_content = true;

@@ -26,7 +26,7 @@
 #define OPTION_NO_CHECK OPTION("--no-check", "skip the checks of the services that use these paths")
 #define DEPLOYMENT_OPTIONS                                                                         \
         OPTION("--owner USER[:GROUP]", "give all paths this owner"),                               \
-                OPTION("--chmod MODES", "change the source's modes, as in rsync: D755,F644"),      \
+                OPTION("--chmod MODES", "change the source's modes, as in rsync: D755,go+rX"),     \
                 OPTION("--keep-rights", "existing paths keep their rights, whatever the source "   \
                                         "has"),                                                    \
                 OPTION("--restrict", "existing paths take the source's rights where these are "    \
@@ -38,6 +38,7 @@ struct review_options {
         enum plan_command command;
         bool dry_run;          /* harms are only named */
         bool will_run;         /* the dry run is a list before a question */
+        bool keeps_top;        /* it keeps its rights like any other path, even if it is empty */
         const char *shown_top; /* the directory's name in messages; NULL: its path */
         /* The path that the user gave; NULL: the top. Locks at or above it are meant. */
         const char *given;
@@ -87,7 +88,7 @@ struct wanted_path {
 /* Whether the path must be left out, which it says once. `node` needs its type, and its content if
  * review_needs_content. */
 bool review_spares(struct review *r, const char *path, const struct txn_node *node);
-bool review_needs_content(const struct review *r, const char *path);
+bool review_needs_content(struct review *r, const char *path);
 /* Whether an existing path must not be deleted along with others. Prints nothing. */
 bool review_protects(struct review *r, const char *path, bool is_directory);
 

@@ -2,9 +2,12 @@
 #include "review_private.h"
 
 #include "common/consent.h"
+#include "exposure/gain_text.h"
 #include "service_check.h"
 #include "txn/read_only.h"
 #include "txn/submit.h"
+
+#include <unistd.h>
 
 constexpr size_t PATHS_SHOWN = 10;
 
@@ -73,6 +76,21 @@ static struct cli_problem check_losses(struct review *r, struct review_entries) 
                            harm, keep, take);
 }
 
+static struct cli_problem check_links(struct review *r, struct review_entries) {
+        if (!r->deployment.loss_by_link)
+                return CLI_NO_PROBLEM;
+        return cli_problem(CTL_FAILED,
+                           "%s, as it is a hard link %s; nothing was changed; give --restrict, or "
+                           "make the archive with `tar --hard-dereference`",
+                           r->deployment.loss_by_link, r->policy->origin);
+}
+
+static char *shown_first_kept(const struct review *r) {
+        g_autofree char *whole = gain_text_path(r->options.shown_top, r->deployment.first_kept);
+
+        return cli_shown(whole);
+}
+
 static struct cli_problem check_reading(struct review *r, struct review_entries) {
         const char *path = nullptr;
         const errint_t error = present_error(r->present, &path);
@@ -105,12 +123,28 @@ static struct cli_problem check_exposure(struct review *r, struct review_entries
         if (is_unattended)
                 return cli_problem(CTL_FAILED, "%s", harm->str);
         /* By itself, the option would also open paths that the lines do not name. */
-        if (d->n_kept > 0 && d->n_copied == 0 && !d->restricts)
+        if (d->n_kept > 0 && d->n_copied == 0 && !d->restricts) {
                 consent.companion = "--keep-rights";
-        else if (d->n_kept > 0)
-                g_string_append_printf(harm, "; --expose also copies the source's rights to %s",
-                                       counted(d->n_kept, "other path", "other paths").text);
+        } else if (d->n_kept > 0 && (consent.dry_run || !consent_can_ask(r->cli))) {
+                cleanup_free char *shown = shown_first_kept(r);
+                return cli_problem(consent.dry_run ? 0 : CTL_FAILED,
+                                   "%s; nothing was changed; --expose would also copy the source's "
+                                   "rights to %s, such as %s, so deploy those separately",
+                                   harm->str, counted(d->n_kept, "other path", "other paths").text,
+                                   shown);
+        }
         return consent_try(r->cli, consent, harm->str);
+}
+
+/* Only a person is told, since a job that runs daily would say it each time. */
+static struct cli_problem note_kept_rights(struct review *r, struct review_entries) {
+        const size_t n = r->deployment.n_kept;
+
+        if (n == 0 || r->has_passed || !isatty(STDERR_FILENO))
+                return CLI_NO_PROBLEM;
+        cleanup_free char *shown = shown_first_kept(r);
+        return cli_problem(0, "the rights %s are not copied to %s, such as %s", r->policy->origin,
+                           counted(n, "existing path", "existing paths").text, shown);
 }
 
 /* An entry that only checks stands for a content that is not known yet. */
@@ -124,9 +158,9 @@ static struct cli_problem check_with_services(struct review *r, struct review_en
 }
 
 struct cli_problem review_check(struct review *r, const struct txn_entry *entries, size_t n) {
-        static review_check_fn *const checks[] = {check_reading,   check_mounts,
-                                                  check_deletions, check_losses,
-                                                  check_exposure,  check_with_services};
+        static review_check_fn *const checks[] = {
+                check_reading, check_mounts,   check_deletions,     check_losses,
+                check_links,   check_exposure, check_with_services, note_kept_rights};
 
         for (size_t i = 0; i < _Countof(checks); i++) {
                 const struct cli_problem p = checks[i](r, (struct review_entries){entries, n});

@@ -135,6 +135,11 @@ static errint_t copy_data(void *buffer, uint64_t offset, const void *p, size_t n
         return 0;
 }
 
+static bool read_target(struct restore_member *m) {
+        m->member.target = m->target = g_malloc0(m->inode->image.attr.size + 1);
+        return read_data(m, copy_data, m->target) == 0;
+}
+
 static struct txn_node private_directory(void) {
         return (struct txn_node){.mode = S_IFDIR | S_IRWXU,
                                  .uid = geteuid(),
@@ -231,6 +236,8 @@ static struct cli_problem review_path(struct file_restore *r, size_t i) {
                 member_done(&m);
                 make_member(r, i, &m);
         }
+        if (S_ISLNK(m.member.node.mode))
+                (void)read_target(&m); /* the second pass reports a failure */
         if (!extractor_review(r->extractor, &m.member)) {
                 const bool was_named = r->marks[i] & NAMED && !is_directory;
                 r->marks[i] = 0;
@@ -331,10 +338,8 @@ static bool restore_path(struct file_restore *r, size_t i, const char *link_to) 
                 extract_count(&r->listed, &m.member, 0);
                 return true;
         }
-        if (S_ISLNK(m.member.node.mode) && !link_to) {
-                m.member.target = m.target = g_malloc0(m.inode->image.attr.size + 1);
-                good = read_data(&m, copy_data, m.target) == 0;
-        }
+        if (S_ISLNK(m.member.node.mode) && !link_to)
+                good = read_target(&m);
         good = good && extractor_add(r->extractor, &m.member);
         r->lost += m.is_lost;
         return good;

@@ -161,6 +161,25 @@ GPtrArray *hand_overs_ending(const struct tree *t, const struct op *change) {
         return all;
 }
 
+GPtrArray *hand_overs_named(const struct tree *t, const struct op *change, const char *rule) {
+        GPtrArray *all = g_ptr_array_new_with_free_func(hand_over_free);
+        cleanup_free struct rule_set *after = nullptr;
+
+        (void)hand_over_rules_after(t, change, &after); /* apply refuses such a change too */
+        for (unsigned i = 0; after && i < after->n_patterns; i++) {
+                g_autofree char *top = grant_only_path(&after->patterns[i]);
+                g_autofree char *name = rule_of(after, i);
+                if (!top || strcmp(name, rule) != 0 ||
+                    after->lines[after->patterns[i].line].kind != RULE_MODE ||
+                    grant_owner(after, i) == RULE_UNSET)
+                        continue;
+                const struct inode *in = txn_path_inode(t, top);
+                if (in && inode_is_dir(in) && (in->uid == 0 || !forces(after, top, in->uid)))
+                        g_ptr_array_add(all, hand_over_new(after, i, in->uid));
+        }
+        return all;
+}
+
 char *hand_over_marker_name(const struct hand_over *h) {
         return g_strdup_printf(MARKER "%" PRIu32 "-%016" PRIx64, h->uid,
                                hash128_of(h->top, strlen(h->top)).lo);
@@ -204,7 +223,7 @@ GPtrArray *hand_overs_marked(const struct tree *t, const struct op *change) {
         (void)hand_over_rules_after(t, change, &after); /* apply refuses such a change too */
         for (guint i = 0; i < all->len; i++) {
                 struct hand_over *h = all->pdata[i];
-                h->stays = forces(after, h->top, h->uid);
+                h->stays = h->uid != 0 && forces(after, h->top, h->uid);
         }
         return all;
 }

@@ -180,9 +180,14 @@ static void push_entries(GPtrArray *stack, const char *path, const struct inode 
         g_ptr_array_extend_and_steal(stack, paths);
 }
 
+/* If the user is unknown, so does any part that has another owner than the top. */
 static bool stays_the_users(const struct closing_walk *w, const char *path) {
-        return w->final_rules &&
-               place_of_path(w->final_rules, path).forced.uid == w->hand_over->uid;
+        if (!w->final_rules)
+                return false;
+        const uint32_t owner = place_of_path(w->final_rules, path).forced.uid;
+        if (w->hand_over->uid != 0)
+                return owner == w->hand_over->uid;
+        return owner != place_of_path(w->final_rules, w->hand_over->top).forced.uid;
 }
 
 errint_t hand_over_close(const struct tree *t, const struct hand_over *h,

@@ -229,7 +229,8 @@ bool pattern_match(struct op_name pattern, struct op_name name) {
         struct pattern_scanner s = {pattern.text, pattern.text + pattern.len, NULL};
         struct reach r = {.at = {true}};
 
-        PRE(name.len <= LIMIT_NAME);
+        if (name.len > LIMIT_NAME) /* no path of the tree has it */
+                return false;
         while (s.p < s.end && memchr(r.at, 1, name.len + 1)) {
                 if (scan_text(&s, "{")) {
                         advance_alternatives(&s, name, &r);

@@ -54,6 +54,8 @@ CLONES = {
                                    'chmod -x site/run.sh; deploy; '
                                    'is $T/index.html "root:www-data 750"; '
                                    'is $T/run.sh "root:www-data 640"',
+    'a person hears of kept rights': 'closed; checkout 022 new; script -qec '
+                                     '"coterie apply site --to $T" /dev/null | grep "not copied"',
     'a dry run': 'public; checkout 077 new; deploy --dry-run 2>&1 | grep -F -e --restrict; '
                  'serves old',
 }
@@ -81,6 +83,11 @@ SERVICES = {
                      'getfacl $T/more | grep group:team',
     "a team's rule": 'public; coterie rule add $N mode $P group=team file=0664 dir=2775 --fix; '
                      'checkout 022 new; echo more >site/more; deploy; is $T/more "root:team 664"',
+    "a team's directory with umask 002":
+        'public; chmod g+w $T; coterie rule add $N mode $P group=team --fix; checkout 002 new; '
+        '(umask 002; echo more >site/more); deploy; is $T/more "root:team 664"',
+    'a script with an ACL': 'closed; setfacl -m u:alice:rX $T $T/index.html; checkout 022 new; '
+                            'chmod +x site/index.html; deploy; as alice test -x $T/index.html',
     'a rule for secrets': 'coterie rule add $N mode $P file=0600 dir=0700; checkout 022 new; '
                           'deploy; is $T/index.html "root:root 600"; settled deploy',
     'opening on purpose': 'closed; checkout 022 new; deploy --expose; '
@@ -97,6 +104,10 @@ USERS = {
     'the deploy user with umask 077': 'handed_over; checkout 077 new deploy; '
                                       'refused --keep-rights as_deploy; '
                                       'as_deploy --chmod=a+rX; serves new',
+    "the server's group with umask 002":
+        'public; coterie rule add $N mode $P owner=deploy group=www-data --fix; rm -r $T/css; '
+        'checkout 002 new deploy; as_deploy; serves new; is $T/css "deploy:www-data 755"; '
+        'is $T/css/main.css "deploy:www-data 644"; settled as_deploy',
     'labelled files': 'handed_over; checkout 022 new deploy; '
                       'setfattr -n security.selinux -v user_home_t site site/index.html; '
                       'setfattr -n security.selinux -v etc_t $T/css/main.css; '
@@ -117,6 +128,9 @@ ARCHIVES = {
                                'is $T/index.html "www-data:root 644"',
     'a private archive': 'public; checkout 077 new; pack; refused --keep-rights merge; '
                          'merge --keep-rights; serves new',
+    "a service's empty directory": 'install -do www-data $T; checkout 022 new; chmod 700 site; '
+                                   'pack; refused --keep-rights merge; merge --keep-rights; '
+                                   'serves new; is $T "www-data:root 755"',
     'a mirror': 'closed; chmod 644 $T/index.html; mkdir -m 700 mirror; for mode in 644 640; do '
                 'chmod $mode $T/index.html; tar -C $M -c $N | '
                 'coterie load --merge --into mirror --restrict; done; '

@@ -158,7 +158,8 @@ def a_removed_link_can_be_restored_and_roots_links_work(t):
     s.root(TO_ROOT)
     assert 'nothing was changed' in s.root(TO_ROOT)
     assert '../banner' in s.root('coterie changes sites/shop/banner -p')
-    s.root('''coterie undo sites/shop/banner --yes; echo new | coterie put sites/shop/banner
+    s.root('''coterie undo sites/shop/banner --yes --expose
+              echo new | coterie put sites/shop/banner
               echo page | coterie put sites/shop/robots''')
     eq(s.root('cat sites/{banner,key}'), 'new\nSECRET\n')
 
@@ -172,6 +173,19 @@ def removing_only_the_rule_leaves_the_files_and_trusts_no_link(t):
     s.root('coterie rule remove shop')
     assert f'user {USER} can replace it' in s.root('echo x | coterie put sites/shop/robots', 1)
     eq(s.root(listing), before)
+
+
+@test
+def a_directory_whose_rule_is_gone_can_still_be_taken_back(t):
+    s = Site(t)
+    for earlier in 'true', TO_ROOT:  # which gives the files to root, and closes nothing
+        s.root('rm -rf sites/shop; coterie rule add shop plain /none --replace')
+        plant_ways_in(s.grant())
+        s.root(f'coterie rule remove shop; rm own/linked sites/shop/twin; {earlier}')
+        assert 'took back' in s.root(guides_command())
+        s.user('touch sites/shop/planted', 1)
+        eq(s.root('find sites/shop ! -uid 0 -o ! -type l -perm /6022 -o -name robots'), '')
+    assert 'finds no directory' in s.root('coterie rule add x mode /x owner=0 --take-back', 1)
 
 
 @test

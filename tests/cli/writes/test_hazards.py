@@ -217,3 +217,63 @@ def the_advised_command_opens_only_what_was_named(t):
         chmod 600 site/page; refused page coterie apply site --to $T
         eval "${said##*anyway: }"; reads guest $T/page new; cannot_read guest $T/key''')
     eq(status, 0, said)
+
+
+@test
+def no_command_is_advised_that_opens_other_paths(t):
+    status, said = Host(t).sh('advice', '''mkdir $T site; echo new | tee $T/{key,f} site/{key,f}
+        chmod 600 $T/key; chgrp team $T/f; chmod 640 $T/f
+        refused $T/key coterie apply site --to $T --owner root:root''')
+    eq((status, 'anyway' in said), (0, False), said)
+
+
+@test
+def an_archive_that_leads_into_the_tree_meets_its_rules(t):
+    status, said = Host(t).sh('above', '''mkdir -p $T/held; inner=${M##*/}$P
+        coterie rule add $N mode $P file=0644; coterie rule add lock lock $P/held after=1h
+        mkdir -p $inner/held; echo secret | tee $inner/key >$inner/held/f; chmod 600 $inner/key
+        tar -cf a.tar $inner; refused $T/key coterie load a.tar --merge --into ${M%/*}
+        coterie load a.tar --merge --into ${M%/*} --expose; test ! -e $T/held/f''')
+    eq(status, 0, said)
+
+
+@test
+def a_hard_link_neither_opens_nor_closes_a_path(t):
+    status, said = Host(t).sh('links', '''mkdir -p $T/priv priv; echo new >priv/a; ln priv/a b
+        echo secret | tee $T/priv/a >$T/b; chmod 600 $T/priv/a; tar -cf a.tar priv/a b
+        refused --hard-dereference coterie load a.tar --merge --into $T --keep-rights
+        rm $T/b; chmod 644 $T/priv/a; chmod 700 $T/priv; tar --delete -f a.tar priv/a
+        refused --expose coterie load a.tar --merge --into $T''')
+    eq(status, 0, said)
+
+
+@test
+def a_name_that_is_too_long_matches_no_rule(t):
+    status, said = Host(t).sh('long', '''coterie rule add $N mode '*.key' file=0600; mkdir $T
+        touch f; tar -cf a.tar --transform s/f/$(printf %0300d 0)/ f
+        refused 'too long' coterie load a.tar --into $T''')
+    eq(status, 0, said)
+
+
+@test
+def a_secret_is_not_put_into_a_teammates_file(t):
+    status, said = Host(t).sh('team', '''install -dg team -m 775 $T; as alice touch $T/key
+        echo secret >key; refused --owner coterie put $T/key --mode 0600 <key
+        coterie put $T/key --mode 0600 --owner root <key; cannot_read alice $T/key''')
+    eq(status, 0, said)
+
+
+@test(programs=['setfacl', 'jq'])
+def no_restore_brings_back_a_way_into_a_directory_that_was_taken_back(t):
+    host = Host(t)
+    for n, way_in in enumerate(('ln -s ../key link', 'setfacl -dm u:deploy:rwx d', 'chmod 777 d')):
+        for name, call in (('revert', 'revert $T --to $then'),
+                           ('restore', 'repo restore repo latest $P --to $M --overwrite'),
+                           ('load', 'load a.tar --merge')):
+            status, said = host.sh(f'{name}{n}', f'''mkdir -p $T/d; ln -s d $T/inside
+                coterie rule add $N mode $P owner=deploy group=deploy --fix
+                (cd $T; as deploy {way_in}); then=$(position); tar --acls -C $M -cf a.tar $N
+                coterie repo init repo; coterie repo backup repo
+                coterie rule add $N mode $P owner=root group=root --replace --fix --take-back
+                rm -r $T/*; refused 'from user deploy' coterie {call}''')
+            eq((status, 'inside' in said), (0, False), said)

@@ -139,7 +139,7 @@ class Trial:
             os.chmod(source, 0o755)
             rights.build(Path(source), cases)
             self.changer.coterie('apply', source, '--to', self.changer.inside / self.name,
-                                 '--expose')
+                                 '--expose', '--restrict')
 
     def apply_change(self):
         self.apply([case._replace(before=case.after) for case in self.cases])
@@ -204,7 +204,7 @@ def add_rule(trial, name):
              f'file=0{r.mode:o} dir=0{r.mode:o}\n' for folder, r in forced.items()]
     file = trial.c.dir.parent / 'rule'
     file.write_text(''.join(lines))
-    trial.changer.coterie('rule', 'add', 'forced', '--file', file, '--fix')
+    trial.changer.coterie('rule', 'add', 'forced', '--file', file, '--fix', '--expose')
 
 
 def is_refreshing():

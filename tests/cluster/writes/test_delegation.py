@@ -88,7 +88,7 @@ def taking_it_back_counts_on_a_node_that_is_behind(c):
 
 @test
 def a_user_at_work_on_another_node_keeps_nothing(c):
-    commands = {'gone': 'coterie rule remove gone',
+    commands = {'gone': 'coterie rule remove gone --fix',
                 'roots': 'coterie rule add roots mode /roots/top owner=0 group=0 --replace --fix'}
     begin(c, *commands)
     for top, command in commands.items():

@@ -113,7 +113,7 @@ def watchers_on_all_nodes_hear_of_each_path(c: Cluster) -> None:
     (src / 'mode').chmod(0o600)
     with ExitStack() as stack:
         watchers = [stack.enter_context(Watcher(c, n, 'w')) for n in ALL]
-        c.coterie(2, 'apply', src, '--to', '/mnt/w', '--delete')
+        c.coterie(2, 'apply', src, '--to', '/mnt/w', '--delete', '--restrict')
         for w in watchers:
             for flag, name in (('DELETE', 'gone'), ('CREATE', 'dir'), ('ATTRIB', 'mode'),
                                ('CREATE', 'new'), ('CLOSE_WRITE', 'new'), ('CLOSE_WRITE', 'text')):
@@ -161,7 +161,7 @@ def a_lost_transaction_has_a_conflict_record_per_path(c: Cluster) -> None:
     c.wait_primary([1, 2], 60, synced=1)
     src = source(c, {'new/f': 'n', 'text': '2', 'mode': '', 'same': ''})
     (src / 'mode').chmod(0o600)
-    c.coterie(2, 'apply', src, '--to', '/mnt/a', '--delete')
+    c.coterie(2, 'apply', src, '--to', '/mnt/a', '--delete', '--restrict')
     for i in range(150):
         c.write(1, 'winner', str(i))
     c.script('heal')

@@ -142,8 +142,10 @@ static int add_restored(struct revert_survey *v) {
 
         for (guint i = 0; i < v->r->paths->len && exit == 0; i++) {
                 const struct restored *x = &g_array_index(v->r->paths, struct restored, i);
+                struct txn_node then = x->then;
+                then.content = x->node.content; /* the review looks at a symlink's target */
                 exit = add(v, (struct wanted_path){.path = x->path,
-                                                   .node = x->then,
+                                                   .node = then,
                                                    .brings_content = brings_content(v->r, x),
                                                    .present_path = present_path(v->r, x->path)});
         }

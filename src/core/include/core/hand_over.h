@@ -13,7 +13,7 @@
 #include <glib.h>
 
 struct hand_over {
-        uint32_t uid;
+        uint32_t uid; /* 0: it is no longer known who has had the directory */
         char *top;
         char *pattern;    /* the top, as a rule writes it */
         char *rule;       /* the name of the rule that has that pattern */
@@ -28,6 +28,9 @@ struct hand_over {
 GPtrArray *hand_overs_divided(const struct tree *t, const struct op *change);
 /* The existing directories whose user would no longer be their forced owner. */
 GPtrArray *hand_overs_ending(const struct tree *t, const struct op *change);
+/* The existing directories for which the rule of that name would force an owner, with their present
+ * owners. A user's rule may be gone while the user still has the files, or ways into them. */
+GPtrArray *hand_overs_named(const struct tree *t, const struct op *change, const char *rule);
 /* Those that have a marker now. `stays` is about the rules after the change, which may be NULL. */
 GPtrArray *hand_overs_marked(const struct tree *t, const struct op *change);
 

@@ -1,0 +1,60 @@
+/* review_rules.c: finds where the paths of a review lie in the tree, and the rules for them. */
+#include "review_private.h"
+
+#include "mounted/mounted.h"
+#include "txn/submit.h"
+#include "txn/tree_path.h"
+
+#include <sys/stat.h>
+
+/* A user who may write to the mount need not be allowed to ask its daemon. */
+struct cli_problem review_find_rules(struct review *r) {
+        if (r->policy->extracts && r->directory[0])
+                r->rules = tree_path_rules(r->cli, r->directory, &r->top_in_tree);
+        if (!r->rules)
+                r->rules = rule_shaper_new();
+        if (r->policy->extracts || r->policy->is_foreseen)
+                return CLI_NO_PROBLEM;
+        r->top_in_tree = xstrdup("/");
+        return submit_try_rules(r->cli, r->rules);
+}
+
+/* The path in the tree of a directory below the top; NULL if it is outside. */
+static const char *entrance_at(struct review *r, const char *directory) {
+        void *known = nullptr;
+        char *in_tree = nullptr;
+
+        if (g_hash_table_lookup_extended(r->entrances, directory, nullptr, &known))
+                return known;
+        g_autofree char *whole = g_build_filename(r->directory, directory, nullptr);
+        struct rule_shaper *rules = tree_path_rules(r->cli, whole, &in_tree);
+        if (rules) {
+                rule_shaper_free(r->rules);
+                r->rules = rules;
+        }
+        g_hash_table_insert(r->entrances, g_strdup(directory), in_tree);
+        return in_tree;
+}
+
+static char *joined(const char *directory, const char *rest) {
+        if (!rest[0] || !rest[1])
+                return g_strdup(directory);
+        return g_build_filename(directory, rest, nullptr);
+}
+
+char *review_path_in_tree(struct review *r, const char *path) {
+        if (r->top_in_tree)
+                return joined(r->top_in_tree, path);
+        if (!r->policy->extracts || !r->directory[0])
+                return nullptr;
+        for (const char *end = path; end[0] && end[1];) {
+                end = strchrnul(end + 1, '/');
+                g_autofree char *directory = g_strndup(path, (size_t)(end - path));
+                if (!S_ISDIR(review_present(r, directory)->mode))
+                        break;
+                const char *in_tree = entrance_at(r, directory);
+                if (in_tree)
+                        return joined(in_tree, end);
+        }
+        return nullptr;
+}
