@@ -40,7 +40,9 @@ struct extractor {
         const char *below;
         enum extract_kind kind;
         int top;
-        int lock;                    /* each running extraction holds a shared flock on the top */
+        int lock;   /* each running extraction holds a shared flock on the top */
+        int latest; /* the directory at latest_path, or negative */
+        char *latest_path;
         struct extract_batch *batch; /* may be NULL */
         GPtrArray *deferred;         /* struct extract_item: the members in the batch, in order */
         GTree *directories;          /* path -> struct extract_item to finish, children first */
@@ -106,6 +108,7 @@ struct extractor *extractor_new(struct review *review, const char *below, enum e
                                 .kind = kind,
                                 .top = -1,
                                 .lock = -1,
+                                .latest = -1,
                                 .deferred = g_ptr_array_new(),
                                 .directories =
                                         g_tree_new_full(children_first, nullptr, g_free, item_free),
@@ -131,6 +134,8 @@ void extractor_free(struct extractor *x) {
         g_hash_table_unref(x->swept);
         g_free(x->failure_name);
         cleanup_fdp_(&x->lock);
+        cleanup_fdp_(&x->latest);
+        g_free(x->latest_path);
         free(x);
 }
 
@@ -229,7 +234,7 @@ static struct inode_id id_at(const struct extractor *x, const char *path) {
 }
 
 /* Returns a descriptor of the directory that holds the path, or -errno. */
-static int open_parent(const struct extractor *x, const char *path, bool create) {
+static int walk_to_parent(const struct extractor *x, const char *path, bool create) {
         const int flags = O_PATH | O_DIRECTORY;
         int fd = inode_open(x->top, ".", flags, INODE_ANY);
 
@@ -246,6 +251,23 @@ static int open_parent(const struct extractor *x, const char *path, bool create)
                 fd = inode_open(parent, name, flags, INODE_ANY);
         }
         return fd;
+}
+
+/* The same. A backup never replaces a directory, so the latest one can serve again. */
+static int open_parent(struct extractor *x, const char *path, bool create) {
+        if (x->kind != EXTRACT_BACKUP)
+                return walk_to_parent(x, path, create);
+        g_autofree char *parent = g_path_get_dirname(path);
+        if (x->latest < 0 || strcmp(parent, x->latest_path) != 0) {
+                cleanup_fdp_(&x->latest);
+                g_free(x->latest_path);
+                x->latest_path = g_steal_pointer(&parent);
+                x->latest = walk_to_parent(x, path, create);
+        }
+        if (x->latest < 0)
+                return x->latest;
+        const int fd = fcntl(x->latest, F_DUPFD_CLOEXEC, 0);
+        return fd < 0 ? -errno : fd;
 }
 
 static int open_path(void *extractor, const char *path) {

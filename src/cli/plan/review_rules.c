@@ -42,10 +42,19 @@ static char *joined(const char *directory, const char *rest) {
         return g_build_filename(directory, rest, nullptr);
 }
 
+/* It saves a walk from the top for most paths. */
+static bool is_in_known_outside(struct review *r, const char *path) {
+        g_autofree char *parent = g_path_get_dirname(path);
+        void *known = nullptr;
+
+        return g_hash_table_lookup_extended(r->entrances, parent, nullptr, &known) && !known &&
+               !S_ISDIR(review_present(r, path)->mode);
+}
+
 char *review_path_in_tree(struct review *r, const char *path) {
         if (r->top_in_tree)
                 return joined(r->top_in_tree, path);
-        if (!r->policy->extracts || !r->directory[0])
+        if (!r->policy->extracts || !r->directory[0] || is_in_known_outside(r, path))
                 return nullptr;
         for (const char *end = path; end[0] && end[1];) {
                 end = strchrnul(end + 1, '/');

@@ -43,11 +43,14 @@ static void add_path(const struct rule_fix *f, const char *path, bool is_directo
 }
 
 /* An empty directory protects nothing. */
-static void add_paths(const struct rule_fix *f) {
+static void add_paths(const struct rule_fix *f, const char *name) {
         CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = f->root};
 
         mounted_walk_add(&walk, "/");
         for (const struct mounted_entry *e; (e = mounted_walk_next(&walk));) {
+                if (!rule_shaper_concerns(f->before, name, e->path) &&
+                    !rule_shaper_concerns(f->after, name, e->path))
+                        continue;
                 const bool is_directory = e->is_directory || !e->path[1];
                 const guint waiting = walk.todo.length;
                 if (is_directory && mounted_walk_enter(&walk, e->path) == 0 &&
@@ -75,6 +78,6 @@ struct cli_problem rule_fix_review(const struct cli *cli, const char *name, cons
                                 &f.review);
         if (p.exit != 0)
                 return p;
-        add_paths(&f);
+        add_paths(&f, name);
         return review_check(f.review, nullptr, 0);
 }

@@ -97,6 +97,17 @@ uint32_t rule_shaper_taken_from(const struct rule_shaper *s, const char *path) {
         return hand_over_taken_from(s->set, path);
 }
 
+bool rule_shaper_concerns(const struct rule_shaper *s, const char *name, const char *path) {
+        for (unsigned i = 0; s->set && i < s->set->n_patterns; i++) {
+                const struct rule_pattern *p = &s->set->patterns[i];
+                const struct op_name rule = s->set->lines[p->line].rule;
+                if (rule.len == strlen(name) && memcmp(rule.text, name, rule.len) == 0 &&
+                    (!path[1] || grant_is_concerned(path, p)))
+                        return true;
+        }
+        return false;
+}
+
 static bool has_kind(const struct rule_shaper *s, enum rule_kind kind) {
         for (unsigned i = 0; s->set && i < s->set->n_lines; i++)
                 if (s->set->lines[i].kind == kind)

@@ -19,6 +19,8 @@ bool rule_shaper_allows_type(const struct rule_shaper *s, const char *path, uint
 bool rule_shaper_is_unique(const struct rule_shaper *s, const char *path, uint32_t mode);
 bool rule_shaper_share_unique(const struct rule_shaper *s, const char *path, uint32_t mode,
                               const char *other, uint32_t other_mode);
+/* Whether the rule of that name can match at, above or below the path. */
+bool rule_shaper_concerns(const struct rule_shaper *s, const char *name, const char *path);
 bool rule_shaper_has_modes(const struct rule_shaper *s);
 /* The user from whom that path is still being taken back (core/hand_over.h), or 0. */
 uint32_t rule_shaper_taken_from(const struct rule_shaper *s, const char *path);
