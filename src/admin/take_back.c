@@ -36,10 +36,8 @@ static const struct hand_over *current(const struct take_back *k) {
 static void finish(struct take_back *k, errint_t error) {
         if (k->n_removed > LINKS_LISTED)
                 g_string_append_printf(k->removed, "and %zu more\n", k->n_removed - LINKS_LISTED);
-        struct take_back_result result = {.error = error,
-                                          .changed = k->step > STEP_CHANGE,
-                                          .removed = k->removed->str,
-                                          .n_removed = k->n_removed};
+        struct take_back_result result = {
+                .error = error, .removed = k->removed->str, .n_removed = k->n_removed};
         if (error < 0 && k->step != STEP_CHANGE)
                 result.at = current(k);
         k->request.done(k->request.ctx, &result);

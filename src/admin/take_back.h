@@ -22,7 +22,6 @@ struct take_back_result {
         /* As apply answers; or -EBUSY, if the user keeps changing things; or -ENAMETOOLONG. */
         errint_t error;
         const struct hand_over *at; /* with an error: the directory, unless the change has failed */
-        bool changed;               /* whether the change was applied */
         const char *removed;        /* a line for each symlink that was removed */
         size_t n_removed;
 };

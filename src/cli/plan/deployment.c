@@ -61,7 +61,7 @@ static bool is_anothers(const struct txn_node *node) {
         return node->uid != 0 && node->uid != geteuid();
 }
 
-void deployment_name_owner(const struct deployment *d, struct txn_node *node) {
+static void name_owner(const struct deployment *d, struct txn_node *node) {
         if (d->named & TXN_SET_UID)
                 node->uid = d->uid;
         if (d->named & TXN_SET_GID)
@@ -79,7 +79,7 @@ static uint32_t changed_mode(const struct deployment *d, uint32_t mode) {
 void deployment_adjust(const struct deployment *d, struct txn_node *source) {
         const struct txn_node given = *source;
 
-        deployment_name_owner(d, source);
+        name_owner(d, source);
         /* A user must not get a program that runs as the new owner. */
         if (S_ISREG(given.mode) && is_anothers(&given) &&
             (source->uid != given.uid || source->gid != given.gid))
@@ -116,7 +116,7 @@ struct txn_node deployment_keep(const struct deployment *d, const struct txn_nod
         uint32_t mode = now->mode;
 
         rights_take(d->arena, &kept, now);
-        deployment_name_owner(d, &kept);
+        name_owner(d, &kept);
         if (S_ISREG(mode)) {
                 mode = follow_execute_bits(mode, source->mode);
                 if (!may_keep_set_id(&kept, source, now))

@@ -37,8 +37,6 @@ void deployment_done(struct deployment *d);
 void deployment_adjust(const struct deployment *d, struct txn_node *source);
 /* Whether the user has asked for that permission, and not only the source has it. */
 bool deployment_lets_group_write(const struct deployment *d, const struct txn_node *source);
-/* Applies --owner to a state of the tree. */
-void deployment_name_owner(const struct deployment *d, struct txn_node *node);
 /* The source's state with the rights of `now`, as far as it keeps them. */
 struct txn_node deployment_keep(const struct deployment *d, const struct txn_node *source,
                                 const struct txn_node *now);

@@ -120,11 +120,12 @@ bool review_needs_content(struct review *r, const char *path) {
 static bool is_ring_conf(struct review *r, const char *path, enum plan_check check) {
         if (!review_runs(r, check) || !review_needs_content(r, path))
                 return false;
-        g_autofree char *whole = g_strconcat(r->directory, path, nullptr);
-        g_autofree char *mountpoint = g_path_get_dirname(whole);
-        if (!r->ring_conf_is_read)
+        if (!r->ring_conf_is_read) {
+                g_autofree char *whole = g_strconcat(r->directory, path, nullptr);
+                g_autofree char *mountpoint = g_path_get_dirname(whole);
                 r->ring_conf = spared_ring_conf(mountpoint);
-        r->ring_conf_is_read = true;
+                r->ring_conf_is_read = true;
+        }
         return r->ring_conf != nullptr;
 }
 
