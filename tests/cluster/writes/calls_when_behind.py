@@ -65,8 +65,16 @@ def replace_directory(path, data):
     save(path, data)
 
 
+def rings_alone(c):
+    return (c.dir / 'node3/corosync.log').read_text().count('Sync members[1]: 3')
+
+
 def while_behind(c, names, missed, calls):
-    """Node 1 does missed(name) while node 3 is paused; node 3 then begins calls(name)."""
+    """Node 1 does missed(name) while node 3 is paused; node 3 then begins calls(name).
+
+    A corosync that resumes may form a ring of its own before it finds the others. Node 3 is then in
+    a minority, and refuses the calls that wait. Only then are those repeated."""
+    alone = rings_alone(c)
     for name in names:
         (c.mnt(3) / name).read_bytes()  # its kernel knows the name
     corosync = int(c.script('pid', 3, 'corosync').stdout)
@@ -81,7 +89,10 @@ def while_behind(c, names, missed, calls):
         finally:
             os.kill(corosync, signal.SIGCONT)  # a fork would close the descriptors
     c.wait_primary(ALL, 60, synced=3)
-    return dict(zip(names, (r.result() for r in results)))
+    errors = dict(zip(names, (r.result() for r in results)))
+    if rings_alone(c) > alone:
+        errors |= {name: error_of(calls, name) for name in names if errors[name] == 'EROFS'}
+    return errors
 
 
 def contents(c, name):
