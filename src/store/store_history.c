@@ -194,6 +194,9 @@ bool store_shed_history(struct sqlite_store *s, struct history_need *need) {
                 need->step++;
                 r = shed(s, need);
         }
+        /* Even the shortest step may add a page to the database or its journal. */
+        if (disk_is_full(r) && ballast_is_held(s->ballast) && store_make_room(s))
+                r = shed(s, need);
         if (r < 0 && s->history) /* the write may fail, and somebody will read the log */
                 history_log_pruned(s->history);
         return r == 0;

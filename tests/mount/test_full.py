@@ -173,6 +173,25 @@ def deleting_packed_files_makes_room(t):
         survives_a_kill(d)
 
 
+@test
+def pruning_gets_the_room_of_the_ballast(t):
+    """Pruning writes to the database, which needs a block now and then. Here its journal does."""
+    t.on_coterie()
+    image = t.image(size=24 * MIB, mkfs_options=('-m', '0'))
+    d = t.daemon(db=image.directory + '/tree.db', options=['--log-size', '1M'])
+    for i in range(8):
+        (d.mnt / ('f%d' % i)).write_bytes(os.urandom(MIB))
+        os.unlink(d.mnt / ('f%d' % i))
+    d.sync(checkpoint=True)
+    with open(d.mnt / 'new', 'wb', buffering=0) as f:
+        os.truncate(f'{d.db}-journal', 0)
+        leave_free(image.directory)
+        eq(os.path.exists(f'{d.db}-ballast'), True)
+        for _ in range(4):
+            eq(f.write(os.urandom(MIB)), MIB)
+    survives_a_kill(d)
+
+
 @test(timeout=560)
 def btrfs_filled_by_the_database(t, patience=0):
     """Filled and emptied repeatedly, with default settings, and killed while it is full."""
