@@ -1,15 +1,14 @@
 /* bench.c: `coterie bench write`: replaces files in a directory with pseudo-random bytes (changed a little each time, so that neither
  * compression nor deduplication helps) or text, and tells how fast and how many bytes reached the disk.
  *
- * Bytes to disk are counted at the block device under the database of the daemon that serves the directory, or under the directory
- * itself when no daemon does; where no block device can be found, by write_bytes of the daemon's /proc/PID/io, labelled so. */
+ * Bytes to disk are counted at the block device (meter.h). Where there is none, they are the daemon's own count, labelled so. */
 #include "commands.h"
+#include "meter.h"
 #include "repo/session.h"
 #include "common/interrupt.h"
 
 #include "base/env.h"
 #include "base/io.h"
-#include "base/mounts.h"
 #include "base/resolve.h"
 #include "base/thread.h"
 #include "base/units.h"
@@ -21,8 +20,6 @@
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
-#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -41,11 +38,7 @@ struct bench {
         _Atomic uint64_t count, bytes;
         _Atomic bool stop;
         _Atomic int error;
-        /* Where bytes to disk are read from. */
-        char stat_path[512];
-        bool by_process;    /* /proc/PID/io */
-        char run_dir[4096]; /* of the daemon that serves the directory; empty: none does */
-        char synced[4096];  /* on the filesystem that the bytes go to */
+        struct meter meter;
 };
 struct writer {
         struct bench *b;
@@ -151,74 +144,6 @@ static void remove_files(const struct bench *b) {
         }
 }
 
-/* --- bytes to disk */
-
-static bool device_stat_path(const char *path, char *buf, size_t size) {
-        struct stat st;
-
-        if (stat(path, &st) < 0)
-                return false;
-        (void)snprintf(buf, size, "/sys/dev/block/%u:%u/stat", major(st.st_dev), minor(st.st_dev));
-        return access(buf, R_OK) == 0;
-}
-
-/* The status of the daemon that serves a directory, from the virtual file in the root of its mount; NULL if there is none. */
-static json_t *status_above(const char *dir) {
-        cleanup_free char *path = NULL;
-        char why[RESOLVE_WHY];
-        struct mount_entry mount;
-
-        if (getxattr(dir, "coterie.version", NULL, 0) < 0 || resolve_path(dir, (struct resolve_options){0}, &path, why) < 0)
-                return NULL;
-        while (path[0] && mounts_find_path(path, &mount) < 0)
-                *strrchr(path, '/') = '\0';
-        g_autofree char *status = g_strconcat(path, "/.coterie/status", NULL);
-        return json_load_file(status, 0, NULL);
-}
-
-static void find_disk(struct bench *b) {
-        json_auto_t *s = status_above(b->dir);
-        const char *db = json_string_value(json_object_get(s, "database")), *run_dir = json_string_value(json_object_get(s, "run_dir"));
-
-        if (db && run_dir)
-                (void)snprintf(b->run_dir, sizeof(b->run_dir), "%s", run_dir);
-        (void)snprintf(b->synced, sizeof(b->synced), "%s", b->run_dir[0] ? db : b->dir);
-        if (!device_stat_path(b->synced, b->stat_path, sizeof(b->stat_path))) {
-                b->stat_path[0] = '\0';
-                if (b->run_dir[0]) {
-                        b->by_process = true;
-                        (void)snprintf(b->stat_path, sizeof(b->stat_path), "/proc/%" PRIu64 "/io",
-                                       (uint64_t)json_integer_value(json_object_get(s, "pid")));
-                }
-        }
-}
-
-static bool read_disk(const struct bench *b, uint64_t *ret) {
-        char text[1024];
-        const char *at;
-
-        if (io_read_text(AT_FDCWD, b->stat_path, text, sizeof(text)) < 0)
-                return false;
-        if (b->by_process)
-                return (at = strstr(text, "\nwrite_bytes: ")) && sscanf(at, "\nwrite_bytes: %" SCNu64, ret) == 1;
-        if (sscanf(text, "%*u %*u %*u %*u %*u %*u %" SCNu64, ret) != 1)
-                return false;
-        *ret *= 512u; /* the seventh field counts sectors of 512 bytes, whatever the device's are: Documentation/block/stat.rst */
-        return true;
-}
-
-/* Whatever still lies in caches is charged as well. */
-static void settle_disk(const struct bench *b) {
-        CLEANUP(ctl_result_done) struct ctl_result r = {0};
-        cleanup_fd int fd = -1;
-
-        if (b->run_dir[0] && ctl_connect(b->run_dir, CLI_TIMEOUT_MS, &fd) == 0)
-                (void)ctl_ask(fd, 2, (const char *const[]){"sync", "checkpoint"}, &r); /* the count is then a little low */
-        cleanup_fd int below = open(b->synced, O_RDONLY | O_CLOEXEC);
-        if (below >= 0)
-                (void)syncfs(below); /* likewise */
-}
-
 /* --- telling */
 
 struct sample {
@@ -227,16 +152,24 @@ struct sample {
         bool has_disk;
 };
 
+static bool by_process(const struct bench *b) {
+        return !b->meter.has_device && b->meter.server != METER_FILESYSTEM;
+}
+
 static struct sample take_sample(const struct bench *b, double start) {
         struct sample s = {.at = env_seconds() - start, .count = atomic_load(&b->count), .bytes = atomic_load(&b->bytes)};
-        s.has_disk = read_disk(b, &s.disk);
+        const struct meter_reading reading = meter_read(&b->meter);
+        const struct meter_count disk = by_process(b) ? reading.daemon_bytes : reading.device_bytes;
+
+        s.has_disk = disk.known;
+        s.disk = disk.value;
         return s;
 }
 
 static void print_header(const struct bench *b) {
         if (!b->cli->json)
                 (void)printf("%9s %9s %10s %9s %9s %12s %8s\n", "seconds", "files", "MB", "MB/s", "avg MB/s",
-                             b->by_process ? "disk MB*" : "disk MB", "ampl.");
+                             by_process(b) ? "disk MB*" : "disk MB", "ampl.");
 }
 
 static void print_sample(const struct bench *b, const struct sample *first, const struct sample *before, const struct sample *s,
@@ -251,7 +184,7 @@ static void print_sample(const struct bench *b, const struct sample *first, cons
                 if (s->has_disk) {
                         (void)json_object_set_new(o, "disk_bytes", json_integer((json_int_t)disk));
                         (void)json_object_set_new(o, "amplification", json_real(amplification));
-                        (void)json_object_set_new(o, "disk_source", json_string(b->by_process ? "process" : "device"));
+                        (void)json_object_set_new(o, "disk_source", json_string(by_process(b) ? "process" : "device"));
                 }
                 cli_dump_json(o, stdout, JSON_COMPACT | JSON_REAL_PRECISION(6));
         } else if (s->has_disk) {
@@ -287,8 +220,7 @@ static int run_bench(struct bench *b) {
         unsigned started = 0;
 
         interrupt_catch();
-        find_disk(b);
-        settle_disk(b);
+        meter_settle(&b->meter);
         double start = env_seconds();
         struct sample first = take_sample(b, start);
         print_header(b);
@@ -312,12 +244,12 @@ static int run_bench(struct bench *b) {
         }
         struct sample end = take_sample(b, start);
         print_sample(b, &first, &first, &end, "total");
-        settle_disk(b);
+        meter_settle(&b->meter);
         struct sample settled = take_sample(b, start);
         settled.at = end.at; /* the rate is that of writing */
         print_sample(b, &first, &first, &settled, "settled");
-        if (b->by_process && !b->cli->json)
-                (void)printf("* bytes the daemon sent to the disk (/proc/PID/io): no block device was found\n");
+        if (by_process(b) && !b->cli->json)
+                (void)printf("* bytes that the daemon wrote to its files: no block device was found\n");
         remove_files(b);
         int error = atomic_load(&b->error);
         return error < 0 ? cli_fail(b->cli, CTL_FAILED, "%s: %s", b->dir, strerror(-error)) : 0;
@@ -356,7 +288,8 @@ static int cli_bench(struct cli *cli) {
         b.dir_fd = dir;
         if (fstat(dir, &st) < 0 || !S_ISDIR(st.st_mode))
                 return cli_fail(cli, CTL_FAILED, "%s is not a directory", b.dir);
-        return run_bench(&b);
+        const struct cli_problem problem = meter_find(b.dir, &b.meter);
+        return problem.exit != 0 ? cli_tell(cli, problem) : run_bench(&b);
 }
 
 const struct cli_command command_bench = COMMAND(

@@ -50,26 +50,9 @@ struct counters {
         uint64_t bytes, flushes;
 };
 
-static bool stat_field(const char *dir, unsigned field, uint64_t *ret) {
-        char text[512], *save = NULL;
-        if (disk_sys_read(dir, "stat", text, sizeof text) < 0)
-                return false;
-        char *word = strtok_r(text, " ", &save);
-        for (unsigned i = 1; word && i < field; i++)
-                word = strtok_r(NULL, " ", &save);
-        if (!word)
-                return false;
-        *ret = strtoull(word, NULL, 10);
-        return true;
-}
-
 static struct counters counters_read(const struct probe *p) {
         struct counters c = {0};
-        uint64_t sectors;
-        if (!p->report->device[0] || !stat_field(p->report->device, 7, &sectors) || !stat_field(p->queue, 16, &c.flushes))
-                return c;
-        c.bytes = sectors * 512; /* always of 512 bytes there */
-        c.known = true;
+        c.known = device_read_bytes(p->report->device, &c.bytes) && device_read_flushes(p->queue, &c.flushes);
         return c;
 }
 
