@@ -6,6 +6,7 @@
 #include <zstd_errors.h>
 
 #define LEVEL    3 /* zstd's own default: about 500 MB/s; higher levels gain little on configuration text */
+#define TIGHT_LEVEL 8 /* about 60 MB/s; level 19 gains another 3 %, at 2 MB/s */
 #define IDLE_MAX 2u
 /* A longer content is tried in samples first: what does not shrink there is not worth a millisecond per MiB. */
 #define SAMPLED_FROM ((size_t)64 * 1024)
@@ -117,6 +118,14 @@ errint_t compress_zstd_after(struct zstd_prefix prefix, const void *p, size_t n,
         if (!ZSTD_isError(len))
                 len = ZSTD_compress2(c, out, room, p, n);
         (void)ZSTD_freeCCtx(c); /* cannot fail */
+        if (ZSTD_isError(len))
+                return from_zstd(len, -EIO);
+        *ret_len = len;
+        return 0;
+}
+
+errint_t compress_zstd_tightly(const void *p, size_t n, void *out, size_t room, size_t *ret_len) {
+        const size_t len = ZSTD_compress(out, room, p, n, TIGHT_LEVEL);
         if (ZSTD_isError(len))
                 return from_zstd(len, -EIO);
         *ret_len = len;

@@ -95,12 +95,19 @@ static void backend_self(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnatio
         *ret_incarnation = e->config.repl.incarnation;
 }
 
+static bool backend_is_lazy(void *ctx, const struct op *op) {
+        struct engine *e = ctx;
+
+        return e->level != LEVEL_FILE && lazy_paths_expect(e->lazy.paths, e->config.state, op);
+}
+
 struct fs_backend engine_backend(struct engine *e) {
         return (struct fs_backend){
                 .submit = backend_submit,
                 .barrier = backend_barrier,
                 .echo = backend_echo,
                 .keep_lost = engine_keep_lost,
+                .is_lazy = backend_is_lazy,
                 .withdraw = backend_withdraw,
                 .reserve = backend_reserve,
                 .release = backend_release,

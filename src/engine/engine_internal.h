@@ -112,7 +112,7 @@ struct engine {
         uint64_t flushed_seq;    /* known to be on the medium */
         uint64_t commit_interval_ms;
         struct lazy_flush lazy;
-        enum sync_level level;
+        _Atomic enum sync_level level;
         bool quiescing;
         _Atomic bool waits_for_room; /* stalled until a checkpoint finds room */
         char store_reason[480];

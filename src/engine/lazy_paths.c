@@ -168,6 +168,23 @@ bool lazy_paths_match(struct lazy_paths *z, const struct tree *t, const char *pa
         return path_is_lazy(patterns_for(z, t), t, path);
 }
 
+static bool target_is_lazy(const char *patterns, const struct tree *t, const struct op *op) {
+        if (op->kind == OP_WRITE)
+                return inode_is_lazy(patterns, t, op->write.ino);
+        g_autofree char *name = g_strndup(op->adopt.name.text, op->adopt.name.len);
+        return entry_is_lazy(patterns, t, op->adopt.parent, name);
+}
+
+bool lazy_paths_expect(struct lazy_paths *z, struct shared_state *state, const struct op *op) {
+        if (!z->any)
+                return false;
+        const struct state *s = shared_state_read(state);
+        HOLD(&z->lock);
+        const bool lazy = target_is_lazy(patterns_for(z, s->tree), s->tree, op);
+        shared_state_done_read(state);
+        return lazy;
+}
+
 bool lazy_paths_cover(struct lazy_paths *z, struct shared_state *state,
                       const struct repl_effect *f) {
         if (!z->any)

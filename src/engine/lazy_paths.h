@@ -19,6 +19,8 @@ void lazy_paths_free(struct lazy_paths *z);
 bool lazy_paths_set(struct lazy_paths *z, const char *patterns, const char *mountpoint);
 /* `path` begins with a slash, and need not exist. The caller holds the state's lock. */
 bool lazy_paths_match(struct lazy_paths *z, const struct tree *t, const char *path);
+/* Whether the file that a WRITE or an ADOPT is about to fill is lazy. Takes the state's lock. */
+bool lazy_paths_expect(struct lazy_paths *z, struct shared_state *state, const struct op *op);
 /* `f` is an EFFECT_COMMIT. Takes the state's lock. */
 bool lazy_paths_cover(struct lazy_paths *z, struct shared_state *state,
                       const struct repl_effect *f);

@@ -39,7 +39,6 @@
 #define GATHER_RUN_MAX (1 * MIB)      /* bytes of sequential writes kept aside before they go into the view */
 #define GATHER_RUN_DIRECT (128 * KIB) /* a write of at least this goes there at once */
 #define GATHER_RESERVE (64 * KIB)     /* room in the store is asked for in such steps */
-#define COMPRESS_MIN 64u              /* a smaller payload is not worth trying */
 #define XATTR_CAPABILITY "security.capability"
 
 struct shared_state {

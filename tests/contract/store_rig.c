@@ -189,7 +189,7 @@ static errint_t write_extents(struct rig *r, const char *name, uint32_t flags, u
                         .payload = {.form = FORM_RAW, .raw_len = n, .data = p, .len = n}};
         cleanup_free uint8_t *packed = NULL;
         size_t packed_len = 0;
-        if (n > 0 && compress_zstd(p, n, &packed, &packed_len) == 0)
+        if (n > 0 && !(r->lazy && n < STORE_RESERVE_UNIT) && compress_zstd(p, n, &packed, &packed_len) == 0)
                 op.payload = (struct op_payload){.form = FORM_ZSTD, .raw_len = n, .data = packed, .len = packed_len};
         return rig_apply(r, &op);
 }

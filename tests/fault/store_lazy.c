@@ -35,11 +35,12 @@ static void end(struct node *n) {
         simdisk_free(n->disk);
 }
 
+/* Text, so that a few of them are written as a batch. */
 static void beats(struct node *n, unsigned count) {
         uint8_t data[1000];
 
         for (unsigned i = 0; i < count; i++) {
-                rig_bytes(&n->rig, data, sizeof(data));
+                rig_text(&n->rig, data, sizeof(data));
                 POST(rig_replace(&n->rig, "status", data, sizeof(data)) == 0);
                 POST(rig_write_out(&n->rig) == 0 && n->rig.written == n->rig.state.pos.seq);
         }
@@ -120,6 +121,25 @@ static bool start_is_interrupted(uint64_t nth) {
         POST(comes_back(&n, 7, 7) && !n.rig.loaded.cut && waiting(&n) == 0);
         cut_power(&n, SIMDISK_LOST, 0);
         POST(comes_back(&n, 7, 7));
+        return hit;
+}
+
+/* The n-th call of a flush fails, and the daemon dies or the power fails. */
+static bool batch_is_interrupted(uint64_t nth, bool power_fails) {
+        CLEANUP(end) struct node n;
+
+        begin(&n, nth, 4 * MIB);
+        POST(rig_barrier(&n.rig) == 0);
+        beats(&n, 100);
+        const uint64_t before = simdisk_bytes_written(n.disk, "/db/");
+        simdisk_fail(n.disk, &(struct simdisk_fault){SIMDISK_CHANGES, NULL, nth, true, -EIO});
+        const bool flushed = rig_barrier(&n.rig) == 0, hit = simdisk_fault_hits(n.disk) > 0;
+        POST(simdisk_bytes_written(n.disk, "/db/") - before < 50 * KIB);
+        if (power_fails)
+                cut_power(&n, SIMDISK_TORN, nth);
+        else
+                kill_daemon(&n);
+        POST(comes_back(&n, power_fails && !flushed ? 1 : 101, 101));
         return hit;
 }
 
@@ -252,6 +272,8 @@ int main(int argc, char **argv) {
                 ;
         for (uint64_t nth = 1; nth <= 8; nth++)
                 run_dir_fills(nth);
+        for (uint64_t nth = 1; batch_is_interrupted(nth, false); nth++)
+                (void)batch_is_interrupted(nth, true); /* the same call fails */
         last_record_is_torn();
         another_database();
         an_older_copy();

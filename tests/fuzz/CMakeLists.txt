@@ -56,6 +56,7 @@ coterie_fuzz(pve_local fuzz_pve_local.c profile_rig)
 coterie_fuzz(pve_bulletin fuzz_pve_bulletin.c profile_rig)
 coterie_fuzz(oplog fuzz_oplog.c store)
 coterie_fuzz(lazy_log fuzz_lazy_log.c store simdisk)
+coterie_fuzz(log_batch fuzz_log_batch.c store simdisk)
 coterie_fuzz(tail fuzz_tail.c store simdisk)
 private_headers(tail store)
 coterie_fuzz(edit fuzz_edit.c store)
@@ -80,7 +81,7 @@ foreach(target replay_pmxcfs_dump fuzz_pmxcfs_dump replay_pmxcfs_wal fuzz_pmxcfs
 endforeach()
 coterie_fuzz(repo fuzz_repo.c repo)
 private_headers(repo repo)
-private_headers("oplog;lazy_log;edit;history" store)
+private_headers("oplog;lazy_log;log_batch;edit;history" store)
 private_headers("wire;repl;election_info" repl)
 
 # Replaying notices a crash and says where; and an empty corpus is no success.

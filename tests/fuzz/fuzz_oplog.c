@@ -22,6 +22,10 @@ static void check_encoding(const struct oplog_walk *before, const struct oplog_w
         size_t tag = 4;
         while (p[tag - 4] & 0x80)
                 tag++;
+        if ((int)r->kind == OPLOG_BATCH) {
+                POST(memcmp(before, after, sizeof(*before)) == 0);
+                return;
+        }
         if ((int)r->kind == OPLOG_RESTART || p[tag + 1] & 0x10)
                 return; /* its random number is no part of the record; its position need not have been stated */
         enc_init(&front, OPLOG_RECORD_MAX);

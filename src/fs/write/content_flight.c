@@ -12,6 +12,8 @@ void content_flight_clear(struct content_flight *c) {
 
 /* --- the payload */
 
+#define COMPRESS_MIN  64u             /* a smaller payload is not worth trying */
+#define BATCHED_BELOW FS_RESERVE_UNIT /* a payload that needs only the log */
 #define ROOM_KEPT_MIN (64 * KIB)
 #define ROOM_KEPT_MAX (1 * MIB)
 
@@ -37,8 +39,29 @@ void content_room_drop(struct fs *fs) {
         free(atomic_exchange(&fs->spare, NULL));
 }
 
+/* Small lazy payloads stay raw, because the log compresses many of them together, and compressed
+ * ones have nothing in common. Only the origin can choose: the stored form is part of the history's
+ * hash, so every log must have the same. */
+static bool waits_for_a_batch(struct fs *fs, const struct op *op) {
+        const struct fs_backend *b = backend_of(fs);
+
+        return op->payload.len < BATCHED_BELOW && b->is_lazy && b->is_lazy(b->ctx, op);
+}
+
+uint8_t *payload_compress(struct fs *fs, struct op *op) {
+        struct op_payload *p = &op->payload;
+        uint8_t *packed = nullptr;
+
+        if (p->len < COMPRESS_MIN || waits_for_a_batch(fs, op) ||
+            compress_zstd(p->data, p->raw_len, &packed, &p->len) < 0)
+                return nullptr;
+        p->form = FORM_ZSTD;
+        p->data = packed;
+        return packed;
+}
+
 errint_t content_payload(const struct content_flight *c, struct op *op, struct payload *ret) {
-        size_t len = (size_t)c->edit.data_bytes, packed_len = 0;
+        size_t len = (size_t)c->edit.data_bytes;
         if (len == 0)
                 return 0;
         ret->room = room_take(c->flight.fs, len);
@@ -50,13 +73,9 @@ errint_t content_payload(const struct content_flight *c, struct op *op, struct p
                                           .data = ret->room->bytes,
                                           .len = len,
                                           .source = c->edit.append ? NULL : c->source};
-        if (len < COMPRESS_MIN ||
-            compress_zstd(ret->room->bytes, len, &ret->packed, &packed_len) < 0)
-                return 0;
-        op->payload.form = FORM_ZSTD;
-        op->payload.data = ret->packed;
-        op->payload.len = packed_len;
-        room_give(c->flight.fs, steal_pointer(&ret->room));
+        ret->packed = payload_compress(c->flight.fs, op);
+        if (ret->packed)
+                room_give(c->flight.fs, steal_pointer(&ret->room));
         return 0;
 }
 

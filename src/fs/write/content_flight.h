@@ -77,6 +77,9 @@ struct payload {
         uint8_t *packed;
 };
 
+/* Compresses the raw payload of a WRITE or an ADOPT where that pays. Returns the malloc'ed bytes
+ * that it then points to, or NULL. Takes the state's lock. */
+uint8_t *payload_compress(struct fs *fs, struct op *op);
 /* Sets the payload of `op`, a copy of the flight's. payload_done follows, also after -ENOMEM. */
 errint_t content_payload(const struct content_flight *c, struct op *op, struct payload *ret);
 void payload_done(struct fs *fs, struct payload *p);

@@ -40,6 +40,10 @@
 #define MEMORY_DUE  (2 * MIB)
 #define MEMORY_FULL (64 * MIB) /* far more than ordinary writes make of a full log */
 
+/* So much memory of lazy operations does not count for MEMORY_DUE. A checkpoint writes as many
+ * versions of a heartbeat after hours as after minutes, so it should wait for the log to fill. */
+#define MEMORY_OF_LAZY (8 * MIB)
+
 /* What new versions may take before operations wait. A writer that outruns the checkpoints is
  * slowed down early. While other work delays them, it gets the larger allowance. */
 #define MEMORY_WHILE_STORING (1 * MIB)
@@ -127,13 +131,16 @@ void history_reset(struct history *h) {
 
 struct history_backlog history_backlog_locked(const struct history *h) {
         uint64_t memory = 0, kept = 0;
+        int64_t lazy = 0;
 
         for (guint i = 0; i < h->batches->len; i++) {
                 const struct batch *b = h->batches->pdata[i];
                 memory += b->memory;
                 kept += b->kept;
+                lazy += b->lazy_memory;
         }
-        return (struct history_backlog){.due = h->urgent || memory > MEMORY_DUE ||
+        const uint64_t memory_due = MEMORY_DUE + (uint64_t)CLAMP(lazy, 0, (int64_t)MEMORY_OF_LAZY);
+        return (struct history_backlog){.due = h->urgent || memory > memory_due ||
                                                memory + kept > h->settings.history_bytes_max,
                                         .full = memory > MEMORY_FULL,
                                         .kept = kept};

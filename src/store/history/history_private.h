@@ -80,6 +80,7 @@ struct batch {
         struct pending_move *move; /* of its last operation; NULL: none */
         uint64_t memory, kept;
         uint64_t content_memory; /* a part of `memory` */
+        int64_t lazy_memory;     /* by how much lazy operations have changed `memory` */
         /* Once it is closed: */
         struct history_mark end;
         char forget[HISTORY_FORGET_TEXT]; /* the request that closed it; else empty */
@@ -119,6 +120,7 @@ struct history {
         struct settings settings;
         struct history_mark end;
         struct timestamp stamp; /* of the operation that is being recorded */
+        uint64_t memory_before; /* of the open batch, before that operation */
         struct timeline *timeline;
         struct timeline *later_skews; /* until replay reaches them; NULL: none */
         struct skew_reports *skew_reports;

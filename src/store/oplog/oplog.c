@@ -41,6 +41,7 @@ void oplog_marks_reset(struct oplog *l, unsigned half) {
         if (!l->marks[half])
                 l->marks[half] = xcalloc(n, sizeof *l->marks[half]);
         memset(l->marks[half], 0, n * sizeof *l->marks[half]);
+        oplog_batches_drop_from(l->batches, half, 0);
 }
 
 void oplog_mark_record(struct oplog *l, unsigned half, uint64_t at, const struct oplog_walk *before) {
@@ -61,12 +62,13 @@ static void begin_at(struct oplog *l, unsigned half, uint64_t end, const struct 
         struct oplog_span *p = &l->pending;
         l->half = p->half = half;
         p->base = p->from = p->end = p->counted = from;
-        p->waiting = 0;
+        p->waiting = p->lazy_len = 0;
         p->urgent = false;
         p->walk = l->walk_written = *walk;
         l->end_written = end;
         l->restart = restart;
         marks_clear_from(l, half, from);
+        oplog_batches_drop_from(l->batches, half, end);
 }
 
 void oplog_start(struct oplog *l, unsigned half, uint64_t salt, uint64_t at, uint32_t chain) {
@@ -105,6 +107,8 @@ static size_t put(struct oplog *l, const struct oplog_record *r, size_t body, ui
         span_room(s, OPLOG_FRAME_MAX + body);
         struct oplog_walk before = s->walk;
         uint64_t at = s->end;
+        if (at == s->from)
+                s->before = before;
         size_t n = oplog_encode(&s->walk, r, &l->front, body, s->data + (at - s->base));
         s->end += n;
         oplog_mark_record(l, l->half, at, &before);
@@ -145,6 +149,8 @@ errint_t oplog_append(struct oplog *l, struct oplog_record *r) {
         if (op)
                 l->pending.seq = r->pos.seq;
         l->pending.urgent |= !r->lazy;
+        if (!l->pending.urgent && l->level != LEVEL_FILE)
+                l->pending.lazy_len = l->pending.end - l->pending.from;
         oplog_count(l, METRIC_LOG_RECORDS, 1);
         return 0;
 }
@@ -181,7 +187,7 @@ static void take(struct oplog *l, bool fresh) {
                 memcpy(p->data, l->inflight.data + (p->base - l->inflight.base), next - p->base);
         }
         p->from = p->end = next;
-        p->waiting = 0;
+        p->waiting = p->lazy_len = 0;
         p->urgent = false;
 }
 
@@ -217,9 +223,8 @@ static void stamp_padding(struct oplog *l, struct oplog_span *s, uint64_t end) {
                 oplog_stamp_encode(l->stamp, s->walk.key, s->data + (end - s->base) - OPLOG_STAMP_SIZE);
 }
 
-/* Writes inflight. Under `writing`. */
-static errint_t write_inflight(struct oplog *l) {
-        struct oplog_span *s = &l->inflight;
+/* The bytes from s->base to s->end, and their padding. Under `writing`. */
+static errint_t write_span(struct oplog *l, struct oplog_span *s) {
         uint64_t end = round_up(s->end, l->unit), counted = l->level == LEVEL_FILE ? s->base : MAX_OF(s->base, s->counted);
         memset(s->data + (s->end - s->base), 0, end - s->end);
         stamp_padding(l, s, end);
@@ -230,6 +235,45 @@ static errint_t write_inflight(struct oplog *l) {
                 oplog_count(l, METRIC_STORE_ERRORS, 1);
         if (end > counted)
                 oplog_count(l, METRIC_LOG_BYTES, end - counted);
+        return r;
+}
+
+/* Writes `s` up to the batch, and then its record. `s` keeps what is left: nothing, or all from the page in which the batch ends. */
+static errint_t write_batch(struct oplog *l, struct oplog_span *s, struct oplog_batch batch, const uint8_t *record) {
+        const uint64_t behind = (uint64_t)batch.at + batch.raw_len;
+        const uint64_t next = behind == s->end ? behind : behind / OPLOG_PAGE * OPLOG_PAGE;
+        struct oplog_span part = *s;
+        part.end = batch.at + batch.len;
+        cleanup_free uint8_t *data = part.data = xmalloc(round_up(part.end, OPLOG_PAGE) - part.base);
+        memcpy(data, s->data, batch.at - s->base);
+        memcpy(data + (batch.at - s->base), record, batch.len);
+        s->data += next - s->base;
+        s->base = next;
+        return write_span(l, &part);
+}
+
+/* Writes `s`, with batches in the place of its lazy records where that saves a page. Under `writing`. */
+static errint_t write_with_batches(struct oplog *l, struct oplog_span s) {
+        const uint64_t lazy_end = s.from + s.lazy_len;
+        struct oplog_walk walk = s.before;
+        errint_t r = 0;
+        for (uint64_t at = s.from; r == 0 && at < lazy_end;) {
+                const struct oplog_walk before = walk;
+                cleanup_free uint8_t *record = NULL;
+                const struct oplog_batch batch = oplog_batch_encode(&walk, s.data + (at - s.base), lazy_end - at, at, &record);
+                at += batch.raw_len;
+                if (!record)
+                        continue;
+                oplog_batches_add(l->batches, s.half, batch, &before);
+                r = write_batch(l, &s, batch, record);
+        }
+        return r == 0 && s.base < s.end ? write_span(l, &s) : r;
+}
+
+/* Writes inflight. Under `writing`. */
+static errint_t write_inflight(struct oplog *l) {
+        struct oplog_span *s = &l->inflight;
+        errint_t r = write_with_batches(l, *s);
         if (r == 0 && l->level == LEVEL_FILE)
                 r = flush_file(l, write_is_flush(l));
         if (r == 0)

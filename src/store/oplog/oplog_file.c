@@ -193,6 +193,7 @@ errint_t oplog_open(const struct oplog_config *config, bool create, struct oplog
         l->level = config->level;
         l->method = config->method;
         l->unit = OPLOG_PAGE;
+        l->batches = oplog_batches_new();
         (void)pthread_mutex_init(&l->flushing, NULL);
         (void)pthread_mutex_init(&l->writing, NULL);
         (void)pthread_mutex_init(&l->lock, NULL);
@@ -277,6 +278,7 @@ void oplog_close(struct oplog *l) {
         free(l->inflight.data);
         free(l->parked.data);
         free(l->spare.data);
+        oplog_batches_free(l->batches);
         free(l->marks[0]);
         free(l->marks[1]);
         enc_done(&l->front);

@@ -149,6 +149,29 @@ size_t oplog_encode(struct oplog_walk *w, const struct oplog_record *r, const st
         return n + 4 + body;
 }
 
+size_t oplog_encode_batch(const struct oplog_walk *w, const void *zstd, size_t len, size_t raw_len, uint8_t *out) {
+        struct oplog_walk unused = *w;
+        CLEANUP(enc_done) struct enc e;
+        enc_init(&e, OPLOG_RECORD_MAX - OPLOG_FRAME_MAX);
+        enc_u8(&e, OPLOG_BATCH);
+        enc_u16(&e, w->salt);
+        enc_u8(&e, OPLOG_BATCH_VERSION);
+        enc_varint(&e, raw_len);
+        enc_raw(&e, zstd, len);
+        POST(e.err == 0 && OPLOG_FRAME_MAX + e.len <= OPLOG_BATCH_FRONT_MAX + len);
+        return oplog_encode(&unused, NULL, &e, e.len, out);
+}
+
+static errint_t decode_batch(struct dec *d, struct oplog_record *r) {
+        const unsigned version = dec_u8(d);
+        r->kind = (enum oplog_kind)OPLOG_BATCH;
+        r->form = FORM_ZSTD;
+        r->raw_len = dec_varint(d);
+        r->payload_len = dec_left(d);
+        r->payload = dec_raw(d, r->payload_len);
+        return version == OPLOG_BATCH_VERSION ? d->err : -EBADMSG;
+}
+
 static errint_t decode_extents(struct dec *d, bool packed, struct oplog_extent *extents, struct oplog_record *r) {
         uint64_t sum = 0, scale = packed ? 1 : OPLOG_PAGE;
         r->payload_crc = dec_u32(d);
@@ -203,6 +226,8 @@ static errint_t decode_op(struct dec *d, unsigned tag, struct oplog_extent *exte
 /* Position, and the rest of the body. Changes nothing in the walk. */
 static errint_t decode_body(struct dec *d, const struct oplog_walk *w, struct oplog_extent *extents, struct oplog_record *r) {
         unsigned tag = dec_u8(d), low = dec_u16(d), kind = tag & TAG_KIND;
+        if (tag == OPLOG_BATCH && low == w->salt)
+                return decode_batch(d, r);
         if (d->err < 0 || (tag & TAG_UNUSED) || kind < OPLOG_OP || kind > OPLOG_RESTART)
                 return -EBADMSG;
         if ((tag & TAG_PACKED) && kind != OPLOG_OP_EXTENTS)
@@ -257,7 +282,8 @@ errint_t oplog_decode(const uint8_t *p, size_t n, struct oplog_walk *w, struct o
         if (err < 0) /* the checksum is good, so somebody wrote it on purpose */
                 return -ENOTSUP;
         r.log_len = (uint32_t)(frame + body);
-        walk_past(w, (int)r.kind, r.pos, crc);
+        if ((int)r.kind != OPLOG_BATCH)
+                walk_past(w, (int)r.kind, r.pos, crc);
         *ret = r;
         *ret_len = frame + body;
         return 0;

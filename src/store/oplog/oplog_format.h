@@ -22,6 +22,8 @@
  *   PROMISED    4   always absolute: the promised epoch, likewise
  *   RESTART     5   u64, random: a record behind it fits behind no other; sequence 0 in `low`
  *                   If its upper half is OPLOG_REFRESHED_MAGIC, the record is a REFRESHED, and the lower half is its value
+ *   BATCH       7   u8 version (1), varint raw length, a zstd frame of the records that belong at this place (oplog_batch.h); sequence 0
+ *                   in `low`. No record is chained from it
  * The padding of a write may end in a stamp: oplog_stamp.h.
  * A small operation costs 8 bytes besides head and payload (9 with 128 bytes or more, one more with a payload). */
 #pragma once
@@ -33,8 +35,11 @@
 #define OPLOG_HEADER_SIZE 40u
 #define OPLOG_SECTOR 512u
 #define OPLOG_RESTART 5
+#define OPLOG_BATCH 7
+#define OPLOG_BATCH_VERSION 1u
 #define OPLOG_REFRESHED_MAGIC UINT64_C(0x31666552) /* "Ref1" */
 #define OPLOG_FRAME_MAX 7u /* varint n and crc */
+#define OPLOG_BATCH_FRONT_MAX (OPLOG_FRAME_MAX + 7u) /* all of a batch but its zstd frame */
 
 /* Where a chain of records has come to. */
 struct oplog_walk {
@@ -55,8 +60,11 @@ errint_t oplog_encode_front(const struct oplog_walk *w, const struct oplog_recor
 void oplog_encode_restart(const struct oplog_walk *w, uint64_t life, struct enc *e);
 /* Writes frame, front, head and payload to `out` (room for OPLOG_FRAME_MAX + body); returns the length and moves the walk on. r NULL: a restart. */
 size_t oplog_encode(struct oplog_walk *w, const struct oplog_record *r, const struct enc *front, size_t body, uint8_t *out);
+/* Likewise a batch; `out` has room for OPLOG_BATCH_FRONT_MAX + len. */
+size_t oplog_encode_batch(const struct oplog_walk *w, const void *zstd, size_t len, size_t raw_len, uint8_t *out);
 
 /* One record at p, of at most n bytes. 0: good, the walk has moved on, ret->kind may be OPLOG_RESTART; ret points into p and `extents`.
+ * It may also be OPLOG_BATCH, which leaves the walk as it is, and has its zstd frame as the payload.
  * -ENODATA: nothing here. -EBADMSG: something that does not fit; *ret_ours: it looks like the damaged next record of this chain. */
 errint_t oplog_decode(const uint8_t *p, size_t n, struct oplog_walk *w, struct oplog_extent extents[OPLOG_EXTENTS_MAX], struct oplog_record *ret, size_t *ret_len, bool *ret_ours);
 /* The next place after `at` where a record may begin, given that the one before ended at `end`; UINT64_MAX: no other. */

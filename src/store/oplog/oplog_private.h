@@ -2,6 +2,7 @@
  * oplog_replay.c (reading back). */
 #pragma once
 
+#include "oplog_batch.h"
 #include "oplog_format.h"
 #include "oplog_lazy.h"
 #include "oplog_stamp.h"
@@ -19,6 +20,8 @@ struct oplog_span {
         struct oplog_walk walk;   /* behind its last record */
         uint64_t waiting;         /* so many bytes from `from` on are in the lazy file */
         bool urgent;              /* it has a record that is not lazy */
+        uint64_t lazy_len;        /* so many bytes from `from` on are lazy records */
+        struct oplog_walk before; /* the walk at `from`, if there are any */
 };
 
 /* For each page of a half in which a record begins: the first one, and the walk before it. Lets one record be read back with its chain. */
@@ -37,6 +40,7 @@ struct oplog {
         struct disk_file *writer; /* as level and method want it */
         struct disk_file *reader; /* page cache, read only */
         struct oplog_lazy lazy;
+        struct oplog_batches *batches;
         struct oplog_span left; /* found in the lazy file; becomes `inflight` if replay takes a record of it */
 
         /* Lock order: flushing, writing, lock. Disk calls are made under the first two only. */

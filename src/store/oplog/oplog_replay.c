@@ -18,6 +18,7 @@ struct view {
         uint64_t readable; /* in the half, up to here; `error` is what reading on gives */
         errint_t error;
         bool fixed; /* all there is: nothing is loaded */
+        uint64_t behind_batch; /* the page at this offset may have been skipped */
 };
 
 static errint_t load(struct view *v, uint64_t at, size_t n) {
@@ -101,7 +102,7 @@ static errint_t next_record(struct view *v, uint64_t end, struct oplog_walk *w, 
                 if (r == -EBADMSG && v->error < 0 && at + n == v->readable && goes_on(p, n))
                         return v->error; /* it may be the next record */
                 /* Right behind a record come zeros up to the end of its sector at least, unless another record was there. */
-                ours = ours || (r == -EBADMSG && at == end && at % OPLOG_SECTOR != 0);
+                ours = ours || (r == -EBADMSG && at == end && at % OPLOG_SECTOR != 0 && at != v->behind_batch);
                 if (ours && !ret->damaged) {
                         ret->damaged = true;
                         ret->damaged_at = at;
@@ -136,6 +137,40 @@ static errint_t next_to_replay(struct view *v, uint64_t end, struct oplog_walk *
         return next_record(v, end, w, extents, ret);
 }
 
+/* Who gets the records of a replay. */
+struct receiver {
+        oplog_replay_fn fn;
+        void *ctx;
+        uint64_t end; /* of the last record */
+};
+
+static errint_t pass_record(struct view *v, struct found *f, struct receiver *to) {
+        oplog_mark_record(v->l, v->half, f->at, &f->before);
+        to->end = f->at + f->record.log_len;
+        f->record.log_offset = oplog_half_at(v->l, v->half) + f->at;
+        return (int)f->record.kind == OPLOG_RESTART ? 0 : to->fn(to->ctx, &f->record);
+}
+
+/* The batch has a good checksum, so anything but records without gaps was put there on purpose. */
+static errint_t pass_batch(struct view *v, const struct found *batch, struct oplog_walk *w, struct oplog_extent *extents,
+                           struct receiver *to) {
+        cleanup_free uint8_t *records = NULL;
+        const uint64_t raw_len = batch->record.raw_len;
+        errint_t r = v->fixed || raw_len > v->l->half_size - batch->at ? -EBADMSG : oplog_batch_unpack(&batch->record, &records);
+        if (r < 0)
+                return r == -EBADMSG ? -ENOTSUP : r;
+        oplog_batches_add(v->l->batches, v->half, (struct oplog_batch){(uint32_t)batch->at, (uint32_t)raw_len, batch->record.log_len}, w);
+        struct view inner = {.l = v->l, .half = v->half, .data = records, .at = batch->at, .len = raw_len, .fixed = true};
+        v->behind_batch = batch->at + raw_len;
+        for (uint64_t at = batch->at; r == 0 && at < v->behind_batch; at = to->end) {
+                struct found f;
+                if (next_record(&inner, at, w, extents, &f) < 0 || f.at != at || (int)f.record.kind == OPLOG_BATCH)
+                        return -ENOTSUP;
+                r = pass_record(v, &f, to);
+        }
+        return r;
+}
+
 errint_t oplog_replay(struct oplog *l, unsigned half, uint64_t salt, oplog_replay_fn fn, void *ctx, uint64_t *ret_end, uint32_t *ret_chain,
                       char *ret_torn, size_t torn_size) {
         PRE(half < 2 && torn_size > 0);
@@ -144,24 +179,19 @@ errint_t oplog_replay(struct oplog *l, unsigned half, uint64_t salt, oplog_repla
         struct view v = {.l = l, .half = half, .data = data, .cap = WINDOW, .readable = l->half_size};
         struct oplog_walk w;
         struct found f;
-        uint64_t end = 0;
+        struct receiver to = {.fn = fn, .ctx = ctx};
         errint_t r;
         oplog_walk_init(&w, salt);
         oplog_marks_reset(l, half);
-        while ((r = next_to_replay(&v, end, &w, extents, &f)) == 0) {
-                oplog_mark_record(l, half, f.at, &f.before);
-                end = f.at + f.record.log_len;
-                f.record.log_offset = oplog_half_at(l, half) + f.at;
-                if ((int)f.record.kind == OPLOG_RESTART)
-                        continue;
-                r = fn(ctx, &f.record);
+        while ((r = next_to_replay(&v, to.end, &w, extents, &f)) == 0) {
+                r = (int)f.record.kind == OPLOG_BATCH ? pass_batch(&v, &f, &w, extents, &to) : pass_record(&v, &f, &to);
                 if (r < 0)
                         return r;
         }
         if (r != -ENODATA)
                 return r;
         l->replayed[half] = w; /* oplog_start may go on from here */
-        *ret_end = end;
+        *ret_end = to.end;
         *ret_chain = w.chain;
         ret_torn[0] = '\0';
         if (f.damaged)
@@ -203,7 +233,7 @@ static errint_t fetch(struct oplog *l, unsigned half, uint64_t at, uint64_t end,
                 oplog_count(l, METRIC_STORE_ERRORS, 1);
                 return r;
         }
-        return got == covered - at ? 0 : -EBADMSG;
+        return got == covered - at ? oplog_batches_expand(l, half, at, covered, to) : -EBADMSG;
 }
 
 errint_t oplog_read(struct oplog *l, uint64_t log_offset, uint32_t log_len, struct oplog_record *ret, void **ret_buffer) {

@@ -7,7 +7,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from daemon import BIN, Meter, wait_until
-from erasure import SIZES, found, leak, new_secrets
+from erasure import SIZES, found, leak, new_secrets, unpacked
 from filler import leave_free
 from harness import eq, test
 from history_queries import SEEDS, now, replace, shown
@@ -50,6 +50,33 @@ class Leak:
 
 def failing(spec):
     return {**os.environ, 'COTERIE_FAILPOINTS': spec}
+
+
+@test
+def no_batch_of_lazy_changes_keeps_a_secret(t):
+    """The first batch is of an earlier salt by then, and later batches skip its pages."""
+    d = t.daemon(options=[*SMALL_LOG, '--lazy-paths=/lazy', '--lazy-interval=1h'])
+    (d.mnt / 'lazy').mkdir()
+    secrets = [os.urandom(200).hex().encode() for _ in range(2)]
+    log = d.db.with_name(d.db.name + '-oplog')
+
+    def batch(name, text):
+        for i in range(20):
+            (d.mnt / 'lazy' / name).write_bytes(text + b'line %d\n' % i * 300)
+        d.sync()
+
+    for _ in range(3):
+        batch('status', b'')
+    batch('key', secrets[0])
+    for _ in range(2):
+        batch('status', b'')
+        d.sync(checkpoint=True)
+    batch('key', secrets[1])
+    eq([(s in log.read_bytes(), s in unpacked(log.read_bytes())) for s in secrets],
+       [(False, True)] * 2)
+    (d.mnt / 'lazy/key').unlink()
+    d.coterie('history', 'forget', d.mnt / 'lazy/key')
+    eq(found(secrets, d.db.parent, d.run_dir), [])
 
 
 @test

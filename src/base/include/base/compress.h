@@ -20,5 +20,7 @@ struct zstd_prefix {
 };
 /* Compresses into `out`, with a checksum of the raw bytes. -ENODATA: the result would exceed `room`. -ENOMEM. */
 errint_t compress_zstd_after(struct zstd_prefix prefix, const void *p, size_t n, void *out, size_t room, size_t *ret_len);
+/* The same without a prefix or a checksum, at a level that takes several times longer. */
+errint_t compress_zstd_tightly(const void *p, size_t n, void *out, size_t room, size_t *ret_len);
 /* As decompress_zstd. Another prefix gives -EBADMSG, if it would change the result. */
 errint_t decompress_zstd_after(struct zstd_prefix prefix, const void *p, size_t n, void *out, size_t raw_len);

@@ -152,6 +152,7 @@ struct fs_backend {
          * before. Nothing is written. is_member: the others cannot have gone on without this node, which halves the wait. */
         void (*echo)(void *ctx, bool is_member, unsigned flags, void (*done)(void *done_ctx, const struct op_result *result), void *done_ctx);
         void (*keep_lost)(void *ctx, const struct op *op); /* saves one that was never sent as a conflict record; may be NULL */
+        bool (*is_lazy)(void *ctx, const struct op *op); /* a WRITE or ADOPT would reach the disk late; without locks; may be NULL */
         void (*withdraw)(void *ctx, uint64_t token);
         errint_t (*reserve)(void *ctx, uint64_t bytes, bool frees); /* room in the store; -ENOSPC, -EROFS when not primary or failed */
         void (*release)(void *ctx, uint64_t bytes);

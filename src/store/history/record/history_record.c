@@ -301,6 +301,7 @@ void history_record_begin(struct history *h, const struct store_record *r,
                 .at = {pos, h->stamp}, .node = r->op->origin.node, .caller = r->op->caller};
         struct batch *b = batch_current(h);
         const char *continued = NULL;
+        h->memory_before = b->memory;
         v.step_back = saves_step(h->saves, r->op, pos, &r->changes->versions, &continued);
         if (r->changes->versions.n == 0)
                 return;
@@ -330,10 +331,13 @@ void history_record_end(struct history *h, const struct store_record *r) {
         HOLD(&h->lock);
         const struct position pos = history_position(h->end.pos, r->pos);
         finish_contents(h, &r->changes->versions, pos);
+        struct batch *b = batch_current(h);
+        if (r->lazy)
+                b->lazy_memory += (int64_t)b->memory - (int64_t)h->memory_before;
         h->end = (struct history_mark){pos, h->stamp};
         if (r->changes->versions.grants)
                 grant_starts_update(h->grant_starts, r->changes->versions.grants, h->end);
-        if (batch_current(h)->move)
+        if (b->move)
                 (void)batch_close(h);
         if (r->op->kind == OP_SETTING && r->changes->n > 0) {
                 struct settings next = h->settings;
