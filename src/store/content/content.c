@@ -234,6 +234,10 @@ static errint_t write_direct(struct content *c, struct disk_file *f, const struc
         return r;
 }
 
+void content_touch(struct content *c) {
+        disk_touch(c->file);
+}
+
 static void set_dirty(struct content *c) {
         HOLD(&c->lock);
         c->dirty = true;

@@ -45,6 +45,8 @@ errint_t content_flush(struct content *c);
 /* After replay: the same bytes once more, in their place; a flush is due then. A flush that failed in an earlier life has left pages that
  * look clean in the page cache and are not on the medium. */
 errint_t content_write_again(struct content *c, const struct oplog_extent *e, size_t n, const void *p, size_t len);
+/* After an unclean stop: a power cut can lose the file's mtime, above all with lazytime, and a backup program would then skip it. */
+void content_touch(struct content *c);
 uint64_t content_live_bytes(const struct content *c); /* of the used units, less the dead bytes */
 uint64_t content_dead_bytes(const struct content *c); /* superseded, not yet free; an extent that begins a unit counts in whole units */
 uint64_t content_file_size(const struct content *c);

@@ -310,6 +310,11 @@ static bool system_may_be_cached(struct disk_file *f) {
 }
 
 /* Inode numbers alone are used again at once. */
+static void system_touch(struct disk_file *f) {
+        DISK_WAIT();
+        (void)futimens(fd_of(f), NULL); /* fails only where writes fail too */
+}
+
 static uint64_t system_identity(struct disk_file *f) {
         DISK_WAIT();
         struct statx st;
@@ -387,6 +392,7 @@ static const struct disk_ops system_ops = {
         .identity = system_identity,
         .is_being_read = system_is_being_read,
         .may_be_cached = system_may_be_cached,
+        .touch = system_touch,
 };
 
 errint_t disk_allocate_extents(struct disk_file *f, uint64_t offset, uint64_t n, uint64_t extent_max) {

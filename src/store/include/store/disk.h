@@ -61,6 +61,7 @@ struct disk_ops {
         uint64_t (*identity)(struct disk_file *f);
         bool (*is_being_read)(struct disk_file *f);
         bool (*may_be_cached)(struct disk_file *f);
+        void (*touch)(struct disk_file *f);
 };
 /* Implementations embed these as their first member. */
 struct disk {
@@ -100,6 +101,10 @@ static inline uint64_t disk_identity(struct disk_file *f) { return f->ops->ident
 /* Of a locked database that admits readers (store/whole.h): one of them is in a transaction; one may have it open. */
 static inline bool disk_is_being_read(struct disk_file *f) { return f->ops->is_being_read && f->ops->is_being_read(f); }
 static inline bool disk_may_be_cached(struct disk_file *f) { return f->ops->may_be_cached && f->ops->may_be_cached(f); }
+static inline void disk_touch(struct disk_file *f) { /* sets the mtime, if it can */
+        if (f->ops->touch)
+                f->ops->touch(f);
+}
 static inline errint_t disk_sync(struct disk_file *f, enum sync_method m) { return f->ops->sync(f, m); }
 /* For data that the caller writes and flushes again before relying on it: a full disk is no error yet. */
 static inline errint_t disk_sync_if_room(struct disk_file *f) {
