@@ -15,7 +15,7 @@
 
 /* --- finding */
 
-static bool find_mount(const char *path, struct mount_entry *ret) {
+bool meter_find_mount(const char *path, struct mount_entry *ret) {
         struct statx st;
 
         return statx(AT_FDCWD, path, 0, STATX_MNT_ID, &st) == 0 && (st.stx_mask & STATX_MNT_ID) &&
@@ -87,7 +87,7 @@ struct cli_problem meter_find(const char *directory, struct meter *ret) {
 
         if (resolve_path(directory, (struct resolve_options){}, &path, why) < 0)
                 return cli_problem(CTL_FAILED, "%s: %s", directory, why);
-        const bool has_mount = find_mount(path, &mount);
+        const bool has_mount = meter_find_mount(path, &mount);
         if (has_mount && mounts_is_tree(&mount) && strcmp(mount.root, "/") != 0) {
                 (void)g_strlcpy(m.below, path, sizeof(m.below));
                 (void)g_snprintf(m.no_device, sizeof(m.no_device),
@@ -149,8 +149,7 @@ static struct meter_count sum_of(const json_t *counters, const char *const *name
 }
 #define SUM(counters, ...) sum_of(counters, (const char *const[]){__VA_ARGS__, nullptr})
 
-static void read_coterie(const struct meter *m, struct meter_reading *r) {
-        json_auto_t *status = meter_status(m);
+static void read_coterie(const json_t *status, struct meter_reading *r) {
         const json_t *counters = json_object_get(status, "counters");
 
         r->daemon_pid = cli_number(status, "pid");
@@ -175,16 +174,22 @@ static void read_process(pid_t pid, struct meter_reading *r) {
                         (struct meter_count){true, g_ascii_strtoull(at + strlen(key), nullptr, 10)};
 }
 
-struct meter_reading meter_read(const struct meter *m) {
+struct meter_reading meter_read_with(const struct meter *m, const json_t *status) {
         struct meter_reading r = {};
 
         if (meter_is_coterie(m))
-                read_coterie(m, &r);
+                read_coterie(status, &r);
         else if (m->pid > 0)
                 read_process(m->pid, &r);
         r.device_bytes.known = device_read_bytes(m->device.bytes_at, &r.device_bytes.value);
         r.device_flushes.known = device_read_flushes(m->device.flushes_at, &r.device_flushes.value);
         return r;
+}
+
+struct meter_reading meter_read(const struct meter *m) {
+        json_auto_t *status = meter_status(m);
+
+        return meter_read_with(m, status);
 }
 
 static struct meter_count minus(struct meter_count after, struct meter_count before) {

@@ -6,6 +6,7 @@
  * A meter holds no descriptor and needs no cleanup. Any thread. */
 #pragma once
 
+#include "base/mounts.h"
 #include "cli.h"
 #include "store/device.h"
 
@@ -49,6 +50,7 @@ struct meter_reading {
 
 /* Fails if the directory cannot be reached, or if its daemon does not answer. */
 struct cli_problem meter_find(const char *directory, struct meter *ret);
+bool meter_find_mount(const char *path, struct mount_entry *ret); /* the one that holds it */
 static inline bool meter_is_coterie(const struct meter *m) {
         return m->server == METER_COTERIE || m->server == METER_PROFILE;
 }
@@ -60,6 +62,8 @@ char *meter_device_text(const struct meter *m);
 /* Coterie's .coterie/status, or NULL. */
 json_t *meter_status(const struct meter *m);
 struct meter_reading meter_read(const struct meter *m);
+/* The same with a status report that the caller has just got, or NULL. */
+struct meter_reading meter_read_with(const struct meter *m, const json_t *status);
 /* The difference. The daemon's counts are unknown if it has restarted in between. */
 struct meter_reading meter_since(const struct meter_reading *before,
                                  const struct meter_reading *after);
