@@ -37,6 +37,10 @@ static bool is_zfs(struct disk_info info) {
         return strcmp(info.fs_type, "zfs") == 0;
 }
 
+bool store_is_on_zfs(const struct sqlite_store *s) {
+        return is_zfs(disk_of(s));
+}
+
 /* Where the filesystem copies on write, even the log and pruning need free space. */
 static uint64_t headroom(struct disk_info info) {
         return info.extent_max > 0 || is_zfs(info) ? HEADROOM : 0;

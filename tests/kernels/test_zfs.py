@@ -110,6 +110,22 @@ def a_power_cut_keeps_what_was_synced(t):
         eq(d.check().returncode, 0)
 
 
+@test(timeout=120)
+def the_profile_writes_a_frame_once(t):
+    """With one commit each. The intent log would add the frame again, and old frames a record."""
+    with commit_timer(False), contextlib.closing(
+            zfs_bytes.Proxmox(pool(t), BIN / 'coteried-pmxcfs')) as profile:
+        zfs_bytes.fill_once(profile)
+        for kib, bound in (1, 400), (128, 740):
+            profile.checkpoint()
+            before = profile.written()
+            for _ in range(8):
+                profile.host.edit(lambda n=kib: profile.update('edited', os.urandom(n * KIB)))
+                after = profile.written()
+            t.note(f'{(after - before) / 8 / KIB:.0f} KiB per edit of {kib} KiB')
+            at_most((after - before) / 8 / KIB, bound, f'KiB per edit of {kib} KiB')
+
+
 @test
 def small_writes_stay_small(t):
     """A page in the intent log for each of the three operations would be 12 KiB by itself."""

@@ -28,6 +28,7 @@ from proxmox_idle import Pattern  # noqa: E402
 
 LOG_HALF = 8 * MIB
 BEATS, BEAT_SECONDS = 64, 6  # two records of the log
+CYCLE_MAX = 60  # edits that share a checkpoint; small ones would take hours to bring it about
 EDITS, EDIT_SECONDS = 8, 15.6  # each at another point between two commits
 
 
@@ -198,17 +199,25 @@ def sizes(contenders: Sequence[Contender], size: int) -> None:
 
 def checkpoint_share(contender: Proxmox, size: int, edits: int) -> float:
     """The bytes that the last `edits` edits will cost in the next checkpoint. Further edits bring
-    that about, without pauses."""
+    that about, without pauses. If they take too long, it is made early, which overstates it."""
     if edits == 0 or not contender.host.is_profile:
         return 0
     checkpoints, cycle = contender.host.count('checkpoints'), edits
     totals = [contender.written()]
     while contender.host.count('checkpoints') == checkpoints:
         contender.host.edit(lambda: contender.update('edited', random.randbytes(size)))
+        if cycle + 1 >= CYCLE_MAX:
+            contender.checkpoint()
         totals.append(contender.written())
         cycle += 1
     *plain, last = (after - before for before, after in itertools.pairwise(totals))
     return (last - statistics.median(plain or [0])) * edits / cycle
+
+
+def fill_once(contender: Proxmox) -> None:
+    """Uses all of the profile's tail and of pmxcfs's log, as on a host that has run for long."""
+    for _ in range(32):
+        contender.host.edit(lambda: contender.update('edited', random.randbytes(128 * KIB)))
 
 
 def isolated_edits(contenders: Sequence[Proxmox], size: int) -> None:
@@ -256,6 +265,7 @@ def main() -> None:
         with started(options, timers=True, profile=True) as contenders:
             for contender in contenders:
                 Pattern(ha=False, edits=False).prepare(contender.host.mount)
+                fill_once(contender)
             for kib in options.kib:
                 isolated_edits(contenders, kib * KIB)
 

@@ -38,6 +38,8 @@ struct vfs {
         size_t first_page_len;
         bool recalls, overlooks_header;
         bool yields; /* until the next write to the database */
+        GByteArray *gathered; /* belongs at gathered_at of the database; NULL: writes are not gathered */
+        uint64_t gathered_at;
         vfs_read_fn watch;
         void *watch_ctx;
         struct layer *layers;
@@ -183,6 +185,35 @@ static errint_t freeze_file(struct vfs_file *f) {
         return f->vfs->frozen && !f->layer ? layer_get(f, &f->layer) : 0;
 }
 
+/* --- gathering --- */
+
+static errint_t write_gathered(struct vfs_file *f) {
+        GByteArray *gathered = f->database ? f->vfs->gathered : NULL;
+        if (!gathered || gathered->len == 0)
+                return 0;
+        errint_t r = disk_pwrite(f->file, gathered->data, gathered->len, f->vfs->gathered_at);
+        g_byte_array_set_size(gathered, 0);
+        return r;
+}
+
+static errint_t write_or_gather(struct vfs_file *f, const void *p, size_t n, uint64_t offset) {
+        struct vfs *v = f->vfs;
+        if (!f->database || !v->gathered)
+                return disk_pwrite(f->file, p, n, offset);
+        errint_t r = offset == v->gathered_at + v->gathered->len ? 0 : write_gathered(f);
+        if (r < 0)
+                return r;
+        v->gathered_at = offset - v->gathered->len;
+        g_byte_array_append(v->gathered, p, (guint)n);
+        return 0;
+}
+
+void vfs_gather(struct vfs *v, bool on) {
+        g_clear_pointer(&v->gathered, g_byte_array_unref);
+        if (on)
+                v->gathered = g_byte_array_new();
+}
+
 /* --- files --- */
 
 static int file_close(sqlite3_file *base) {
@@ -229,8 +260,9 @@ static int file_read(sqlite3_file *base, void *buf, int n, sqlite3_int64 offset)
                 memcpy(buf, f->vfs->first_page + offset, (size_t)n);
                 return SQLITE_OK;
         }
-        errint_t r = f->layer ? layer_read(f, buf, (size_t)n, (uint64_t)offset, &got)
-                              : disk_pread(f->file, buf, (size_t)n, (uint64_t)offset, &got);
+        errint_t r = write_gathered(f);
+        if (r == 0)
+                r = f->layer ? layer_read(f, buf, (size_t)n, (uint64_t)offset, &got) : disk_pread(f->file, buf, (size_t)n, (uint64_t)offset, &got);
         if (r < 0)
                 return fail(f->vfs, r, SQLITE_IOERR_READ);
         if (f->database && f->vfs->overlooks_header && offset == 0 && got >= HEAD_BYTES)
@@ -268,7 +300,7 @@ static int file_write(sqlite3_file *base, const void *p, int n, sqlite3_int64 of
         if (r == 0 && f->layer) {
                 r = layer_write(f, p, (size_t)n, (uint64_t)offset);
         } else if (r == 0) {
-                r = disk_pwrite(f->file, p, (size_t)n, (uint64_t)offset);
+                r = write_or_gather(f, p, (size_t)n, (uint64_t)offset);
                 count_bytes(f, (uint64_t)offset, (uint64_t)n);
                 keep_first_page(f, p, (size_t)n, offset);
                 if (r == 0 && f->database && (uint64_t)(offset + n) > f->vfs->database_size)
@@ -294,7 +326,7 @@ static int file_sync(sqlite3_file *base, int flags) {
                 return SQLITE_OK;
         metric_add(f->vfs->metrics, METRIC_HOME_FLUSHES, 1);
         f->counted = 0;
-        errint_t r = disk_sync(f->file, SYNC_FDATASYNC);
+        errint_t r = write_gathered(f) ?: disk_sync(f->file, SYNC_FDATASYNC);
         if (r < 0)
                 return fail(f->vfs, r, SQLITE_IOERR_FSYNC);
         if (f->sync_dir) {

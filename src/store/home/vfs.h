@@ -38,6 +38,9 @@ struct sqlite3;
 struct disk_file *vfs_database_file(struct sqlite3 *db); /* borrowed; NULL while it is frozen */
 /* While on, the next write to the database fails with -EBUSY if disk_is_being_read. */
 void vfs_yield_to_readers(struct vfs *v, bool on);
+/* While on, adjacent writes to the database become one, at the latest before a read or a flush. ZFS copies short writes to its intent
+ * log, and so writes them twice. Turn it off after the commit; what a failed one has left is dropped. */
+void vfs_gather(struct vfs *v, bool on);
 /* Another connection trusts its cache while this counter stays, and an exclusive one raises it only with the first page. It costs a
  * page, so it is done only if disk_may_be_cached. SQLite must not have that page in its own cache. */
 void vfs_raise_change_counter(struct sqlite3 *db);

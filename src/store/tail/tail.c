@@ -69,16 +69,21 @@ static errint_t mark_stale(struct sqlite_store *s) {
         return MIN_OF(r, 0);
 }
 
-/* Overwrites each run of unused cells that lack their marks. */
-static errint_t blank_unmarked(struct sqlite_store *s, const struct home_tail *tail) {
+/* Overwrites each run of unused cells that lack their marks, or with `spent_too`, are spent. */
+static errint_t blank_unused(struct sqlite_store *s, const struct home_tail *tail, bool spent_too) {
         const size_t cells = tail->size / TAIL_CELL;
+        cleanup_free bool *spent = xcalloc(cells + 1, sizeof(*spent));
         errint_t r = 0;
 
+        if (spent_too)
+                tail_find_spent(tail, spent);
         for (size_t at = 1 + s->tail.written.cells; r == 0 && at < cells; at++) {
                 CLEANUP(enc_done) struct enc blanks;
                 const size_t first = at;
                 enc_init(&blanks, HOME_TAIL_MAX);
-                for (; at < cells && !tail_cell_is_marked(tail->data + (at * TAIL_CELL)); at++)
+                for (; at < cells &&
+                       (spent[at] || !tail_cell_is_marked(tail->data + (at * TAIL_CELL)));
+                     at++)
                         tail_blank_encode(&blanks);
                 if (at > first)
                         r = write_at(s, &blanks, first * TAIL_CELL);
@@ -131,6 +136,13 @@ static bool should_have_tail(struct sqlite_store *s) {
         return s->copy.phase == COPY_APPENDS && !s->meta.clean && ballast_is_held(s->ballast);
 }
 
+/* ZFS writes a whole record of 128 KiB for each frame. Blank cells in it are compressed away, but
+ * encrypted ones are not. Without the reserve, a pool has no room to spare for that. */
+static bool old_frames_cost(struct sqlite_store *s) {
+        return store_is_on_zfs(s) && should_have_tail(s) &&
+               head_says(s->home, &s->meta, TAIL_EMPTY) > 0 && !home_is_being_read(s->home);
+}
+
 /* After an error, the next refresh finds no tail or a damaged one, and takes a checkpoint. */
 void tail_renew(struct sqlite_store *s) {
         CLEANUP(home_tail_done) struct home_tail tail = {0};
@@ -147,7 +159,7 @@ void tail_renew(struct sqlite_store *s) {
                 home_tail_done(&tail);
                 (void)home_read_tail(s->home, &tail);
         }
-        (void)blank_unmarked(s, &tail);
+        (void)blank_unused(s, &tail, tail.size > 0 && old_frames_cost(s));
 }
 
 void tail_retire(struct sqlite_store *s) {
@@ -266,7 +278,7 @@ static errint_t append(struct sqlite_store *s) {
         else if (r == 0 && !is_as_written(s))
                 r = -EBADMSG;
         if (r == 0)
-                r = blank_unmarked(s, &tail);
+                r = blank_unused(s, &tail, false);
         if (r == 0 && t->written.frames == 0)
                 r = begin_frames(s);
         const size_t offset = (1 + t->written.cells) * TAIL_CELL;

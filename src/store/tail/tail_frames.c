@@ -185,10 +185,36 @@ static errint_t take_frame(struct tail_walk *w, struct tail_frame *ret) {
         return 0;
 }
 
+/* The first cell that does not end in the row in which this one begins. */
+static size_t end_of_row(size_t cell) {
+        const size_t row = cell * TAIL_CELL / HOME_TAIL_ROW;
+
+        return (row + 1) * HOME_TAIL_ROW / TAIL_CELL;
+}
+
+void tail_find_spent(const struct home_tail *tail, bool *spent) {
+        struct {
+                uint32_t tag;
+                unsigned number;
+                size_t at;
+        } last = {};
+
+        for (size_t at = tail->size / TAIL_CELL; at-- > 1;) {
+                const uint8_t *cell = tail->data + (at * TAIL_CELL);
+                const uint32_t tag = u32_at(cell);
+                const unsigned number = number_in(cell, tag);
+                if (number == 0 || at >= end_of_row(at))
+                        continue;
+                if (tag == last.tag && last.at < end_of_row(at))
+                        spent[at] = number < last.number;
+                else
+                        last = (typeof(last)){tag, number, at};
+        }
+}
+
 /* It looks only to the end of the row, since a slow dump reads the next one at a later time. */
 static bool later_frame_follows(const struct tail_walk *w) {
-        const size_t row = w->at * TAIL_CELL / HOME_TAIL_ROW;
-        const size_t end = MIN_OF(w->end, (row + 1) * HOME_TAIL_ROW / TAIL_CELL);
+        const size_t end = MIN_OF(w->end, end_of_row(w->at));
 
         for (size_t at = w->at; at < end; at++) {
                 const uint8_t *cell = w->tail + (at * TAIL_CELL);

@@ -50,6 +50,10 @@ void tail_blank_encode(struct enc *e);
 bool tail_head_says(const uint8_t *head, const struct tail_base *base, enum tail_status status);
 /* False: a frame that ends before this cell, or is torn in it, would be taken for a damaged one. */
 bool tail_cell_is_marked(const uint8_t *cell);
+/* Sets spent[i] for each cell of an emptied tail that may become blank. The last frame with each
+ * tag in a row stays: it makes a copy that was begun before the checkpoint be refused, see above.
+ */
+void tail_find_spent(const struct home_tail *tail, bool *spent);
 /* True: the head's frames go on in the second row. */
 bool tail_frames_leave_first_row(const struct home_tail *tail, const struct tail_base *base);
 

@@ -311,6 +311,53 @@ START_TEST(a_copy_that_lacks_earlier_frames_is_refused) {
 }
 END_TEST
 
+static size_t compressed_size(const GByteArray *copy) {
+        cleanup_free uint8_t *packed = NULL;
+        size_t len = 0;
+
+        OK(compress_zstd(copy->data, copy->len, &packed, &len));
+        return len;
+}
+
+/* The frames fill more than a row. A slow copy has the tables and the head from before the
+ * checkpoint, and the cells from some page on from after it. */
+START_TEST(on_zfs_a_checkpoint_blanks_the_frames) {
+        struct bed b = {.disk = simdisk_new(&(struct simdisk_config){.zfs = true})};
+        CLEANUP(enc_done) struct enc blank;
+
+        rig_init(&b.r, &(struct store_config){.path = DB,
+                                              .level = LEVEL_FILESYSTEM,
+                                              .log_size = 4 * MIB,
+                                              .boot_id = "1",
+                                              .disk = simdisk_disk(b.disk)});
+        OK(rig_open(&b.r));
+        checkpoint(&b);
+        for (unsigned i = 0; i < 30; i++)
+                edit(&b, "first", 20000);
+        g_autoptr(GByteArray) slow = copy_of(b.disk);
+        ck_assert_uint_gt(compressed_size(slow), 600000);
+        checkpoint(&b);
+        g_autoptr(GByteArray) after = copy_of(b.disk);
+        ck_assert_uint_lt(compressed_size(after), 120000);
+
+        const guint head = head_page(after);
+        enc_init(&blank, TAIL_CELL);
+        tail_blank_encode(&blank);
+        for (guint at = slow->len - HOME_PAGE_SIZE; at > 0; at -= HOME_PAGE_SIZE) {
+                if (at == head || memcmp(slow->data + at, after->data + at, HOME_PAGE_SIZE) == 0 ||
+                    !memmem(after->data + at, HOME_PAGE_SIZE, blank.data, blank.len))
+                        continue;
+                memcpy(slow->data + at, after->data + at, HOME_PAGE_SIZE);
+                if (at / HOME_PAGE_SIZE % 8 == 0)
+                        ck_assert_int_eq(restored_by(&b, slow), -1);
+        }
+        ck_assert_int_eq(restored_by(&b, slow), -1);
+        edit(&b, "second", 100);
+        expect_fresh(&b);
+        bed_end(&b);
+}
+END_TEST
+
 /* Also of the first frame, with its head. Damage to a mark or to padding may cost nothing. */
 START_TEST(damage_to_the_last_frame_is_never_taken_for_its_end) {
         unsigned refused = 0;
@@ -810,6 +857,7 @@ static Suite *suite(void) {
         tcase_add_loop_test(c, a_power_cut_harms_nothing, 0, unit_volume(1, 2));
         tcase_add_loop_test(c, a_failing_call_harms_nothing, 0, 5);
         tcase_add_test(c, a_full_disk_gets_no_tail);
+        tcase_add_test(c, on_zfs_a_checkpoint_blanks_the_frames);
         tcase_add_test(c, a_content_that_is_left_out_needs_another_refresh);
         tcase_add_loop_test(c, the_store_does_not_depend_on_it, 0, 6);
         tcase_add_loop_test(c, a_damaged_log_costs_nothing_that_the_tail_has, 0, LOG_HARMS);
