@@ -1,5 +1,6 @@
 """pmxcfs as a single node, in namespaces of its own."""
 import contextlib
+import json
 import os
 import subprocess
 import sys
@@ -46,6 +47,15 @@ class Pmxcfs:
             self.process.wait()
             return False
         return True
+
+    def bench_sizes(self, bin_directory, directory, *words):
+        """What `coterie bench sizes` measures in that directory of the mount."""
+        done = subprocess.run(
+            ['nsenter', '-t', str(self.process.pid), '-m', Path(bin_directory).resolve() / 'coterie',
+             'bench', 'sizes', f'/etc/pve/{directory}', '--json', *map(str, words)],
+            stdin=subprocess.DEVNULL, capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)
 
     def close(self):
         os.close(self.fd)

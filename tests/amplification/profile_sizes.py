@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
 """What replacing a file costs the disk with the pmxcfs profile, by size: in isolated edits and in
-bursts. Prints bytes and flushes at the block device of an ext4, and exits with 1 if a bound is
+bursts. Runs `coterie bench sizes` on a new ext4 for each figure, and exits with 1 if a bound is
 exceeded. bench/README.md has the method. Needs root, loop devices and FUSE."""
 import argparse
 import contextlib
 import itertools
+import json
 import math
-import random
+import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -22,18 +22,15 @@ sys.path[:0] = [str(HERE), str(HERE.parent / 'lib')]
 import daemon  # noqa: E402
 import harness  # noqa: E402
 import machine  # noqa: E402
-import plot  # noqa: E402
 import writeback  # noqa: E402
-from measure import KIB, MIB, text  # noqa: E402
+from measure import KIB, MIB  # noqa: E402
 from proxmox_host import Host  # noqa: E402
 from proxmox_idle import Pattern, replace  # noqa: E402
 from report import size_name  # noqa: E402
 
 ISOLATED, BURST = 'isolated', 'burst'
 KINDS, PMXCFS = ('random', 'text'), 'pmxcfs'
-TEXT_BYTES = 8 * MIB + 999
 SIDE_BY_SIDE = 12  # isolated edits mostly wait for the daemon's timer
-FEWEST_EDITS = 24
 BURST_ATTEMPTS = 3
 WARM_UP = 400  # replaces that fill pmxcfs's write-ahead log, which is dearer while it grows
 PAUSE_SECONDS = 110  # for a refresh of config.db, and then two rounds of the kernel's write-back
@@ -76,85 +73,43 @@ class Cost(NamedTuple):
     """Per replace."""
     kib: float
     flushes: float
-
-
-def contents(kind: str, size: int) -> Iterator[bytes]:
-    if kind == 'random':
-        generator = random.Random(size)
-        return (generator.randbytes(size) for _ in itertools.count())
-    starts = (start % (TEXT_BYTES - size) for start in itertools.count(0, size))
-    return (text(1, TEXT_BYTES)[start:start + size] for start in starts)
-
-
-class Trial:
-    """One cell, on a filesystem of its own. Unless it runs by the clock, the timers of ext4 and of
-    the daemon's flushes are off, and their work is done at once."""
-
-    def __init__(self, cell: Cell, by_the_clock: bool, stack: contextlib.ExitStack) -> None:
-        self.cell, self.by_the_clock = cell, by_the_clock
-        place = stack.enter_context(tempfile.TemporaryDirectory(dir=harness.WORK))
-        self.disk = stack.enter_context(
-            machine.Image(place, 512 * MIB, mount_options='' if by_the_clock else 'commit=3600'))
-        self.host = Host(cell.program, place, hurry=cell.pattern == ISOLATED and not by_the_clock)
-        stack.callback(self.host.close)
-        if by_the_clock:
-            stack.enter_context(writeback.as_by_default([Path(place)]))
-        else:
-            self.host.coterie('set', 'commit_interval=1h')
-        files = 10 if cell.pattern == ISOLATED else max(16, min(500, 8 * MIB // cell.size))
-        self.names = [self.host.mount / f'nodes/node1/file{number}' for number in range(files)]
-        random.Random(files).shuffle(self.names)
-        self.updates = zip(itertools.cycle(self.names), contents(cell.kind, cell.size))
-
-    def replace_next(self) -> None:
-        replace(*next(self.updates))
-
-    def rest(self) -> None:
-        if self.by_the_clock:
-            time.sleep(PAUSE_SECONDS)
-        else:
-            writeback.run_timers(self.disk)
-
-    def prepare(self) -> None:
-        Pattern(ha=False, edits=False).prepare(self.host.mount)
-        for number in range(WARM_UP):
-            replace(self.host.mount / 'nodes/node1/lrm_status', b'%d' % number)
-        for _ in self.names:
-            self.replace_next()
-        self.host.checkpoint()
-        self.rest()
-
-    def burst(self) -> int:
-        for _ in self.names:
-            self.replace_next()
-        if self.by_the_clock:
-            self.rest()
-        return len(self.names)
-
-    def isolated(self, most: int) -> int:
-        """Stops after a checkpoint that the daemon makes by itself, so as to count whole cycles."""
-        for count in range(1, min(most, max(FEWEST_EDITS, 32 * MIB // self.cell.size)) + 1):
-            before = self.host.count('checkpoints')
-            if self.by_the_clock:
-                self.replace_next()
-            else:
-                self.host.edit(self.replace_next)
-            self.rest()
-            if count >= FEWEST_EDITS and self.host.count('checkpoints') > before:
-                break
-        return count
+    saved: dict  # all that the command has printed
 
 
 def measure(cell: Cell, options: argparse.Namespace) -> Cost:
+    """Unless it runs by the clock, the timers of ext4 and of the daemon's flushes are off, because
+    a busy machine would let them fire more often. The files have a history, as real ones do."""
+    words = ['--pattern', cell.pattern, '--content', cell.kind, '--sizes', cell.size,
+             '--edits', options.edits, '--versions']
     with contextlib.ExitStack() as stack:
-        trial = Trial(cell, options.by_the_clock, stack)
-        trial.prepare()
-        before = trial.disk.counters()
-        count = trial.isolated(options.edits) if cell.pattern == ISOLATED else trial.burst()
-        trial.host.checkpoint()
-        writeback.run_timers(trial.disk)
-        counted = trial.disk.counters() - before
-    return Cost(counted.written / KIB / count, counted.flushes / count)
+        place = stack.enter_context(tempfile.TemporaryDirectory(dir=harness.WORK))
+        stack.enter_context(machine.Image(
+            place, 512 * MIB, mount_options='' if options.by_the_clock else 'commit=3600'))
+        host = Host(cell.program, place,
+                    hurry=cell.pattern == ISOLATED and not options.by_the_clock)
+        stack.callback(host.close)
+        if options.by_the_clock:
+            stack.enter_context(writeback.as_by_default([Path(place)]))
+            words += ['--pause', PAUSE_SECONDS]
+        else:
+            host.coterie('set', 'commit_interval=1h')
+        Pattern(ha=False, edits=False).prepare(host.mount)
+        for number in range(WARM_UP):
+            replace(host.mount / 'nodes/node1/lrm_status', b'%d' % number)
+        saved = host.bench_sizes(options.bin, 'nodes/node1', *words)
+    result, = saved['results']
+    return Cost(result['disk_bytes'] / KIB, result['flushes'], saved)
+
+
+def draw(options: argparse.Namespace, costs: dict[Cell, Cost]) -> None:
+    """Joins the figures of each program into one saved result."""
+    command = [options.bin / 'coterie', 'bench', 'sizes', '--svg', options.chart]
+    for columns in (KINDS, (PMXCFS,)):
+        parts = [cost.saved for cell, cost in costs.items() if cell.column in columns]
+        file = Path(harness.WORK) / f'{columns[0]}.json'
+        file.write_text(json.dumps(parts[0] | {'results': [p['results'][0] for p in parts]}))
+        command += ['--load', file]
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
 
 def faults(costs: dict[Cell, Cost]) -> Iterator[str]:
@@ -179,7 +134,7 @@ def repeat_bursts(costs: dict[Cell, Cost], options: argparse.Namespace) -> None:
         for cell, cost in costs.items():
             if cell.pattern == BURST and any(faults({cell: cost})):
                 print(f'repeating the burst of {size_name(cell.size)}, {cell.kind}', flush=True)
-                costs[cell] = min(cost, measure(cell, options))
+                costs[cell] = min(cost, measure(cell, options), key=lambda c: c.kib)
 
 
 def print_table(pattern: str, costs: dict[Cell, Cost]) -> None:
@@ -225,7 +180,6 @@ def cells(options: argparse.Namespace, pattern: str) -> list[Cell]:
 
 
 def run(options: argparse.Namespace) -> int:
-    text(1, TEXT_BYTES)  # once, before the threads need it
     every = cells(options, ISOLATED) + cells(options, BURST)
     with ThreadPoolExecutor(len(every) if options.by_the_clock else SIDE_BY_SIDE) as pool:
         costs = dict(zip(every, pool.map(measure, every, itertools.repeat(options))))
@@ -233,8 +187,7 @@ def run(options: argparse.Namespace) -> int:
     for pattern in BOUNDS:
         print_table(pattern, costs)
     if options.chart:
-        plot.draw(options.chart, [(cell.pattern, cell.column, cell.size, cost.kib * KIB)
-                                  for cell, cost in costs.items()])
+        draw(options, costs)
     found = list(faults(costs))
     for fault in found:
         print('EXCEEDED ', fault)

@@ -2,13 +2,16 @@
 
 The method: 500 existing files are each replaced once, then a checkpoint follows.
 """
+import contextlib
 import functools
 import random
 import stat
 from pathlib import Path
 
-import peer
-from measure import KIB, MIB, Place, measure, replace
+import daemon
+from machine import Image
+from measure import KIB, MIB, Place, Result, measure, replace
+from peer import Pmxcfs
 
 FILES = 500
 KINDS = ('text', 'PEM', 'random')
@@ -81,7 +84,11 @@ def replaced_once(directory, kind, size, fs='ext4', temp_names=False):
 
 
 def replaced_once_in_pmxcfs(directory, program, size, fs='ext4'):
-    """It does not compress, so one kind of content stands for all."""
-    prepare, update = workload('random', size)
-    return peer.measure(program, directory, fs, FILES, size, update, prepare,
-                        pattern='once', kind='pmxcfs', files=FILES)
+    """A burst of random bytes, since it does not compress. Above 16 KiB, that has fewer files."""
+    with (Image(Path(directory) / 'image', 512 * MIB, fs) as image,
+          contextlib.closing(Pmxcfs(program, image.directory)) as peer):
+        burst, = peer.bench_sizes(daemon.BIN, '', '--pattern', 'burst', '--sizes', size)['results']
+    return Result(n=burst['replaces'], files=burst['replaces'], size=size, fs=fs, pattern='once',
+                  kind='pmxcfs', bytes=burst['disk_bytes'], flushes=burst['flushes'],
+                  amplification=burst['disk_bytes'] / size,
+                  log=None, content=None, home=None, rest=None)

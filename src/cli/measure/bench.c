@@ -4,6 +4,8 @@
  * Bytes to disk are counted at the block device (meter.h). Where there is none, they are the daemon's own count, labelled so. */
 #include "commands.h"
 #include "meter.h"
+#include "sizes.h"
+#include "sizes_content.h"
 #include "repo/session.h"
 #include "common/interrupt.h"
 
@@ -45,42 +47,14 @@ struct writer {
         unsigned index;
         pthread_t thread;
         uint8_t *buffer;
-        uint64_t seed;
+        struct filler filler;
 };
-
-/* xorshift64* (Marsaglia, Vigna): fast and good enough that nothing compresses it. */
-static uint64_t next_random(uint64_t *seed) {
-        *seed ^= *seed >> 12;
-        *seed ^= *seed << 25;
-        *seed ^= *seed >> 27;
-        return *seed * UINT64_C(2685821657736338717);
-}
 
 /* --- writing */
 
-static void fill_random(struct writer *w, size_t n, bool whole) {
-        size_t step = whole ? sizeof(uint64_t) : BENCH_CHANGE_EVERY;
-        for (size_t at = 0; at + sizeof(uint64_t) <= n; at += step) {
-                uint64_t r = next_random(&w->seed);
-                memcpy(w->buffer + at, &r, sizeof(r));
-        }
-}
-
-/* Lines as configuration files have them: words repeat, values differ. */
-static void fill_text(struct writer *w, size_t n) {
-        static const char *const words[] = {"server", "listen", "address", "port",  "timeout", "enabled",
-                                            "path",   "user",   "group",   "limit", "cache",   "log"};
-        size_t at = 0;
-
-        while (at < n) {
-                char line[96];
-                uint64_t r = next_random(&w->seed);
-                int len = snprintf(line, sizeof(line), "%s.%s = %" PRIu64 "\n", words[r % ARRAY_LEN(words)],
-                                   words[(r >> 8) % ARRAY_LEN(words)], (r >> 16) % 100000);
-                size_t part = MIN_OF((size_t)len, n - at);
-                memcpy(w->buffer + at, line, part);
-                at += part;
-        }
+static void change_random(struct writer *w, size_t n) {
+        for (size_t at = 0; at + sizeof(uint64_t) <= n; at += BENCH_CHANGE_EVERY)
+                filler_random(&w->filler, w->buffer + at, sizeof(uint64_t));
 }
 
 static errint_t replace_file(struct writer *w, const char *temporary, const char *path, size_t n) {
@@ -107,14 +81,14 @@ static void *writer_main(void *arg) {
         struct bench *b = w->b;
         char path[4096], temporary[4096];
 
-        fill_random(w, b->size_max, true);
+        filler_random(&w->filler, w->buffer, b->size_max);
         for (uint64_t i = 0; !atomic_load(&b->stop); i++) {
                 size_t n =
-                        (size_t)(b->size_min + (b->size_max > b->size_min ? next_random(&w->seed) % (b->size_max - b->size_min + 1) : 0));
+                        (size_t)(b->size_min + (b->size_max > b->size_min ? filler_number(&w->filler) % (b->size_max - b->size_min + 1) : 0));
                 if (b->text)
-                        fill_text(w, n);
+                        filler_text(&w->filler, w->buffer, n);
                 else
-                        fill_random(w, n, false);
+                        change_random(w, n);
                 file_name(path, sizeof(path), w->index, "", i % b->files);
                 file_name(temporary, sizeof(temporary), w->index, "tmp", 0);
                 errint_t error = replace_file(w, temporary, path, n);
@@ -229,7 +203,7 @@ static int run_bench(struct bench *b) {
                 *w = (struct writer){.b = b,
                                      .index = started,
                                      .buffer = xmalloc(b->size_max + sizeof(uint64_t)),
-                                     .seed = (uint64_t)time(NULL) * 1000003u + started + 1};
+                                     .filler = {.seed = (uint64_t)time(NULL) * 1000003u + started + 1}};
                 if (thread_start(NULL, writer_main, w, &w->thread) != 0) {
                         free(w->buffer);
                         atomic_store(&b->error, -EAGAIN);
@@ -295,6 +269,8 @@ static int cli_bench(struct cli *cli) {
 const struct cli_command command_bench = COMMAND(
         "bench", NULL, NULL, "measure writes to a directory, or to a tape or pipe",
         .examples = "coterie bench write /etc/cluster.d/tmp --size 64K --max-time 10\n"
+                    "coterie bench sizes /etc/pve --json >before.json\n"
+                    "coterie bench sizes /etc/pve --load before.json --svg both.svg\n"
                     "coterie bench stream /dev/null --max-bytes 1G",
         .options = OPTIONS(OPTION_JSON_LINES),
         .subcommands = SUBCOMMANDS(
@@ -313,6 +289,20 @@ const struct cli_command command_bench = COMMAND(
                                    OPTION("--fsync", "fsync each file before it is closed"),
                                    OPTION("--text", "write compressible text instead of pseudo-random bytes")),
                            .syntax = SYNTAX_DASH_WORDS),
+                COMMAND("sizes", "[DIRECTORY]", bench_sizes, "count the bytes to disk per file size, for isolated edits and bursts",
+                        .options = OPTIONS(
+                                OPTION("--svg FILE", "draw a chart"),
+                                OPTION("--load FILE", "also show a result that was saved with --json; twice without DIRECTORY"),
+                                OPTION("--baseline FILE", "exit with 1 if a size costs a tenth more than in that saved result"),
+                                OPTION("--sizes LIST", "file sizes, up to 1M", .fallback = "128,1K,4K,16K,64K,256K,1M"),
+                                OPTION("--pattern PATTERN", "measure only isolated or only burst", .valid = "isolated, burst"),
+                                OPTION("--content KIND", "write only random or only text", .valid = "random, text"),
+                                OPTION("--edits N", "the most isolated edits per size", .fallback = "200", .parse = parse_count,
+                                       .min = 1, .max = 100000, .valid = "1 to 100000"),
+                                OPTION("--pause SECONDS", "wait after each isolated edit, instead of doing the timers' work at once",
+                                       DURATION(1000, 3600000, "1s to 1h")),
+                                OPTION("--versions", "only for a test tree: let the files fill the history, and count that too")),
+                        .syntax = SYNTAX_DASH_WORDS),
                 COMMAND(
                         "stream", "TARGET", bench_stream,
                         "write random 4 MiB chunks as coterie repo export would: to a temporary file of that name, to - for standard output, or to a device, whose content is lost",
