@@ -25,14 +25,13 @@ import machine  # noqa: E402
 import writeback  # noqa: E402
 from measure import KIB, MIB  # noqa: E402
 from proxmox_host import Host  # noqa: E402
-from proxmox_idle import Pattern, replace  # noqa: E402
+from proxmox_idle import Pattern  # noqa: E402
 from report import size_name  # noqa: E402
 
 ISOLATED, BURST = 'isolated', 'burst'
 KINDS, PMXCFS = ('random', 'text'), 'pmxcfs'
 SIDE_BY_SIDE = 12  # isolated edits mostly wait for the daemon's timer
 BURST_ATTEMPTS = 3
-WARM_UP = 400  # replaces that fill pmxcfs's write-ahead log, which is dearer while it grows
 PAUSE_SECONDS = 110  # for a refresh of config.db, and then two rounds of the kernel's write-back
 
 # KiB per replace: the bounds for random bytes and for text, and what pmxcfs 9.1.6 writes.
@@ -94,8 +93,6 @@ def measure(cell: Cell, options: argparse.Namespace) -> Cost:
         else:
             host.coterie('set', 'commit_interval=1h')
         Pattern(ha=False, edits=False).prepare(host.mount)
-        for number in range(WARM_UP):
-            replace(host.mount / 'nodes/node1/lrm_status', b'%d' % number)
         saved = host.bench_sizes(options.bin, 'nodes/node1', *words)
     result, = saved['results']
     return Cost(result['disk_bytes'] / KIB, result['flushes'], saved)

@@ -336,6 +336,7 @@ def run_online(stage, command, origin):
     if ' --replace' in command:
         (stage.t.dir / 'backups' / 'coterie.backup').write_text('an old one')
     command = re.sub(r'(coterie bench write .*--max-time) \d+', r'\1 1', command)
+    command = re.sub(r'coterie bench sizes /\S+', r'\g<0> --sizes 1K --edits 2', command)
     if ' bench ' in command:
         (stage.d.mnt / 'tmp').mkdir(exist_ok=True)
     if re.search(TREE + '/etc', command):

@@ -269,8 +269,7 @@ static int cli_bench(struct cli *cli) {
 const struct cli_command command_bench = COMMAND(
         "bench", NULL, NULL, "measure writes to a directory, or to a tape or pipe",
         .examples = "coterie bench write /etc/cluster.d/tmp --size 64K --max-time 10\n"
-                    "coterie bench sizes /etc/pve --json >before.json\n"
-                    "coterie bench sizes /etc/pve --load before.json --svg both.svg\n"
+                    "coterie bench sizes /etc/cluster.d/tmp --svg sizes.svg\n"
                     "coterie bench stream /dev/null --max-bytes 1G",
         .options = OPTIONS(OPTION_JSON_LINES),
         .subcommands = SUBCOMMANDS(

@@ -137,7 +137,8 @@ static void plan(struct sizes_run *run, const uint64_t *sizes, size_t n_sizes) {
         const struct meter *m = &run->meter;
         struct sizes_result *r = &run->results[0];
         /* pmxcfs does not compress, so random bytes stand for text too. */
-        const bool skips_text = m->server == METER_PMXCFS && !arg_given(&run->cli->args, "--content");
+        const bool skips_text =
+                m->server == METER_PMXCFS && !arg_given(&run->cli->args, "--content");
 
         (void)g_strlcpy(r->server, meter_server_name(m->server), sizeof(r->server));
         (void)g_strlcpy(r->filesystem, m->mount.fs_type, sizeof(r->filesystem));
@@ -164,8 +165,9 @@ struct sizes_totals {
 
 static struct sizes_totals totals_of(const struct sizes_run *run) {
         const struct sizes_result *r = &run->results[0];
-        struct sizes_totals sum = {};
+        struct sizes_totals sum = {.replaces = trial_warm_up_replaces(&run->trial)};
 
+        sum.bytes = sum.replaces * TRIAL_WARM_UP_SIZE;
         for (const struct sizes_cell *c = r->cells; c < r->cells + r->n; c++) {
                 const struct trial_extent e = trial_extent(&run->trial, c);
                 sum.replaces += e.replaces;
@@ -177,6 +179,10 @@ static struct sizes_totals totals_of(const struct sizes_run *run) {
                 sum.cell_bytes = MAX_OF(sum.cell_bytes, e.replaces * c->size);
         }
         return sum;
+}
+
+static uint64_t disk_needed(const struct sizes_totals *totals) {
+        return (DISK_FACTOR * totals->cell_bytes) + DISK_RESERVE;
 }
 
 static int check_room(const struct cli *cli, const char *path, uint64_t bytes, uint64_t files) {
@@ -246,8 +252,7 @@ static int check_place(const struct sizes_run *run, const struct sizes_totals *t
         /* As much again stays free for other programs. */
         exit = check_room(run->cli, directory, 2 * totals->live_bytes, 2 * totals->files);
         if (exit == 0 && m->server != METER_FILESYSTEM)
-                exit = check_room(run->cli, m->below,
-                                  (DISK_FACTOR * totals->cell_bytes) + DISK_RESERVE, 0);
+                exit = check_room(run->cli, m->below, disk_needed(totals), 0);
         return exit;
 }
 
@@ -259,12 +264,20 @@ static void announce(const struct sizes_run *run, const struct sizes_totals *tot
         cli_bytes(totals->bytes, bytes, sizeof(bytes));
         (void)cli_fail(run->cli, 0, "device: %s", device);
         (void)cli_fail(run->cli, 0,
-                       "replacing files up to %" PRIu64 " times, with up to %s of content%s; %s",
+                       "replacing files up to %" PRIu64 " times, with up to %s of content%s",
                        totals->replaces, bytes,
-                       run->baseline_path ? ", and twice more where a size is dearer" : "",
+                       run->baseline_path ? ", and twice more where a size is dearer" : "");
+        (void)cli_fail(run->cli, 0, "the disk gets %s",
                        m->server == METER_PMXCFS
-                               ? "pmxcfs writes 10 to 15 times as much to the disk of each node"
-                               : "the disk gets up to three times as much, and more for small files");
+                               ? "4 to 16 times that, and 30 to 60 KiB more per replace"
+                               : "up to 3 times that, and 20 to 80 KiB more per isolated edit");
+        json_auto_t *status = meter_status(m);
+        cli_bytes(disk_needed(totals), bytes, sizeof(bytes));
+        if (json_array_size(json_object_get(status, "members")) > 1)
+                (void)cli_fail(run->cli, 0,
+                               "so do those of the other nodes; each needs %s of free space, "
+                               "which was checked only here",
+                               bytes);
         if (m->server == METER_PROFILE && run->trial.timers.method != TIMERS_CLOCK &&
             totals->isolated_edits > 0 && !timers_ask_for_refresh(m))
                 (void)cli_fail(run->cli, 0,
@@ -290,12 +303,13 @@ static struct cli_problem measure_cell(struct sizes_run *run, struct sizes_cell 
 
 static int measure_cells(struct sizes_run *run) {
         struct sizes_result *r = &run->results[0];
-        struct cli_problem problem = CLI_NO_PROBLEM;
         char bytes[32];
 
         interrupt_catch();
         progress_step(run->cli, "measuring", r->n, PROGRESS_SHARE);
-        trial_listen(&run->trial, LISTEN_FIRST_MS);
+        struct cli_problem problem = trial_warm_up(&run->trial);
+        if (problem.exit == 0)
+                trial_listen(&run->trial, LISTEN_FIRST_MS);
         for (size_t i = 0; i < r->n && problem.exit == 0; i++) {
                 problem = measure_cell(run, &r->cells[i]);
                 if (problem.exit == 0)
@@ -326,15 +340,17 @@ static int measure(struct sizes_run *run, const char *directory) {
         if (n_sizes == 0)
                 return cli_bad_value(cli, "--sizes", arg_text(&cli->args, "--sizes"),
                                      "up to 32 sizes from 1 to 1M, such as 128,4K,1M");
-        if (resolve_open_guarded(directory, O_PATH | O_DIRECTORY, 0, cli->write_guard, &dir, why) < 0)
+        if (resolve_open_guarded(directory, O_PATH | O_DIRECTORY, 0, cli->write_guard, &dir, why) <
+            0)
                 return cli_fail(cli, CTL_FAILED, "%s: %s", directory, why);
         const struct cli_problem problem = meter_find(directory, &run->meter);
         if (problem.exit != 0)
                 return cli_tell(cli, problem);
-        run->trial = (struct trial){.directory = directory,
-                                    .meter = &run->meter,
-                                    .files = bench_files_in(dir, arg_given(&cli->args, "--versions")),
-                                    .edits = arg_number(&cli->args, "--edits")};
+        run->trial =
+                (struct trial){.directory = directory,
+                               .meter = &run->meter,
+                               .files = bench_files_in(dir, arg_given(&cli->args, "--versions")),
+                               .edits = arg_number(&cli->args, "--edits")};
         run->trial.timers =
                 timers_for(&run->meter, run->trial.files.prefix, arg_number(&cli->args, "--pause"));
         plan(run, sizes, n_sizes);

@@ -37,6 +37,10 @@ static double height_on(struct scale s, double ratio) {
         return (log10(ratio) - s.low) / (s.high - s.low);
 }
 
+static bool is_coterie(const struct sizes_result *r) {
+        return strcmp(r->server, "coterie") == 0 || strcmp(r->server, "profile") == 0;
+}
+
 /* Safe for a terminal, and valid UTF-8. The origin tells two results of one server apart. */
 static char *name_of(const struct sizes_shown *shown, size_t n, size_t i) {
         const char *names[SIZES_SHOWN_MAX] = {};
@@ -44,7 +48,7 @@ static char *name_of(const struct sizes_shown *shown, size_t n, size_t i) {
         for (size_t k = 0; k < n; k++) {
                 const struct sizes_result *r = shown[k].result;
                 names[k] = r->server;
-                if (strcmp(r->server, "coterie") == 0 || strcmp(r->server, "profile") == 0)
+                if (is_coterie(r))
                         names[k] = "Coterie";
                 else if (strcmp(r->server, "filesystem") == 0)
                         names[k] = r->filesystem;
@@ -103,6 +107,9 @@ void sizes_print(const struct sizes_shown *shown, size_t n) {
                 }
                 if (strcmp(r->source, "device") != 0)
                         (void)puts("* The daemon's own count, without what the filesystem adds.");
+                if (is_coterie(r) && !r->versions)
+                        (void)puts("These files kept no old versions. Other files do, which adds "
+                                   "about 1 KiB,\nand at most one compressed copy of the content.");
         }
         (void)puts("Figures are per replace. The ratio is bytes to disk per byte of content;\n"
                    "its bar is logarithmic.");

@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 constexpr uint64_t IDLE_WAIT_MS = 10'000;
@@ -68,7 +69,8 @@ void timers_wait_for_daemon(const struct meter *m) {
         const uint64_t end_ms = env_now_ms() + IDLE_WAIT_MS;
 
         /* It looks twice, because a thread can pass its work to one that was already looked at. */
-        for (unsigned idle = 0; m->pid > 0 && idle < 2 && !interrupted() && env_now_ms() < end_ms;) {
+        for (unsigned idle = 0;
+             m->pid > 0 && idle < 2 && !interrupted() && env_now_ms() < end_ms;) {
                 if (proc_any(m->pid, is_busy)) {
                         idle = 0;
                         g_usleep(500);
@@ -164,6 +166,15 @@ static errint_t run_kernel(const struct timers *t) {
         if (t->method == TIMERS_EXT4)
                 return run_ext4(t, dir);
         return syncfs(dir) < 0 ? -errno : 0;
+}
+
+/* Within one tick of the kernel's clock, a write leaves a file's times as they are, and the
+ * filesystem has nothing to commit. */
+void timers_before_edit(void) {
+        struct timespec tick;
+
+        if (clock_getres(CLOCK_REALTIME_COARSE, &tick) == 0)
+                g_usleep((gulong)(tick.tv_nsec / 1000) + 100);
 }
 
 errint_t timers_after_edit(const struct timers *t, const struct meter_reading *before) {

@@ -29,7 +29,8 @@ const char *timers_method_name(enum timers_method method);
 /* Asks the profile to refresh config.db now. If it cannot, each isolated edit waits for its timer,
  * which takes up to three seconds. */
 bool timers_ask_for_refresh(const struct meter *m);
-/* All of the above. `before` was read before the edit. */
+void timers_before_edit(void);
+/* The work of all timers. `before` was read before the edit. */
 errint_t timers_after_edit(const struct timers *t, const struct meter_reading *before);
 /* A checkpoint, and then the kernel's part. */
 errint_t timers_checkpoint(const struct timers *t);

@@ -20,11 +20,16 @@ constexpr double DISTURBED_SHARE = 0.05;
 
 struct trial_extent trial_extent(const struct trial *t, const struct sizes_cell *c) {
         if (c->pattern == SIZES_BURST) {
-                const uint64_t files = CLAMP(BURST_BYTES / c->size, BURST_FILES_MIN, BURST_FILES_MAX);
+                const uint64_t files =
+                        CLAMP(BURST_BYTES / c->size, BURST_FILES_MIN, BURST_FILES_MAX);
                 return (struct trial_extent){files, 2 * files};
         }
         const uint64_t edits = MAX_OF(ISOLATED_EDITS_MIN, ISOLATED_BYTES / c->size);
         return (struct trial_extent){ISOLATED_FILES, ISOLATED_FILES + MIN_OF(t->edits, edits)};
+}
+
+uint64_t trial_warm_up_replaces(const struct trial *t) {
+        return t->meter->server == METER_PMXCFS ? 400 : 0;
 }
 
 /* The state of one measurement. */
@@ -68,6 +73,7 @@ static errint_t edit_in_isolation(struct series *s) {
         struct meter_reading before = meter_read(s->trial->meter);
 
         for (uint64_t edits = 1; s->replaced < s->extent.replaces; edits++) {
+                timers_before_edit();
                 errint_t r = replace_next(s);
                 if (r < 0)
                         return r;
@@ -76,7 +82,8 @@ static errint_t edit_in_isolation(struct series *s) {
                 if (r < 0)
                         return r;
                 const struct meter_reading after = meter_read(s->trial->meter);
-                if (edits >= ISOLATED_EDITS_MIN && meter_since(&before, &after).checkpoints.value > 0)
+                if (edits >= ISOLATED_EDITS_MIN &&
+                    meter_since(&before, &after).checkpoints.value > 0)
                         break;
                 before = after;
         }
@@ -106,7 +113,8 @@ static errint_t run_series(struct series *s, struct sizes_cell *c) {
                 r = checkpoint(s);
         if (r < 0)
                 return r;
-        const struct meter_reading after = meter_read(t->meter), spent = meter_since(&before, &after);
+        const struct meter_reading after = meter_read(t->meter),
+                                   spent = meter_since(&before, &after);
         const struct meter_count bytes = bytes_of(t->meter, &spent);
         if (!bytes.known || before.daemon_pid != after.daemon_pid)
                 return -ESRCH;
@@ -139,15 +147,10 @@ static const char *explain(errint_t r) {
         }
 }
 
-struct cli_problem trial_measure(struct trial *t, struct sizes_cell *c) {
-        cleanup_free uint8_t *buffer = xmalloc(c->size);
-        /* Each cell has other contents, in case the filesystem stores equal blocks once. */
-        struct series s = {.trial = t,
-                           .cell = c,
-                           .extent = trial_extent(t, c),
-                           .filler = {.seed = (c->size * SIZES_PATTERNS) + c->pattern},
-                           .buffer = buffer};
-        const errint_t r = run_series(&s, c), removed = bench_files_remove(&t->files);
+/* Removes the files, and judges `r`, the outcome of the series. */
+static struct cli_problem finish(const struct series *s, errint_t r) {
+        struct trial *t = s->trial;
+        const errint_t removed = bench_files_remove(&t->files);
 
         if (removed < 0)
                 return cli_problem(CTL_FAILED,
@@ -156,9 +159,35 @@ struct cli_problem trial_measure(struct trial *t, struct sizes_cell *c) {
         if (interrupted())
                 return cli_problem(CTL_FAILED, "interrupted; the files were removed");
         if (r < 0)
-                return cli_problem(CTL_FAILED, "%s: cannot %s: %s", t->directory, s.doing,
+                return cli_problem(CTL_FAILED, "%s: cannot %s: %s", t->directory, s->doing,
                                    explain(r));
         return CLI_NO_PROBLEM;
+}
+
+struct cli_problem trial_warm_up(struct trial *t) {
+        uint8_t buffer[TRIAL_WARM_UP_SIZE];
+        struct series s = {.trial = t,
+                           .cell = &(struct sizes_cell){.size = sizeof(buffer)},
+                           .extent = {.files = 1},
+                           .filler = {.seed = 1},
+                           .buffer = buffer};
+        errint_t r = 0;
+
+        while (r == 0 && s.replaced < trial_warm_up_replaces(t))
+                r = replace_next(&s);
+        return finish(&s, r);
+}
+
+struct cli_problem trial_measure(struct trial *t, struct sizes_cell *c) {
+        cleanup_free uint8_t *buffer = xmalloc(c->size);
+        /* Each cell has other contents, in case the filesystem stores equal blocks once. */
+        struct series s = {.trial = t,
+                           .cell = c,
+                           .extent = trial_extent(t, c),
+                           .filler = {.seed = (c->size * SIZES_PATTERNS) + c->pattern},
+                           .buffer = buffer};
+
+        return finish(&s, run_series(&s, c));
 }
 
 void trial_listen(struct trial *t, uint64_t ms) {
@@ -169,7 +198,8 @@ void trial_listen(struct trial *t, uint64_t ms) {
         const struct meter_reading before = meter_read(t->meter);
         timers_sleep(ms);
         meter_settle(t->meter);
-        const struct meter_reading after = meter_read(t->meter), spent = meter_since(&before, &after);
+        const struct meter_reading after = meter_read(t->meter),
+                                   spent = meter_since(&before, &after);
 
         t->foreign_bytes += bytes_of(t->meter, &spent).value;
         t->listened_ms += env_now_ms() - began_ms;

@@ -33,6 +33,11 @@ struct trial_extent {
 };
 struct trial_extent trial_extent(const struct trial *t, const struct sizes_cell *c);
 
+/* Fills the write-ahead log of a pmxcfs that has just started, which is dearer while it grows. */
+struct cli_problem trial_warm_up(struct trial *t);
+uint64_t trial_warm_up_replaces(const struct trial *t);
+constexpr size_t TRIAL_WARM_UP_SIZE = 8;
+
 /* Fills in the cell's figures. It removes its files, also after a failure or an interruption. */
 struct cli_problem trial_measure(struct trial *t, struct sizes_cell *c);
 
