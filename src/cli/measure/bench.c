@@ -289,6 +289,11 @@ const struct cli_command command_bench = COMMAND(
                                    OPTION("--text", "write compressible text instead of pseudo-random bytes")),
                            .syntax = SYNTAX_DASH_WORDS),
                 COMMAND("sizes", "[DIRECTORY]", bench_sizes, "count the bytes to disk per file size, for isolated edits and bursts",
+                        .help = "Works in Coterie's tree, in that of pmxcfs, and on a plain filesystem. After each isolated edit, "
+                                "it does at once what the timers of the daemon and the kernel would do. Each figure includes its "
+                                "share of a checkpoint. The files, named .#coterie-*, get no history and are removed; after "
+                                "SIGKILL, the next run removes them. --baseline allows 10 % more bytes, and 256 KiB per size for "
+                                "a timer that fires. It measures a dearer size up to three times.",
                         .options = OPTIONS(
                                 OPTION("--svg FILE", "draw a chart"),
                                 OPTION("--load FILE", "also show a result that was saved with --json; twice without DIRECTORY"),
