@@ -50,8 +50,9 @@ class Pmxcfs:
 
     def bench_sizes(self, bin_directory, directory, *words):
         """What `coterie bench sizes` measures in that directory of the mount."""
+        command = Path(bin_directory).resolve() / 'coterie'
         done = subprocess.run(
-            ['nsenter', '-t', str(self.process.pid), '-m', Path(bin_directory).resolve() / 'coterie',
+            ['nsenter', '-t', str(self.process.pid), '-m', command,
              'bench', 'sizes', f'/etc/pve/{directory}', '--json', *map(str, words)],
             stdin=subprocess.DEVNULL, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr

@@ -32,7 +32,7 @@ struct sizes_run {
         const char *baseline_path; /* or NULL */
         struct sizes_result baseline;
         struct meter meter;
-        struct trial trial;
+        struct sizes_trial trial;
 };
 
 /* --- saved results */
@@ -346,11 +346,11 @@ static int measure(struct sizes_run *run, const char *directory) {
         const struct cli_problem problem = meter_find(directory, &run->meter);
         if (problem.exit != 0)
                 return cli_tell(cli, problem);
-        run->trial =
-                (struct trial){.directory = directory,
-                               .meter = &run->meter,
-                               .files = bench_files_in(dir, arg_given(&cli->args, "--versions")),
-                               .edits = arg_number(&cli->args, "--edits")};
+        run->trial = (struct sizes_trial){
+                .directory = directory,
+                .meter = &run->meter,
+                .files = bench_files_in(dir, arg_given(&cli->args, "--versions")),
+                .edits = arg_number(&cli->args, "--edits")};
         run->trial.timers =
                 timers_for(&run->meter, run->trial.files.prefix, arg_number(&cli->args, "--pause"));
         plan(run, sizes, n_sizes);

@@ -18,7 +18,7 @@ constexpr uint64_t BURST_BYTES = 8 << 20;
 constexpr uint64_t STRIDE = 7919; /* a prime: the files are taken in no order of their names */
 constexpr double DISTURBED_SHARE = 0.05;
 
-struct trial_extent trial_extent(const struct trial *t, const struct sizes_cell *c) {
+struct trial_extent trial_extent(const struct sizes_trial *t, const struct sizes_cell *c) {
         if (c->pattern == SIZES_BURST) {
                 const uint64_t files =
                         CLAMP(BURST_BYTES / c->size, BURST_FILES_MIN, BURST_FILES_MAX);
@@ -28,13 +28,13 @@ struct trial_extent trial_extent(const struct trial *t, const struct sizes_cell 
         return (struct trial_extent){ISOLATED_FILES, ISOLATED_FILES + MIN_OF(t->edits, edits)};
 }
 
-uint64_t trial_warm_up_replaces(const struct trial *t) {
+uint64_t trial_warm_up_replaces(const struct sizes_trial *t) {
         return t->meter->server == METER_PMXCFS ? 400 : 0;
 }
 
 /* The state of one measurement. */
 struct series {
-        struct trial *trial;
+        struct sizes_trial *trial;
         const struct sizes_cell *cell;
         struct trial_extent extent;
         struct filler filler;
@@ -99,7 +99,7 @@ static double share(struct meter_count count, uint64_t replaces) {
 }
 
 static errint_t run_series(struct series *s, struct sizes_cell *c) {
-        struct trial *t = s->trial;
+        struct sizes_trial *t = s->trial;
         errint_t r = replace_each(s);
 
         if (r == 0)
@@ -149,7 +149,7 @@ static const char *explain(errint_t r) {
 
 /* Removes the files, and judges `r`, the outcome of the series. */
 static struct cli_problem finish(const struct series *s, errint_t r) {
-        struct trial *t = s->trial;
+        struct sizes_trial *t = s->trial;
         const errint_t removed = bench_files_remove(&t->files);
 
         if (removed < 0)
@@ -164,7 +164,7 @@ static struct cli_problem finish(const struct series *s, errint_t r) {
         return CLI_NO_PROBLEM;
 }
 
-struct cli_problem trial_warm_up(struct trial *t) {
+struct cli_problem trial_warm_up(struct sizes_trial *t) {
         uint8_t buffer[TRIAL_WARM_UP_SIZE];
         struct series s = {.trial = t,
                            .cell = &(struct sizes_cell){.size = sizeof(buffer)},
@@ -178,7 +178,7 @@ struct cli_problem trial_warm_up(struct trial *t) {
         return finish(&s, r);
 }
 
-struct cli_problem trial_measure(struct trial *t, struct sizes_cell *c) {
+struct cli_problem trial_measure(struct sizes_trial *t, struct sizes_cell *c) {
         cleanup_free uint8_t *buffer = xmalloc(c->size);
         /* Each cell has other contents, in case the filesystem stores equal blocks once. */
         struct series s = {.trial = t,
@@ -190,7 +190,7 @@ struct cli_problem trial_measure(struct trial *t, struct sizes_cell *c) {
         return finish(&s, run_series(&s, c));
 }
 
-void trial_listen(struct trial *t, uint64_t ms) {
+void trial_listen(struct sizes_trial *t, uint64_t ms) {
         meter_settle(t->meter);
         timers_wait_for_daemon(t->meter);
         meter_settle(t->meter); /* what the daemon has done after its checkpoint */
@@ -205,7 +205,7 @@ void trial_listen(struct trial *t, uint64_t ms) {
         t->listened_ms += env_now_ms() - began_ms;
 }
 
-bool trial_is_disturbed(const struct trial *t) {
+bool trial_is_disturbed(const struct sizes_trial *t) {
         return (double)t->foreign_bytes * 1000 >
                DISTURBED_SHARE * t->slowest_rate * (double)t->listened_ms;
 }

@@ -14,7 +14,7 @@
 #include "sizes_result.h"
 #include "sizes_timers.h"
 
-struct trial {
+struct sizes_trial {
         const char *directory; /* for messages */
         const struct meter *meter;
         struct bench_files files;
@@ -31,17 +31,17 @@ struct trial_extent {
         uint64_t files;    /* that exist at a time */
         uint64_t replaces; /* including the first writing of each file */
 };
-struct trial_extent trial_extent(const struct trial *t, const struct sizes_cell *c);
+struct trial_extent trial_extent(const struct sizes_trial *t, const struct sizes_cell *c);
 
 /* Fills the write-ahead log of a pmxcfs that has just started, which is dearer while it grows. */
-struct cli_problem trial_warm_up(struct trial *t);
-uint64_t trial_warm_up_replaces(const struct trial *t);
+struct cli_problem trial_warm_up(struct sizes_trial *t);
+uint64_t trial_warm_up_replaces(const struct sizes_trial *t);
 constexpr size_t TRIAL_WARM_UP_SIZE = 8;
 
 /* Fills in the cell's figures. It removes its files, also after a failure or an interruption. */
-struct cli_problem trial_measure(struct trial *t, struct sizes_cell *c);
+struct cli_problem trial_measure(struct sizes_trial *t, struct sizes_cell *c);
 
 /* Counts what others write during a pause. */
-void trial_listen(struct trial *t, uint64_t ms);
+void trial_listen(struct sizes_trial *t, uint64_t ms);
 /* Whether, at that rate, they account for more than a twentieth of some figure. */
-bool trial_is_disturbed(const struct trial *t);
+bool trial_is_disturbed(const struct sizes_trial *t);
