@@ -51,6 +51,23 @@ def all_are_killed_and_one_is_behind(c):
 
 
 @test(timeout=240)
+def batches_serve_a_replay_and_a_newcomer(c):
+    """Node 1 replays them, and node 2 has them from when it wrote them. All must agree."""
+    wait_whole(c)
+    stop(c, 3)
+    for number in range(30):
+        c.write(1, 'status', last := f'beat {number}\n' * 300)
+    c.coterie(1, 'sync')
+    kill(c, 1)
+    start_ok(c, 1)
+    wait_whole(c, (1, 2))
+    start_ok(c, 3)
+    eq((contents(c), [conflicts(c, n) for n in ALL]), ({last}, [[]] * 3))
+    log = (run_dir(c, 3) / 'coteried.log').read_text()
+    assert 'by its log' in log.rpartition('catching up with')[2], log
+
+
+@test(timeout=240)
 def the_records_are_lost_in_the_same_boot(c):
     wait_whole(c)
     stop(c, 3)
