@@ -179,7 +179,7 @@ struct meter_reading meter_read_with(const struct meter *m, const json_t *status
 
         if (meter_is_coterie(m))
                 read_coterie(status, &r);
-        else if (m->pid > 0)
+        else if (m->pid > 0 && m->has_device) /* ZFS and tmpfs may charge a process nothing */
                 read_process(m->pid, &r);
         r.device_bytes.known = device_read_bytes(m->device.bytes_at, &r.device_bytes.value);
         r.device_flushes.known = device_read_flushes(m->device.flushes_at, &r.device_flushes.value);
