@@ -3,9 +3,7 @@
 
 #include "base/hold.h"
 #include "core/op_traits.h"
-#include "core/temp_names.h"
-#include "fs/temp_match.h"
-#include "store/history.h"
+#include "store/lazy_names.h"
 #include <glib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -39,26 +37,13 @@ void lazy_paths_free(struct lazy_paths *z) {
         free(z);
 }
 
-static char *without_mountpoint(const char *patterns, const char *mountpoint) {
-        g_auto(GStrv) list = g_strsplit(patterns, ",", -1);
-        const size_t n = strlen(mountpoint);
-
-        for (char **p = list; *p; p++) {
-                if (n <= 1 || !history_path_within(*p, mountpoint))
-                        continue;
-                g_autofree char *whole = *p;
-                *p = g_strdup(whole[n] ? whole + n : "/*");
-        }
-        return g_strjoinv(",", list);
-}
-
 bool lazy_paths_set(struct lazy_paths *z, const char *patterns, const char *mountpoint) {
         HOLD(&z->lock);
         const bool changed = g_strcmp0(z->given, patterns) != 0;
         free_texts(z);
         z->given = g_strdup(patterns);
         z->mountpoint = g_canonicalize_filename(mountpoint, "/");
-        z->rooted = without_mountpoint(patterns, z->mountpoint);
+        z->rooted = lazy_names_rooted(patterns, z->mountpoint);
         z->any = patterns[0] != '\0';
         return changed;
 }
@@ -72,34 +57,8 @@ static const char *patterns_for(const struct lazy_paths *z, const struct tree *t
         return S_ISDIR(found.mode) ? z->given : z->rooted;
 }
 
-static bool is_temporary(const struct tree *t, const char *name) {
-        static const char any_program[LIMIT_PROGRAM];
-
-        return temp_match(TEMP_NAMES_COMMON ",?*.tmp,?*.new", name, any_program) ||
-               temp_match(tree_settings(t)->temp_names, name, any_program);
-}
-
-/* Also true for a temporary name of a lazy file, such as NAME.tmp.123 or .NAME.tmp. */
-static bool path_is_lazy(const char *patterns, const struct tree *t, const char *whole) {
-        const char *name = strrchr(whole, '/') + 1;
-        char path[LIMIT_PATH + LIMIT_NAME + 2];
-
-        if (g_strlcpy(path, whole, sizeof(path)) >= sizeof(path))
-                return false;
-        char *last = path + (name - whole);
-        if (history_excludes(patterns, path))
-                return true;
-        if (!is_temporary(t, name))
-                return false;
-        for (int skip = 0; skip <= (name[0] == '.'); skip++) {
-                (void)g_strlcpy(last, name + skip, strlen(name) + 1);
-                for (char *dot; (dot = strrchr(last, '.')) && dot > last;) {
-                        *dot = '\0';
-                        if (history_excludes(patterns, path))
-                                return true;
-                }
-        }
-        return false;
+static bool path_is_lazy(const char *patterns, const struct tree *t, const char *path) {
+        return lazy_names_match(patterns, tree_settings(t)->temp_names, path);
 }
 
 static bool entry_is_lazy(const char *patterns, const struct tree *t, uint64_t dir,

@@ -2,9 +2,9 @@
  *
  * Checked: a list is refused with a reason or stored as it is; its patterns make up the whole
  * list; it matches exactly if one of them does; the name for a clash is a valid name. */
+#include "base/temp_match.h"
 #include "core/settings.h"
 #include "core/temp_names.h"
-#include "fs/temp_match.h"
 
 #include <glib.h>
 #include <string.h>

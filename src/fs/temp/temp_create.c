@@ -1,8 +1,8 @@
 /* temp_create.c: creating a file under a temporary name, and the inode numbers for that. */
 #include "temp_table.h"
 
+#include "base/temp_match.h"
 #include "core/rule.h"
-#include "fs/temp_match.h"
 #include "write/flight.h"
 
 /* --- numbers */

@@ -4,8 +4,8 @@
  * starts again as an ordinary request. */
 #include "temp_table.h"
 
+#include "base/temp_match.h"
 #include "core/rule.h"
-#include "fs/temp_match.h"
 #include "write/path_use.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* The patterns of the setting temp_names. */
-#include "fs/temp_match.h"
+#include "base/temp_match.h"
 
 #include "core/temp_names.h"
 #include "unit.h"

@@ -4,9 +4,8 @@
  * The setting is a list of patterns for fnmatch(3), separated by commas. Pure, any thread. */
 #pragma once
 
+#include "base/temp_match.h"
 #include "core/op.h"
-
-#define TEMP_NAMES_COMMON "common"
 
 /* NULL if the list is valid; otherwise a static sentence with the cause and the remedy. */
 const char *temp_names_fault(const char *text, size_t len);

@@ -1,9 +1,9 @@
-/* temp_match.c: see fs/temp_match.h. */
-#include "fs/temp_match.h"
-
-#include "core/temp_names.h"
+/* temp_match.c: see base/temp_match.h. */
+#include "base/temp_match.h"
 
 #include <fnmatch.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 
 #define SIX(x) x x x x x x
@@ -22,23 +22,27 @@ static bool ends_in_word_or_number(const char *name) {
         return fnmatch("*" SIX("[a-z]"), name, 0) == 0 || fnmatch("*" SIX("[0-9]"), name, 0) == 0;
 }
 
-static bool is_common(const char *name, const char program[LIMIT_PROGRAM]) {
+static bool is_common(const char *name, const char *program) {
         for (size_t i = 0; i < ARRAY_LEN(common); i++) {
                 if (fnmatch(common[i].pattern, name, FNM_EXTMATCH) != 0)
                         continue;
                 if (!common[i].program || !ends_in_word_or_number(name) ||
-                    strncmp(program, common[i].program, LIMIT_PROGRAM) == 0)
+                    strncmp(program, common[i].program, strlen(common[i].program) + 1) == 0)
                         return true;
         }
         return false;
 }
 
-bool temp_match(const char *list, const char *name, const char program[LIMIT_PROGRAM]) {
-        char pattern[LIMIT_NAME + 1];
+bool temp_match(const char *list, const char *name, const char *program) {
+        char pattern[NAME_MAX + 1];
 
-        while (temp_names_next(&list, pattern))
+        while (*list) {
+                const size_t n = strcspn(list, ",");
+                (void)snprintf(pattern, sizeof(pattern), "%.*s", (int)n, list); /* it fits */
                 if (strcmp(pattern, TEMP_NAMES_COMMON) == 0 ? is_common(name, program)
                                                             : fnmatch(pattern, name, 0) == 0)
                         return true;
+                list += n + (list[n] == ',');
+        }
         return false;
 }
