@@ -387,7 +387,7 @@ static void make_admin(struct daemon *d) {
                                             .edge = &d->edge,
                                             .herald = &d->herald,
                                             .started_ms = d->started_ms,
-                                            .written_at_start = report_written_bytes(d->metrics),
+                                            .write_rate = write_rate_new(d->metrics, d->options->db.text),
                                             .looks = d->looks};
 }
 

@@ -69,6 +69,7 @@ static void run(struct daemon *d, int signals) {
                                 fs_node_renamed(d->fs);
                 }
                 due_ms = sooner(due_ms, daemon_resume_finish(d));
+                due_ms = sooner(due_ms, write_rate_tick(d->report.write_rate, d->engine));
                 due_ms = sooner(due_ms, eraser_tick(d->admin.eraser));
                 due_ms = sooner(due_ms, holders_tick(d->fs, &review_ms));
                 due_ms = sooner(due_ms, extension_tick(&d->extension));
@@ -137,6 +138,7 @@ static void done(struct daemon *d) {
         images_free(d->admin.images);
         feed_free(d->feed);
         free(d->report.slow);
+        free(d->report.write_rate);
         service_metrics_free(d->report.services);
         conflict_alarm_free(d->admin.alarm);
         conf_installer_free(d->admin.installer);

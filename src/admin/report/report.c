@@ -296,18 +296,6 @@ static void add_awaited(const struct report_sources *src, const struct engine_st
         set(root, "force_quorum_helps", json_boolean(awaited.force == FORCE_HELPS));
 }
 
-uint64_t report_written_bytes(const struct metrics *m) {
-        return metric_get(m, METRIC_LOG_BYTES) + metric_get(m, METRIC_CONTENT_BYTES) + metric_get(m, METRIC_HOME_BYTES);
-}
-
-/* Opening or creating the store does not count: it would dominate the first hours. */
-static uint64_t written_per_day(const struct report_sources *src) {
-        const double day_ms = 24 * 3600 * 1000;
-        uint64_t uptime_ms = MAX_OF(env_now_ms() - src->started_ms, UINT64_C(1000));
-
-        return (uint64_t)((double)(report_written_bytes(src->metrics) - src->written_at_start) * day_ms / (double)uptime_ms);
-}
-
 char *report_status(const struct report_sources *src, bool public) {
         struct engine_status s;
         json_t *root = json_object();
@@ -365,7 +353,7 @@ char *report_status(const struct report_sources *src, bool public) {
         set(root, "max_write", number(atomic_load(src->edge) ? fuse_edge_max_write(atomic_load(src->edge)) : 0));
         set(root, "quick_wakeup", json_boolean(options_quick_wakeup(src->options)));
         set(root, "counters", counters(src->metrics));
-        set(root, "written_bytes_per_day", number(written_per_day(src)));
+        write_rate_report(src->write_rate, root);
         set(root, "by_kind", kinds(src->metrics));
         set(root, "latency", report_latency(src->metrics));
         set(root, "errors", report_errors(src->metrics));

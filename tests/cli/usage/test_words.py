@@ -62,7 +62,7 @@ def status_shows_the_bytes_of_a_day(t):
     rate, seconds = status['written_bytes_per_day'] / 86400, status['uptime_seconds']
     eq(rate * seconds <= written(status), True, status)
     eq(rate * (seconds + 2) >= written(status) - before >= 1 << 20, True, status)
-    eq('per day' in d.coterie('status').stdout, False, 'no rate in the first hour')
+    eq('per day' in d.coterie('status').stdout, False, 'no rate in the first minutes')
 
 
 @test

@@ -10,6 +10,7 @@
 #include "admin/service_metrics.h"
 #include "admin/settings.h"
 #include "admin/slow.h"
+#include "admin/write_rate.h"
 #include "engine/conflicts.h"
 #include "inotify/herald.h"
 
@@ -24,6 +25,7 @@ struct report_sources {
         struct conflict_alarm *alarm;
         struct scrubber *scrubber;
         struct slow *slow;
+        struct write_rate *write_rate;
         struct nodekeys *nodekeys;
         struct service_metrics *services;
         /* Fills buf, which starts as "", if the tree's corosync.conf is not in force. */
@@ -32,14 +34,12 @@ struct report_sources {
         /* These start after the control socket; each slot holds NULL until then. */
         _Atomic(struct fuse_edge *) *edge;
         _Atomic(struct herald *) *herald;
-        uint64_t started_ms;       /* monotonic clock */
-        uint64_t written_at_start; /* report_written_bytes, once the store is open */
-        bool looks;                /* the store is read-only by request, not because it failed */
+        uint64_t started_ms; /* monotonic clock */
+        bool looks;          /* the store is read-only by request, not because it failed */
 };
 
 /* Whether the mount takes all changes, at least after a wait. */
 bool report_writable(const struct report_sources *src);
-uint64_t report_written_bytes(const struct metrics *m); /* to the files of the store */
 /* JSON. With `public`, omits paths that not every user can list. */
 char *report_status(const struct report_sources *src, bool public);
 char *report_metrics(const struct report_sources *src); /* Prometheus text format */
