@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+constexpr size_t PROGRAM_LENGTH = 15; /* the kernel keeps no more of a name */
+
 #define SIX(x) x x x x x x
 #define RANDOM SIX("[0-9A-Za-z]") /* what mkstemp(3) puts in place of XXXXXX */
 
@@ -27,7 +29,7 @@ static bool is_common(const char *name, const char *program) {
                 if (fnmatch(common[i].pattern, name, FNM_EXTMATCH) != 0)
                         continue;
                 if (!common[i].program || !ends_in_word_or_number(name) ||
-                    strncmp(program, common[i].program, strlen(common[i].program) + 1) == 0)
+                    strncmp(program, common[i].program, PROGRAM_LENGTH) == 0)
                         return true;
         }
         return false;

@@ -12,7 +12,7 @@ const struct command_group command_groups[] = {
          {&command_backup, &command_restore, &command_repo, &command_dump, &command_load, &command_import, &command_export,
           &command_check}},
         {"Coordinate nodes", {&command_service, &command_lock, &command_watch, &command_log, &command_node}},
-        {"Monitor and measure", {&command_top, &command_metrics, &command_trace, &command_bench, &command_probe_sync}},
+        {"Monitor and measure", {&command_top, &command_metrics, &command_trace, &command_wear, &command_bench, &command_probe_sync}},
         {"Other", {&command_completion, &command_version}},
         {0},
 };

@@ -10,7 +10,8 @@ extern const struct cli_command command_apply, command_backup, command_bench, co
         command_metrics, command_node, command_nodes, command_probe_sync, command_put, command_repo,
         command_restart, command_restore, command_revert, command_rule, command_scrub,
         command_service, command_set, command_show, command_status, command_stop, command_sync,
-        command_top, command_trace, command_undo, command_usage, command_version, command_watch;
+        command_top, command_trace, command_undo, command_usage, command_version, command_watch,
+        command_wear;
 extern const struct cli_command command_coterie; /* the options before the command */
 
 struct command_group {

@@ -105,7 +105,7 @@ def every_key_of_json_is_documented(t):
     calls = [['status'], ['members'], ['usage'], ['locks'], ['get'], ['log'], ['node', 'get'], ['doctor'], ['backup', t.dir / 'b'], ['dump', t.dir / 't'],
              ['load', t.dir / 't', '--merge'], ['restore', t.dir / 'b', '--db', t.dir / 'r.db'], ['check', t.dir / 'r.db'], ['conflicts'], ['history'],
              ['bench', 'write', t.dir, '--max-bytes', '64K'], ['probe-sync', t.dir, '--seconds', '1'], ['watch', '--since', '1.0', '--count', '3'],
-             ['apply', t.dir / 'source', '--dry-run']]
+             ['apply', t.dir / 'source', '--dry-run'], ['wear', '--duration', '1s']]
     (t.dir / 'source/new').mkdir(parents=True)
     for call in calls:
         text, at, keys = d.coterie(*call, '--json', check=call[0] != 'doctor').stdout.strip(), 0, set()
@@ -209,6 +209,7 @@ CLUSTER = [r'coterie cluster (?!init --db|join --db)', rf'coteried --db /var/lib
 OWN_TEST = [r'coterie .*\| (age|ssh|restic) ',  # cli.backups.repo_pipes
             r'coterie (edit|service wait) ',  # cli.services.service
             r'coterie undo ',  # cli.versions.undo
+            r'coterie wear',  # cli.disks.wear
             r'coterie service adopt ',  # it changes the machine; cluster.services, package.guide
             r'coterie .* /var/lib/pve-cluster/',  # package.pmxcfs
             r'coterie check /root/saved.db',  # package.refused_copy

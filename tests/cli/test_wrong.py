@@ -13,6 +13,7 @@ group_options(__name__, tier='quick', labels=['asan-nightly'])
 # What each command takes, so that it gets as far as asking the daemon; the others need none.
 ASK = {'status': [], 'members': [], 'nodes': [], 'usage': [], 'locks': [], 'lock': ['name', '--', 'true'], 'cluster': ['init'], 'sync': [], 'get': [], 'set': ['sync_level=file'],
        'log': [], 'node': ['get'], 'backup': ['FILE'], 'dump': [], 'load': [], 'conflicts': [], 'top': [], 'watch': [], 'metrics': [], 'trace': [],
+       'wear': [],
        'put': ['PATH'], 'edit': ['PATH'], 'service': ['status'], 'apply': ['DIR'],
        'restart': [], 'scrub': [], 'stop': [], 'rule': ['list'], 'export': ['pmxcfs', 'FILE'],
        'changes': [], 'history': [], 'show': ['x', '--at', '1.1'], 'diff': ['x'], 'undo': ['x'], 'revert': ['x', '--to', '1.1']}
@@ -28,6 +29,7 @@ WRONG = {'lock': [['x'], ['x', '--'], ['x', '--ttl', 'y', '--', 'true']], 'clust
          'top': [['--interval', '0'], ['--count', 'x']], 'watch': [['--since', 'x'], ['--count', '0']], 'bench': [[], ['write'], ['write', '/', '--size', 'x']],
          'import': [[], ['pmxcfs', 'FILE'], ['etcd', 'FILE', '--db', 'x']], 'export': [[], ['pmxcfs'], ['etcd', 'FILE']],
          'rule': [[], ['add', 'x'], ['add', 'a/b', 'plain', '/'], ['remove'], ['list', 'x']],
+         'wear': [['--duration', '0'], ['--duration', 'x'], ['--count', '0'], ['/', '/']],
          'probe-sync': [[], ['/', '--seconds', 'x']], 'completion': [[], ['ksh']], 'repo': [[], ['init'], ['none', 'DIR']]}
 
 

@@ -11,6 +11,7 @@ from daemon import BIN, wait_until
 from filler import checkpoint_within
 from harness import Context, at_most, eq, test
 from pool import Pool, commit_timer
+from wearing import Wear, texts
 from workload import difference, snapshot
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -35,6 +36,18 @@ def doctor_advises_rarer_commits(t):
         with commit_timer(frequent):
             said = d.coterie('doctor', check=False).stdout
         eq(('is on ZFS' in said, 'zfs_txg_timeout=60' in said), (True, frequent), said)
+
+
+@test
+def wear_guesses_no_device_and_advises_rarer_commits(t):
+    d = t.daemon(db=pool(t).directory + '/tree.db')
+    for frequent in (True, False):
+        with commit_timer(frequent):
+            wear = Wear(BIN / 'coterie', 'wear', d.mnt, '--json')
+            (d.mnt / 'file').write_bytes(os.urandom(8 * KIB))
+            report = wear.report()
+        eq((report['device']['bytes_per_day'], report['device']['filesystem']), (None, 'zfs'))
+        eq(list(texts(report['advice'])), ['zfs_txg_timeout'] * frequent, report)
 
 
 @test

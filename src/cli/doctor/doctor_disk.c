@@ -1,9 +1,9 @@
 /* doctor_disk.c: where the database lies: room, the filesystem and how it is mounted, who may read it. */
 #include "doctor.h"
 
-#include "base/io.h"
 #include "base/mounts.h"
 #include "core/limits.h"
+#include "measure/wear_remedies.h"
 #include "observe/overview.h"
 #include "store/disk.h"
 #include <fcntl.h>
@@ -66,18 +66,12 @@ static bool mounted(const char *directory, struct mount_entry *ret) {
         return mounts_find_id(st.stx_mnt_id, ret) == 0 || mounts_find_device(makedev(st.stx_dev_major, st.stx_dev_minor), ret) == 0;
 }
 
-#define ZFS_TXG_TIMEOUT    "/sys/module/zfs/parameters/zfs_txg_timeout"
-#define ZFS_RARE_COMMITS_S 30
-
 static void advise_on_zfs(struct doctor *d) {
-        char text[32];
+        const unsigned long seconds = remedy_zfs_commit_seconds();
 
         found(d, LEVEL_ADVICE, "filesystem", "keep it in a dataset that has sync=standard and no snapshots",
               "the database is on ZFS, where snapshots can hold the space reserved for a full disk, and sync=disabled loses writes");
-        if (io_read_text(AT_FDCWD, ZFS_TXG_TIMEOUT, text, sizeof(text)) < 0)
-                return;
-        unsigned long seconds = strtoul(text, NULL, 10);
-        if (seconds < ZFS_RARE_COMMITS_S)
+        if (seconds > 0)
                 found(d, LEVEL_ADVICE, "disk writes",
                       "put the database on ext4 or XFS, or set the module option zfs_txg_timeout=60; in all pools, a power cut can "
                       "then lose a minute of what other programs have not synced",

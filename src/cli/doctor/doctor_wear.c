@@ -7,7 +7,7 @@
 #include "common/command_line.h"
 #include "common/profile_host.h"
 #include "core/feed.h"
-#include "core/history_settings.h"
+#include "measure/wear_remedies.h"
 #include "pmxcfs_rules.h"
 #include "store/history.h"
 
@@ -60,18 +60,6 @@ static GHashTable *read_streaks(const struct doctor *d) {
         return streaks;
 }
 
-static bool matches_only_itself(const struct doctor *d, const char *path) {
-        g_autofree char *whole = g_strconcat(d->mountpoint, path, NULL);
-        g_autoptr(GDir) dir = g_dir_open(whole, 0, NULL);
-
-        return !(dir && g_dir_read_name(dir)) && !strpbrk(path, ",*?[\\");
-}
-
-static bool is_valid(const char *patterns) {
-        return !history_exclude_fault(patterns, strlen(patterns)) &&
-               !pattern_mistake(patterns, PATTERN_LIST);
-}
-
 /* Returns the value of lazy_paths once the advice is followed. */
 static char *check_proxmox_paths(struct doctor *d, const char *lazy) {
         g_auto(GStrv) patterns = g_strsplit(PMXCFS_LAZY_PATHS, ",", -1);
@@ -83,7 +71,7 @@ static char *check_proxmox_paths(struct doctor *d, const char *lazy) {
         if (missing->len == 0)
                 return g_strdup(lazy);
         char *value = g_strconcat(lazy, missing->str + !lazy[0], NULL);
-        g_autofree char *step = is_valid(value)
+        g_autofree char *step = remedy_patterns_are_valid(value)
                                         ? g_strdup_printf("put `lazy_paths = %s` into", value)
                                         : g_strdup("add patterns for them to lazy_paths in");
         g_autofree char *remedy =
@@ -105,19 +93,17 @@ static void check_heartbeats(struct doctor *d, const char *lazy) {
                 const struct streak *s = g_hash_table_lookup(streaks, l->data);
                 if (s->last_s - s->first_s >= STREAK_MIN_S &&
                     time(NULL) - s->last_s <= PAUSE_MAX_S && !history_excludes(lazy, l->data) &&
-                    matches_only_itself(d, l->data))
+                    remedy_names_one_path(d->mountpoint, l->data))
                         g_string_append_printf(busy, ",%s", (const char *)l->data);
         }
         if (busy->len == 0)
                 return;
         g_autofree char *value = g_strconcat(lazy, busy->str + !lazy[0], NULL);
-        g_autofree char *setting = g_strconcat("lazy_paths=", value, NULL);
-        g_autofree char *command = cli_command_line(d->cli, "set", setting, NULL);
-        g_autofree char *step = is_valid(value) ? g_strdup_printf("run `%s`", command)
-                                                : g_strdup("add patterns for them to lazy_paths");
-        g_autofree char *remedy = g_strdup_printf(
-                "if a power cut may lose their last minute of changes, %s, and put the setting into each node's configuration file",
-                step);
+        json_auto_t *option = doctor_ask(d, "get", "lazy_interval");
+        uint64_t interval_ms = 0;
+        if (parse_duration(cli_text(json_array_get(option, 0), "value"), &interval_ms) < 0)
+                return; /* the daemon has gone */
+        g_autofree char *remedy = remedy_lazy_paths(d->cli, value, interval_ms);
         found(d, LEVEL_ADVICE, "heartbeats", remedy,
               "rewritten constantly for at least %d minutes: %s", STREAK_MIN_S / 60, busy->str + 1);
 }

@@ -175,7 +175,7 @@ JSON_WALK = '''status; members; nodes; doctor; usage; locks; cluster status; clu
     dump tar; load tar --into M/app --merge; export pmxcfs pmx.db --reset-modes
     import pmxcfs pmx.db --db new.db; service status; service recover; lock name -- true
     watch --since 1.1 --count 2; log --append text; log; node set key value; node get
-    node unset key; metrics; trace; top --count 2 --interval 0.1
+    node unset key; metrics; trace; top --count 2 --interval 0.1; wear --duration 1s
     bench write M --max-bytes 64K --size 4K; bench sizes M --sizes 1K --edits 2 --pattern isolated
     bench stream bench --max-bytes 1M; probe-sync . --seconds 1; version; restart; stop'''
 # These need a cluster or a service, and have their JSON tested there; or they print a file.
