@@ -301,7 +301,7 @@ const struct cli_command command_bench = COMMAND(
                                 OPTION("--sizes LIST", "file sizes, up to 1M", .fallback = "128,1K,4K,16K,64K,256K,1M"),
                                 OPTION("--pattern PATTERN", "measure only isolated or only burst", .valid = "isolated, burst"),
                                 OPTION("--content KIND", "write only random or only text", .valid = "random, text"),
-                                OPTION("--edits N", "the most isolated edits per size", .fallback = "200", .parse = parse_count,
+                                OPTION("--edits N", "the most isolated edits per size", .fallback = "100", .parse = parse_count,
                                        .min = 1, .max = 100000, .valid = "1 to 100000"),
                                 OPTION("--pause SECONDS", "wait after each isolated edit, instead of doing the timers' work at once",
                                        DURATION(1000, 3600000, "1s to 1h")),
