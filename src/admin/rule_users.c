@@ -81,10 +81,13 @@ GPtrArray *rule_users_taken(struct rule_users users, const struct tree *t, const
                 keep_members(users, ending);
         if (users.takes_from_all && ending->len == 0)
                 g_ptr_array_extend_and_steal(ending, hand_overs_named(t, change, rule));
-        for (guint i = all->len; i-- > 0;)
-                if (g_ptr_array_find_with_equal_func(ending, all->pdata[i], is_same_directory,
-                                                     nullptr))
-                        (void)g_ptr_array_remove_index(all, i);
+        for (guint i = all->len, same = 0; i-- > 0;) {
+                if (!g_ptr_array_find_with_equal_func(ending, all->pdata[i], is_same_directory,
+                                                      &same))
+                        continue;
+                ((struct hand_over *)ending->pdata[same])->keeps_links = false; /* it is resumed */
+                (void)g_ptr_array_remove_index(all, i);
+        }
         *ret_marked = all->len;
         g_ptr_array_extend_and_steal(all, ending);
         return all;

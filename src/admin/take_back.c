@@ -19,7 +19,10 @@ struct take_back {
         unsigned attempts, changes;
         size_t entries_max;
         GString *removed;
-        size_t n_removed;
+        size_t n_removed, n_kept;
+        bool has_closed;
+        char *writable; /* and gid: the first of the directories' rests */
+        uint32_t gid;
 
         struct op op; /* under way; it points into the following */
         struct txn_builder builder;
@@ -34,16 +37,24 @@ static const struct hand_over *current(const struct take_back *k) {
 }
 
 static void finish(struct take_back *k, errint_t error) {
-        if (k->n_removed > LINKS_LISTED)
-                g_string_append_printf(k->removed, "and %zu more\n", k->n_removed - LINKS_LISTED);
-        struct take_back_result result = {
-                .error = error, .removed = k->removed->str, .n_removed = k->n_removed};
+        const size_t n_links = k->n_removed + k->n_kept;
+
+        if (n_links > LINKS_LISTED)
+                g_string_append_printf(k->removed, "and %zu more\n", n_links - LINKS_LISTED);
+        struct take_back_result result = {.error = error,
+                                          .removed = k->removed->str,
+                                          .n_removed = k->n_removed,
+                                          .n_kept = k->n_kept,
+                                          .has_closed = k->has_closed,
+                                          .writable = k->writable,
+                                          .gid = k->gid};
         if (error < 0 && k->step != STEP_CHANGE)
                 result.at = current(k);
         k->request.done(k->request.ctx, &result);
         (void)g_string_free(k->removed, TRUE);
         txn_builder_done(&k->builder);
         g_free(k->marker_text);
+        g_free(k->writable);
         free(k);
 }
 
@@ -81,8 +92,11 @@ static void marker_applied(void *take_back, const struct op_result *result) {
 }
 
 static void set_marker(struct take_back *k, bool present) {
+        if (current(k)->keeps_links) {
+                next_directory(k);
+                return;
+        }
         g_autofree char *name = hand_over_marker_name(current(k));
-
         g_free(k->marker_text);
         k->marker_text = hand_over_marker_text(current(k));
         const size_t len = present ? strlen(k->marker_text) : 0;
@@ -92,16 +106,31 @@ static void set_marker(struct take_back *k, bool present) {
 
 /* --- closing */
 
+static void list_link(struct take_back *k, const char *verb, const char *path, size_t *count) {
+        char quoted[LIMIT_PATH];
+
+        if (k->n_removed + k->n_kept < LINKS_LISTED)
+                g_string_append_printf(k->removed, "%s the symlink %s\n", verb,
+                                       log_quote(path, strlen(path), quoted, sizeof(quoted)));
+        (*count)++;
+}
+
+static void note_rest(struct take_back *k, const struct hand_over_rest *rest) {
+        for (guint i = 0; i < rest->links->len; i++)
+                list_link(k, "kept", rest->links->pdata[i], &k->n_kept);
+        if (k->writable)
+                return;
+        k->writable = g_strdup(rest->writable);
+        k->gid = rest->gid;
+}
+
 static void note_removed_links(struct take_back *k) {
         struct txn_reader reader;
         struct txn_entry e;
-        char quoted[LIMIT_PATH];
 
         for (txn_reader_init(&reader, &k->op); txn_next(&reader, &e);)
-                if (e.action == TXN_DELETE && k->n_removed++ < LINKS_LISTED)
-                        g_string_append_printf(
-                                k->removed, "removed the symlink %s\n",
-                                log_quote(e.path, strlen(e.path), quoted, sizeof(quoted)));
+                if (e.action == TXN_DELETE)
+                        list_link(k, "removed", e.path, &k->n_removed);
 }
 
 /* After a failed condition, the entries before it go by themselves. They include the directories
@@ -111,6 +140,7 @@ static void closed(void *take_back, const struct op_result *result) {
 
         if (result->error == 0) {
                 note_removed_links(k);
+                k->has_closed = true;
                 k->attempts += k->builder.n < LIMIT_TXN_PATHS;
                 k->entries_max = LIMIT_TXN_PATHS;
         } else if (result->error == -ECANCELED) {
@@ -126,15 +156,21 @@ static void closed(void *take_back, const struct op_result *result) {
 static void close_directory(struct take_back *k) {
         const struct command_targets *t = k->request.targets;
         const bool before = k->step == STEP_CLOSE_BEFORE;
+        struct hand_over_rest rest = {.links = g_ptr_array_new_with_free_func(g_free)};
         const struct hand_over_closing closing = {.change = before ? k->request.change : nullptr,
                                                   .mountpoint = t->report->options->mountpoint,
-                                                  .entries_max = k->entries_max};
+                                                  .entries_max = k->entries_max,
+                                                  .rest = &rest};
 
         txn_builder_done(&k->builder);
         txn_builder_init(&k->builder);
         errint_t r = hand_over_close(shared_state_read(t->state)->tree, current(k), closing,
                                      &k->builder);
         shared_state_done_read(t->state);
+        if (!before && r == 0 && k->builder.n == 0)
+                note_rest(k, &rest);
+        g_ptr_array_unref(rest.links);
+        g_free(rest.writable);
         if (before && r == -ENAMETOOLONG) /* the user must not be able to prevent the change */
                 r = 0;
         if (r == 0 && (k->builder.n == 0 || (before && k->attempts == ATTEMPTS_BEFORE))) {

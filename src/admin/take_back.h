@@ -5,6 +5,7 @@
  * meanwhile. So there are five steps:
  *
  * 1. Each directory gets a marker. While that exists, cli/txn/delegated.h distrusts its links.
+ *    One that keeps its links gets none.
  * 2. The directories are closed. The user can still undo that, but otherwise no symlink of the
  *    user's is ever root's, and no hard link makes the next step fail.
  * 3. The rule changes.
@@ -22,8 +23,11 @@ struct take_back_result {
         /* As apply answers; or -EBUSY, if the user keeps changing things; or -ENAMETOOLONG. */
         errint_t error;
         const struct hand_over *at; /* with an error: the directory, unless the change has failed */
-        const char *removed;        /* a line for each symlink that was removed */
-        size_t n_removed;
+        const char *removed;        /* a line for each symlink that was removed or kept */
+        size_t n_removed, n_kept;
+        bool has_closed;      /* any path was changed */
+        const char *writable; /* as in struct hand_over_rest; may be NULL */
+        uint32_t gid;
 };
 
 struct take_back_request {

@@ -161,6 +161,16 @@ GPtrArray *hand_overs_ending(const struct tree *t, const struct op *change) {
         return all;
 }
 
+/* Whether the rules let others write in the directory now, and will say otherwise. */
+static bool loses_writers(const struct rule_set *now, const struct rule_set *after,
+                          const char *top) {
+        const struct rule_forced a = place_of_path(now, top).forced;
+        const struct rule_forced b = place_of_path(after, top).forced;
+
+        return a.dir != RULE_UNSET && a.dir & (S_IWGRP | S_IWOTH) &&
+               (a.dir != b.dir || a.gid != b.gid);
+}
+
 GPtrArray *hand_overs_named(const struct tree *t, const struct op *change, const char *rule) {
         GPtrArray *all = g_ptr_array_new_with_free_func(hand_over_free);
         cleanup_free struct rule_set *after = nullptr;
@@ -174,8 +184,11 @@ GPtrArray *hand_overs_named(const struct tree *t, const struct op *change, const
                     grant_owner(after, i) == RULE_UNSET)
                         continue;
                 const struct inode *in = txn_path_inode(t, top);
-                if (in && inode_is_dir(in) && (in->uid == 0 || !forces(after, top, in->uid)))
-                        g_ptr_array_add(all, hand_over_new(after, i, in->uid));
+                if (!in || !inode_is_dir(in) || (in->uid != 0 && forces(after, top, in->uid)))
+                        continue;
+                struct hand_over *h = hand_over_new(after, i, in->uid);
+                h->keeps_links = forces(t->rules, top, 0) && !loses_writers(t->rules, after, top);
+                g_ptr_array_add(all, h);
         }
         return all;
 }

@@ -115,6 +115,16 @@ static struct rule_attrs forced_now(const struct closing_walk *w, const char *pa
         return place_force(&place, attrs);
 }
 
+static void note_writers(const struct closing_walk *w, const char *path, struct rule_attrs attrs) {
+        struct hand_over_rest *rest = w->options.rest;
+
+        if (rest->writable || S_ISLNK(attrs.mode) ||
+            !(attrs.mode & S_IWOTH || (attrs.mode & S_IWGRP && attrs.gid != 0)))
+                return;
+        rest->writable = g_strdup(path);
+        rest->gid = attrs.mode & S_IWOTH ? ACL_NO_ID : attrs.gid;
+}
+
 /* Adds the entry for a path, if that needs one. */
 static errint_t close_path(const struct closing_walk *w, const char *path, const struct inode *in,
                            struct txn_builder *b) {
@@ -128,8 +138,11 @@ static errint_t close_path(const struct closing_walk *w, const char *path, const
                 e.condition = TXN_IF_ANY; /* apply could not compare it */
         else
                 e.state = txn_inode_state(in);
-        if (S_ISLNK(in->mode) && !stays_inside(w, path, in))
-                return txn_builder_add(b, &e);
+        if (S_ISLNK(in->mode) && !stays_inside(w, path, in)) {
+                if (!w->hand_over->keeps_links)
+                        return txn_builder_add(b, &e);
+                g_ptr_array_add(w->options.rest->links, g_strdup(path));
+        }
         if (!S_ISLNK(in->mode))
                 attrs.mode &= ~(uint32_t)WAYS_IN;
         if (attrs.uid == uid)
@@ -138,6 +151,9 @@ static errint_t close_path(const struct closing_walk *w, const char *path, const
         if (r < 0)
                 return r;
         attrs = forced_now(w, path, attrs);
+        note_writers(w, path, attrs);
+        if (inode_is_dir(in)) /* the files that it will get */
+                note_writers(w, path, forced_now(w, path, (struct rule_attrs){.mode = S_IFREG}));
         e.action = TXN_PUT;
         e.set = TXN_SET_MODE | TXN_SET_UID | TXN_SET_GID | TXN_SET_XATTRS;
         e.node = (struct txn_node){.mode = attrs.mode,

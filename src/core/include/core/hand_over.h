@@ -19,6 +19,9 @@ struct hand_over {
         char *rule;       /* the name of the rule that has that pattern */
         char *other_rule; /* only from hand_overs_divided: the one that divides the directory */
         bool stays;       /* only from hand_overs_marked: the rules still give it to the user */
+        /* Only from hand_overs_named: a rule gives it to root already, so root may have made its
+         * symlinks. */
+        bool keeps_links;
 };
 
 /* These return arrays of struct hand_over, which own them. `change` is from rule_op. */
@@ -39,15 +42,24 @@ GPtrArray *hand_overs_marked(const struct tree *t, const struct op *change);
 char *hand_over_marker_name(const struct hand_over *h);
 char *hand_over_marker_text(const struct hand_over *h);
 
+/* What is left open when a directory is closed. */
+struct hand_over_rest {
+        GPtrArray *links; /* the paths of the symlinks that are kept, and lead outside */
+        char *writable;   /* the first path at which the rules let others write; to g_free */
+        uint32_t gid;     /* of those; ACL_NO_ID: all users */
+};
+
 struct hand_over_closing {
         const struct op *change; /* that is still to be applied; NULL: the rules are final */
         const char *mountpoint;  /* to read absolute symlinks */
         size_t entries_max;
+        struct hand_over_rest *rest; /* is added to; complete if no entry is added */
 };
 /* Adds the entries that leave the user no way into the directory, as many as fit, each on the
  * condition that its path is as now. It adds none once all is closed.
  *
- * They delete the symlinks that lead out of the directory. Everything else loses its default ACL,
+ * They delete the symlinks that lead out of the directory, unless it keeps them.
+ * Everything else loses its default ACL,
  * its set-ID bits, the user's ACL entry, and all permission to write but the owner's. The user's
  * files are parted from their other hard links, and go to root unless a rule forces an owner. What
  * the final rules still give to the user is left alone.
