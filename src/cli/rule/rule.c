@@ -59,11 +59,21 @@ static int check_removal(const struct cli *cli, const char *name) {
 
 /* --- changes */
 
-/* Unlike other refusals, this one has a body: the paths. Removed symlinks are listed too. */
-static int ask(const struct cli *cli, size_t n, const char *const *words) {
+/* Unlike other refusals, this one has a body: the paths. Removed symlinks are listed too. The last
+ * word may be about the users, which a daemon that takes no directories back does not know. */
+static int ask(const struct cli *cli, size_t n, const char *const *words, bool names_users) {
         CLEANUP(ctl_result_done) struct ctl_result r = {0};
         int exit = cli_request(cli, n, words, &r);
 
+        if (exit == 0 && names_users && r.status == CTL_USAGE &&
+            g_str_has_prefix(r.message, "usage:")) {
+                if (arg_given(&cli->args, "--take-back"))
+                        return cli_fail(cli, CTL_FAILED,
+                                        "the running daemon is too old for --take-back; nothing "
+                                        "was changed; run `coterie restart` first");
+                ctl_result_done(&r);
+                exit = cli_request(cli, n - 1, words, &r);
+        }
         if (exit != 0)
                 return exit;
         if (r.len > 0)
@@ -100,7 +110,7 @@ static int change(const struct cli *cli, bool adds) {
                                          : outsiders_word(cli, text->str);
         if (users)
                 words[n++] = users;
-        return ask(cli, n, words);
+        return ask(cli, n, words, users != nullptr);
 }
 
 static int add(struct cli *cli) {
@@ -145,7 +155,7 @@ const struct cli_command command_rule = COMMAND(
                 "that user. Replacing or removing the rule with --fix or --take-back takes the "
                 "directory back: the user "
                 "loses its files, others lose permission to write, and symlinks that lead outside "
-                "are removed.",
+                "are removed. They are only listed if a rule gives the directory to root already.",
         .examples = "coterie rule add secrets mode /secrets owner=root file=0600 dir=0700 --fix\n"
                     "coterie rule add ids unique '/hosts/*/*.conf'\n"
                     "coterie rule add locks lock '/locks/*' after=120s\n"
