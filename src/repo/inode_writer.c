@@ -47,6 +47,11 @@ bool inode_is_unfinished(mode_t mode) {
         return (mode & ~(mode_t)S_ISGID) == (S_IFDIR | INODE_UNFINISHED);
 }
 
+bool inode_is_temporary(const char *name) {
+        return name[0] == '.' &&
+               g_regex_match_simple("^[.](load|restoring)-[0-9a-f]{16}$", name, G_REGEX_RAW, 0);
+}
+
 /* --- identity */
 
 /* FAT and most FUSE filesystems number an inode anew after the kernel has evicted it. */

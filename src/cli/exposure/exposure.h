@@ -10,6 +10,7 @@
 #include "present.h"
 
 struct exposure_options {
+        const char *directory; /* its real path */
         const char *shown_top; /* the directory's name in messages */
         const char *origin;    /* completes "it was more private", as "then" does; or NULL */
         bool origin_entitles;  /* access that users have at the origin is no gain */
@@ -22,7 +23,7 @@ struct exposure;
 struct exposure *exposure_new(struct present *present, struct exposure_options options);
 void exposure_free(struct exposure *x);
 
-/* Of the states, only the rights count. */
+/* Of the states, only the rights count, and the content of a symlink `after`. */
 struct exposure_change {
         const char *path;
         const char *present_path; /* it differs if the path is yet to be renamed */
@@ -34,6 +35,8 @@ struct exposure_change {
         bool brings_content;                   /* a file gets bytes that it does not have now */
         bool owner_is_forced, group_is_forced; /* as in struct gain_case */
         const char *way_in;                    /* from way_in_find; may be NULL */
+        uint32_t taken_from;                   /* the user who has that way in */
+        const char *target;                    /* set by exposure; NULL: as it is now */
 };
 /* Copies what it needs. A later change of a path replaces the earlier one. */
 void exposure_add(struct exposure *x, const struct exposure_change *change);
@@ -41,6 +44,13 @@ bool exposure_has(const struct exposure *x, const char *path); /* whether it was
 /* What a path has once the changes so far are made. */
 const struct txn_node *exposure_result(struct exposure *x, const char *path);
 
+/* Makes a hard link share the symlink at `from`, with its way in. */
+void exposure_share_link(struct exposure *x, const char *from, struct exposure_change *c);
+/* The rights that a path which was added gets need no consent. */
+void exposure_excuse(struct exposure *x, const char *path);
+
+/* A rule takes that directory from the user, whose symlinks may then lead into it. */
+void exposure_add_taken(struct exposure *x, const char *directory, uint32_t uid);
 /* A directory's state at the origin. Give at least those that will have another state here. */
 void exposure_add_origin(struct exposure *x, const char *key, const char *directory,
                          const struct txn_node *node);

@@ -124,6 +124,7 @@ static errint_t read_inode(struct present *p, int dir, const char *name, struct 
         ret->xattrs = xattrs.data;
         ret->xattrs_len = xattrs.len;
         *ret = rights_copy(p->acls, ret);
+        ret->mtime = (struct timestamp){st.st_mtim.tv_sec, (uint32_t)st.st_mtim.tv_nsec};
         return r;
 }
 
@@ -157,6 +158,15 @@ void present_learn(struct present *p, const char *path, const struct txn_node *n
                 return;
         const struct txn_node rights = rights_copy(p->acls, node);
         g_hash_table_insert(p->paths, g_strdup(path), g_memdup2(&rights, sizeof(rights)));
+}
+
+char *present_target(struct present *p, const char *path) {
+        g_autofree char *parent = g_path_get_dirname(path);
+        char *target = (char *)p->buffer;
+        const ssize_t n =
+                readlinkat(open_directory(p, parent), strrchr(path, '/') + 1, target, LIMIT_PATH);
+
+        return g_strndup(target, (size_t)MAX_OF(n, 0));
 }
 
 bool present_is_empty(struct present *p, const char *directory) {

@@ -15,11 +15,15 @@ DEFINE_FREEP(present_free, struct present)
 /* Saves reading a path that the caller has read anyway. */
 void present_learn(struct present *p, const char *path, const struct txn_node *node);
 
-/* The results of these belong to `p`. A path that cannot be reached has mode 0. */
+/* The results of these belong to `p`. A path that cannot be reached has mode 0. One that was not
+ * learned also has its mtime. */
 const struct txn_node *present_rights(struct present *p, const char *path);
 /* Those of the top's parents as struct acl_file, from the top down. In a tree they end with its
  * root, since other nodes have other directories above that. */
 const GArray *present_above(struct present *p);
+
+/* Of a symlink, to g_free; "" if it cannot be read. */
+char *present_target(struct present *p, const char *path);
 
 /* Once the top was found empty, all paths below it count as absent. */
 bool present_is_empty(struct present *p, const char *directory);

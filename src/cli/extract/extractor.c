@@ -286,8 +286,7 @@ static void remove_leftovers(struct extractor *x, const char *path) {
         g_autoptr(GDir) entries =
                 dir < 0 ? nullptr : g_dir_open(fd_path(dir, (char[32]){}), 0, nullptr);
         for (const char *name; entries && (name = g_dir_read_name(entries));) {
-                if (name[0] != '.' || !g_regex_match_simple("^[.](load|restoring)-[0-9a-f]{16}$",
-                                                            name, G_REGEX_RAW, 0))
+                if (!inode_is_temporary(name))
                         continue;
                 if (flock(x->lock, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK)
                         (void)inode_remove(dir, name);   /* it may be another user's */

@@ -66,9 +66,11 @@ static const struct plan_policy policies[] = {
                           .origin = "on this node",
                           .remedy = LOCAL_REMEDY},
         [PLAN_ADOPT] = {.skips = TRIED_OUT, .origin = "on this node", .remedy = LOCAL_REMEDY},
-        [PLAN_RULE] = {.skips = FORESEEN,
-                       .is_foreseen = true,
-                       .remedy = "move the private files out first, or choose a narrower pattern"},
+        [PLAN_RULE] =
+                {.skips = FORESEEN,
+                 .is_foreseen = true,
+                 .remedy = "move the private files out first, or choose a narrower pattern; for "
+                           "a whole directory, --take-back removes the symlinks that lead outside"},
         [PLAN_REPOSITORY] = {.skips = FORESEEN,
                              .is_foreseen = true,
                              .remedy = "the filesystem does not let the directory be made "

@@ -33,6 +33,7 @@ struct cli_problem review_open(const struct cli *cli, int top, struct review_opt
                 .policy = plan_policy_of(options.command),
                 .directory = tree_mount_path(top),
                 .present = present_new(top),
+                .unfinished = unfinished_new(),
                 .arena = g_string_chunk_new(4 * KIB),
                 .bytes = g_string_chunk_new(64 * KIB),
                 .bequests = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free),
@@ -40,7 +41,8 @@ struct cli_problem review_open(const struct cli *cli, int top, struct review_opt
                 .entrances = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free),
                 .announced = g_ptr_array_new()};
         r->options.shown_top = options.shown_top ?: r->directory;
-        const struct exposure_options exposure = {.shown_top = r->options.shown_top,
+        const struct exposure_options exposure = {.directory = r->directory,
+                                                  .shown_top = r->options.shown_top,
                                                   .origin = r->policy->origin,
                                                   .origin_entitles = r->policy->origin_entitles,
                                                   .copied = options.copied};
@@ -64,6 +66,7 @@ void review_free(struct review *r) {
         deployment_done(&r->deployment);
         exposure_free(r->exposure);
         present_free(r->present);
+        unfinished_free(r->unfinished);
         rule_shaper_free(r->rules);
         g_free(r->directory);
         free(r->top_in_tree);
@@ -238,8 +241,8 @@ static bool has_same_type(const struct txn_node *a, const struct txn_node *b) {
         return a->mode != 0 && (a->mode & S_IFMT) == (b->mode & S_IFMT);
 }
 
-/* Whether an extraction may give it any rights: an interrupted run has left it, or it protects
- * nothing. A deployment counts only its top as that. */
+/* Whether an extraction may give it any rights: an interrupted run may have left it, or it
+ * protects nothing. A deployment counts only its top as that. */
 static bool is_free_to_take(struct review *r, const char *path, const struct txn_node *now) {
         if (!r->policy->extracts)
                 return false;
@@ -379,7 +382,9 @@ static struct txn_node state_before(struct review *r, const struct exposure_chan
 
         if (!has_same_type(&now, &c->after) || rights_equal(&now, &c->after))
                 return now;
-        if (is_free_to_take(r, c->path, &now))
+        if (r->policy->extracts && S_ISDIR(now.mode) && inode_is_unfinished(now.mode))
+                unfinished_add_directory(r->unfinished, c->path); /* the checks may excuse it */
+        else if (is_free_to_take(r, c->path, &now))
                 return c->after;
         if (r->deployment.named & TXN_SET_UID)
                 now.uid = c->after.uid;
@@ -406,9 +411,32 @@ static void take_link_target(struct review *r, const char *target, struct exposu
         }
 }
 
-static bool is_taken_from_owner(struct review *r, const char *path, const struct txn_node *origin) {
-        return origin->mode != 0 && origin->uid != 0 && origin->uid != geteuid() &&
-               ruled(r, path, *origin).uid != origin->uid;
+/* The user from whom a rule takes a path that has this state at the origin, or 0. */
+static uint32_t taken_from(struct review *r, const char *path, const struct txn_node *origin) {
+        const struct txn_node *had = r->policy->is_foreseen ? review_present(r, path) : origin;
+
+        if (had->mode == 0 || had->uid == 0 || had->uid == geteuid() ||
+            ruled(r, path, *origin).uid == had->uid)
+                return 0;
+        return had->uid;
+}
+
+static void note_if_taken(struct review *r, const char *path, const struct txn_node *origin) {
+        const uint32_t uid = S_ISDIR(origin->mode) ? taken_from(r, path, origin) : 0;
+
+        if (uid != 0)
+                exposure_add_taken(r->exposure, path, uid);
+}
+
+/* A rule that is added brings no ACL or mode back, and only changes whose a symlink is. */
+static void find_way_in(struct review *r, const struct wanted_path *w, struct exposure_change *c) {
+        const bool is_link = S_ISLNK(c->after.mode);
+
+        c->taken_from = taken_from(r, c->path, &c->origin);
+        if (c->taken_from != 0 && (is_link || !r->policy->is_foreseen))
+                c->way_in = way_in_find(review_present(r, c->present_path), &c->after, &c->origin);
+        if (is_link && w->link_to)
+                exposure_share_link(r->exposure, w->link_to, c);
 }
 
 static void add_change(struct review *r, const struct wanted_path *w,
@@ -433,12 +461,13 @@ static void add_change(struct review *r, const struct wanted_path *w,
                 res->node.gid != unruled->gid || (res->node.mode ^ unruled->mode) & S_IWGRP;
         limit_to_caller(r, now, &c.after);
         c.before = state_before(r, &c);
-        if (is_taken_from_owner(r, c.path, &c.origin))
-                c.way_in = way_in_find(now, &c.after, &c.origin);
+        find_way_in(r, w, &c);
         /* A file that is renamed into the reach of a rule is as good as a new one there. */
         if (strcmp(c.present_path, c.path) != 0 && !rights_equal(&res->node, unruled))
                 c.brings_content = true;
         exposure_add(r->exposure, &c);
+        if (r->policy->extracts)
+                unfinished_add_member(r->unfinished, w->path, now, &w->node, w->link_to);
         r->has_news = true;
 }
 
@@ -449,6 +478,7 @@ static void announce(struct review *r, const char *path) {
 struct txn_node review_add(struct review *r, struct wanted_path wanted) {
         const struct review_result result = work_out(r, &wanted);
 
+        note_if_taken(r, wanted.path, &result.source);
         if (S_ISDIR(result.source.mode) && !wanted.origin_key && !result.overrides)
                 exposure_add_origin(r->exposure, nullptr, wanted.path, &result.source);
         if (!wanted.now || !mounted_same(wanted.now, &result.node))
@@ -465,6 +495,7 @@ void review_add_origin(struct review *r, const char *key, const char *directory,
         struct txn_node adjusted = *node;
 
         deployment_adjust(&r->deployment, &adjusted);
+        note_if_taken(r, directory, &adjusted);
         if (!r->deployment.keeps)
                 exposure_add_origin(r->exposure, key, directory, &adjusted);
 }

@@ -112,10 +112,14 @@ static struct cli_problem check_exposure(struct review *r, struct review_entries
         if (!review_runs(r, CHECK_EXPOSURE) || !r->has_news ||
             (!is_unattended && arg_given(&r->cli->args, consent.option)))
                 return CLI_NO_PROBLEM;
+        g_autofree char *doubt =
+                unfinished_excuse(r->unfinished, r->exposure, r->top, r->options.shown_top);
         const size_t count = exposure_list(r->exposure, PATHS_SHOWN, lines);
         const struct cli_problem p = check_reading(r, entries);
         if (p.exit != 0 || count == 0)
                 return p;
+        if (doubt)
+                g_ptr_array_add(lines, g_steal_pointer(&doubt));
         print_lines(r, lines);
         g_autoptr(GString) harm = g_string_new(nullptr);
         g_string_printf(harm, "this would expose %s; %s", counted(count, "path", "paths").text,

@@ -4,6 +4,7 @@
 
 #include "deployment.h"
 #include "review.h"
+#include "unfinished.h"
 
 struct review {
         const struct cli *cli;
@@ -17,6 +18,7 @@ struct review {
         struct rule_shaper *rules;
         struct present *present;
         struct exposure *exposure;
+        struct unfinished *unfinished;
         struct deployment deployment;
         GStringChunk *arena;    /* the xattrs of the latest result */
         GStringChunk *bytes;    /* what the tables below point to */

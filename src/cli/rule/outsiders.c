@@ -35,13 +35,27 @@ static void add_outsiders(const char *text, gid_t control_group, GString *list) 
         }
 }
 
-char *outsiders_word(const struct cli *cli, const char *new_rule) {
+static uint64_t ask_control_group(const struct cli *cli) {
         json_auto_t *status =
                 cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
-        g_autoptr(GString) list = g_string_new(nullptr);
         uint64_t group = GROUP_NONE;
 
-        if (parse_group(cli_text(status, "control_group"), &group) < 0 || group == GROUP_NONE)
+        if (parse_group(cli_text(status, "control_group"), &group) < 0)
+                return GROUP_NONE;
+        return group;
+}
+
+bool outsiders_include(const struct cli *cli, uint32_t uid) {
+        const uint64_t group = ask_control_group(cli);
+
+        return group == GROUP_NONE || is_outsider(uid, (gid_t)group);
+}
+
+char *outsiders_word(const struct cli *cli, const char *new_rule) {
+        g_autoptr(GString) list = g_string_new(nullptr);
+        const uint64_t group = ask_control_group(cli);
+
+        if (group == GROUP_NONE)
                 return nullptr;
         json_auto_t *rules =
                 cli_ask_quietly(cli, cli->timeout_ms, 2, (const char *const[]){"rule", "list"});

@@ -9,3 +9,5 @@
  * It covers the tree's rules and `new_rule`, a text in the stored form. An id that this machine
  * cannot look up may be a member's, and is no outsider. */
 char *outsiders_word(const struct cli *cli, const char *new_rule);
+/* Whether no rule can hand a directory over to that user. */
+bool outsiders_include(const struct cli *cli, uint32_t uid);

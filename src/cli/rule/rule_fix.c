@@ -2,6 +2,7 @@
 #include "rule_fix.h"
 
 #include "mounted/mounted.h"
+#include "outsiders.h"
 #include "plan/review.h"
 #include "txn/delegated.h"
 #include "txn/submit.h"
@@ -13,6 +14,7 @@ struct rule_fix {
         struct rule_shaper *before, *after;
         struct review *review;
         int root;
+        uint32_t member; /* the latest user who was found to be in the control group */
 };
 
 static void fix_done(struct rule_fix *f) {
@@ -31,19 +33,34 @@ static bool shapes_differ(const struct rule_fix *f, const char *path, uint32_t m
         return !mounted_same(&before, &after);
 }
 
+/* Whether the daemon takes the link's directory back, and so removes it if it leads outside. */
+static bool is_taken_back(struct rule_fix *f, const char *link, uint32_t owner) {
+        const struct cli *cli = review_cli(f->review);
+
+        if (arg_given(&cli->args, "--take-back") || rule_shaper_taken_from(f->before, link) != 0)
+                return true;
+        if (!rule_shaper_hands_over(f->before, link, owner) ||
+            (owner != f->member && outsiders_include(cli, owner)))
+                return false;
+        f->member = owner;
+        return true;
+}
+
 /* Only the paths for which the rules change are looked at. */
-static void add_path(const struct rule_fix *f, const char *path, bool is_directory) {
+static void add_path(struct rule_fix *f, const char *path, bool is_directory) {
         const uint32_t type = is_directory ? S_IFDIR : S_IFREG;
 
         if (!shapes_differ(f, path, type) && !shapes_differ(f, path, type | ALLPERMS))
                 return;
         struct txn_node node = *review_present(f->review, path);
+        if (S_ISLNK(node.mode) && is_taken_back(f, path, node.uid))
+                return;
         if (node.mode != 0 && rule_shape(f->after, path, &node) == 0)
                 (void)review_add(f->review, (struct wanted_path){.path = path, .node = node});
 }
 
 /* An empty directory protects nothing. */
-static void add_paths(const struct rule_fix *f, const char *name) {
+static void add_paths(struct rule_fix *f, const char *name) {
         CLEANUP(mounted_walk_done) struct mounted_walk walk = {.root = f->root};
 
         mounted_walk_add(&walk, "/");

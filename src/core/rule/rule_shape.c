@@ -97,6 +97,15 @@ uint32_t rule_shaper_taken_from(const struct rule_shaper *s, const char *path) {
         return hand_over_taken_from(s->set, path);
 }
 
+bool rule_shaper_hands_over(const struct rule_shaper *s, const char *path, uint32_t uid) {
+        for (unsigned i = 0; s->set && i < s->set->n_patterns; i++) {
+                g_autofree char *top = grant_top(s->set, i);
+                if (top && grant_owner(s->set, i) == uid && hand_over_path_within(path, top))
+                        return true;
+        }
+        return false;
+}
+
 bool rule_shaper_concerns(const struct rule_shaper *s, const char *name, const char *path) {
         for (unsigned i = 0; s->set && i < s->set->n_patterns; i++) {
                 const struct rule_pattern *p = &s->set->patterns[i];

@@ -178,11 +178,17 @@ def removing_only_the_rule_leaves_the_files_and_trusts_no_link(t):
 @test
 def a_directory_whose_rule_is_gone_can_still_be_taken_back(t):
     s = Site(t)
-    for earlier in 'true', TO_ROOT:  # which gives the files to root, and closes nothing
+    # The others give the files to root, and close nothing. Then the links may be root's own.
+    to_root = f'{TO_ROOT} --expose'
+    for earlier in 'true', f'{to_root}; coterie rule remove shop', to_root:
         s.root('rm -rf sites/shop; coterie rule add shop plain /none --replace')
         plant_ways_in(s.grant())
         s.root(f'coterie rule remove shop; rm own/linked sites/shop/twin; {earlier}')
-        assert 'took back' in s.root(guides_command())
+        said = s.root(guides_command())
+        assert 'took back' in said
+        if earlier == to_root:
+            eq(sorted(re.findall('kept the symlink "/sites/shop/(.*)"', said)), sorted(HARMFUL))
+            s.root('rm sites/shop/robots')
         s.user('touch sites/shop/planted', 1)
         eq(s.root('find sites/shop ! -uid 0 -o ! -type l -perm /6022 -o -name robots'), '')
     assert 'finds no directory' in s.root('coterie rule add x mode /x owner=0 --take-back', 1)

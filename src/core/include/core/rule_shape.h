@@ -24,6 +24,8 @@ bool rule_shaper_concerns(const struct rule_shaper *s, const char *name, const c
 bool rule_shaper_has_modes(const struct rule_shaper *s);
 /* The user from whom that path is still being taken back (core/hand_over.h), or 0. */
 uint32_t rule_shaper_taken_from(const struct rule_shaper *s, const char *path);
+/* Whether the path is in a directory that a rule hands over to that user, if a member. */
+bool rule_shaper_hands_over(const struct rule_shaper *s, const char *path, uint32_t uid);
 bool rule_shaper_has_locks(const struct rule_shaper *s);
 /* Whether a directory at that path is a lock. */
 bool rule_shaper_is_lock(const struct rule_shaper *s, const char *path);

@@ -15,9 +15,11 @@
 #define INODE_REPLACED (-EREMCHG)
 
 /* The mode of a directory that is being filled, by which the next run knows to finish it. The
- * sticky bit has no effect on a private directory, so nobody else sets it there. */
+ * sticky bit has no effect on a private directory, so few others set it there. */
 #define INODE_UNFINISHED 01700u
 bool inode_is_unfinished(mode_t mode); /* also for a private file with that bit */
+/* Whether it is a name under which `load` or `repo restore` builds an inode. */
+bool inode_is_temporary(const char *name);
 
 /* An inode as it was seen. The owner counts, because numbers are reused. */
 struct inode_id {
