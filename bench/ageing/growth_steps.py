@@ -112,4 +112,4 @@ def large_changes(tree: Tree, step: Callable[..., Step],
     os.mkdir(tree.root / 'copy')
     yield step('load {OUT}/tree.tar --into {TREE}/copy')
     in_own_job(tree, 'rm -r copy')
-    yield step('history forget {TREE}/copy')
+    yield step('history forget {TREE}/copy --all')

@@ -70,15 +70,26 @@ errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **re
         return 0;
 }
 
-uint32_t mounted_type(int root, const char *path) {
+/* Zeros if the path cannot be reached. */
+static struct stat stat_of(int root, const char *path) {
         cleanup_fd int parent = -1;
         const char *name = "";
         struct stat st;
 
         if (mounted_parent(root, path, &parent, &name) < 0 ||
             fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-                return 0;
-        return st.st_mode & S_IFMT;
+                return (struct stat){};
+        return st;
+}
+
+uint32_t mounted_type(int root, const char *path) {
+        return stat_of(root, path).st_mode & S_IFMT;
+}
+
+bool mounted_is_virtual_link(int root, const char *path) {
+        const struct stat st = stat_of(root, path);
+
+        return S_ISLNK(st.st_mode) && st.st_ino >= INO_RESERVED;
 }
 
 /* Another filesystem may have namespaces that the mount would not show again. */

@@ -22,7 +22,7 @@ def neither_spares_nor_tail_keep_a_secret(t):
     eq([secret[:24] in copy(host) for secret in stored], [True] * len(stored))
     shutil.rmtree(host.tree / 'keys')
     (state / 'backup').mkdir(exist_ok=True)
-    said = host.coterie('history', 'forget', '/etc/pve/keys').stdout
+    said = host.coterie('history', 'forget', '/etc/pve/keys', '--all').stdout
     eq((found(stored + appended, state), is_fresh(host)), ([], True))
     eq('/var/lib/pve-cluster/backup' in said, True, said)
     host.write('after', 'written')

@@ -1,6 +1,7 @@
 """What administrators and programs of Proxmox VE do to pmxcfs, done to the profile."""
 import contextlib
 import errno
+import json
 import os
 import resource
 import socket
@@ -243,3 +244,21 @@ def clients_of_www_data_get_a_quarter_of_the_descriptors(t):
     for c in *roots, *admitted, late:
         c.close()
     host.stop()
+
+
+@test
+def the_history_follows_the_virtual_symlinks(t):
+    host = Host(t.dir)
+    host.start()
+    guests = host.tree / 'qemu-server'
+    (host.tree / os.readlink(guests)).mkdir(parents=True, exist_ok=True)
+    (guests / '100.conf').write_text('memory: 1024\n')
+    before = '{epoch}.{sequence}'.format(**json.loads(host.coterie('status', '--json').stdout))
+    subprocess.run(['setsid', '-w', 'rm', guests / '100.conf'], check=True)
+    for path in '/etc/pve/qemu-server', '/etc/pve/local':
+        for words in ['changes'], ['history'], ['diff'], ['revert', '--to', before, '--dry-run']:
+            said = host.coterie(*words, path).stdout
+            eq('100.conf' in said, True, (words, said))
+    after = '{epoch}.{sequence}'.format(**json.loads(host.coterie('status', '--json').stdout))
+    host.coterie('undo', '/etc/pve/qemu-server', '--change', after, '--yes')
+    eq((guests / '100.conf').read_text(), 'memory: 1024\n')

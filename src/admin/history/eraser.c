@@ -156,6 +156,19 @@ static void add_matches(json_t *paths, const char *pattern) {
         globfree(&found);
 }
 
+/* What `cluster remove` and a join have set aside, what a repair has displaced, and copies that
+ * somebody has made, such as PATH.bak. */
+static void add_namesakes(json_t *paths, const char *db) {
+        g_autoptr(GString) literal = g_string_new(nullptr);
+
+        for (const char *c = db; *c; c++)
+                g_string_append_printf(literal, strchr("*?[\\", *c) ? "\\%c" : "%c", *c);
+        g_autofree char *set_aside = g_strconcat(literal->str, "[.~]*", nullptr);
+        g_autofree char *displaced = g_strconcat(literal->str, DISPLACED_SUFFIX "*", nullptr);
+        add_matches(paths, set_aside);
+        add_matches(paths, displaced);
+}
+
 /* They may hold what no other file has, so only the administrator removes them. */
 static json_t *old_copies(const struct eraser *x) {
         static const char *const suffixes[] = {ASIDE_SUFFIX "/oldest", ASIDE_SUFFIX "/latest",
@@ -167,6 +180,7 @@ static json_t *old_copies(const struct eraser *x) {
                 if (access(path, F_OK) == 0)
                         (void)json_array_append_new(paths, report_text(path));
         }
+        add_namesakes(paths, x->config.cluster->db);
         for (const char *const *pattern = x->config.old_copies; pattern && *pattern; pattern++)
                 add_matches(paths, *pattern);
         return paths;

@@ -39,8 +39,9 @@ char *exclusions_fault(const struct cli *cli, const json_t *status, const char *
                 if (!rooted)
                         continue;
                 g_autofree char *whole = g_strconcat(cli_text(status, "mountpoint"), rooted, NULL);
-                g_autofree char *line = cli_command_line(
-                        cli, "history", "forget", strpbrk(rooted, "*?[\\") ? "PATH" : whole, NULL);
+                g_autofree char *line =
+                        cli_command_line(cli, "history", "forget",
+                                         strpbrk(rooted, "*?[\\") ? "PATH" : whole, "--all", NULL);
                 g_string_append_printf(forget, "%s`%s`", forget->len > 0 ? " and " : "", line);
                 g_string_append_printf(wrong, "%s%s", wrong->len > 0 ? ", " : "", *p);
                 replace(p, rooted);

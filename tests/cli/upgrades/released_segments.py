@@ -63,7 +63,7 @@ def a_database_keeps_its_segments_and_handed_over_directories(t, version):
     eq([(d.mnt / top / 'index').read_text() for top in ('blog', 'shop/public')],
        ['new\n', 'checkpointed\n'])
     assert as_user('put', d.mnt / 'shop/key', content=b'new\n', check=False).returncode > 0
-    d.coterie('history', 'forget', d.mnt / 'health')
+    d.coterie('history', 'forget', d.mnt / 'health', '--all')
     eq(ask(d, 'history', d.mnt / 'health')['versions'], [])
     stop_and_check(d)
 

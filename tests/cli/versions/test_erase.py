@@ -40,7 +40,7 @@ class Leak:
         return found(self.secrets, self.d.db.parent, self.d.run_dir)
 
     def forget(self, check=True):
-        return self.d.coterie('history', 'forget', self.keys, check=check)
+        return self.d.coterie('history', 'forget', self.keys, '--all', check=check)
 
     def nothing_else_is_lost(self):
         eq(snapshot(self.d.mnt), self.tree)
@@ -184,10 +184,10 @@ def an_unknown_path_is_an_error(t):
 
 
 @test
-def the_whole_tree_needs_all(t):
+def a_directory_needs_all(t):
     d = t.daemon(options=SMALL_LOG)
     s = Leak(d)
-    for end in '', '/', '//', '/.', '/./', '/other/..', '/other/../':
+    for end in '', '/', '//', '/.', '/./', '/other/..', '/other/../', '/other/', '/other', '/keys/':
         refused(d.coterie('history', 'forget', f'{d.mnt}{end}', check=False), 2, '--all')
     for directory in d.mnt, d.mnt / 'other':
         refused(subprocess.run([BIN / 'coterie', '--run-dir', d.run_dir, 'history', 'forget', ''],
@@ -301,8 +301,12 @@ def cut_files_go_and_databases_set_aside_are_named(t):
     aside.mkdir(parents=True)
     shutil.copy(f'{d.db}-oplog', f'{d.db}-cut-oplog')
     shutil.copy(f'{d.db}-content', f'{d.db}-cut-content')
-    unreached = json.loads(d.coterie('history', 'forget', s.keys, '--json').stdout)['unreached']
-    eq((s.found(), [str(aside) in line for line in unreached]), ([], [True, False]))
+    copies = [aside, *(f'{d.db}{end}' for end in ('.bak', '.removed.Ab12Cd', '-displaced-1'))]
+    for path in *copies[1:], f'{d.db}2':
+        open(path, 'x').close()
+    unreached = json.loads(d.coterie('history', 'forget', s.keys, '--all', '--json').stdout)['unreached']
+    eq((s.found(), len(unreached)), ([], len(copies) + 1))
+    eq([path for path, line in zip(copies, unreached) if f' {path} ' not in line], [])
 
 
 def secret_text():

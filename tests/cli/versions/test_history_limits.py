@@ -210,7 +210,7 @@ def forget(t):
     d.sync(checkpoint=True)
     secret.write_text('changed')
     other.unlink()
-    d.coterie('history', 'forget', d.mnt / 'keys')
+    d.coterie('history', 'forget', d.mnt / 'keys', '--all')
     d.kill()
     d.start()
     eq(count(d, d.mnt / 'keys'), 0)
@@ -232,7 +232,7 @@ def forget_erases_its_rows_and_says_what_remains(t):
         stored = d.db.read_bytes()
         return sum(secret[50:70] in stored for secret in secrets)
     eq(found() > 10, True)
-    said = d.coterie('history', 'forget', d.mnt / 'keys').stdout
+    said = d.coterie('history', 'forget', d.mnt / 'keys', '--all').stdout
     eq(found(), 0)
     for words in ('copies of the file', 'backups'):
         eq(words in said, True, words)

@@ -60,7 +60,7 @@ def they_can_be_forgotten(t):
     d.coterie('history', 'forget', checks[-1][0])
     eq(listing(history(d, checks[-1][0]))['versions'], [])
     eq(shown(d, *checks[-2]), b'ok\n')
-    d.coterie('history', 'forget', d.mnt / 'health')
+    d.coterie('history', 'forget', d.mnt / 'health', '--all')
     found = listing(history(d, d.mnt / 'health'))
     eq(found['versions'], [])
     at_least(len(found['pruned']), 4 * BATCH, 'forgotten paths')

@@ -27,7 +27,7 @@ def the_command_waits_for_all_nodes(c):
     secrets = leak_everywhere(c, 'keys')
     shutil.rmtree(c.mnt(2) / 'keys')
     epoch = c.status(1)['epoch']
-    said = c.coterie(3, 'history', 'forget', '/mnt/keys').stdout
+    said = c.coterie(3, 'history', 'forget', '/mnt/keys', '--all').stdout
     eq(([found_on(c, n, secrets) for n in ALL], said.count('Not reached')), ([[]] * 3, 1), said)
     c.write(2, 'after', 'written')
     eq((c.read(1, 'after'), c.status(1)['epoch']), ('written', epoch))
@@ -39,13 +39,13 @@ def a_node_that_was_off_erases_when_it_returns(c):
     c.coterie(3, 'stop')
     c.wait_primary((1, 2), 60, 2)
     shutil.rmtree(c.mnt(1) / 'missed')
-    said = c.coterie(1, 'history', 'forget', '/mnt/missed').stdout
+    said = c.coterie(1, 'history', 'forget', '/mnt/missed', '--all').stdout
     eq('Not reached: node 3, which is not synced' in said, True, said)
     eq([found_on(c, n, secrets) != [] for n in ALL], [False, False, True])
     c.boot(3)
     c.wait_primary(ALL, 60, 3)
     c.wait(lambda: found_on(c, 3, secrets) == [], 60, 'node 3 has erased')
-    c.coterie(3, 'history', 'forget', '/mnt/missed')
+    c.coterie(3, 'history', 'forget', '/mnt/missed', '--all')
 
 
 @test(timeout=300)
@@ -55,7 +55,7 @@ def a_member_of_the_last_release_erases_too(c):
     settle(c)
     secrets = leak_everywhere(c, 'old')
     shutil.rmtree(c.mnt(1) / 'old')
-    c.coterie(1, 'history', 'forget', '/mnt/old')
+    c.coterie(1, 'history', 'forget', '/mnt/old', '--all')
     eq([found_on(c, n, secrets) for n in ALL], [[]] * 3)
     restart(c, 2)
     settle(c)

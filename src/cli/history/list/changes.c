@@ -36,7 +36,7 @@ static void print_change(const struct recent *r, const struct user_change *c) {
                 (void)fprintf(out, "    and %u more\n", g_list_length(l));
 }
 
-static int print_list(struct cli *cli, const struct recent *r) {
+static int print_list(struct cli *cli, const struct recent *r, bool begins_later) {
         const bool patches = arg_given(&cli->args, "-p");
         struct session *s = r->listing.session;
         int exit = 0;
@@ -55,12 +55,20 @@ static int print_list(struct cli *cli, const struct recent *r) {
                 (void)fputc('\n', diff_queue_output());
                 diff_queue_step();
         }
-        return patches ? diff_queue_end(exit) : exit;
+        if (patches)
+                exit = diff_queue_end(exit);
+        if (begins_later)
+                list_print_begin(s);
+        return exit;
 }
 
 /* One by one, since a single value for all of them would take too much memory. */
-static int print_json(const struct recent *r) {
-        (void)fputs("{\"changes\": [\n", stdout);
+static int print_json(const struct recent *r, bool begins_later) {
+        json_auto_t *begin = list_begin_json(r->listing.session);
+
+        (void)fputs("{\"begin\": ", stdout);
+        (void)json_dumpf(begin, stdout, 0); /* main checks the stream */
+        (void)printf(", \"begins_later\": %s,\n \"changes\": [\n", begins_later ? "true" : "false");
         for (guint i = 0; i < r->changes->len; i++) {
                 json_auto_t *change = list_change_json(r->changes->pdata[i]);
                 (void)fputs(i > 0 ? "," : " ", stdout);
@@ -68,6 +76,15 @@ static int print_json(const struct recent *r) {
         }
         (void)puts("]}");
         return 0;
+}
+
+/* The daemon gives a time before the history the position of its beginning. */
+static bool is_before(struct history_mark asked, struct history_mark begin) {
+        const int order = position_cmp(asked.pos, begin.pos);
+
+        if (order != 0 || asked.time.sec == 0)
+                return order < 0;
+        return timestamp_cmp(asked.time, begin.time) < 0;
 }
 
 static int cli_changes(struct cli *cli) {
@@ -86,11 +103,13 @@ static int cli_changes(struct cli *cli) {
                 exit = window_fetch_newest(&r.listing, since, 1);
                 r.since = s.from.pos;
         }
+        const bool asks_earlier = !since[0] || is_before(s.from, s.span.begin);
         if (exit == 0)
                 exit = recent_read(&r, (unsigned)MIN_OF(count, (uint64_t)UINT_MAX));
         if (exit != 0)
                 return exit;
-        exit = cli->json ? print_json(&r) : print_list(cli, &r);
+        const bool begins_later = asks_earlier && r.changes->len < count;
+        exit = cli->json ? print_json(&r, begins_later) : print_list(cli, &r, begins_later);
         (void)fflush(stdout); /* main checks the stream */
         if (r.listing.pruned->len + r.listing.damaged->len > 0)
                 (void)cli_fail(cli, 0,

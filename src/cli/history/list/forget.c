@@ -311,6 +311,23 @@ static int report(const struct history_listing *l, const char *shown, const json
 
 /* --- the command */
 
+static bool any_is_below(const GArray *rows, const char *top) {
+        for (guint i = 0; i < rows->len; i++) {
+                const struct row *row = &g_array_index(rows, struct row, i);
+                if (strcmp(row->path, top) != 0 || S_ISDIR(row->version.was.mode))
+                        return true;
+        }
+        return false;
+}
+
+/* Now, or at any time in this node's history. */
+static bool is_directory(const struct history_listing *l) {
+        const struct session *s = l->session;
+
+        return S_ISDIR(mounted_type(s->root, s->path)) || any_is_below(l->versions, s->path) ||
+               any_is_below(l->pruned, s->path) || any_is_below(l->damaged, s->path);
+}
+
 static int forget(struct history_listing *l) {
         struct session *s = l->session;
         const struct cli *cli = s->cli;
@@ -329,6 +346,11 @@ static int forget(struct history_listing *l) {
                 return cli_fail(cli, CTL_FAILED,
                                 "%s is neither in the tree nor in this node's history; check the "
                                 "path. If it is right, create it as an empty file and forget that",
+                                shown);
+        if (is_directory(l) && !arg_given(&cli->args, "--all"))
+                return cli_fail(cli, CTL_USAGE,
+                                "%s is or was a directory; give --all to forget everything below "
+                                "it on all nodes, or name a file in it",
                                 shown);
         int exit = cli_ask(cli, 3, (const char *const[]){"history", "forget", s->path}, NULL);
         if (exit == 0)

@@ -54,12 +54,18 @@ static bool gap_is_listed(const struct session *s, const struct history_gap *g) 
         return position_cmp(g->to.pos, s->from.pos) > 0;
 }
 
+void list_print_begin(const struct session *s) {
+        char mark[MARK_TEXT];
+
+        (void)printf("This node's history begins at %s.\n", mark_text(s->span.begin, mark));
+}
+
 static void print_notes(const struct history_listing *l) {
         const struct session *s = l->session;
         char mark[MARK_TEXT];
 
         if (position_cmp(s->from.pos, s->span.begin.pos) <= 0)
-                (void)printf("This node's history begins at %s.\n", mark_text(s->span.begin, mark));
+                list_print_begin(s);
         for (size_t i = 0; i < s->span.n_gaps; i++) {
                 const struct history_gap *g = &s->span.gaps[i];
                 g_autofree char *away = session_away_text(g);
@@ -147,6 +153,10 @@ static json_t *mark_json(struct history_mark m) {
         char time[WHEN_TEXT];
         return json_pack("{s:o, s:s}", "position", position_json(m.pos), "time",
                          exact_time_text(m.time, time));
+}
+
+json_t *list_begin_json(const struct session *s) {
+        return mark_json(s->span.begin);
 }
 
 static json_t *pruned_json(const struct row *row) {
@@ -260,7 +270,7 @@ static void print_json(const struct history_listing *l) {
                 (void)json_array_append_new(gaps, o);
         }
         (void)fputs("{\"begin\": ", stdout);
-        dump(mark_json(s->span.begin));
+        dump(list_begin_json(s));
         (void)fputs(",\n \"position\": ", stdout);
         dump(position_json(s->span.end.pos));
         (void)fputs(",\n \"excluded\": ", stdout);
@@ -401,4 +411,5 @@ const struct cli_command command_history = COMMAND(
         .subcommands = SUBCOMMANDS(COMMAND(
                 "forget", "PATH", cli_history_forget,
                 "erase the versions of PATH and everything below it, on all nodes; replace or delete a leaked secret first",
-                .options = OPTIONS(OPTION("--all", "confirm that PATH is the whole tree")))));
+                .options = OPTIONS(
+                        OPTION("--all", "confirm that PATH is a directory, or the whole tree")))));

@@ -8,6 +8,9 @@ json_t *list_change_json(const struct user_change *c); /* with the keys of `hist
 /* The session's path, from that position to the present; NULL if the daemon does not answer. */
 json_t *list_range_json(const struct session *s, struct position from);
 GList *list_change_rows(const struct user_change *c); /* one per path, sorted; g_list_free it */
+/* Where this node's history begins: as a line on standard output; as in `history --json`. */
+void list_print_begin(const struct session *s);
+json_t *list_begin_json(const struct session *s);
 
 /* Names the target of the session's path, if that is a symlink and the target has changed after
  * `since` (a WHEN, or ""). With `entries`, does so for the symlinks below a directory too. False:

@@ -21,6 +21,8 @@ int path_compare(const void *a, const void *b, void *unused); /* txn_path_cmp fo
 errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **ret_name);
 /* The S_IFMT bits, or 0 if the path cannot be reached. */
 uint32_t mounted_type(int root, const char *path);
+/* A symlink that the daemon shows, but the tree does not hold, such as the profile's `local`. */
+bool mounted_is_virtual_link(int root, const char *path);
 
 /* Opens any file for reading without renewing its access time, which would cost a write. Unlike the
  * others, it follows symlinks. Returns a descriptor or -errno. */
