@@ -111,6 +111,16 @@ static void run_sync(struct ctl_call *c) {
         fs_flush_all(targets_of(c)->fs, flushed, c); /* what was written and not closed yet counts as well */
 }
 
+/* For `coterie bench sizes`: does now what the profile's timer would do. It answers at once. */
+static void run_refresh(struct ctl_call *c) {
+        if (!targets_of(c)->is_profile) {
+                ctl_call_fail(c, CTL_FAILED, "only the pmxcfs profile refreshes its database");
+                return;
+        }
+        engine_refresh_database(targets_of(c)->cluster->engine, REFRESH_UNLESS_DISK_FULL);
+        ctl_call_reply(c, CTL_OK, "", NULL, 0);
+}
+
 /* --- set and get */
 
 static void set_done(void *ctx, errint_t error) {
@@ -466,6 +476,7 @@ const struct ctl_command daemon_commands[] = {
         {"usage", 0, 0, "usage", run_usage, NULL},
         {"owners", 0, 0, "owners", run_owners, NULL},
         {"sync", 0, 1, "sync [checkpoint]", run_sync, NULL},
+        {"refresh", 0, 0, "refresh", run_refresh, NULL},
         {"scrub", 0, 0, "scrub", run_scrub, NULL},
         {"set", 2, 3, "set NAME VALUE [check]", run_set, NULL},
         {"get", 0, 1, "get [NAME]", run_get, ""},

@@ -356,6 +356,7 @@ static void make_admin(struct daemon *d) {
         d->admin = (struct command_targets){.cluster = &d->cluster,
                                             .state = d->state,
                                             .fs = d->fs,
+                                            .is_profile = d->extension.ops != NULL,
                                             .trace = d->trace,
                                             .report = &d->report,
                                             .settings = mount_settings_new(&settings),

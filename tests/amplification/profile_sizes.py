@@ -84,8 +84,9 @@ def measure(cell: Cell, options: argparse.Namespace) -> Cost:
         place = stack.enter_context(tempfile.TemporaryDirectory(dir=harness.WORK))
         stack.enter_context(machine.Image(
             place, 512 * MIB, mount_options='' if options.by_the_clock else 'commit=3600'))
-        host = Host(cell.program, place,
-                    hurry=cell.pattern == ISOLATED and not options.by_the_clock)
+        # An older build may lack the command that refreshes config.db at once.
+        hurry = cell.column.startswith('baseline') and cell.pattern == ISOLATED
+        host = Host(cell.program, place, hurry=hurry and not options.by_the_clock)
         stack.callback(host.close)
         if options.by_the_clock:
             stack.enter_context(writeback.as_by_default([Path(place)]))

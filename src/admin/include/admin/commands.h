@@ -33,6 +33,7 @@ struct command_targets {
         struct lease_server *leases;
         struct images *images;
         struct scrubber *scrubber;
+        bool is_profile;
         void (*stop)(void *ctx, int client); /* requests a shutdown; must not block. Takes the
                                                 connection, as restart does */
         /* Requests a restart; must not block. Takes the client's connection, and answers there. */
