@@ -6,6 +6,7 @@ from unittest import mock
 
 import comparer
 import recordings
+import releases
 import situations
 from daemon import BIN
 from harness import eq, test
@@ -33,13 +34,14 @@ def every_script_has_a_group_and_one_result(t):
        'recordings without a script')
 
 
-def commands_below(command):
+def commands_below(binaries, command):
     """Yields its subcommands at all depths, as the completion lists them."""
     line = command.replace('coterie', 'coterie help', 1) + ' '
-    listed = subprocess.check_output([BIN / 'coterie', 'completion', 'candidates', line], text=True)
+    listed = subprocess.check_output([binaries / 'coterie', 'completion', 'candidates', line],
+                                     text=True)
     for name in re.findall(r'^(\S+)\t', listed, re.M):
         yield f'{command} {name}'
-        yield from commands_below(f'{command} {name}')
+        yield from commands_below(binaries, f'{command} {name}')
 
 
 def missing_from(text, commands):
@@ -49,7 +51,9 @@ def missing_from(text, commands):
 
 @test(needs_fuse=False)
 def every_command_has_a_script(t):
-    commands = list(commands_below('coterie'))
+    """A new command gets one with the next release, since only a release can record it."""
+    released = set(commands_below(releases.programs(BIN.parent), 'coterie'))
+    commands = [command for command in commands_below(BIN, 'coterie') if command in released]
     text = ''.join(s.script.read_text() for s in situations.find())
     eq(missing_from(text, commands), [], 'commands without a script in tests/scripts/situations')
     for command in 'coterie scrub', 'coterie cluster conf reload':

@@ -3,6 +3,7 @@ import json
 import os
 import re
 import shlex
+import signal
 import subprocess
 
 from daemon import BIN, wait_until
@@ -224,8 +225,12 @@ def restarts_and_a_stop_are_left_out(t):
     for end in (lambda: d.coterie('restart')), (lambda: (d.stop(), d.start())), d.stop:
         edit_in_isolation(d, 1)
         wear.wait_for_look()
+        wear.process.send_signal(signal.SIGSTOP)  # or it might see the daemon's last checkpoint
         end()
         d.pid = d.read_pid() if d.expect_alive else d.pid
+        if d.expect_alive:
+            d.sync()
+        wear.process.send_signal(signal.SIGCONT)
         wear.wait_for_look()
     report = wear.report()
     eq(changes(report)['/file'][0], 3, report)
