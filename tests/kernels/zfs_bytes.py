@@ -15,6 +15,7 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -29,7 +30,8 @@ from proxmox_idle import Pattern  # noqa: E402
 LOG_HALF = 8 * MIB
 BEATS, BEAT_SECONDS = 64, 6  # two records of the log
 CYCLE_MAX = 60  # edits that share a checkpoint; small ones would take hours to bring it about
-EDITS, EDIT_SECONDS = 8, 15.6  # each at another point between two commits
+# The kernel writes mapped pages back within 35 s. Each edit is at another point between commits.
+EDITS, EDIT_SECONDS = 8, 45.6
 
 
 class Contender:
@@ -100,22 +102,16 @@ class Proxmox(Contender):
 
 
 @contextmanager
-def started(options: argparse.Namespace, timers: bool,
-            profile: bool = False) -> Iterator[list[Contender]]:
+def started(options: argparse.Namespace, timers: bool) -> Iterator[list[Contender]]:
     """All contenders on all record sizes. Prints the head of their table."""
-    def ours(pool: Pool, binaries: Path) -> Contender:
-        if profile:
-            return Proxmox(pool, binaries / 'coteried-pmxcfs')
-        return Coterie(pool, binaries, timers)
-
     with commit_timer(timers), ExitStack() as pools, ExitStack() as programs:
         work = Path(pools.enter_context(tempfile.TemporaryDirectory()))
-        makers = {'the profile' if profile else 'Coterie': lambda pool: ours(pool, options.bin)}
+        makers = {'Coterie': lambda pool: Coterie(pool, options.bin, timers)}
         if options.baseline:
-            makers['baseline'] = lambda pool: ours(pool, options.baseline)
+            makers['baseline'] = lambda pool: Coterie(pool, options.baseline, timers)
         if options.pmxcfs:
             makers['pmxcfs'] = lambda pool: Proxmox(pool, options.pmxcfs)
-        if timers and not profile:
+        if timers:
             makers['plain file'] = lambda pool: Floor(pool, pool.directory)
         contenders = {}
         for size in options.recordsize:
@@ -220,27 +216,50 @@ def fill_once(contender: Proxmox) -> None:
         contender.host.edit(lambda: contender.update('edited', random.randbytes(128 * KIB)))
 
 
-def isolated_edits(contenders: Sequence[Proxmox], size: int) -> None:
-    for contender in contenders:
-        contender.host.edit(lambda: contender.update('edited', random.randbytes(size)))
+def isolated_edits(sizes: dict[Proxmox, int]) -> dict[Proxmox, float]:
+    """KiB per edit. Each contender has one size, and all run side by side."""
+    for contender, size in sizes.items():
+        Pattern(ha=False, edits=False).prepare(contender.host.mount)
+        fill_once(contender)
+        contender.host.edit(partial(contender.update, 'edited', random.randbytes(size)))
         contender.checkpoint()
-    before = {c: c.written() for c in contenders}
-    since_checkpoint = dict.fromkeys(contenders, 0)
-    began = time.monotonic()
-    for edit in range(EDITS):
-        checkpoints = {c: c.host.count('checkpoints') for c in contenders}
-        for contender in contenders:  # in turn, for the single processor
+    time.sleep(EDIT_SECONDS)
+    before = {c: c.written() for c in sizes}
+    since_checkpoint = dict.fromkeys(sizes, 0)
+    for _ in range(EDITS):
+        checkpoints = {c: c.host.count('checkpoints') for c in sizes}
+        began = time.monotonic()
+        for contender, size in sizes.items():  # in turn, for the single processor
             contender.update('edited', random.randbytes(size))
             time.sleep(1)
-        time.sleep(max(0, began + (edit + 1) * EDIT_SECONDS - time.monotonic()))
-        for c in contenders:
+        time.sleep(max(0, began + EDIT_SECONDS - time.monotonic()))
+        for c in sizes:
             since_checkpoint[c] += 1
             if c.host.count('checkpoints') > checkpoints[c]:
                 since_checkpoint[c] = 0
-    costs = {c: c.written() - before[c] for c in contenders}
-    cells = [(costs[c] + checkpoint_share(c, size, since_checkpoint[c])) / EDITS / KIB
-             for c in contenders]
-    print(f'| {size // KIB} KiB, isolated |', ' | '.join(f'{kib:,.1f}' for kib in cells), '|')
+    time.sleep(len(sizes))  # the last one's pause is then as long as the first one's
+    costs = {c: c.written() - before[c] for c in sizes}
+    return {c: (costs[c] + checkpoint_share(c, size, since_checkpoint[c])) / EDITS / KIB
+            for c, size in sizes.items()}
+
+
+def profile_table(options: argparse.Namespace, recordsize: str) -> None:
+    builds = {'the profile': options.bin, 'baseline': options.baseline}
+    programs = {name: path / 'coteried-pmxcfs' for name, path in builds.items() if path}
+    if options.pmxcfs:
+        programs['pmxcfs'] = options.pmxcfs
+    with commit_timer(True), ExitStack() as pools, ExitStack() as running:
+        work = Path(pools.enter_context(tempfile.TemporaryDirectory()))
+        cells = {}
+        for kib, name in itertools.product(options.kib, programs):
+            pool = Pool(work / str(len(cells)), 8 << 30, [f'recordsize={recordsize}'])
+            pools.callback(pool.close)
+            cells[kib, name] = running.enter_context(closing(Proxmox(pool, programs[name])))
+        costs = isolated_edits({contender: kib * KIB for (kib, _), contender in cells.items()})
+    print(f'| KiB per replace, {recordsize} |', ' | '.join(programs), '|')
+    for kib in options.kib:
+        print(f'| {kib} KiB, isolated |',
+              ' | '.join(f'{costs[cells[kib, name]]:,.1f}' for name in programs), '|')
 
 
 def main() -> None:
@@ -262,12 +281,8 @@ def main() -> None:
         with started(options, timers=True) as contenders:
             heartbeats(contenders)
     if options.only in (None, 'profile'):
-        with started(options, timers=True, profile=True) as contenders:
-            for contender in contenders:
-                Pattern(ha=False, edits=False).prepare(contender.host.mount)
-                fill_once(contender)
-            for kib in options.kib:
-                isolated_edits(contenders, kib * KIB)
+        for recordsize in options.recordsize:
+            profile_table(options, recordsize)
 
 
 if __name__ == '__main__':

@@ -157,7 +157,7 @@ def saved_results_are_compared_or_refused(t):
     golden, text, file = json.loads(GOLDEN.read_text()), GOLDEN.read_bytes(), t.dir / 'saved'
     eq(saved('--load', GOLDEN), golden)
     first = golden['results'][0]
-    limit = 1.1 * first['disk_bytes'] + 256 * KIB / first['replaces']
+    limit = 1.1 * first['disk_bytes'] + 64 * KIB / first['replaces']
     for disk_bytes, code in ((1, 0), (limit - 1, 0), (limit + 1, 1)):
         file.write_text(json.dumps(golden | {'results': [first | {'disk_bytes': disk_bytes}]}))
         sizes('--load', file, '--baseline', GOLDEN, code=code)

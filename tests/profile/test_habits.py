@@ -262,3 +262,6 @@ def the_history_follows_the_virtual_symlinks(t):
     after = '{epoch}.{sequence}'.format(**json.loads(host.coterie('status', '--json').stdout))
     host.coterie('undo', '/etc/pve/qemu-server', '--change', after, '--yes')
     eq((guests / '100.conf').read_text(), 'memory: 1024\n')
+    eq(host.coterie('history', 'forget', '/etc/pve/qemu-server', check=False).returncode, 2)
+    host.coterie('history', 'forget', '/etc/pve/qemu-server', '--all')
+    eq(json.loads(host.coterie('history', '/etc/pve/qemu-server', '--json').stdout)['versions'], [])

@@ -292,12 +292,13 @@ const struct cli_command command_bench = COMMAND(
                         .help = "Works in Coterie's tree, in that of pmxcfs, and on a plain filesystem. After each isolated edit, "
                                 "it does at once what the timers of the daemon and the kernel would do. Each figure includes its "
                                 "share of a checkpoint. The files, named .#coterie-*, get no history and are removed; after "
-                                "SIGKILL, the next run removes them. --baseline allows 10 % more bytes, and 256 KiB per size for "
-                                "a timer that fires. It measures a dearer size up to three times.",
+                                "SIGKILL, the next run removes them. --baseline allows 10 % more bytes, and for a timer that "
+                                "fires, 64 KiB for all edits of a size and 256 KiB for a burst. It measures a dearer size up to "
+                                "three times. pmxcfs gets dearer after its first run, which leaves free pages in its database.",
                         .options = OPTIONS(
                                 OPTION("--svg FILE", "draw a chart"),
                                 OPTION("--load FILE", "also show a result that was saved with --json; twice without DIRECTORY"),
-                                OPTION("--baseline FILE", "exit with 1 if a size costs a tenth more than in that saved result"),
+                                OPTION("--baseline FILE", "exit with 1 if a size costs more than in that saved result"),
                                 OPTION("--sizes LIST", "file sizes, up to 1M", .fallback = "128,1K,4K,16K,64K,256K,1M"),
                                 OPTION("--pattern PATTERN", "measure only isolated or only burst", .valid = "isolated, burst"),
                                 OPTION("--content KIND", "write only random or only text", .valid = "random, text"),

@@ -79,11 +79,11 @@ static int judge(const struct sizes_run *run) {
                         continue;
                 const struct sizes_cell *was = sizes_result_find(&run->baseline, c);
                 g_autofree char *name = sizes_cell_text(c);
-                exit = cli_fail(run->cli, CTL_FAILED,
-                                "%s has got dearer: %.1f KiB per replace; the baseline has %.1f, "
-                                "which allows %.1f",
-                                name, c->bytes / 1024, was->bytes / 1024,
-                                sizes_cell_limit(was) / 1024);
+                exit = cli_fail(
+                        run->cli, CTL_FAILED,
+                        "%s %s: %.1f KiB per replace; the baseline has %.1f, which allows %.1f",
+                        name, r->disturbed ? "may be dearer, or was disturbed" : "has got dearer",
+                        c->bytes / 1024, was->bytes / 1024, sizes_cell_limit(was) / 1024);
         }
         if (exit == 0 && run->baseline_path)
                 return cli_done(run->cli, "no size has got dearer");
@@ -242,7 +242,7 @@ static int check_place(const struct sizes_run *run, const struct sizes_totals *t
                                 m->no_device);
         const struct bench_leftovers left = bench_files_sweep(run->trial.files.dir);
         if (left.removed > 0)
-                (void)cli_fail(run->cli, 0, "removed %u files of a run that was killed",
+                (void)cli_fail(run->cli, 0, "removed %u files that an earlier run has left",
                                left.removed);
         if (left.kept > 0)
                 (void)cli_fail(run->cli, 0,

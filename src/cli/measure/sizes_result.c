@@ -12,7 +12,9 @@ constexpr double BYTES_MAX = 1e15;
 /* The second part is for timers that fire during a measurement. One more transaction of the
  * database costs that much, whatever the number of replaces. */
 constexpr double TOLERANCE = 0.10;
-constexpr double TOLERANCE_BYTES = 256 * 1024;
+/* For a whole cell. A timer can split a burst, but adds only a commit to isolated edits. */
+static const double tolerance_bytes[SIZES_PATTERNS] = {[SIZES_ISOLATED] = 64 * 1024,
+                                                       [SIZES_BURST] = 256 * 1024};
 
 const char *const sizes_pattern_names[] = {"isolated", "burst"};
 const char *const sizes_content_names[] = {"random", "text"};
@@ -171,5 +173,6 @@ char *sizes_result_mismatch(const struct sizes_result *r, const struct sizes_res
 }
 
 double sizes_cell_limit(const struct sizes_cell *baseline) {
-        return (baseline->bytes * (1 + TOLERANCE)) + (TOLERANCE_BYTES / (double)baseline->replaces);
+        return (baseline->bytes * (1 + TOLERANCE)) +
+               (tolerance_bytes[baseline->pattern] / (double)baseline->replaces);
 }

@@ -151,16 +151,16 @@ static const char *explain(errint_t r) {
 static struct cli_problem finish(const struct series *s, errint_t r) {
         struct sizes_trial *t = s->trial;
         const errint_t removed = bench_files_remove(&t->files);
+        const int exit = r == -EROFS || removed == -EROFS ? CTL_NO_QUORUM : CTL_FAILED;
 
         if (removed < 0)
-                return cli_problem(CTL_FAILED,
+                return cli_problem(exit,
                                    "%s: cannot remove the files %s*: %s. The next run removes them",
                                    t->directory, t->files.prefix, explain(removed));
         if (interrupted())
                 return cli_problem(CTL_FAILED, "interrupted; the files were removed");
         if (r < 0)
-                return cli_problem(CTL_FAILED, "%s: cannot %s: %s", t->directory, s->doing,
-                                   explain(r));
+                return cli_problem(exit, "%s: cannot %s: %s", t->directory, s->doing, explain(r));
         return CLI_NO_PROBLEM;
 }
 

@@ -90,10 +90,10 @@ static struct wear_share flushes_of(const GPtrArray *paths) {
 static const char *obstacle_of(const struct wear_result *r, const struct wear_share *p) {
         if (p->timed_flushes < (p->log_flushes - p->lazy_flushes) / 2)
                 return "its flushes are asked for, as by fsync";
-        if (p->never_lazy)
-                return "a pattern would miss its other names, such as temporary ones";
         if (!remedy_names_one_path(r->meter.mountpoint, p->path))
                 return "a pattern would cover other files too";
+        if (p->never_lazy)
+                return "a pattern would miss its other names, such as temporary ones";
         return nullptr;
 }
 

@@ -172,7 +172,8 @@ def lazy_paths_is_advised_where_it_helps(t):
     eq(advice.keys() - {'lazytime'}, {'lazy_interval'})
     for save, cause in ((synced, 'fsync'),
                         (lambda n: shell(d, f'sed -i s/^/{n}/ edited'), 'temporary'),
-                        (lambda n: (d.mnt / 'a*').write_text(str(n)), 'other files')):
+                        (lambda n: (d.mnt / 'a*').write_text(str(n)), 'other files'),
+                        (lambda n: (d.mnt / 'c[1]').write_text(str(n)), 'other files')):
         found = advice_after(d, save)
         eq((found.keys() - {'lazytime'}, cause in found['program']), ({'program'}, True), found)
     d.coterie('set', 'temp_names=common')

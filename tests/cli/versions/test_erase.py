@@ -304,7 +304,8 @@ def cut_files_go_and_databases_set_aside_are_named(t):
     copies = [aside, *(f'{d.db}{end}' for end in ('.bak', '.removed.Ab12Cd', '-displaced-1'))]
     for path in *copies[1:], f'{d.db}2':
         open(path, 'x').close()
-    unreached = json.loads(d.coterie('history', 'forget', s.keys, '--all', '--json').stdout)['unreached']
+    said = d.coterie('history', 'forget', s.keys, '--all', '--json').stdout
+    unreached = json.loads(said)['unreached']
     eq((s.found(), len(unreached)), ([], len(copies) + 1))
     eq([path for path, line in zip(copies, unreached) if f' {path} ' not in line], [])
 
