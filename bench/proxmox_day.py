@@ -39,7 +39,11 @@ Accruals: TypeAlias = dict[str, float]
 
 
 def written(disk: Disk) -> int:
-    disk.settle()
+    """syncfs(2) would also write the times that lazytime keeps back for half a day."""
+    if isinstance(disk, Image) and disk.fs == 'ext4':
+        writeback.run_timers(disk)
+    else:
+        disk.settle()
     return int(disk.counters().written)
 
 
