@@ -56,7 +56,12 @@ def states(c, node):
 
 @test
 def a_full_dev_shm_is_not_taken_for_a_stopped_corosync(c):
+    def buffers():
+        return c.inside(3, 'find', '/dev/shm', '-path', '/dev/shm/qb-*/*', check=False).stdout
+
+    assert buffers()
     c.script('kill', 3, 'daemon')
+    c.wait(lambda: not buffers(), 60, 'corosync frees them')  # or else that would make room later
     c.inside(3, 'sh', '-c', 'mount -o remount,size=$(df -k --output=used /dev/shm | tail -1 | '
              'tr -d " ")k /dev/shm; cat /dev/zero >/dev/shm/filler', check=False)
     c.script('start', 3, 'daemon')
