@@ -175,6 +175,7 @@ errint_t store_maintain(struct store *base) {
 static errint_t shed(struct sqlite_store *s, const struct history_need *need) {
         errint_t r = begin(s);
 
+        (void)home_take_growth(s->home); /* of an earlier transaction */
         if (r == 0)
                 r = history_shed(s->history, need);
         return finish(s, r);
@@ -194,8 +195,9 @@ bool store_shed_history(struct sqlite_store *s, struct history_need *need) {
                 need->step++;
                 r = shed(s, need);
         }
-        /* Even the shortest step may add a page to the database or its journal. */
-        if (disk_is_full(r) && ballast_is_held(s->ballast) && store_make_room(s))
+        /* Even the shortest step may add a page to the database, and would do so at every try. */
+        if (disk_is_full(r) && ballast_is_held(s->ballast) && home_take_growth(s->home) > 0 &&
+            store_make_room(s))
                 r = shed(s, need);
         if (r < 0 && s->history) /* the write may fail, and somebody will read the log */
                 history_log_pruned(s->history);

@@ -1,6 +1,8 @@
 """Nearly full and full filesystems below the database."""
+import contextlib
 import errno
 import os
+import sqlite3
 
 from daemon import wait_until
 from filler import checkpoint_within, leave_free, release
@@ -173,22 +175,33 @@ def deleting_packed_files_makes_room(t):
         survives_a_kill(d)
 
 
-@test
-def pruning_gets_the_room_of_the_ballast(t):
-    """Pruning writes to the database, which needs a block now and then. Here its journal does."""
+@test(timeout=280)
+def pruning_that_must_grow_the_database_gets_the_room_of_the_ballast(t):
+    """The database has no unused page, and pruning 1,000 scattered versions needs one."""
     t.on_coterie()
     image = t.image(size=24 * MIB, mkfs_options=('-m', '0'))
     d = t.daemon(db=image.directory + '/tree.db', options=['--log-size', '1M'])
-    for i in range(8):
-        (d.mnt / ('f%d' % i)).write_bytes(os.urandom(MIB))
+    for i in range(2000):
+        (d.mnt / ('f%d' % i)).write_bytes(os.urandom(1500))
+    d.sync(checkpoint=True)
+    for i in range(0, 2000, 2):
         os.unlink(d.mnt / ('f%d' % i))
+    d.stop()
+    with contextlib.closing(sqlite3.connect(d.db)) as db:
+        db.execute('VACUUM')
+    d.start()
     d.sync(checkpoint=True)
     with open(d.mnt / 'new', 'wb', buffering=0) as f:
-        os.truncate(f'{d.db}-journal', 0)
         leave_free(image.directory)
         eq(os.path.exists(f'{d.db}-ballast'), True)
-        for _ in range(4):
-            eq(f.write(os.urandom(MIB)), MIB)
+
+        def fill():
+            for _ in range(100):
+                f.write(os.urandom(64 * KIB))
+                os.fsync(f.fileno())
+        fails(errno.ENOSPC, fill)
+    left = d.coterie('history', d.mnt).stdout.count(' deleted\n')
+    at_most(left, 200, 'of 1000 old versions')  # the last ones cannot make room for a write
     survives_a_kill(d)
 
 
