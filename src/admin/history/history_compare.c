@@ -1,14 +1,12 @@
 /* history_compare.c: the requests `compare`, `state` and `arrivals`; see ctl/history_protocol.h. */
 #include "history_scope.h"
 
-#include "base/scratch.h"
-
 #include <glib.h>
 #include <sys/stat.h>
 
-/* The top as the view has it, or as a path without a row. */
+/* The top with all its versions, or as a path without a row. */
 static errint_t find_top(struct query *q, struct history_path *ret) {
-        errint_t r = query_next(q, "", q->from.at.pos, ret);
+        errint_t r = query_next(q, "", (struct position){0}, ret);
 
         if (r < 0 || strcmp(ret->path, q->top) != 0)
                 *ret = (struct history_path){.path = q->top, .floor = history_view_lost(q->view)};
@@ -40,126 +38,93 @@ static bool find_merged(struct query *q) {
         return true;
 }
 
-static void put_side(struct query *q, bool known, const struct path_state *state,
-                     struct position at) {
-        enc_u8(&q->page, known);
+static void put_side(struct query *q, enum past_verdict verdict, unsigned flags,
+                     const struct path_state *state, struct position at) {
+        const bool known = past_has_state(verdict);
+
+        enc_u8(&q->page, known ? (uint8_t)(HISTORY_SIDE_KNOWN | flags) : 0);
         if (known && q->scope)
                 query_scope_put_state(q, state);
         else
                 history_state_encode(known ? state : &(struct path_state){0}, 0, &q->page);
-        history_mark_encode((struct history_mark){.pos = at}, &q->page);
+        history_mark_encode((struct history_mark){.pos = at, .time.sec = verdict}, &q->page);
 }
 
-static void put_present(struct query *q, const char *path) {
+static void put_past(struct query *q, const char *path, struct past past, unsigned flags) {
         const struct position end = q->span.end.pos;
         struct path_state now;
 
+        if (past.next) {
+                /* Not the moment itself: pruned versions may lie between that and a given time. */
+                const struct position at = past.next->at.pos;
+                put_side(q, past.verdict, flags, &past.next->was,
+                         (struct position){at.epoch, at.seq - 1});
+                return;
+        }
         if (strcmp(path, q->top) == 0) {
-                put_side(q, true, &q->live, history_position(end, q->live_pos));
+                put_side(q, past.verdict, flags, &q->live, history_position(end, q->live_pos));
                 return;
         }
         const struct state *state = shared_state_read(q->sources->state);
         tree_path_state(state->tree, path, &now);
-        put_side(q, true, &now, history_position(end, state->pos));
+        put_side(q, past.verdict, flags, &now, history_position(end, state->pos));
         shared_state_done_read(q->sources->state);
 }
 
-/* A folded save tells what its temporary name had, but not for how long that was free before. */
-static bool may_hide_earlier_use(const struct history_version *first, const struct moment *m) {
-        return first->in_gap && first->was.mode == 0 && first->at.pos.seq != m->at.pos.seq + 1;
-}
-
-static void put_state(struct query *q, const struct history_path *p, const struct moment *m) {
-        const struct history_version *first = NULL;
-        bool known = m->present || !query_is_pruned(p, m);
-
-        if (!m->present && strcmp(p->path, q->top) == 0)
-                known = known && !query_is_pruned(&(struct history_path){.floor = q->merged}, m);
-
-        for (size_t i = p->n; !m->present && i-- > 0;) {
-                if (position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
-                        break;
-                first = &p->versions[i];
-                known = known && (first->what == VERSION_LOST || !(first->what & VERSION_TOO_DEEP));
-        }
-        known = known && !(first && (first->what == VERSION_LOST || history_follows_gap(first)));
-        known = known && !(first && may_hide_earlier_use(first, m));
-        /* Of a scratch file, only what an earlier release has recorded is known. */
-        if (!first && !m->present && strcmp(p->path, q->top) == 0 && !S_ISDIR(q->live.mode))
-                known = known && !scratch_matches(p->path);
-        /* The step before it was dropped from a long save. */
-        known = known && !(first && first->step_back > 0 &&
-                           m->at.pos.seq < first->at.pos.seq - first->step_back);
-        if (first || !known) {
-                /* Not the moment itself: pruned versions may lie between that and a given time. */
-                struct position before = first ? first->at.pos : m->at.pos;
-                before.seq -= first != NULL;
-                put_side(q, known, first ? &first->was : NULL, before);
-        } else {
-                put_present(q, p->path);
-        }
-}
-
-static void put_damage(struct query *q, const struct history_path *p, const struct moment *m) {
-        size_t i = 0;
-
-        while (i < p->n && position_cmp(p->versions[i].at.pos, m->at.pos) <= 0)
-                i++;
-        if (!m->present && query_is_pruned(p, m) && query_floor_is_damage(q, p))
-                query_put_mark(q, HISTORY_DAMAGED, p->path, p->floor);
-        else if (!m->present && i < p->n && p->versions[i].what == VERSION_LOST)
-                query_put_mark(q, HISTORY_DAMAGED, p->path, p->versions[i].at);
-}
-
-static bool was_renamed_to(const struct history_path *p) {
-        for (size_t i = 0; i < p->n; i++)
-                if (p->versions[i].what & VERSION_MOVED_IN && p->versions[i].temp_states_len == 0)
+static bool was_renamed_to(const struct history_path *p, struct position since) {
+        for (const struct history_version *v = p->versions; v < p->versions + p->n; v++)
+                if (v->what & VERSION_MOVED_IN && v->temp_states_len == 0 &&
+                    position_cmp(v->at.pos, since) > 0)
                         return true;
         return false;
 }
 
-/* A version says exactly what its path was just before it. */
-static bool may_have_been_temporary(const struct query *q, const struct history_path *p) {
-        const struct position at = q->from.at.pos;
-
-        if (strcmp(p->path, q->top) != 0 || !history_view_may_lack_temporary(q->view, at))
-                return false;
-        if (p->n == 0)
-                return q->live.mode == 0;
-        return p->versions[0].was.mode == 0 && p->versions[0].at.pos.seq != at.seq + 1;
-}
-
-static void add_side_flag(struct query *q, size_t offset, unsigned flag) {
-        if (q->page.err == 0 && q->page.data[offset] != 0) /* the side is known */
-                q->page.data[offset] |= (uint8_t)flag;
-}
-
-static void put_states(struct query *q, const struct history_path *p) {
-        if (p->n == 0 && !query_is_pruned(p, &q->from) && strcmp(p->path, q->top) != 0)
-                return;
-        put_damage(q, p, &q->from);
-        put_damage(q, p, &q->to);
-        query_begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
-        const size_t from_flags = q->page.len;
-        put_state(q, p, &q->from);
-        if (may_have_been_temporary(q, p))
-                add_side_flag(q, from_flags, HISTORY_SIDE_MAYBE_TEMPORARY);
-        const size_t to_flags = q->page.len;
-        put_state(q, p, &q->to);
-        if (was_renamed_to(p))
-                add_side_flag(q, to_flags, HISTORY_SIDE_RENAMED);
-        for (size_t i = 0; q->with_temporaries && i < p->n; i++) {
-                const struct history_version *v = &p->versions[i];
+/* A folded save says nothing of a name outside its own steps. */
+static void put_temporaries(struct query *q, const struct history_path *p) {
+        for (const struct history_version *v = p->versions; v < p->versions + p->n; v++) {
                 struct path_state from = {0}, to = {0};
-                bool at_from = history_temporary_at(v, q->from.at.pos, &from);
-                bool at_to = history_temporary_at(v, q->to.at.pos, &to);
-                if ((!at_from && !at_to) || strcmp(p->path, q->top) == 0)
+                const bool at_from = history_temporary_at(v, q->from.at.pos, &from);
+                const bool at_to = history_temporary_at(v, q->to.at.pos, &to);
+                if (!at_from && !at_to)
                         continue;
                 g_autofree char *path = history_temporary_path(v, p->path);
                 query_begin_item(q, HISTORY_TEMPORARY, path, strlen(path));
-                put_side(q, at_from, &from, q->from.at.pos);
-                put_side(q, at_to, &to, q->to.at.pos);
+                put_side(q, at_from ? PAST_KNOWN : PAST_PRUNED, 0, &from, q->from.at.pos);
+                put_side(q, at_to ? PAST_KNOWN : PAST_PRUNED, 0, &to, q->to.at.pos);
         }
+}
+
+static struct past past_at(const struct query *q, const struct history_path *p,
+                           const struct past_moment *m) {
+        const struct past_context context = query_context(q, p->path);
+
+        return m == &q->to && q->to_is_present ? (struct past){} : past_of(p, m, &context);
+}
+
+static void put_states(struct query *q, const struct history_path *p) {
+        const bool is_top = strcmp(p->path, q->top) == 0;
+
+        if (p->n == 0 && !past_is_below(p->floor, &q->from) && !is_top)
+                return;
+        const struct past from = past_at(q, p, &q->from), to = past_at(q, p, &q->to);
+        query_begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
+        put_past(q, p->path, from, 0);
+        put_past(q, p->path, to, was_renamed_to(p, q->from.at.pos) ? HISTORY_SIDE_RENAMED : 0);
+        if (q->with_temporaries && !is_top && from.verdict != PAST_DISCARDED &&
+            to.verdict != PAST_DISCARDED)
+                put_temporaries(q, p);
+}
+
+/* Without a row, the top is not among the paths of the page. */
+static void put_top_if_doubtful(struct query *q, bool has_lost_paths) {
+        const struct history_path bare = {.path = q->top};
+        struct history_path top;
+
+        if ((has_lost_paths || q->merged.pos.seq != 0 ||
+             !past_has_state(past_at(q, &bare, &q->from).verdict) ||
+             !past_has_state(past_at(q, &bare, &q->to).verdict)) &&
+            find_top(q, &top) == 0 && top.path == q->top)
+                put_states(q, &top);
 }
 
 void history_answer_compare(const struct history_sources *s, struct ctl_call *c) {
@@ -168,28 +133,28 @@ void history_answer_compare(const struct history_sources *s, struct ctl_call *c)
 
         if (!query_open(&q) || !query_top_is_known(&q))
                 return;
-        q.to = (struct moment){.at.pos = q.span.end.pos, .present = true};
+        q.to = (struct past_moment){.at.pos = q.span.end.pos};
+        q.to_is_present = to[0] == '\0';
         q.with_temporaries = from[0] != '\0';
         if ((to[0] && !query_resolve(&q, to, false, &q.to)) ||
             !(from[0] ? query_resolve(&q, from, false, &q.from) : query_resolve_last_change(&q)) ||
             !query_unfold_if_absent(&q))
                 return;
-        if (position_cmp(q.from.at.pos, q.to.at.pos) > 0 && !q.to.present) {
+        if (position_cmp(q.from.at.pos, q.to.at.pos) > 0 && !q.to_is_present) {
                 ctl_call_fail(c, CTL_USAGE, "--from is later than --to; swap them");
                 return;
         }
         if (!find_merged(&q))
                 return;
         query_begin_page(&q);
-        struct history_path top;
-        if ((query_put_lost(&q) || q.merged.pos.seq != 0) && !ctl_call_word(c, 4)[0] &&
-            find_top(&q, &top) == 0 && top.path == q.top)
-                put_states(&q, &top); /* it has no row, so the page would lack it */
+        const bool has_lost_paths = query_put_lost(&q);
+        if (!ctl_call_word(c, 4)[0])
+                put_top_if_doubtful(&q, has_lost_paths);
         query_fill_page(&q, ctl_call_word(c, 4), put_states);
 }
 
 void history_answer_state(const struct history_sources *s, struct ctl_call *c) {
-        CLEANUP(query_done) struct query q = {.sources = s, .call = c, .to.present = true};
+        CLEANUP(query_done) struct query q = {.sources = s, .call = c, .to_is_present = true};
         struct history_path p;
 
         if (!query_open(&q) || !query_top_is_known(&q) ||

@@ -5,15 +5,9 @@
 #include "history_query.h"
 
 #include "ctl/history_protocol.h"
+#include "store/past.h"
 
 #include <glib.h>
-
-/* One side of a comparison. */
-struct moment {
-        struct history_mark at;        /* the time is zero unless it was given as one */
-        struct history_moment of_time; /* what that time means; else zeros */
-        bool present;
-};
 
 struct query {
         const struct history_sources *sources;
@@ -32,7 +26,8 @@ struct query {
         GArray *shown; /* the versions of the last path */
         bool begins_at_grant;
         bool compares; /* a state before a grant's start must then count as unknown */
-        struct moment from, to;
+        struct past_moment from, to;
+        bool to_is_present;
         struct history_mark merged; /* a floor of the top that another row has; zeros: none */
         bool with_temporaries;
         struct enc page;
@@ -48,7 +43,7 @@ errint_t query_next(struct query *q, const char *cursor, struct position after,
 bool query_number(const struct ctl_call *c, size_t word, uint64_t *ret); /* answers nothing */
 bool query_top_is_known(struct query *q);
 /* `clamp`: a moment before the history stands for its beginning. */
-bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret);
+bool query_resolve(struct query *q, const char *text, bool clamp, struct past_moment *ret);
 bool query_resolve_last_change(struct query *q);
 /* If the top did not exist at FROM or TO, it may have been a temporary name then. */
 bool query_unfold_if_absent(struct query *q);
@@ -59,6 +54,6 @@ void query_begin_page(struct query *q);
 void query_send_page(struct query *q, errint_t error);
 void query_fill_page(struct query *q, const char *cursor,
                      void (*put)(struct query *q, const struct history_path *p));
-bool query_is_pruned(const struct history_path *p, const struct moment *m);
+struct past_context query_context(const struct query *q, const char *path);
 bool query_floor_is_damage(const struct query *q, const struct history_path *p);
 bool query_put_lost(struct query *q);

@@ -2,7 +2,7 @@
 #include "history_page.h"
 
 static void put_floor(struct query *q, const struct history_path *p) {
-        if (query_is_pruned(p, &q->from) && !query_floor_is_damage(q, p))
+        if (past_is_below(p->floor, &q->from) && !query_floor_is_damage(q, p))
                 query_put_mark(q, HISTORY_PRUNED, p->path, p->floor);
 }
 

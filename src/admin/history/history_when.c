@@ -44,14 +44,14 @@ static bool refuse_ambiguous(struct query *q, struct position first, struct posi
 }
 
 static bool resolve_time(struct query *q, struct timestamp time, bool counted, bool clamp,
-                         struct moment *ret) {
+                         struct past_moment *ret) {
         const struct history_mark begin = q->span.begin;
         struct history_moment first, last;
         struct position last_pos = {0};
         const enum timeline_answer answer =
                 timeline_find(history_view_timeline(q->view), time, counted, &first, &last);
 
-        *ret = (struct moment){.at = {begin.pos, time}};
+        *ret = (struct past_moment){.at = {begin.pos, time}};
         if (answer == TIMELINE_FUTURE)
                 return refuse_future(q);
         if (answer == TIMELINE_BEFORE || !history_moment_includes(&last, begin))
@@ -70,18 +70,22 @@ static bool resolve_time(struct query *q, struct timestamp time, bool counted, b
                refuse_ambiguous(q, ret->at.pos, last_pos);
 }
 
-static bool resolve_position(struct query *q, struct position pos, bool clamp, struct moment *ret) {
-        const struct history_span *span = &q->span;
-        const struct position end = span->end.pos;
+static bool resolve_position(struct query *q, struct position pos, bool clamp,
+                             struct past_moment *ret) {
+        const struct past_context context = query_context(q, q->top);
+        const struct position end = q->span.end.pos;
         char text[POSITION_TEXT];
 
-        *ret = (struct moment){.at.pos = pos};
-        if (position_cmp(pos, span->begin.pos) < 0 && !clamp)
-                return refuse_before(q);
+        *ret = (struct past_moment){.at.pos = pos};
+        const enum past_verdict verdict = past_of_any_path(ret, &context);
+        if (verdict == PAST_BEFORE_HISTORY)
+                return clamp || refuse_before(q);
+        if (verdict == PAST_DISCARDED) /* it may exist on the surviving side alone */
+                return true;
         /* The position in `coterie status` may have a later epoch than the last operation. */
         if (position_cmp(pos, end) > 0 && pos.seq != end.seq)
                 return refuse_future(q);
-        errint_t r = position_cmp(pos, span->begin.pos) < 0 ? 0 : history_view_check(q->view, pos);
+        errint_t r = history_view_check(q->view, pos);
         if (r != -ENOENT)
                 return r == 0 || query_fail(q->call, r);
         position_text(pos, text);
@@ -90,7 +94,7 @@ static bool resolve_position(struct query *q, struct position pos, bool clamp, s
         return false;
 }
 
-bool query_resolve(struct query *q, const char *text, bool clamp, struct moment *ret) {
+bool query_resolve(struct query *q, const char *text, bool clamp, struct past_moment *ret) {
         const struct timestamp now = timeline_now(history_view_timeline(q->view));
         struct when w;
         const char *fault = when_parse(text, now.sec, now.nsec, &w);

@@ -25,6 +25,10 @@ static void take_item(void *ctx, enum history_item kind, const char *path, struc
                 l->written.sec = MAX_OF(l->written.sec, 1);
                 return;
         }
+        if (kind == HISTORY_DISCARDED) {
+                l->discarded = history_mark_decode(d).pos;
+                return;
+        }
         if (kind != HISTORY_VERSION) {
                 row.version.at = history_mark_decode(d);
                 row.only_content = kind == HISTORY_DAMAGED_CONTENT;
@@ -33,6 +37,7 @@ static void take_item(void *ctx, enum history_item kind, const char *path, struc
         }
         row.version = history_version_decode(d);
         row.temporary = dec_u8(d) != 0;
+        row.discarded = position_cmp(row.version.at.pos, l->discarded) == 0;
         row.written = l->written;
         l->written = (struct timestamp){0};
         g_array_append_val(l->versions, row);
@@ -63,7 +68,7 @@ int listing_add_results(struct history_listing *l) {
         g_autoptr(GTree) states = NULL;
 
         s->aside = true;
-        int exit = session_compare(
+        int exit = session_compare_listed(
                 s, POSITION_WORD(s->from.pos.seq != 0 ? s->from.pos : s->span.begin.pos),
                 POSITION_WORD(s->span.end.pos), &states);
         s->aside = false;
@@ -135,6 +140,8 @@ char *row_change_text(const struct session *s, const struct row *row) {
         }
         if (row->version.what & VERSION_CAUGHT_UP)
                 g_string_append(text, " (while this node was offline)");
+        if (row->discarded)
+                g_string_append(text, " (discarded after a split)");
         if (history_follows_gap(&row->version))
                 g_string_append(text, " (after pruned versions)");
         if (row->written.sec != 0)

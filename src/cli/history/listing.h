@@ -12,6 +12,7 @@ struct row {
         struct path_state after;        /* only with listing_add_results; without xattrs */
         bool by_caller;                 /* by a job that this command was called from */
         bool by_script;                 /* by the very process of such a script */
+        bool discarded;                 /* after a split */
         bool temporary;
         bool only_content; /* is damaged */
 };
@@ -21,6 +22,7 @@ struct history_listing {
         GStringChunk *paths;
         GArray *versions, *pruned, *damaged; /* struct row */
         struct timestamp written;            /* of the next version */
+        struct position discarded;           /* of the last version that was */
 };
 
 struct history_listing listing_of(struct session *s);

@@ -2,6 +2,7 @@
 #include "timeline_private.h"
 
 #define FORMAT_VERSION 2u              /* version 1 has no epochs */
+#define FORMAT_FORKS   3u              /* instead, while there are any */
 #define STEP_NS        (SECOND_NS / 2) /* the least that counts as a step of the clock */
 /* A writer's time that is at most so old is taken as the stamp. Nodes with synchronized clocks then
  * show the same times, and replay gives the same stamps again. */
@@ -24,6 +25,7 @@ struct timeline *timeline_new(void) {
         t->eras = g_array_new(FALSE, FALSE, sizeof(struct era));
         t->skews = g_array_new(FALSE, FALSE, sizeof(struct skew));
         t->epochs = g_array_new(FALSE, FALSE, sizeof(struct position));
+        t->forks = g_array_new(FALSE, FALSE, sizeof(struct history_fork));
         return t;
 }
 
@@ -34,6 +36,7 @@ struct timeline *timeline_copy(const struct timeline *t) {
         copy->eras = g_array_copy(t->eras);
         copy->skews = g_array_copy(t->skews);
         copy->epochs = g_array_copy(t->epochs);
+        copy->forks = g_array_copy(t->forks);
         return copy;
 }
 
@@ -43,6 +46,7 @@ void timeline_free(struct timeline *t) {
         g_array_unref(t->eras);
         g_array_unref(t->skews);
         g_array_unref(t->epochs);
+        g_array_unref(t->forks);
         free(t);
 }
 
@@ -57,6 +61,17 @@ void timeline_begin_epoch(struct timeline *t, struct position start) {
 const struct position *timeline_epochs(const struct timeline *t, size_t *ret_n) {
         *ret_n = t->epochs->len;
         return (const void *)t->epochs->data;
+}
+
+void timeline_add_fork(struct timeline *t, const struct history_fork *fork) {
+        if (t->forks->len == HISTORY_GAPS_MAX)
+                g_array_remove_index(t->forks, 0);
+        g_array_append_vals(t->forks, fork, 1);
+}
+
+const struct history_fork *timeline_forks(const struct timeline *t, size_t *ret_n) {
+        *ret_n = t->forks->len;
+        return (const void *)t->forks->data;
 }
 
 static void forget_epochs_before(struct timeline *t, struct position pos) {
@@ -163,6 +178,7 @@ void timeline_restart(struct timeline *t, struct history_mark begin) {
         for (guint i = 0; i < t->skews->len; i++) /* the positions may have gone back */
                 g_array_index(t->skews, struct skew, i).after = (struct position){0};
         g_array_set_size(t->epochs, 0);
+        g_array_set_size(t->forks, 0);
 }
 
 void timeline_trim(struct timeline *t, uint64_t age_s) {
@@ -384,8 +400,27 @@ static int64_t dec_difference(struct dec *d) {
         return add_clamped(dec_svarint(d), 0);
 }
 
+static void enc_forks(const struct timeline *t, struct enc *e) {
+        enc_varint(e, t->forks->len);
+        for (guint i = 0; i < t->forks->len; i++) {
+                const struct history_fork *x = &g_array_index(t->forks, struct history_fork, i);
+                enc_position(e, x->after);
+                enc_position(e, x->last);
+                enc_position(e, x->survivor);
+        }
+}
+
+static void dec_forks(struct dec *d, struct timeline *t) {
+        for (uint64_t n = dec_at_most(d, HISTORY_GAPS_MAX); n > 0; n--) {
+                struct history_fork x = {.after = dec_position(d)};
+                x.last = dec_position(d);
+                x.survivor = dec_position(d);
+                timeline_add_fork(t, &x);
+        }
+}
+
 void timeline_encode(const struct timeline *t, struct enc *e) {
-        enc_u8(e, FORMAT_VERSION);
+        enc_u8(e, t->forks->len > 0 ? FORMAT_FORKS : FORMAT_VERSION);
         enc_u64(e, t->last.boot);
         enc_varint(e, (uint64_t)t->last.wall);
         enc_varint(e, (uint64_t)t->last.uptime);
@@ -413,13 +448,15 @@ void timeline_encode(const struct timeline *t, struct enc *e) {
         enc_varint(e, t->epochs->len);
         for (guint i = 0; i < t->epochs->len; i++)
                 enc_position(e, g_array_index(t->epochs, struct position, i));
+        if (t->forks->len > 0)
+                enc_forks(t, e);
 }
 
 errint_t timeline_decode(struct dec *d, struct timeline **ret) {
         CLEANUP(timeline_freep) struct timeline *t = timeline_new();
         const uint8_t version = dec_u8(d);
 
-        if (version < 1 || version > FORMAT_VERSION)
+        if (version < 1 || version > FORMAT_FORKS)
                 return d->err < 0 ? d->err : -ENOTSUP;
         t->last.boot = dec_u64(d);
         t->last.wall = dec_ns(d, INT64_MAX);
@@ -446,6 +483,8 @@ errint_t timeline_decode(struct dec *d, struct timeline **ret) {
         if (version > 1)
                 for (uint64_t n = dec_at_most(d, TIMELINE_EPOCHS_MAX); n > 0; n--)
                         timeline_begin_epoch(t, dec_position(d));
+        if (version == FORMAT_FORKS)
+                dec_forks(d, t);
         if (dec_finish(d) < 0)
                 return -EBADMSG;
         *ret = steal_pointer(&t);

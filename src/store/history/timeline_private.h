@@ -35,6 +35,7 @@ struct skew {
 struct timeline {
         GArray *eras, *skews;       /* oldest first */
         GArray *epochs;             /* likewise: struct position, where each began */
+        GArray *forks;              /* likewise: struct history_fork */
         struct clock_reading last;  /* the last reading */
         uint64_t boots;             /* that were seen; 0: there was no reading yet */
         int64_t running;            /* uptime between readings, summed over all boots */

@@ -1,6 +1,7 @@
 """`coterie show` gives what a file had, or refuses. The shared checks meet these cases only
 by chance."""
 import itertools
+import json
 import os
 import random
 import subprocess
@@ -104,6 +105,35 @@ def a_name_is_denied_only_where_no_pruned_save_can_have_used_it(t):
     check_answer(d, temporary, in_use, 'saved')
     refusal = d.coterie('show', temporary, '--at', free, check=False).stderr
     eq('did not exist at that time' in refusal, True, refusal)
+
+
+@test
+def a_name_that_was_freed_beside_a_busy_file_is_denied_until_a_save_uses_it(t):
+    d = t.daemon()
+    d.coterie('set', 'history_versions_max=4')
+    busy, names = d.mnt / 'busy', ['deleted', 'renamed', 'restored', 'reused', 'reused later']
+    busy.touch()
+    for name in names:
+        (d.mnt / name).write_text('own')
+        if name == 'renamed':
+            (d.mnt / name).rename(d.mnt / 'elsewhere')
+        else:
+            (d.mnt / name).unlink()
+    gone, used = now(d), {}
+    save_often(d, busy, 2, d.mnt / 'tmp')
+    (d.mnt / 'restored').write_text('again')
+    for name in names[3:]:  # the earlier version is in memory, and then in the database
+        used[name] = save_often(d, busy, 2, d.mnt / name)[0]
+        d.sync(checkpoint=True)
+    save_often(d, busy, 10, d.mnt / 'tmp')
+    d.sync(checkpoint=True)
+    for name in names[:3]:
+        refusal = d.coterie('show', d.mnt / name, '--at', gone, check=False).stderr
+        eq('did not exist at that time' in refusal, True, refusal)
+    for name, (at, content) in used.items():
+        check_answer(d, d.mnt / name, at, content)
+        listed = json.loads(d.coterie('history', '--json', d.mnt / name).stdout)['versions']
+        eq([version['change'] for version in listed], ['created', 'deleted'])
 
 
 @test

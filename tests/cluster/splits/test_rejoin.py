@@ -97,6 +97,41 @@ def the_loser_of_a_split_keeps_its_history(c):
     eq(c.read(1, 'app.conf'), 'workers = 4')
 
 
+@test
+@on(TWO_NODE)
+def the_loser_of_a_split_refuses_the_positions_that_both_sides_have_used(c):
+    c.write(1, 'app.conf', 'common')
+    common, positions = now(c, 1), {1: [], 2: []}
+    c.script('partition', 1, 2)
+    c.wait_primary([1, 2], 40, synced=1)
+    for node, edits in (1, 20), (2, 6):
+        for number in range(edits):
+            c.inside(node, 'setsid', '-w', 'sh', '-c', f'echo {number} on {node} >/mnt/app.conf')
+            positions[node].append(now(c, node))
+    c.script('heal')
+    c.wait_primary([1, 2], 60, synced=2)
+    c.wait_equal()
+    for at in positions[1][2], positions[2][0], positions[2][-1]:
+        for words in (['show', '/mnt/app.conf', '--at', at], ['diff', '/mnt', '--from', at],
+                      ['diff', '/mnt', '--from', common, '--to', at],
+                      ['revert', '/mnt', '--partial', '--to', at],
+                      ['undo', '/mnt/app.conf', '--yes', '--from', common, '--to', at]):
+            done = c.coterie(2, *words, check=False)
+            eq((done.returncode, 'was discarded' in done.stderr), (1, True), done.stderr)
+    for at in positions[2][0], positions[2][-1]:
+        eq(c.coterie(2, 'undo', '/mnt', '--yes', '--change', at, check=False).returncode != 0, True)
+    eq(c.read(2, 'app.conf'), '19 on 1\n')
+    c.coterie(2, 'restart')
+    c.wait_primary([1, 2], 60, synced=2)
+    eq(c.coterie(2, 'show', '/mnt/app.conf', '--at', positions[2][2], check=False).returncode, 1)
+    eq(c.coterie(1, 'show', '/mnt/app.conf', '--at', positions[1][2]).stdout, '2 on 1\n')
+    eq(c.coterie(2, 'show', '/mnt/app.conf', '--at', common).stdout, 'common')
+    listed = json.loads(c.coterie(2, 'history', '--json', '/mnt/app.conf').stdout)['versions']
+    eq([version['position'] for version in listed if version.get('discarded')], positions[2])
+    eq('-5 on 2\n+19 on 1\n' in c.coterie(2, 'changes', '-p', '/mnt').stdout, True)
+    eq(c.coterie(2, 'changes', '-n', 2, '--since', positions[2][2], '/mnt').stdout.count('discarded'), 1)
+
+
 def take_token(c, node):
     return int(c.coterie(node, 'lock', 'job', '--', 'printenv', 'COTERIE_LOCK_TOKEN').stdout)
 

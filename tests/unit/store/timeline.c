@@ -292,6 +292,31 @@ START_TEST(the_bytes_are_those_of_the_golden_file) {
 }
 END_TEST
 
+START_TEST(forks_are_stored_as_in_the_golden_file) {
+        static const struct history_fork fork = {{2, 0}, {3, 200}, {2, 300}};
+        CLEANUP(timeline_freep) struct timeline *t = timeline_new(), *decoded = NULL;
+        g_autoptr(GString) hex = g_string_new("");
+        g_autofree char *golden = NULL;
+        CLEANUP(enc_done) struct enc e;
+        size_t n = 0;
+        struct dec d;
+
+        timeline_add_fork(t, &fork);
+        enc_init(&e, MIB);
+        timeline_encode(t, &e);
+        for (size_t i = 0; i < e.len; i++)
+                g_string_append_printf(hex, "%02x", e.data[i]);
+        ck_assert(g_file_get_contents(unit_data("history/timeline-3.hex"), &golden, NULL, NULL));
+        ck_assert_str_eq(hex->str, g_strstrip(golden));
+        for (size_t len = 0; len <= e.len; len++) {
+                dec_init(&d, e.data, len);
+                ck_assert_int_eq(timeline_decode(&d, &decoded), len < e.len ? -EBADMSG : 0);
+        }
+        ck_assert_mem_eq(timeline_forks(decoded, &n), &fork, sizeof(fork));
+        ck_assert_uint_eq(n, 1);
+}
+END_TEST
+
 START_TEST(version_1_is_read_whole) {
         CLEANUP(timeline_freep) struct timeline *t = NULL;
         g_autofree char *hex = NULL;
@@ -322,6 +347,7 @@ static Suite *timeline_suite(void) {
                                       catching_up_with_a_wrong_clock_leaves_later_times_exact,
                                       endless_steps_cost_times_but_no_versions,
                                       the_bytes_are_those_of_the_golden_file,
+                                      forks_are_stored_as_in_the_golden_file,
                                       version_1_is_read_whole};
 
         return suite_of("timeline", tests, ARRAY_LEN(tests));

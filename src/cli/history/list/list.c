@@ -190,6 +190,8 @@ static json_t *version_json(const struct row *row) {
                 set_bytes(o, "other", other, strlen(other));
         if (history_follows_gap(v))
                 set(o, "after_pruned", json_true());
+        if (row->discarded)
+                set(o, "discarded", json_true());
         set(o, "away", json_boolean(anonymous));
         if (anonymous)
                 return o;

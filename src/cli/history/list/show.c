@@ -6,7 +6,6 @@
 #include "recent.h"
 #include "renamed.h"
 
-#include "base/scratch.h"
 #include "base/text.h"
 #include "common/color.h"
 #include "common/diff_queue.h"
@@ -26,19 +25,23 @@ static int refuse_away(const struct session *s, struct history_mark m) {
         return gap ? cli_fail(s->cli, CTL_FAILED, "%s; ask another node", away) : 0;
 }
 
-static int say_unknown(const struct session *s, const char *path) {
+/* For a side without a state, or whose content is gone. */
+static int say_unknown(const struct session *s, const char *path, const struct side *side) {
+        static const char *const whys[] = {
+                [PAST_DISCARDED] = "was discarded after a split; `coterie conflicts` has the last",
+                [PAST_OFFLINE] = "is unknown, because this node was offline; ask another node",
+                [PAST_EXCLUDED] = "was not recorded; `coterie history` lists what is left"};
+        const char *why = side->verdict < ARRAY_LEN(whys) ? whys[side->verdict] : nullptr;
         cleanup_free char *shown = session_shown(s, path);
 
         if (session_is_damaged(s, path))
-                return cli_fail(s->cli, CTL_FAILED,
-                                "%s: its version from that time is damaged on this node; try "
-                                "another node or time",
-                                shown);
+                why = "is damaged on this node; try another node or time";
+        if (why)
+                return cli_fail(s->cli, CTL_FAILED, "%s: its version from that time %s", shown,
+                                why);
         g_autofree char *neighbors = gaps_neighbors_text(s, path);
-        return cli_fail(s->cli, CTL_FAILED, "%s: its version from that time was %s; %s", shown,
-                        session_excluded_since(s, path) || scratch_matches(path)
-                                ? "not recorded"
-                                : "pruned or forgotten",
+        return cli_fail(s->cli, CTL_FAILED,
+                        "%s: its version from that time was pruned or forgotten; %s", shown,
                         neighbors ?: "`coterie history` lists what is left");
 }
 
@@ -58,11 +61,11 @@ static int cli_show(struct cli *cli) {
                 return exit;
         (void)list_check_links(&s, at, 0);
         if (!change.from.known || !kept)
-                return say_unknown(&s, s.path);
+                return say_unknown(&s, s.path, &change.from);
 
         const uint32_t mode = change.from.state.mode;
         cleanup_free char *shown = session_shown(&s, s.path);
-        if (change.from.maybe_temporary)
+        if (change.from.verdict == PAST_ABSENT_OR_TEMPORARY)
                 return cli_fail(cli, CTL_FAILED,
                                 "%s has no version from that time; if it existed, it was the "
                                 "temporary file of a save that has been pruned",
@@ -175,7 +178,8 @@ static int print_change(struct differ *d, struct path_change *was, struct path_c
              (exit = session_content(d->session, is->path, &is->to, &new, &has_new)) != 0))
                 return exit;
         if (!has_old || !has_new) {
-                d->incomplete = say_unknown(d->session, (has_old ? is : was)->path) != 0;
+                d->incomplete = say_unknown(d->session, (has_old ? is : was)->path,
+                                            has_old ? &is->to : &was->from) != 0;
                 return 0;
         }
         if (path_state_equal(a, b))
@@ -243,7 +247,10 @@ static int compare_change(struct session *s, const struct user_change *c, struct
                           GTree **ret) {
         g_autoptr(GPtrArray) others = g_ptr_array_new();
 
-        const int exit = session_compare(s, POSITION_WORD(c->before), POSITION_WORD(end), ret);
+        /* What this node had before it caught up has no position in the cluster. */
+        const char *from =
+                c->last->version.what & VERSION_CAUGHT_UP ? "" : POSITION_WORD(c->before);
+        const int exit = session_compare_listed(s, from, POSITION_WORD(end), ret);
         for (GTreeNode *n = exit == 0 ? g_tree_node_first(*ret) : NULL; n; n = g_tree_node_next(n))
                 if (!change_concerns(c, g_tree_node_key(n)))
                         g_ptr_array_add(others, g_tree_node_key(n));

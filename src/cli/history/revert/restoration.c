@@ -233,15 +233,9 @@ static int give_up(struct restoration *r, const char *path) {
         return 0;
 }
 
-/* A path that changed while the node was offline has only its states before and after that. One
- * that a rename brings about has no versions, which proves nothing if some are missing. */
-static bool is_known(const struct restoration *r, const char *path, const struct side *then) {
-        const struct session *s = r->session;
-        const struct history_gap *away = session_away_at(s, s->from);
-
-        if (r->moves.rest && !g_tree_lookup(r->changes, path))
-                return !r->cautious;
-        return then->known && (!away || position_cmp(then->at, away->to.pos) >= 0);
+/* A cautious revert deletes nothing that only one of its own renames has put at that path. */
+static bool is_spared(const struct restoration *r, const char *path) {
+        return r->cautious && r->moves.rest && !g_tree_lookup(r->changes, path);
 }
 
 struct txn_node restoration_node(const struct path_state *then) {
@@ -305,7 +299,7 @@ static int want(struct restoration *r, const char *path, const struct path_chang
         }
         if (now->mode != 0 && g_hash_table_contains(r->stranded, &now->ino))
                 return give_up(r, path);
-        if (!is_known(r, path, &c->from) || (parent == PARENT_MISSING && then->mode != 0))
+        if (!c->from.known || is_spared(r, path) || (parent == PARENT_MISSING && then->mode != 0))
                 return give_up(r, path);
         const enum parent outcome = S_ISDIR(then->mode) ? PARENT_STAYS : PARENT_GOES;
         if (path_state_equal(then, now)) {

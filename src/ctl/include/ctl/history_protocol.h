@@ -37,11 +37,10 @@
 
 #define HISTORY_PAGE_BYTES    (1u << 20)
 #define HISTORY_CONTENT_BYTES (7u << 20) /* of one answer */
-#define HISTORY_SIDE_RENAMED                                                                       \
-        2u /* in `known` of TO: since FROM, something was renamed to the path */
-/* In `known` of FROM, for an absent top: it may have been a temporary file in a pruned save. */
-#define HISTORY_SIDE_MAYBE_TEMPORARY 4u
-#define HISTORY_DAMAGED_TEXT         "damaged"
+/* The flags of a side. One without a state has none. */
+#define HISTORY_SIDE_KNOWN   1u
+#define HISTORY_SIDE_RENAMED 2u /* of TO: since FROM, something was renamed to the path */
+#define HISTORY_DAMAGED_TEXT "damaged"
 /* Ends a time that an earlier answer gave for a duration. It is counted back from now, too. */
 #define HISTORY_COUNTED_ZONE " UTC"
 
@@ -54,14 +53,13 @@ enum history_item {
         HISTORY_MORE = 1,    /* the last item: ask again with this path as the cursor */
         HISTORY_PRUNED = 2,  /* the mark of the newest version that is gone */
         HISTORY_VERSION = 3, /* a version, without xattrs; u8 1 if through a temporary file */
-        /* For FROM, then TO: u8 known, the state, and a mark at which it had its content. */
+        /* For FROM, then TO: u8 flags, the state, and a mark. Its position is one at which the
+         * state had its content, and its seconds are the enum past_verdict. */
         HISTORY_STATES = 4,
         /* Likewise, of a temporary file. What is known here replaces what another item says. */
         HISTORY_TEMPORARY = 5,
-        HISTORY_KNOWN = 6, /* nothing more */
-        /* In a list: the latest mark that a damaged version can have. In a comparison: the same
-         * before a HISTORY_STATES item whose unknown sides are due to damage. */
-        HISTORY_DAMAGED = 7,
+        HISTORY_KNOWN = 6,           /* nothing more */
+        HISTORY_DAMAGED = 7,         /* the latest mark that a damaged version can have */
         HISTORY_DAMAGED_CONTENT = 8, /* the mark of a version whose old content is damaged */
         HISTORY_LOST = 9,            /* history_view_lost, if it is after FROM; first item */
         /* Of the client or an ancestor: u32 job (base/job.h); u32 pid, or 0 at a prompt. */
@@ -70,4 +68,5 @@ enum history_item {
         /* Before a version whose node had a skewed clock: its mark, with the time by that clock. */
         HISTORY_WRITER_TIME = 20,
         HISTORY_UNFINISHED = 21, /* a mark with the position just before the save's first step */
+        HISTORY_DISCARDED = 22,  /* before a version of a side that was discarded: its mark */
 };

@@ -338,8 +338,8 @@ errint_t history_view_unfold_at(struct history_view *v, struct position pos) {
         return r == -ENOENT ? 0 : noting_damage(v->history, r);
 }
 
-bool history_view_may_lack_temporary(const struct history_view *v, struct position pos) {
-        return position_cmp(pos, v->neighbors_pruned) < 0;
+struct position history_view_neighbors_pruned(const struct history_view *v) {
+        return v->neighbors_pruned;
 }
 
 const struct timeline *history_view_timeline(const struct history_view *v) {
@@ -488,6 +488,7 @@ struct collection {
         uint64_t saves; /* that are complete */
         guint unfolded; /* that are left */
         bool in_gap;    /* the oldest of the path's own versions so far ends a gap */
+        bool reused;    /* it is a reuse mark */
 };
 
 /* Whether the save before the oldest version so far is wanted; see history_view_look_back. */
@@ -526,6 +527,7 @@ static bool take_unfolded(struct collection *c, struct position after) {
                 if (position_cmp(version.at.pos, after) <= 0)
                         break;
                 version.in_gap = c->in_gap;
+                version.folded_use_may_follow = true;
                 if (!take(c, &version))
                         return false;
         }
@@ -533,7 +535,11 @@ static bool take_unfolded(struct collection *c, struct position after) {
 }
 
 static bool collect(struct collection *c, const struct history_version *version) {
-        if (!take_unfolded(c, version->at.pos) || !take(c, version))
+        struct history_version own = *version;
+
+        own.folded_use_may_follow = c->reused;
+        c->reused = history_is_reuse_mark(version);
+        if (!take_unfolded(c, version->at.pos) || (!c->reused && !take(c, &own)))
                 return false;
         c->saves += version->step_back == 0;
         c->in_gap = gaps_is_placeholder(version);
@@ -603,6 +609,8 @@ static errint_t collect_all(struct collection *c, guint from, guint to) {
                 }
                 if (!collect(c, &row.version))
                         return 0;
+                if (c->reused)
+                        continue;
                 g_array_index(v->versions, struct history_version, v->versions->len - 1)
                         .content_damaged =
                         row.place.lost ||

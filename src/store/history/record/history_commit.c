@@ -133,6 +133,7 @@ errint_t history_write_contents(struct history *h) {
         if (!h)
                 return 0;
         const guint first = first_valid(h);
+        reuse_mark_captured(h, first);
         for (guint i = first; i < h->captured->len; i++)
                 choose(sorted_by_path(h->captured->pdata[i]),
                        h->captured_settings.history_versions_max);

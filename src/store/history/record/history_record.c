@@ -350,7 +350,7 @@ void history_record_end(struct history *h, const struct store_record *r) {
 /* --- another state */
 
 static bool is_same_state(const struct state *a, const struct state *b) {
-        return position_cmp(a->pos, b->pos) == 0 &&
+        return position_cmp(a->pos, b->pos) == 0 && hash128_equal(a->history, b->history) &&
                hash128_equal(tree_digest(a->tree), tree_digest(b->tree));
 }
 
@@ -406,6 +406,10 @@ void history_replaced(struct history *h, const struct replacement *what, uint64_
                 h->settings = *next;
                 return;
         }
+        struct history_fork fork;
+        if (what->reason == REPLACED_BY_TAKEOVER &&
+            history_fork_find(&old->lineage, &now->lineage, from.pos, &fork))
+                timeline_add_fork(h->timeline, &fork);
         versions_between(old->tree, now->tree, &l);
         add_all(h, &l, (struct history_version){.at = to, .what = VERSION_CAUGHT_UP}, NULL);
         finish_contents(h, &l, to.pos);

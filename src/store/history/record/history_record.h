@@ -13,6 +13,9 @@ bool temporary_unfold(const char *temporary, const char *path, const struct hist
 const struct version_item *temporary_fold(struct history *h, const struct version_list *l,
                                           struct history_version *v);
 
+/* history_reuse.c. For the captured batches from that index on. Under home_lock. */
+void reuse_mark_captured(struct history *h, guint first);
+
 /* history_record.c */
 struct pending *pending_new(const char *path, const struct history_version *v, struct enc *buffer);
 uint64_t pending_memory(const struct pending *p);

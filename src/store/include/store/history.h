@@ -47,7 +47,16 @@ struct history_version {
         size_t temp_states_len;
         bool content_damaged; /* not encoded; see history_view_verify_contents */
         bool in_gap;          /* not encoded: it was unfolded from within a gap of its path */
+        /* Not encoded: before the path's next version, its name may have been that of a temporary
+         * file, which was folded into a neighbor's version. */
+        bool folded_use_may_follow;
 };
+
+/* It is stored with the first folded save that uses a name after a version of that name. So a
+ * version without one after it proves that the name stayed as it was. Views leave it out. */
+static inline bool history_is_reuse_mark(const struct history_version *v) {
+        return v->what == VERSION_DELETED && v->was.mode == 0;
+}
 
 static inline bool history_same_process(const struct history_version *a,
                                         const struct history_version *b) {
@@ -71,6 +80,18 @@ struct history_span {
         struct history_gap gaps[HISTORY_GAPS_MAX]; /* oldest first */
         size_t n_gaps;
 };
+
+/* The positions that a node has used on a side that was discarded. */
+struct history_fork {
+        struct position after, last;
+        struct position survivor; /* the last change of the other side in those epochs */
+};
+/* For a node whose history ends at `end`. False: it has used no position after the sides parted. */
+bool history_fork_find(const struct lineage *own, const struct lineage *surviving,
+                       struct position end, struct history_fork *ret);
+bool history_fork_has(const struct history_fork *f, struct position pos);
+/* Whether the surviving side may have used that position too. */
+bool history_fork_is_ambiguous(const struct history_fork *f, struct position pos);
 
 /* Moves the beginning forward, and drops the gaps before it. */
 void history_span_begin_at(struct history_span *span, struct history_mark begin);
@@ -170,9 +191,9 @@ errint_t history_view_position(struct history_view *v, const struct history_mome
 errint_t history_view_unfold(struct history_view *v);
 /* Makes up for that exception, as far as the state of `top` at this position goes. */
 errint_t history_view_unfold_at(struct history_view *v, struct position pos);
-/* After history_view_unfold: whether `top` may have been a temporary file at this position, in a
- * save of a neighbor that has been pruned. Such a save leaves no trace of that name. */
-bool history_view_may_lack_temporary(const struct history_view *v, struct position pos);
+/* After history_view_unfold: the position up to which saves of neighbors have been pruned. Such a
+ * save leaves no trace of its temporary name, which may have been `top`. */
+struct position history_view_neighbors_pruned(const struct history_view *v);
 /* -ENOENT: in this node's history, the epoch does not have this sequence. */
 errint_t history_view_check(struct history_view *v, struct position pos);
 /* The first path above `cursor` ("" to begin) in byte order, with its versions after `after`.

@@ -12,7 +12,8 @@
  * lies between the stamp before it and the present. Otherwise they form an era without times.
  *
  * The timeline also knows where each epoch began. A crash can take the last operations of an epoch,
- * and nothing else tells their positions from those of operations that have left no version. */
+ * and nothing else tells their positions from those of operations that have left no version.
+ * Likewise it knows which positions were used on a side of a split that was discarded. */
 #pragma once
 
 #include "store/history.h"
@@ -65,6 +66,8 @@ void timeline_replay_skews(struct timeline *t, struct timeline *later, struct po
                            int64_t written, struct clock_reading now);
 /* The first operation of that epoch follows that sequence. */
 void timeline_begin_epoch(struct timeline *t, struct position start);
+/* Each comes with a gap, so the oldest beyond HISTORY_GAPS_MAX lies before the history. */
+void timeline_add_fork(struct timeline *t, const struct history_fork *fork);
 void timeline_lose_times(struct timeline *t, struct position end); /* of what follows, until now */
 /* The mark of a position that was reached from `end` without an operation. */
 struct history_mark timeline_advance(const struct timeline *t, struct history_mark end,
@@ -77,6 +80,7 @@ void timeline_trim(struct timeline *t, uint64_t age_s); /* drops eras that expir
 struct timestamp timeline_now(const struct timeline *t);
 /* What timeline_begin_epoch was told, oldest first. Valid until the timeline changes. */
 const struct position *timeline_epochs(const struct timeline *t, size_t *ret_n);
+const struct history_fork *timeline_forks(const struct timeline *t, size_t *ret_n); /* likewise */
 /* How far the clock of that node was ahead at that position; 0 for a few seconds or less. */
 int64_t timeline_skew(const struct timeline *t, uint32_t node, struct position pos);
 
