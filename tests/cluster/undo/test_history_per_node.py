@@ -1,4 +1,5 @@
 """The history in a cluster: every node has its own, and says where it has gaps."""
+import json
 import os
 import shutil
 import subprocess
@@ -118,6 +119,9 @@ def a_node_that_was_away_says_so(c):
     found = listing(c.coterie(3, 'history', '--json', '/mnt/away/conf', '--since', before))
     eq([(v['change'], v['away']) for v in found['versions']], [('deleted', True)])
     eq(len(found['gaps']), 1)
+    for node, since, incomplete in (1, before, False), (3, before, True), (3, now(c), False):
+        done = c.coterie(node, 'changes', '--json', '/mnt/away', '--user', 'root', '--since', since)
+        eq((json.loads(done.stdout)['incomplete'], 'missing' in done.stderr), (incomplete,) * 2)
     eq('this node was offline' in c.coterie(3, 'history', '/mnt/away').stdout, True)
     refused(c.coterie(3, 'undo', '/mnt/away', '--yes', check=False), 1, 'this node was offline')
     for words in (['show', '/mnt/away/conf', '--at'], ['diff', '/mnt/away', '--from'],

@@ -63,12 +63,13 @@ static int print_list(struct cli *cli, const struct recent *r, bool begins_later
 }
 
 /* One by one, since a single value for all of them would take too much memory. */
-static int print_json(const struct recent *r, bool begins_later) {
+static int print_json(const struct recent *r, bool begins_later, bool incomplete) {
         json_auto_t *begin = list_begin_json(r->listing.session);
 
         (void)fputs("{\"begin\": ", stdout);
         (void)json_dumpf(begin, stdout, 0); /* main checks the stream */
-        (void)printf(", \"begins_later\": %s,\n \"changes\": [\n", begins_later ? "true" : "false");
+        (void)printf(", \"begins_later\": %s, \"incomplete\": %s,\n \"changes\": [\n",
+                     begins_later ? "true" : "false", incomplete ? "true" : "false");
         for (guint i = 0; i < r->changes->len; i++) {
                 json_auto_t *change = list_change_json(r->changes->pdata[i]);
                 (void)fputs(i > 0 ? "," : " ", stdout);
@@ -85,6 +86,25 @@ static bool is_before(struct history_mark asked, struct history_mark begin) {
         if (order != 0 || asked.time.sec == 0)
                 return order < 0;
         return timestamp_cmp(asked.time, begin.time) < 0;
+}
+
+static bool has_row_after(const GArray *rows, struct position since) {
+        for (guint i = 0; i < rows->len; i++)
+                if (position_cmp(g_array_index(rows, struct row, i).version.at.pos, since) > 0)
+                        return true;
+        return false;
+}
+
+/* Whether the history lacks versions that the list would otherwise have. */
+static bool is_incomplete(const struct recent *r, uint64_t count) {
+        const struct history_span *span = &r->listing.session->span;
+        const struct user_change *oldest =
+                r->changes->len == count ? r->changes->pdata[count - 1] : nullptr;
+        const struct position since = oldest ? oldest->before : r->since;
+
+        return has_row_after(r->listing.pruned, since) ||
+               has_row_after(r->listing.damaged, since) || position_cmp(r->lost, since) > 0 ||
+               (span->n_gaps > 0 && position_cmp(span->gaps[span->n_gaps - 1].to.pos, since) > 0);
 }
 
 static int cli_changes(struct cli *cli) {
@@ -109,9 +129,11 @@ static int cli_changes(struct cli *cli) {
         if (exit != 0)
                 return exit;
         const bool begins_later = asks_earlier && r.changes->len < count;
-        exit = cli->json ? print_json(&r, begins_later) : print_list(cli, &r, begins_later);
+        const bool incomplete = is_incomplete(&r, count);
+        exit = cli->json ? print_json(&r, begins_later, incomplete)
+                         : print_list(cli, &r, begins_later);
         (void)fflush(stdout); /* main checks the stream */
-        if (r.listing.pruned->len + r.listing.damaged->len > 0)
+        if (incomplete)
                 (void)cli_fail(cli, 0,
                                "some versions are pruned or missing; see `coterie history`");
         list_changed_targets(&s, "", r.changes->len == 0);

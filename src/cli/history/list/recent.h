@@ -19,7 +19,8 @@ struct recent {
         uint64_t node;         /* this one; 0: standalone */
         GPtrArray *rows;       /* of that path, and of the other names in those changes' renames */
         struct grouping grouping;
-        GPtrArray *changes; /* the last ones that concern the path, newest first */
+        GPtrArray *changes;   /* the last ones that concern the path, newest first */
+        struct position lost; /* as in the session */
 };
 void recent_done(struct recent *r);
 

@@ -41,15 +41,16 @@ static errint_t see_version(void *names, struct pending *p) {
 
 struct stored_reader {
         struct history_rows rows;
-        struct history_entry *entry; /* nullptr: the tables do not count */
+        struct history_entry *entry; /* nullptr: nothing is stored */
+        bool is_damaged;
 };
 
 /* True also if the tables cannot tell: a needless mark only costs its bytes. */
 static bool stored_last_is_own(struct stored_reader *s, const char *name) {
         CLEANUP(history_row_done) struct history_row row = {};
 
-        if (!s->entry)
-                return false;
+        if (!s->entry || s->is_damaged)
+                return s->is_damaged;
         const errint_t r = history_db_get_entry(s->rows.home, name, s->entry);
         if (r < 0 || s->entry->n == 0)
                 return r < 0 && r != -ENOENT;
@@ -95,7 +96,9 @@ void reuse_mark_captured(struct history *h, guint first) {
                 return;
         cleanup_free struct history_entry *entry =
                 history_has_stored(h) ? NEW(struct history_entry) : nullptr;
-        struct stored_reader stored = {.rows.home = h->config.home, .entry = entry};
+        struct stored_reader stored = {.rows.home = h->config.home,
+                                       .entry = entry,
+                                       .is_damaged = h->salvage || h->unowned};
         for (guint i = first; i < h->captured->len; i++)
                 mark_batch(h, h->captured->pdata[i], names, &stored);
         history_rows_done(&stored.rows);
