@@ -50,7 +50,7 @@ static void put_side(struct query *q, enum past_verdict verdict, unsigned flags,
         history_mark_encode((struct history_mark){.pos = at, .time.sec = verdict}, &q->page);
 }
 
-static void put_past(struct query *q, const char *path, struct past past, unsigned flags) {
+static void put_past(struct query *q, const char *path, struct past_answer past, unsigned flags) {
         const struct position end = q->span.end.pos;
         struct path_state now;
 
@@ -94,11 +94,11 @@ static void put_temporaries(struct query *q, const struct history_path *p) {
         }
 }
 
-static struct past past_at(const struct query *q, const struct history_path *p,
-                           const struct past_moment *m) {
+static struct past_answer past_at(const struct query *q, const struct history_path *p,
+                                  const struct past_moment *m) {
         const struct past_context context = query_context(q, p->path);
 
-        return m == &q->to && q->to_is_present ? (struct past){} : past_of(p, m, &context);
+        return m == &q->to && q->to_is_present ? (struct past_answer){} : past_of(p, m, &context);
 }
 
 static void put_states(struct query *q, const struct history_path *p) {
@@ -106,7 +106,7 @@ static void put_states(struct query *q, const struct history_path *p) {
 
         if (p->n == 0 && !past_is_below(p->floor, &q->from) && !is_top)
                 return;
-        const struct past from = past_at(q, p, &q->from), to = past_at(q, p, &q->to);
+        const struct past_answer from = past_at(q, p, &q->from), to = past_at(q, p, &q->to);
         query_begin_item(q, HISTORY_STATES, p->path, strlen(p->path));
         put_past(q, p->path, from, 0);
         put_past(q, p->path, to, was_renamed_to(p, q->from.at.pos) ? HISTORY_SIDE_RENAMED : 0);

@@ -100,7 +100,7 @@ static void lose(struct node *n, enum loss how, size_t index) {
         n->path.n -= index + 1;
 }
 
-static bool is_right(const struct node *n, unsigned seq, struct past past) {
+static bool is_right(const struct node *n, unsigned seq, struct past_answer past) {
         const unsigned size = past.next ? (unsigned)past.next->was.size : n->truth[LAST];
         const unsigned around_gap = 1u << PAST_SAME_AROUND_GAP;
 
@@ -127,7 +127,7 @@ static unsigned ask_all(unsigned life, enum recording how, unsigned from, unsign
                 if (variant / LAST != KEEPS_ALL && variant % LAST < n.path.n)
                         lose(&n, variant / LAST, variant % LAST);
                 for (unsigned seq = 0; seq <= LAST; seq++) {
-                        const struct past past = past_of(
+                        const struct past_answer past = past_of(
                                 &n.path, &(struct past_moment){.at = mark(seq)}, &n.context);
                         if (!is_right(&n, seq, past))
                                 ck_abort_msg(

@@ -105,13 +105,13 @@ static enum past_verdict judge(const struct history_path *p, size_t first_after,
         return of_any;
 }
 
-struct past past_of(const struct history_path *p, const struct past_moment *m,
-                    const struct past_context *c) {
+struct past_answer past_of(const struct history_path *p, const struct past_moment *m,
+                           const struct past_context *c) {
         size_t first_after = p->n;
 
         while (first_after > 0 && position_cmp(p->versions[first_after - 1].at.pos, m->at.pos) > 0)
                 first_after--;
         const enum past_verdict verdict = judge(p, first_after, m, c);
         const bool has_next = past_has_state(verdict) && first_after < p->n;
-        return (struct past){verdict, has_next ? &p->versions[first_after] : nullptr};
+        return (struct past_answer){verdict, has_next ? &p->versions[first_after] : nullptr};
 }

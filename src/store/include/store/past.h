@@ -44,15 +44,15 @@ struct past_context {
         bool is_scratch, is_absent;       /* at present */
 };
 
-struct past {
+struct past_answer {
         enum past_verdict verdict;
         /* With a state: the version whose `was` it is. nullptr: it is the present one. */
         const struct history_version *next;
 };
 
 /* `p` has all versions after the moment, and may have earlier ones. */
-struct past past_of(const struct history_path *p, const struct past_moment *m,
-                    const struct past_context *c);
+struct past_answer past_of(const struct history_path *p, const struct past_moment *m,
+                           const struct past_context *c);
 
 /* The parts of that answer that hold for all paths. */
 enum past_verdict past_of_any_path(const struct past_moment *m, const struct past_context *c);
