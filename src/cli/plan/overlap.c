@@ -149,6 +149,25 @@ void overlap_update_to_own(struct overlap *o) {
         update(o, true);
 }
 
+/* It parses no further than it must, since a transaction has an event for each path. */
+char *overlap_own_position(const struct overlap *o) {
+        CLEANUP(ctl_result_done) struct ctl_result reply = {};
+        const char *const words[] = {"events", o->position};
+        json_error_t parsed = {};
+
+        if (cli_drop(cli_try(o->cli, 2, words, &reply)) != 0)
+                return nullptr;
+        for (size_t at = 0; at < reply.len; at += (size_t)parsed.position) {
+                json_auto_t *event = json_loadb((const char *)reply.body + at, reply.len - at,
+                                                JSON_DISABLE_EOF_CHECK, &parsed);
+                if (!json_object_get(event, "kind")) /* the last line is no event */
+                        break;
+                if (is_own(o, event))
+                        return g_strdup(cli_text(event, "position"));
+        }
+        return nullptr;
+}
+
 bool overlap_has_gap(const struct overlap *o) {
         return o->has_gap;
 }

@@ -25,6 +25,9 @@ void overlap_update(struct overlap *o);
 /* Likewise, but not those after the last change that this process has made since the previous
  * update, if it has made any. */
 void overlap_update_to_own(struct overlap *o);
+/* The position of the first change that this process has made since the last update; g_free it.
+ * NULL if the feed shows none. */
+char *overlap_own_position(const struct overlap *o);
 
 bool overlap_has_gap(const struct overlap *o); /* some changes are unknown */
 /* The first changed path that matches, valid as long as `o`; else NULL. */

@@ -5,6 +5,7 @@
 #include "forewarn.h"
 #include "mounted/mounted.h"
 #include "plan/plan.h"
+#include "receipt.h"
 #include "txn/delegated.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
@@ -24,6 +25,7 @@ struct apply {
         bool dry_run;
         struct review *review; /* of this round */
         struct plan *plan;
+        char *position; /* of the last round that has changed something */
 };
 
 static void apply_done(struct apply *a) {
@@ -31,6 +33,7 @@ static void apply_done(struct apply *a) {
         review_free(a->review);
         g_ptr_array_unref(a->excludes);
         free(a->target);
+        g_free(a->position);
         cleanup_fdp_(&a->source_fd);
         cleanup_fdp_(&a->root);
 }
@@ -135,6 +138,14 @@ static enum plan_command command_of(const struct arguments *args) {
         return PLAN_APPLY;
 }
 
+static struct cli_problem submit(struct apply *a) {
+        if (a->dry_run)
+                return plan_dry_run(a->plan);
+        if (plan_count(a->plan) == 0)
+                return plan_submit(a->plan);
+        return receipt_submit(a->cli, a->plan, &a->position);
+}
+
 /* Replaces a->plan by a new one, which also lists the changes of the old. */
 static struct cli_problem run_round(struct apply *a) {
         const struct arguments *args = &a->cli->args;
@@ -154,7 +165,7 @@ static struct cli_problem run_round(struct apply *a) {
                                                             .ctx = a});
         p = make_plan(a);
         if (p.exit == 0)
-                p = a->dry_run ? plan_dry_run(a->plan) : plan_submit(a->plan);
+                p = submit(a);
         if (p.exit == 0 && earlier)
                 plan_note_earlier(a->plan, earlier);
         return p;
@@ -258,9 +269,12 @@ static int cli_apply(struct cli *cli) {
                 exit = cli_tell(cli, run_round(&a));
         if (exit == 0 && !a.dry_run)
                 exit = confirm(&a);
-        if (exit == 0)
-                plan_print(a.plan);
-        return exit;
+        if (exit != 0)
+                return exit;
+        json_auto_t *more = json_pack("{s:s?}", "position", a.position);
+        plan_print_with(a.plan, more);
+        receipt_print(cli, a.position);
+        return 0;
 }
 
 const struct cli_command command_apply = COMMAND(
@@ -272,7 +286,8 @@ const struct cli_command command_apply = COMMAND(
                 "and inherits a default ACL. With both --delete and --times, it makes an exact "
                 "copy, with all rights. It asks before it opens a path to other users. "
                 "If a path that DIR has, or with --delete any path in the subtree, "
-                "has changed meanwhile, nothing changes and the exit status is 5.",
+                "has changed meanwhile, nothing changes and the exit status is 5. "
+                "After a change, the last line gives its position, for undo --change.",
         .examples = "coterie apply ./config --to /etc/cluster.d/app --delete --dry-run",
         .options = OPTIONS(
                 OPTION("--to PATH",

@@ -5,6 +5,7 @@
 #include "mounted/mounted.h"
 #include "plan/plan.h"
 #include "plan/put_entry.h"
+#include "receipt.h"
 #include "txn/delegated.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
@@ -73,7 +74,7 @@ static bool is_unchanged(const struct review *review, const struct txn_entry *e)
 /* A caller who is told that nothing has changed must not find a new mtime. Without --json, the file
  * is always written, and so its watchers always wake up. */
 static struct cli_problem submit(const struct cli *cli, int root, struct txn_entry *e,
-                                 bool *ret_changed) {
+                                 bool *ret_changed, char **position) {
         const struct review_options options = {
                 .command = PLAN_PUT, .given = e->path, .warn = forewarn};
         CLEANUP(review_freep) struct review *review = nullptr;
@@ -95,7 +96,9 @@ static struct cli_problem submit(const struct cli *cli, int root, struct txn_ent
         CLEANUP(plan_freep)
         struct plan *plan = plan_new(review, (struct plan_options){.is_step = true});
         plan_add(plan, e);
-        return plan_submit(plan);
+        if (!cli->json && !isatty(STDOUT_FILENO)) /* cron would mail the position */
+                return plan_submit(plan);
+        return receipt_submit(cli, plan, position);
 }
 
 static int cli_put(struct cli *cli) {
@@ -104,6 +107,7 @@ static int cli_put(struct cli *cli) {
         cleanup_free char *path = NULL;
         cleanup_fd int root = -1;
         const char *argument = cli->args.words[0];
+        g_autofree char *position = nullptr;
         bool changed = false;
 
         int exit = take_options(cli, &e);
@@ -125,15 +129,22 @@ static int cli_put(struct cli *cli) {
         if (exit != 0)
                 return exit;
         e.node.content = content;
-        exit = cli_tell(cli, submit(cli, root, &e, &changed));
-        return exit ?: cli_changed(cli, changed);
+        exit = cli_tell(cli, submit(cli, root, &e, &changed, &position));
+        if (exit != 0)
+                return exit;
+        json_auto_t *report = json_pack("{s:b, s:s?}", "changed", changed, "position", position);
+        if (cli->json)
+                cli_print_json(report);
+        receipt_print(cli, position);
+        return 0;
 }
 
 const struct cli_command command_put = COMMAND(
         "put", "PATH", cli_put, "replace a file atomically with standard input",
         .help = "Readers on all nodes see the old file or the new one. An existing file keeps "
                 "its mode, owner and xattrs. If the condition fails, nothing changes and the "
-                "exit status is 5.",
+                "exit status is 5. On a terminal and with --json, it prints the position of its "
+                "change, for undo --change.",
         .examples = "coterie put /etc/cluster.d/motd <motd\n"
                     "echo node1 | coterie put /etc/cluster.d/leader --if-absent --mode 0644",
         .options = OPTIONS(

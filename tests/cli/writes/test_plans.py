@@ -38,7 +38,7 @@ def apply(relay: Relay, src: Path, *options: str) -> subprocess.CompletedProcess
 
 def succeeded(done: subprocess.CompletedProcess) -> str:
     eq(done.returncode, 0, done.stderr)
-    return done.stdout
+    return done.stdout.partition('Position: ')[0]
 
 
 @test
@@ -68,6 +68,19 @@ def apply_refuses_new_names_or_deletes_them(t: Context) -> None:
         assert_equal(d.mnt / 'app', src)
         refused(apply(Relay(d, before='rm -rf gone; ' + script), src, '--delete'),
                 CONDITION_FAILED, f'"/app/{name}')  # it had nothing to change
+
+
+@test
+def the_position_is_that_of_the_commands_own_change(t: Context) -> None:
+    Path('/proc/self/comm').write_text('coterie')  # the daemon takes the relay for the command
+    for before, left in ('', OLD), ('echo x >app/new', {**OLD, 'new': 'x\n'}):
+        d = t.daemon(f'd{len(left)}')
+        src = reset(t, d)
+        relay = Relay(d, before=before, after='touch outside' + ('; sleep 1.1' if before else ''))
+        done = apply(relay, src, '--delete', '--json')
+        eq(relay.counts['before'], 2 if before else 1, 'transactions')
+        d.coterie('undo', d.mnt, '--yes', '--change', json.loads(succeeded(done))['position'])
+        eq(contents(d.mnt / 'app'), left)
 
 
 @test

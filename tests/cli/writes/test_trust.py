@@ -6,6 +6,7 @@ from pathlib import Path
 
 from daemon import BIN, Daemon
 from harness import Context, eq, group_options, test
+from history_queries import now
 from machine import need_program, run
 from relay import Relay
 from test_txn import refused, source
@@ -152,7 +153,7 @@ def apply_without_a_target_leaves_the_root_alone(t: Context) -> None:
     run('setfacl', '-m', f'u:{USER + 1}:rwx,d:u:{USER + 1}:rwx', src)
     run('setfacl', '-m', 'u:7:rx', d.mnt)
     before = snapshot(d.mnt)['.']
-    eq(d.coterie('apply', src, '--expose').stdout, 'create  /app.conf\n')
+    eq(d.coterie('apply', src, '--expose').stdout, f'create  /app.conf\nPosition: {now(d)}\n')
     d.coterie('apply', src, '--owner', '5:6', '--times', '--delete')
     eq((snapshot(d.mnt)['.'], d.mnt.stat().st_mtime_ns), (before, src.stat().st_mtime_ns))
     d.coterie('apply', src, '--to', d.mnt, '--expose', '--restrict')

@@ -1,0 +1,14 @@
+/* receipt.h: the position at which `put` or `apply` has made its change, as `undo --change` takes
+ * it. It comes from the change feed, since the node's own position may already be that of somebody
+ * else's change. Main thread only. */
+#pragma once
+
+#include "plan/plan.h"
+
+/* As plan_submit, for a plan of one transaction that changes something. After a success, it
+ * replaces *position; g_free it. That is NULL if the feed has lost the change, or if the daemon
+ * cannot see this process. */
+struct cli_problem receipt_submit(const struct cli *cli, struct plan *plan, char **position);
+
+/* One line on standard output, unless the position is NULL or --json was given. */
+void receipt_print(const struct cli *cli, const char *position);
