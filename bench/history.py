@@ -191,8 +191,11 @@ def time_command(n: Node, command: str) -> float:
     def spent() -> float:
         return n.cpu_seconds() + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
     paths = {'TREE': n.mnt, 'FILE': n.mnt / '0/file0'}
+    words = [paths.get(word, word) for word in command.split()]
+    if words[0] == 'undo':
+        words += ['--change', n.coterie('changes', '-n', '1').split()[0]]
     before = spent()
-    said = n.coterie(*(paths.get(word, word) for word in command.split()))
+    said = n.coterie(*words)
     if '/0/file0' not in said:
         sys.exit(f'{command} said: {said[-200:]}')
     return spent() - before

@@ -144,8 +144,9 @@ echo "verified again after a restart of the daemon"
 
 echo "deleting the copy:  ${sudo}rm -rf $(quoted "$mnt/etc")"
 rm -rf "${mnt:?}/etc"
-echo "bringing it back:   $coterie undo $(quoted "$mnt/etc") --yes"
-undone=$("$bin/coterie" --run-dir "$run" undo "$mnt/etc" --yes | sed -n '1,2p;$p')
+deleted=$("$bin/coterie" --run-dir "$run" changes "$mnt/etc" -n 1 | awk 'NR == 1 { print $1 }')
+echo "bringing it back:   $coterie undo $(quoted "$mnt/etc") --change $deleted --yes"
+undone=$("$bin/coterie" --run-dir "$run" undo "$mnt/etc" --change "$deleted" --yes | sed -n '1,2p;$p')
 echo "${undone/"coterie --run-dir '$run'"/"$coterie"}" # coterie is not in the PATH
 [ "$(verify --reverted)" = "$counts" ] || die "the copy has other counts after the undo"
 echo "verified again after the undo"

@@ -68,6 +68,8 @@ def steps(tree: Tree) -> Iterator[Step]:
     def step(text: str, title: str = '') -> Step:
         words = shlex.split(text.format(**{k: shlex.quote(str(v)) for k, v in places.items()}))
         shown = text.replace('{OUT}/', '').replace('{', '').replace('}', '')
+        if text.startswith('undo --yes'):  # of another job's change
+            words += ['--user', str(os.getuid())]
         return f'`{shown}`{title}', words
 
     yield from map(step, (

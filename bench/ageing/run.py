@@ -87,7 +87,8 @@ def run_commands(tree: Tree, file: Path) -> dict[str, float]:
     found['`history FILE`, ms'] = milliseconds(tree.coterie, 'history', file)
     found['`changes -n 5 DIR`, ms'] = milliseconds(tree.coterie, 'changes', '-n5', file.parent)
     found['`restart`, ms'] = milliseconds(tree.coterie, 'restart')
-    found['`undo FILE`, ms'] = milliseconds(tree.coterie, 'undo', '--yes', file)
+    last = tree.coterie('changes', '-n1', file).split()[0]
+    found['`undo FILE`, ms'] = milliseconds(tree.coterie, 'undo', '--yes', file, '--change', last)
     if file.read_bytes() != content:
         sys.exit(f'undo did not restore {file}')
     tree.reset_peak()

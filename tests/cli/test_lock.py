@@ -9,6 +9,7 @@ from pathlib import Path
 from daemon import BIN, process_state, wait_until
 from harness import at_most, eq, group_options, test
 from terminals import Terminal
+from versions import undo_last
 
 group_options(__name__, tier='quick', labels=['asan'])
 
@@ -135,7 +136,7 @@ def tokens_grow_across_restores(t):
         d.start()
         eq((before < int(d.coterie(*token).stdout) < 2**53, leases(d)), (True, []))
         (d.mnt / 'file').write_text('changed')
-        d.coterie('undo', d.mnt / 'file', '--yes')
+        undo_last(d.coterie, d.mnt / 'file')
         eq((d.mnt / 'file').read_text(), 'saved')
     d.stop()
     eq(d.check().returncode, 0)
@@ -165,7 +166,7 @@ def tokens_grow_after_each_kind_of_restore(t):
         eq(first > before, True, words)
         (d.mnt / 'new').touch()
         eq('offline' in d.coterie('history').stdout, False, words)
-        d.coterie('undo', d.mnt / 'new', '--yes')
+        undo_last(d.coterie, d.mnt / 'new')
         d.stop()
         d.start()
         eq(0 < int(d.coterie(*token).stdout) - first < 10, True, 'only the first start leaps')

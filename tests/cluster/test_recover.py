@@ -2,6 +2,7 @@
 import json
 
 from harness import eq, test
+from versions import undo_last
 
 ALL = (1, 2, 3)
 DB = '/var/lib/coterie/tree.db'
@@ -84,6 +85,6 @@ def tokens_grow_when_a_running_node_founds_from_a_backup(c):
         eq(reader.read(), 'saved')
     eq([int(c.coterie(n, *token).stdout) > highest for n in ALL], [True] * 3)
     c.write(3, 'file', 'changed')
-    c.coterie(2, 'undo', '/mnt/file', '--yes')
+    undo_last(c.coterie, '/mnt/file', node=2)
     eq(c.read(1, 'file'), 'saved')
     c.wait_equal()

@@ -30,6 +30,13 @@ def changes(done):
     return [(v['path'], v['change']) for v in listing(done)['versions']]
 
 
+def undo_last(coterie, path, *options, node=None, **kw):
+    """Names the last change, whichever job has made it. `coterie` is a daemon's or a cluster's."""
+    on = [] if node is None else [node]
+    last, = listing(coterie(*on, 'changes', path, '-n', 1, '--json'))['changes']
+    return coterie(*on, 'undo', path, '--yes', '--change', last['position'], *options, **kw)
+
+
 def refused(done, status, *words):
     """One line on standard error that has all the words, and nothing else."""
     assert (done.returncode, done.stdout, done.stderr.count('\n')) == (status, '', 1), done

@@ -12,6 +12,7 @@ from xml.etree import ElementTree
 from daemon import BIN, wait_until
 from harness import at_least, at_most, eq, group_options, test
 from machine import run
+from versions import undo_last
 
 group_options(__name__, tier='full')
 
@@ -111,7 +112,7 @@ def the_history_and_the_settings_stay(t):
         eq((child.returncode, out, 'interrupted' in err), (1, '', True), err)
         d.sync(checkpoint=True)
         eq(facts(), before)
-    d.coterie('undo', d.mnt, '--yes')
+    undo_last(d.coterie, d.mnt)
     assert (d.mnt / 'real').read_bytes() != random.Random(2).randbytes(20 * KIB)
 
 

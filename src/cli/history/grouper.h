@@ -36,6 +36,9 @@ struct grouper {
 struct piece *piece_new(struct grouper *g, struct position previous_end); /* `g` owns it */
 void piece_add(const struct grouper *g, struct piece *p, struct row *row);
 bool piece_has_result(const struct grouper *g, const struct piece *p);
+/* A directory that this command's job has made, and another job has used, is no longer part of
+ * its change: no undo could remove it. `rows`: as for grouping_make. */
+void grouper_release_directories(const GPtrArray *rows);
 /* Adds one piece for each command that has several, and empties those. */
 void grouper_join_jobs(struct grouper *g);
 
@@ -64,8 +67,13 @@ static inline const struct author_facts *facts_of(const struct row *row) {
         return &row->version.caller.facts;
 }
 
+/* The group of an interactive shell itself is no job: it lasts for all that is typed there. */
+static inline bool has_job(const struct row *row) {
+        return facts_of(row)->job != 0 && !facts_of(row)->at_prompt;
+}
+
 static inline bool has_command(const struct row *row) {
-        return facts_of(row)->job != 0 && !facts_of(row)->at_prompt && !row->by_caller;
+        return has_job(row) && !row->by_caller;
 }
 
 /* Without a login, an account on another node may be used by somebody else. */

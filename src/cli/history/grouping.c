@@ -183,6 +183,11 @@ static bool ends_placeholder(const struct row *row) {
                (S_ISREG(was->mode) && S_ISLNK(row->after.mode) && was->size == row->after.size);
 }
 
+/* A run of one of our commands is one change, also if it corrects its first transaction. */
+static bool is_one_run(const struct row *row) {
+        return row_is_by_us(row) && pid_of(row) != 0;
+}
+
 /* Whether the row destroys a content that the piece has given to that path. */
 static bool destroys(const struct piece *p, const struct row *row) {
         const struct history_version *v = &row->version;
@@ -195,7 +200,8 @@ static bool destroys(const struct piece *p, const struct row *row) {
 
 static bool has_paused(const struct piece *p, const struct row *row) {
         const struct row *last = last_of(p);
-        const bool is_short = (p->in_place && is_in_place(row)) || pid_of(row) == 0;
+        const bool is_short =
+                (p->in_place && is_in_place(row) && !is_one_run(row)) || pid_of(row) == 0;
 
         return position_cmp(last->version.at.pos, row->version.at.pos) != 0 &&
                (row->version.what & VERSION_CAUGHT_UP ||
@@ -225,7 +231,7 @@ static void take_row(struct grouper *g, struct row *row) {
                 return;
         if (!p || has_paused(p, row))
                 p = piece_new(g, p ? last_of(p)->version.at.pos : (struct position){0});
-        else if (destroys(p, row) && !g_hash_table_contains(g->passing, row))
+        else if (destroys(p, row) && !is_one_run(row) && !g_hash_table_contains(g->passing, row))
                 p = piece_split(g, p, before_save(g, p, row));
         g_hash_table_insert(g->current, row, p);
         piece_add(g, p, row);
@@ -467,6 +473,7 @@ struct grouping grouping_make(const GPtrArray *rows, const char *top) {
         struct grouping ret = {g_ptr_array_new_with_free_func(change_free),
                                g_hash_table_new(NULL, NULL)};
 
+        grouper_release_directories(rows);
         find_passing(&g, rows);
         for (guint i = 0; i < rows->len; i++)
                 take_row(&g, rows->pdata[i]);

@@ -1,6 +1,8 @@
 /* grouping_jobs.c: joins the pieces that one job has made between two pauses. */
 #include "grouper.h"
 
+#include <sys/stat.h>
+
 static guint job_hash(gconstpointer row) {
         return (guint)facts_of(row)->job;
 }
@@ -65,6 +67,31 @@ static guint join_command(struct grouper *g, const GPtrArray *job, guint begin) 
         for (guint i = piece_has_result(g, whole) ? begin : end; i < end; i++)
                 g_ptr_array_set_size(((struct piece *)job->pdata[i])->rows, 0);
         return end;
+}
+
+static struct row *take_parent(GHashTable *directories, const char *path) {
+        g_autofree char *parent = g_path_get_dirname(path);
+        struct row *row = g_hash_table_lookup(directories, parent);
+
+        g_hash_table_remove(directories, parent);
+        return row;
+}
+
+void grouper_release_directories(const GPtrArray *rows) {
+        g_autoptr(GHashTable) made = g_hash_table_new(g_str_hash, g_str_equal);
+
+        for (guint i = 0; i < rows->len; i++) {
+                struct row *row = rows->pdata[i];
+                if (row->by_own_job) {
+                        if (row->version.what == VERSION_CREATED && S_ISDIR(row->after.mode))
+                                g_hash_table_insert(made, (char *)row->path, row);
+                        continue;
+                }
+                while (g_hash_table_size(made) > 0 && (row = take_parent(made, row->path))) {
+                        row->by_own_job = false;
+                        row->by_caller = true; /* so that it is not joined to the job */
+                }
+        }
 }
 
 void grouper_join_jobs(struct grouper *g) {

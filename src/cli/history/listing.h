@@ -13,6 +13,7 @@ struct row {
         bool by_caller;                 /* by a job that this command was called from */
         bool by_script;                 /* by the very process of such a script */
         bool discarded;                 /* after a split */
+        bool by_own_job;                /* by this command's own job, if that was asked for */
         bool temporary;
         bool only_content; /* is damaged */
 };

@@ -42,6 +42,10 @@ class Site:
     def user(self, script, status=0):
         return self.sh(script, status, **AS_USER)
 
+    def job(self, script, status=0):
+        """As `user`, in a job of its own."""
+        return self.sh(script, status, **AS_USER, start_new_session=True)
+
     def grant(self, path='/sites/shop', uid=USER):
         self.root(f'mkdir -p .{path}; coterie rule add {Path(path).name} mode {path} '
                   f'owner={uid} group={uid} --replace --fix --expose')

@@ -165,8 +165,8 @@ def unusual_released_lines_keep_their_meaning(t):
 # In this order, on one daemon. M is its mount point.
 JSON_WALK = '''status; members; nodes; doctor; usage; locks; cluster status; cluster upgrade; get
     set inodes_max=1000; rule add r unique /u/*; rule list; rule remove r; sync; scrub; put M/put
-    edit M/put; apply source --to M/app; history; show M/put --at now; diff M/put; undo M/put --yes
-    revert M/app --to 1.1 --dry-run; changes; history forget M/put; conflicts
+    edit M/put; apply source --to M/app; history; show M/put --at now; diff M/put
+    undo M/put --dry-run; revert M/app --to 1.1 --dry-run; changes; history forget M/put; conflicts
     conflicts list; conflicts show --all; conflicts diff --all; conflicts apply --all
     conflicts drop --all; backup image; restore image --db restored.db; check restored.db
     repo init r; repo backup r; repo list r; repo ls r latest; repo restore r latest --to out

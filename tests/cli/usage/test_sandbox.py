@@ -47,7 +47,7 @@ def use_all_commands(t, d, mounts, app):
     assert '-old' in run('diff', app, '--from', at)
     eq(run('show', 'f', '--at', at, cwd=app), 'old')
     assert 'sub/new' in run('history', f'{app}/')
-    run('undo', app, '--yes')
+    run('undo', app, '--yes', '--change', now(d))
     eq(contents(d.mnt / 'app'), {'f': 'old'})
     within(d, f'{mounts}; export VISUAL="sed -i s/old/edited/"', 'edit', f'{app}/f')
     eq(contents(d.mnt / 'app'), {'f': 'edited'})

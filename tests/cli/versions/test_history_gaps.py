@@ -173,7 +173,7 @@ def undo_finds_the_state_before_a_burst(t):
             script.stdin.write(b'line\n')
             script.stdout.readline()
     d.sync(checkpoint=True)
-    said = d.coterie('undo', conf, '--yes', check=False).stderr
+    said = d.coterie('undo', conf, '--yes', '--user', 'root', check=False).stderr
     assert 'pruned steps' in said, said
     d.coterie('undo', conf, '--yes', '--change', said.split()[-1])
     eq(conf.read_text(), 'port 80')

@@ -6,7 +6,7 @@ import shutil
 from clocked import Clocked
 from harness import at_least, at_most, eq, test
 from history_queries import history, now, shown
-from versions import listing, refused
+from versions import listing, refused, undo_last
 
 KIB = 1 << 10
 USER = 4321
@@ -185,7 +185,7 @@ def no_kind_of_health_check_pushes_out_an_edit(t):
         os.wait()
         at_least(d.counters()['history_pruned_by_size'], 1000, 'pruned versions')
         for name in ('conf', 'gone', 'new', 'with backup'):
-            d.coterie('undo', '--yes', d.mnt / name)
+            undo_last(d.coterie, d.mnt / name)
         eq({path.name: path.read_text() for path in d.mnt.iterdir() if path.is_file()},
            dict.fromkeys(('conf', 'gone', 'with backup'), 'good'), check.__name__)
         d.stop()

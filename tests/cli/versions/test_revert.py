@@ -10,7 +10,7 @@ from daemon import BIN
 from dying import interrupted
 from harness import eq, group_options, test, volume
 from terminals import Terminal
-from versions import position, refused, state
+from versions import position, refused, state, undo_last
 from workload import difference
 
 group_options(__name__, labels=['asan-nightly'], long=True)
@@ -285,10 +285,11 @@ def it_says_first_if_it_cannot_be_undone(t):
                                  '--to', at])
         said = terminal.read_to_end()
     eq((revert.wait(), warning in said, list(inodes(d))), (1, True, ['large']), said)
-    for words in ('revert', d.mnt, '--to', at), ('undo', d.mnt, '--yes'):
+    for words in (('revert', d.mnt, '--to', at),
+                  ('undo', d.mnt, '--yes', '--change', position(d.status()))):
         done = d.coterie(*words, check=False)
         eq((done.returncode, warning in done.stderr, list(inodes(d))), (1, True, ['large']), done)
-    d.coterie('undo', d.mnt, '--yes', '--force')
+    undo_last(d.coterie, d.mnt, '--force')
     eq(inodes(d), {})
 
     d.coterie('set', 'history_bytes_max=1M')

@@ -11,7 +11,7 @@ from harness import eq, group_options, test
 from history_queries import now
 from saving import WAYS, save
 from terminals import Terminal
-from versions import state
+from versions import state, undo_last
 
 group_options(__name__, tier='standard', labels=['asan-nightly'])
 
@@ -20,9 +20,11 @@ ENV = dict(os.environ, PATH=f'{BIN}:{os.environ["PATH"]}', GIT_CONFIG_GLOBAL='/d
            GIT_COMMITTER_EMAIL='a@example.org')
 
 
-def shell(d, script):
-    """In the tree; $T is a directory outside it."""
-    return subprocess.run(['bash', '-ec', script], cwd=d.mnt, check=True, text=True,
+def shell(d, script, own_job=False):
+    """In the tree; $T is a directory outside it. `last PATH` prints the position of its change."""
+    last = 'last() { coterie changes "$1" -n 1 | awk "NR == 1 { print \\$1 }"; }'
+    return subprocess.run(['bash', '-ec', f'{last}; {script}'], cwd=d.mnt, check=True, text=True,
+                          start_new_session=own_job,
                           env=dict(ENV, T=str(d.db.parent), COTERIE_RUN_DIR=str(d.run_dir)),
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE).stdout
 
@@ -44,7 +46,7 @@ def undoes(d, command, path, program):
     shell(d, command)
     after, revert = state(d.mnt), offered(d, path)[0]
     assert after != before, command
-    done = d.coterie('undo', d.mnt / path, '--yes')
+    done = undo_last(d.coterie, d.mnt / path)
     assert f' with {program}' in done.stdout, (command, done.stdout)
     eq(state(d.mnt), before, (command, done.stdout))
     paste(done.stdout, 'To redo')
@@ -78,7 +80,7 @@ def one_save_of_each_program(t):
             save(way, conf, 'b\n', t.dir)
             before = state(conf.parent)
             save(way, conf, 'a\n', t.dir)  # a value that it has had before
-            d.coterie('undo', d.mnt / name, '--yes')
+            undo_last(d.coterie, d.mnt / name)
             if name.endswith('conf'):
                 eq(state(conf.parent)['conf'], before['conf'], name)
             else:
@@ -128,7 +130,8 @@ def tar_with_placeholders(t):
              'echo v2 >$T/t/a; tar -C $T/t -cf $T/t.tar .')
     undoes(d, 'tar -C t -xf $T/t.tar', 't', 'tar')
     before = state(d.mnt)
-    shell(d, 'tar -C t -xf $T/t.tar; tar -C t -xf $T/t.tar; coterie undo t --yes; mkdir new')
+    shell(d, 'tar -C t -xf $T/t.tar; tar -C t -xf $T/t.tar; '
+             'coterie undo t --yes --change $(last t); mkdir new')
     eq({name: entry for name, entry in state(d.mnt).items() if name != 'new'}, before)
     undoes(d, 'tar -C new -xf $T/t.tar', 'new', 'tar')
     shell(d, 'ln -sf /elsewhere $T/t/en/a; ln -s ../a $T/t/en/b; tar -C $T/t -cf $T/t.tar .')
@@ -164,7 +167,7 @@ def says_that_a_command_may_have_done_more(t):
     for path, command, unsure in (('x', 'rsync -ab --delete $T/src/ x', True),
                                   ('y', 'echo 1 >y/a; echo 1 >y/b; echo 2 >y/a', True),
                                   ('z', 'sed -i s/1/2/ z/a; sed -i s/2/3/ z/a', False)):
-        said = shell(d, f'{command}; coterie undo {path} --yes')
+        said = shell(d, f'{command}; coterie undo {path} --yes --change $(last {path})')
         eq('the end of a larger change' in said, unsure, said)
 
 
@@ -172,7 +175,7 @@ def says_that_a_command_may_have_done_more(t):
 def a_redo_keeps_later_work(t):
     d = t.daemon()
     shell(d, 'mkdir app; echo 1 | tee app/a app/b >app/c; sed -i s/1/2/ app/a app/c')
-    said = d.coterie('undo', d.mnt / 'app', '--yes').stdout
+    said = undo_last(d.coterie, d.mnt / 'app').stdout
     shell(d, 'echo theirs | tee app/b >app/new')
     for _ in range(2):
         paste(said, 'To redo')
@@ -187,7 +190,8 @@ def a_redo_refuses_to_overwrite_later_work(t):
                                         ('mv sub other', 'chmod 600 sub/a'),
                                         ('sed -i s/1/2/ sub/a', 'rm sub/a'),
                                         ('sed -i s/1/2/ sub/a', 'mv sub other'))):
-        said = shell(d, f'mkdir -p {n}/sub; cd {n}; echo 1 >sub/a; {mine}; coterie undo . --yes')
+        shell(d, f'mkdir -p {n}/sub; echo 1 >{n}/sub/a')
+        said = shell(d, f'cd {n}; {mine}; coterie undo . --yes', own_job=True)
         shell(d, f'cd {n}; {theirs}')
         before = state(d.mnt)
         done = d.coterie(*shlex.split(said.split('To redo: coterie ')[1]), check=False)
@@ -210,11 +214,11 @@ def an_undone_rename_warns_only_with_reason(t):
     shell(d, 'mkdir x y; echo A >x/a; echo B >y/b')
     for target, lines in ('x/b', 0), ('y/b', 1):  # the second takes two steps
         shell(d, f'mv x/a {target}')
-        done = d.coterie('undo', d.mnt / target, '--yes')
+        done = undo_last(d.coterie, d.mnt / target)
         eq((len(done.stderr.splitlines()), 'command below' in done.stdout), (lines, False), done)
     alternating(d, (0, 'os.rename("x/a", "x/c")'), (1, write('theirs', '1')),
                 (0, 'os.rename("y/b", "y/c")'))
-    assert 'changes to other paths' in d.coterie('undo', d.mnt, '--yes').stderr
+    assert 'changes to other paths' in undo_last(d.coterie, d.mnt).stderr
 
 
 @test
@@ -226,10 +230,13 @@ def commands_that_only_look_like_one(t):
     for path in '.', 'b', 'a':
         before = state(d.mnt)
         shell(d, 'mv a b')
-        d.coterie(*(offered(d, path)[0] if path == '.' else ('undo', d.mnt / path, '--yes')))
+        if path == '.':
+            d.coterie(*offered(d, path)[0])
+        else:
+            undo_last(d.coterie, d.mnt / path)
         eq(state(d.mnt), before, path)
         shell(d, 'rm a; echo A >a; sleep 1.1')
-    shell(d, 'echo 3 >b.tmp; mv b.tmp b; coterie undo b --yes')
+    shell(d, 'echo 3 >b.tmp; mv b.tmp b; coterie undo b --yes', own_job=True)
     eq((sorted(os.listdir(d.mnt)), shell(d, 'cat b')), (['a', 'app', 'b'], 'B\n'))
 
 
@@ -262,7 +269,7 @@ def a_second_undo_takes_the_first_back(t):
     shell(d, 'mv x/a y/b')
     after = state(d.mnt)
     for path, wanted in ('y/b', before), ('x/a', after), ('x', before), ('y', after):
-        d.coterie('undo', d.mnt / path, '--yes')
+        undo_last(d.coterie, d.mnt / path)
         eq(state(d.mnt), wanted, path)
 
 
@@ -278,10 +285,10 @@ def git_pull(t):
                  f'echo 1 >d{n}/e; git add .; git commit -qm 2; cd {d.mnt}/app; {local}')
         look = 'cd app; git rev-parse HEAD; git status --short; git fsck --no-dangling; grep -r . *'
         before = shell(d, look)
-        shell(d, f'cd app; git pull -q {pull}; touch a; git status')
-        assert shell(d, look) != before
-        done = d.coterie('undo', d.mnt / 'app', '--yes')
-        eq(shell(d, look), before, (pull, done.stdout))
+        said = shell(d, f'cd app; git pull -q {pull}; touch a; git status; '
+                        f'(cd ..; {look}) >$T/after; coterie undo . --yes', own_job=True)
+        assert shell(d, 'cat $T/after') != before
+        eq(shell(d, look), before, (pull, said))
         shell(d, f'cd app; git pull -q {pull}')
 
 
@@ -307,7 +314,7 @@ def an_editors_session(t):
     shell(d, vim + '-c s/1/2/ -c preserve -c w -c s/2/3/ -c w -c preserve -c q')
     shell(d, vim + '-c preserve -c w -c q')  # this changes nothing
     assert '.conf.swp' not in d.coterie('history', d.mnt / 'app').stdout
-    d.coterie('undo', d.mnt / 'app', '--yes')
+    undo_last(d.coterie, d.mnt / 'app')
     eq((os.listdir(d.mnt / 'app'), (d.mnt / 'app/conf').read_text()), (['conf'], '2\n'))
     shell(d, 'echo left >app/conf~')
     undoes(d, 'rm -r app', 'app', 'rm')
@@ -317,22 +324,23 @@ def an_editors_session(t):
 def a_process_that_goes_on(t):
     d = t.daemon()
     shell(d, 'mkdir app; echo 1 >app/a; echo 1 >app/b; echo 2 >app/a; echo 1 >app/a')
-    d.coterie('undo', d.mnt / 'app', '--yes')
+    undo_last(d.coterie, d.mnt / 'app')
     eq(shell(d, 'cat app/a app/b'), '2\n1\n')
-    shell(d, 'echo 1 >h; ln h app/h; echo 2 >>h; coterie undo . --yes; test "$(cat h)" = 1; rm h')
+    shell(d, 'echo 1 >h; ln h app/h; echo 2 >>h; coterie undo . --yes --change $(last .); '
+             'test "$(cat h)" = 1; rm h')
     shell(d, 'echo 3 >app/a; sleep 1.1; echo 3 >app/b')
-    d.coterie('undo', d.mnt / 'app', '--yes')
+    undo_last(d.coterie, d.mnt / 'app')
     eq(shell(d, 'cat app/a app/b'), '3\n1\n')
     for text in '456':  # the temporary file is elsewhere, so it has rows of its own
         (d.mnt / 'next').write_text(text)
         os.rename(d.mnt / 'next', d.mnt / 'app/a')
     for path, text in ('.', '5'), ('.', '6'):
-        d.coterie('undo', d.mnt / path, '--yes')
+        undo_last(d.coterie, d.mnt / path)
         eq((os.listdir(d.mnt), (d.mnt / 'app/a').read_text()), (['app'], text))
     shutil.copytree(d.mnt / 'app', d.mnt / 'copy')
     before = state(d.mnt)
     shutil.rmtree(d.mnt / 'copy')
-    d.coterie('undo', d.mnt / 'copy', '--yes')
+    undo_last(d.coterie, d.mnt / 'copy')
     eq(state(d.mnt), before)
 
 
@@ -343,7 +351,7 @@ def two_writers_at_once(t):
              'done; echo 1 >$T/$s/$s/f; done; mkdir app')
     for copy in 'rsync -r $T/%s/ app', 'cp -r $T/%s/. app':
         shell(d, f'rm -rf app/*; {copy % "a"} & {copy % "b"}; wait')
-        d.coterie('undo', d.mnt / 'app', '--yes')
+        undo_last(d.coterie, d.mnt / 'app')
         left = os.listdir(d.mnt / 'app')
         eq((len(left), len({name[0] for name in left})), (151, 1), copy)
 
@@ -379,7 +387,7 @@ def the_other_writer_keeps_its_changes(t):
         alternating(d, (0, f'os.mkdir("{top}/0-d")'), (1, f'os.mkdir("{top}/1-d")'), *steps)
         wanted = {name: entry for name, entry in state(d.mnt / top).items() if name[:1] != last}
         wanted |= {name: entry for name, entry in before.items() if name[:1] == last}
-        d.coterie('undo', d.mnt / top, '--yes')
+        undo_last(d.coterie, d.mnt / top)
         eq(state(d.mnt / top), wanted, seed)
 
 
@@ -392,7 +400,7 @@ def refuses_to_take_another_writers_change_along(t):
         alternating(d, (0, f'os.mkdir("{top}/new")'), (0, write(f'{top}/a', '1')),
                     (1, write(theirs, '2')), (0, write(f'{top}/c', '1')))
         before = state(d.mnt)
-        done = d.coterie('undo', d.mnt / top, '--yes', check=False)
+        done = undo_last(d.coterie, d.mnt / top, check=False)
         eq((done.returncode, state(d.mnt)), (1, before), done)
         assert f'{d.mnt / theirs} was also changed by' in done.stderr, done.stderr
         paste(done.stderr, 'cannot be undone alone')
@@ -427,11 +435,12 @@ def says_what_it_cannot_know(t):
     d = t.daemon()
     shell(d, 'mkdir app; echo 1 >app/a; ln -s a app/link; echo 2 >app/link')
 
-    def refused(path, status, words):
+    def refused(path, status, words, options=()):
         before = state(d.mnt)
-        done = d.coterie('undo', d.mnt / path, '--yes', check=False)
+        done = d.coterie('undo', d.mnt / path, *options, check=False)
         eq((done.returncode, words in done.stderr, state(d.mnt)), (status, True, before), done)
     refused('app/link', 2, f'give {d.mnt}/app/a')
+    refused('app/link', 2, f'give {d.mnt}/app/a', ['--yes'])
     shell(d, 'mkdir old; mv old new; echo 1 >new/later')
     refused('old', 1, 'new/later was also changed')
     refused('none', 1, 'does not exist')
@@ -440,9 +449,9 @@ def says_what_it_cannot_know(t):
     refused('app/key', 1, 'nothing to undo')
     shell(d, 'mkdir two; echo 1 | tee two/a >two/b; sed -i s/1/2/ two/*; '
              'coterie history forget two/a')
-    assert 'it is not undone' in d.coterie('undo', d.mnt / 'two', '--yes').stdout
+    assert 'it is not undone' in undo_last(d.coterie, d.mnt / 'two').stdout
     d.coterie('rule', 'add', 'private', 'mode', '/two/b', 'file=0600', '--fix')
-    done = d.coterie('undo', d.mnt / 'two/b', '--yes', check=False)
+    done = undo_last(d.coterie, d.mnt / 'two/b', check=False)
     eq((done.returncode, 'a path rule' in done.stderr), (1, True), done)
 
 
@@ -484,7 +493,8 @@ def interrupt_undo(d, step):
     before = state(d.mnt)
     shell(d, 'mv app/a app/b app/c app/old')
     return before, shell(d, f'! strace -qq -o /dev/null -e inject=renameat2:signal=KILL:when={step}'
-                            f' coterie --run-dir {d.run_dir} undo "$PWD/app" --yes 2>&1')
+                            f' coterie --run-dir {d.run_dir} undo "$PWD/app" --yes '
+                            '--change $(last app) 2>&1')
 
 
 @test(programs=['strace'])
@@ -495,12 +505,12 @@ def repeating_an_interrupted_undo_is_refused(t):
     half = state(d.mnt)
     eq(len(os.listdir(d.mnt / 'app/old')), 2)
     for _ in range(2):
-        again = d.coterie('undo', d.mnt / 'app', '--yes', check=False)
+        again = undo_last(d.coterie, d.mnt / 'app', check=False)
         eq((again.returncode, state(d.mnt)), (1, half))
         assert 'is unfinished' in again.stderr, again.stderr
     paste(first, 'finish it with')
     eq(state(d.mnt), before)
-    d.coterie('undo', d.mnt / 'app', '--yes')
+    undo_last(d.coterie, d.mnt / 'app')
     eq(state(d.mnt), half)
 
 
@@ -508,7 +518,7 @@ def repeating_an_interrupted_undo_is_refused(t):
 def an_undo_that_made_no_step_can_be_repeated(t):
     d = t.daemon()
     before, _ = interrupt_undo(d, 1)
-    d.coterie('undo', d.mnt / 'app', '--yes')
+    undo_last(d.coterie, d.mnt / 'app')
     eq(state(d.mnt), before)
 
 
@@ -523,7 +533,8 @@ def finishing_an_undo_keeps_later_work(t):
         alternating(d, (0, f'os.chdir("{top}"); os.rename("c", "d"); os.rename("b", "c"); '
                            'os.rename("a", "b"); os.chmod("b", 0o600)'))
         said = shell(d, f'! strace -qq -o /dev/null -e inject=renameat2:signal=KILL:when={step} '
-                        f'coterie --run-dir {d.run_dir} undo {top} --yes 2>&1; echo 1 >{top}/new')
+                        f'coterie --run-dir {d.run_dir} undo {top} --yes --change $(last {top}) '
+                        f'2>&1; echo 1 >{top}/new')
         before['new'] = state(top)['new']
         paste(said, 'finish it with')
         eq(state(top), before, said)

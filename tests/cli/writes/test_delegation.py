@@ -36,14 +36,15 @@ def the_owner_deploys_and_undoes(t):
     for command in 'changes -p', 'history', f'diff --from {good}':
         eq(s.user(f'coterie {command} sites/shop').count('conf/app') > 0, True, command)
     eq(s.user(f'coterie show sites/shop/index --at {good}'), 'one\n')
-    s.user('coterie undo sites/shop --yes; diff -r --no-dereference ~/good sites/shop')
+    s.user(f'coterie undo sites/shop --yes --change {s.now()}')
+    s.user('diff -r --no-dereference ~/good sites/shop')
     eq(os.getxattr(s.shop / 'index', 'user.note'), b'x')
     put = f'echo three | coterie put sites/shop/index --if-sha256 {digest("one" + chr(10))}'
     s.user(put)
     s.user(put, 5)
     s.user('VISUAL="sed -i s/three/four/" coterie edit sites/shop/index')
     eq((s.shop / 'index').read_text(), 'four\n')
-    s.user('echo new | coterie put sites/shop/new; coterie undo sites/shop --yes')
+    s.job('echo new | coterie put sites/shop/new; coterie undo sites/shop --yes')
     s.user(f'mv sites/shop/conf sites/shop/moved; coterie revert sites/shop --to {good} --yes')
     s.user('diff -r --no-dereference ~/good sites/shop')
     eq(s.root(f'find sites/shop ! -uid {USER}'), '')
@@ -237,7 +238,8 @@ def other_names_and_roots_xattrs_are_hidden(t):
               mv private/a.key sites/shop/file''')
     for move in 'private/HIDDEN-in sites/shop/in', 'sites/shop/out private/HIDDEN-out':
         s.root(f'mv {move}')
-        assert 'only root can undo that' in s.user('coterie undo sites/shop --yes', 1)
+        said = s.user(f'coterie undo sites/shop --yes --change {s.now()}', 1)
+        assert 'only root can undo that' in said, said
     said = s.look_back('sites/shop/file', then) + s.user('coterie rule list')
     assert 'HIDDEN' not in said and 'renamed to a path that is not yours' in said, said
     assert 'plain /sites/shop/plain' in said and '*.key' in said, said
@@ -267,7 +269,7 @@ def damage_reveals_no_name_from_before_the_hand_over(t):
     s.user('echo two >sites/shop/index')
     later = s.now()
     s.user(f'echo three >sites/shop/index; coterie revert sites/shop --to {later} --yes')
-    s.user('echo four | coterie put sites/shop/index; coterie undo sites/shop/index --yes')
+    s.job('echo four | coterie put sites/shop/index; coterie undo sites/shop/index --yes')
     eq((s.shop / 'index').read_text(), 'two\n')
 
 
@@ -344,7 +346,7 @@ def two_directories_of_one_user_work_together(t):
     said = s.user('coterie changes; coterie changes sites/blog; coterie undo sites/blog --dry-run')
     eq([word in said for word in ('shop/file', 'blog/page', 'pruned', 'HIDDEN')],
        [True, True, False, False], said)
-    said = s.user('mv sites/shop/file sites/blog; coterie undo sites/blog --yes')
+    said = s.job('mv sites/shop/file sites/blog; coterie undo sites/blog --yes')
     eq(os.listdir(s.shop), ['file'])
     s.user(re.search('To redo: (.*)', said)[1])
     eq(os.listdir(s.shop), [])
@@ -438,9 +440,9 @@ def the_guide_works(t):
             wait_until(lambda: 'check' in s.root('coterie service wait shop', None), 100,
                        'the runner has refused the empty directory')
             s.user('cd\n' + deploy)
-            s.user(f'cd; : >origin/index.html; {commit}\n{deploy}', 1)
-            eq((t.dir / 'srv/public/index.html').read_text(), 'good\n')
-            assert '-good' in s.user(undo)
+            said = s.job(f'cd; : >origin/index.html; {commit}\n({deploy}) || echo "status $?"\n'
+                         f'grep -x good {t.dir}/srv/public/index.html\n{undo}')
+            assert 'status 1' in said and '-good' in said, said
         finally:
             runner.terminate()
     eq((s.d.mnt / 'shop/public/index.html').read_text(), 'good\n')

@@ -100,7 +100,7 @@ USERS = {
     'the deploy user': 'handed_over; checkout 022 new deploy; as_deploy; serves new',
     'the deploy user with umask 002': 'handed_over; checkout 002 new deploy; as_deploy; serves new',
     "the deploy user's own group": 'handed_over; checkout 002 new deploy; as_deploy --dry-run; '
-                                   'chmod -R g+w $T; as deploy coterie undo $T --yes --dry-run',
+                                   'chmod -R g+w $T; as deploy coterie undo $T --dry-run',
     'the deploy user with umask 077': 'handed_over; checkout 077 new deploy; '
                                       'refused --keep-rights as_deploy; '
                                       'as_deploy --chmod=a+rX; serves new',
@@ -141,9 +141,10 @@ ARCHIVES = {
 }
 
 RESTORES = {
-    'undo of a chmod': 'public; setsid -w chmod -R go= $T; coterie undo $T --yes; serves old',
+    'undo of a chmod': 'public; setsid -w chmod -R go= $T; '
+                       'coterie undo $T --yes --change $(position); serves old',
     'undo of a deployment': 'public; checkout 077 new; setsid -w coterie apply site --to $T '
-                            '--restrict; coterie undo $T --yes; serves old',
+                            '--restrict; coterie undo $T --yes --change $(position); serves old',
     'revert closes again': 'closed; then=$(position); chmod -R o+rX $T; '
                            'coterie revert $T --to $then; is $T "root:www-data 750"',
     'revert after a hand-over': 'public; then=$(position); mv $T/css $M/$N.css; rm $T/index.html; '

@@ -416,6 +416,7 @@ def a_read_only_mount_stops_every_command(t):
     sh(d.mnt / 'app', 'echo first >f')
     then = now(d)
     sh(d.mnt / 'app', 'echo second >f')
+    last = now(d)
     save(d, item('/app/f', b'saved'))
 
     def within(mounts, *words):
@@ -426,7 +427,7 @@ def a_read_only_mount_stops_every_command(t):
     before = snapshot(d.mnt)
     for at in d.mnt / 'app', view:
         bind = f'mount --bind -o ro {d.mnt}/app {at}'
-        tried = [('apply', source, '--to', at), ('undo', at / 'f', '--yes'),
+        tried = [('apply', source, '--to', at), ('undo', at / 'f', '--yes', '--change', last),
                  ('revert', at, '--to', then), ('revert', at / 'f', '--to', then, '--no-follow')]
         if at != view:
             tried += [('apply', source), ('revert', d.mnt, '--to', then)]

@@ -158,7 +158,8 @@ def a_removed_link_can_be_restored_and_roots_links_work(t):
     s.root(TO_ROOT)
     assert 'nothing was changed' in s.root(TO_ROOT)
     assert '../banner' in s.root('coterie changes sites/shop/banner -p')
-    s.root('''coterie undo sites/shop/banner --yes --expose
+    s.root('''last=$(coterie changes sites/shop/banner -n 1 --json | jq -r '.changes[0].position')
+              coterie undo sites/shop/banner --yes --expose --change $last
               echo new | coterie put sites/shop/banner
               echo page | coterie put sites/shop/robots''')
     eq(s.root('cat sites/{banner,key}'), 'new\nSECRET\n')
@@ -271,5 +272,5 @@ def a_users_transaction_leaves_labels_as_they_are(t):
     eq(s.root('cat sites/shop/*'), 'two\n' * 3)
     eq([os.getxattr(s.shop / name, 'security.selinux') for name in ('.', 'a', 'b')], [b'tree'] * 3)
     eq(os.listxattr(s.shop / 'new'), [])
-    s.user('coterie undo sites/shop --yes')
+    s.user(f'coterie undo sites/shop --yes --change {s.now()}')
     eq(s.root('cat sites/shop/*'), 'one\n' * 2)

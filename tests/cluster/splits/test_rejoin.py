@@ -5,6 +5,7 @@ import subprocess
 
 from cluster import FACTOR, TWO_NODE, Running, on
 from harness import at_least, at_most, eq, test
+from versions import undo_last
 
 FORGETFUL_SECONDS = 1
 OPTIONS = [f'--forgetful-wait={FORGETFUL_SECONDS}s']
@@ -93,7 +94,7 @@ def the_loser_of_a_split_keeps_its_history(c):
         c.coterie(2, 'restart')
         c.wait_primary([1, 2], 60, synced=2)
     c.write(1, 'app.conf', 'workers = 9')
-    c.coterie(2, 'undo', '/mnt/app.conf', '--yes')
+    undo_last(c.coterie, '/mnt/app.conf', node=2)
     eq(c.read(1, 'app.conf'), 'workers = 4')
 
 
@@ -174,5 +175,5 @@ def tokens_rise_when_the_side_with_fewer_operations_stays(c):
     c.wait_primary([1, 2], 60, synced=2)
     at_least(take_token(c, 1), highest + 1, 'the token after a crash')
     eq(c.coterie(1, 'show', '/mnt/app.conf', '--at', before).stdout, 'before')
-    c.coterie(1, 'undo', '/mnt/app.conf', '--yes')
+    undo_last(c.coterie, '/mnt/app.conf', node=1)
     eq(c.read(2, 'app.conf'), 'before')

@@ -10,7 +10,7 @@ from pathlib import Path
 from harness import eq, test
 from saving import save
 from terminals import run_on_terminal
-from versions import changes, listing, position, refused, state
+from versions import changes, listing, position, refused, state, undo_last
 from workload import difference
 
 ALL = (1, 2, 3)
@@ -57,7 +57,7 @@ def a_file_that_another_node_renames_is_not_temporary(c):
     for name in 'live', 'draft':
         (c.mnt(1) / name).write_text(name)
     (c.mnt(2) / 'draft').rename(c.mnt(2) / 'live')
-    c.coterie(3, 'undo', '/mnt/live', '--yes')
+    undo_last(c.coterie, '/mnt/live', node=3)
     eq([(c.mnt(3) / name).read_text() for name in ('live', 'draft')], ['live', 'draft'])
 
 
@@ -84,7 +84,7 @@ def undo_says_that_it_cannot_see_the_process(c):
             (top / name).write_text('1\n')
         before = state(top)
         subprocess.run(['sh', '-ec', script], cwd=top, check=True)
-        said = c.coterie(2, 'undo', f'/mnt/{top.name}', '--yes').stdout
+        said = undo_last(c.coterie, f'/mnt/{top.name}', node=2).stdout
         assert 'could not see the process' in said, said
         eq(state(top), before, script)
 
@@ -123,7 +123,7 @@ def a_node_that_was_away_says_so(c):
         done = c.coterie(node, 'changes', '--json', '/mnt/away', '--user', 'root', '--since', since)
         eq((json.loads(done.stdout)['incomplete'], 'missing' in done.stderr), (incomplete,) * 2)
     eq('this node was offline' in c.coterie(3, 'history', '/mnt/away').stdout, True)
-    refused(c.coterie(3, 'undo', '/mnt/away', '--yes', check=False), 1, 'this node was offline')
+    refused(undo_last(c.coterie, '/mnt/away', node=3, check=False), 1, 'this node was offline')
     for words in (['show', '/mnt/away/conf', '--at'], ['diff', '/mnt/away', '--from'],
                   ['revert', '/mnt/away', '--to']):
         refused(c.coterie(3, *words, between, check=False), 1, 'this node was offline')

@@ -24,7 +24,7 @@ def the_file_in_force_stays(c):
     good = position(c)
     (c.mnt(1) / 'other').touch()
     in_force = apply(c, 5000)
-    for words in (('undo', '/mnt/corosync.conf', '--yes'),
+    for words in (('undo', '/mnt/corosync.conf', '--yes', '--user', 'root'),
                   ('undo', '/mnt', '--from', good, '--to', position(c), '--yes'),
                   ('revert', '/mnt/corosync.conf', '--to', good, '--yes')):
         done = c.coterie(2, *words, check=False)

@@ -325,12 +325,15 @@ def one_answer_gives_the_right_result(c):
 
 
 @test(timeout=240, programs=PROGRAMS)
-def a_script_that_calls_undo_gets_its_last_program(c):
+def a_script_that_calls_undo_gets_its_own_job(c):
     with contextlib.closing(Login(c, 1)) as terminal:
-        for n, wrapper in enumerate(('', 'sudo -E', 'timeout 900', 'setsid -w')):
-            terminal.type(f"mkdir /mnt/own{n}; cd /mnt/own{n}; sh -ec 'echo 1 >a; sed -i s/1/2/ a; "
-                          f"sudo sed -i s/2/3/ a; {wrapper} {c.bin}/coterie undo . --yes; :'")
-            eq(c.read(2, f'own{n}/a'), '2\n', wrapper)
+        for n, (wrapper, left) in enumerate((('setsid -w', '3'), ('', '1'), ('sudo -E', '1'),
+                                             ('timeout 900', '1'))):
+            terminal.type(f"mkdir /mnt/own{n}; cd /mnt/own{n}; echo 1 | tee a >b; sh -c 'rm b; "
+                          f"sudo sed -i s/1/3/ a; {wrapper} {c.bin}/coterie undo . --yes; :'")
+            eq((c.read(2, f'own{n}/a'), (c.mnt(2) / f'own{n}/b').exists()),
+               (f'{left}\n', left == '1'), wrapper)
+        terminal.type('sed -i s/1/2/ a')
         terminal.since = position(c.status(1))
         said = terminal.type('coterie undo .')
-        assert said.index('\n-3\n+2\n') < said.index('[y/N]'), said
+        assert said.index('\n-1\n+2\n') < said.index('[y/N]'), said

@@ -105,7 +105,9 @@ class Work:
         for _ in range(2):
             self.coterie('put', self.own / 'put', data=self.r.randbytes(500))
         self.abandon_undo(self.own / 'put')
-        self.coterie('undo', self.own / 'put', '--yes')
+        listed = json.loads(self.coterie('changes', self.own / 'put', '-n', '1', '--json').stdout)
+        for last in listed['changes']:
+            self.coterie('undo', self.own / 'put', '--yes', '--change', last['position'])
 
     def apply(self):
         source = SCRATCH / 'source'

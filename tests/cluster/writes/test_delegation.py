@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import eq, test
 from upgrades import released, restart, settle
+from versions import listing
 
 ALL = (1, 2, 3)
 OPTIONS = ['--stall-timeout=3600s', '--read-only-grace=300s', '--control-group=4243']
@@ -28,9 +29,9 @@ def begin(c, *tops):
 @test
 def a_change_is_undone_on_another_node(c):
     begin(c, 'shop')
-    sh(c, 2, 'echo bad | coterie put shop/top/file', USER)
+    position = listing(sh(c, 2, 'echo bad | coterie put shop/top/file --json', USER))['position']
     assert '4242' in sh(c, 1, 'coterie changes shop/top', USER).stdout
-    sh(c, 3, 'coterie undo shop/top --yes', USER)
+    sh(c, 3, f'coterie undo shop/top --yes --change {position}', USER)
     eq([c.read(node, 'shop/top/file') for node in ALL], ['kept\n'] * 3)
 
 

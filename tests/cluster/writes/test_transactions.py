@@ -14,6 +14,7 @@ from cluster import NO_QUORUM, TWO_NODE, Cluster, on
 from daemon import wait_until
 from harness import at_least, at_most, eq, test
 from transactions import CONTENT_MAX, assert_equal, fill, snapshot
+from versions import undo_last
 from watching import Watcher
 
 ALL = (1, 2, 3)
@@ -180,7 +181,7 @@ def ten_thousand_paths_and_64_mib(c: Cluster) -> None:
     (c.mnt(1) / 'large/d99').mkdir(parents=True)
     with Watcher(c, 2, 'large/d99') as watcher:
         status, before, began = c.status(1), counters(c), time.monotonic()
-        changes = c.coterie(1, 'apply', src, '--to', '/mnt/large').stdout.count('\n')
+        changes = c.coterie(1, 'apply', src, '--to', '/mnt/large').stdout.count(' /')
         c.notes.append(f'{changes} paths in {time.monotonic() - began:.1f} s')
         for i in range(9900, 10000):  # the last of the transaction
             watcher.wait_for('CLOSE_WRITE', f'f{i}', 30)
@@ -226,7 +227,7 @@ def appends_to_a_file_that_undo_has_replaced_do_not_vanish(c: Cluster) -> None:
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as writer:
             assert writer.stdout
             writer.stdout.readline()
-            c.coterie(1, 'undo', f'/mnt/{log.name}', '--yes')
+            undo_last(c.coterie, f'/mnt/{log.name}', node=1)
             said = writer.communicate('\n')[0].split()
         eq((said, log.read_text()), (['fails' if unsent else 'ok', 'fails', 'ok'], 'good'))
     wait_until(lambda: c.status(2)['conflicts']['records'] == 1, 60, 'the record')

@@ -13,11 +13,14 @@ struct recent {
         const char *user; /* a name or a number */
         const struct position *at;
         struct position since;
-        struct position until; /* not zeros: later rows are left out, as if they did not exist */
-        int64_t adjoining_ns;  /* not 0: read the changes that adjoin the wanted one too */
-        char *path;            /* that the user has named */
-        uint64_t node;         /* this one; 0: standalone */
-        GPtrArray *rows;       /* of that path, and of the other names in those changes' renames */
+        bool own_job;            /* the job that this command is part of has made it */
+        bool whole_jobs;         /* group the jobs that have called this command like all others */
+        const struct row *apart; /* optional: each program of its job makes a change of its own */
+        struct position until;   /* not zeros: later rows are left out, as if they did not exist */
+        int64_t adjoining_ns;    /* not 0: read the changes that adjoin the wanted one too */
+        char *path;              /* that the user has named */
+        uint64_t node;           /* this one; 0: standalone */
+        GPtrArray *rows; /* of that path, and of the other names in those changes' renames */
         struct grouping grouping;
         GPtrArray *changes;   /* the last ones that concern the path, newest first */
         struct position lost; /* as in the session */

@@ -14,11 +14,13 @@ void window_done(struct window *w) {
 }
 
 static void take_job(void *window, enum history_item kind, const char *, struct dec *d) {
-        const struct window *w = window;
+        struct window *w = window;
         const uint32_t job = dec_u32(d), pid = dec_u32(d);
 
         if (kind != HISTORY_JOB)
                 dec_fail(d);
+        if (g_hash_table_size(w->jobs) == 0) /* the daemon begins with this process */
+                w->own_job = job;
         g_hash_table_add(w->jobs, g_memdup2(&job, sizeof(job)));
         if (pid != 0)
                 g_hash_table_add(w->scripts, g_memdup2(&pid, sizeof(pid)));

@@ -10,6 +10,7 @@
 struct window {
         struct history_mark since;  /* zeros: all of the history */
         GHashTable *jobs, *scripts; /* that this command was called from; sets of uint32_t */
+        uint32_t own_job;           /* the one of those that it is part of; 0: unknown */
 };
 struct window window_new(void);
 void window_done(struct window *w);

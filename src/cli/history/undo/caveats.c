@@ -2,7 +2,7 @@
 #include "caveats.h"
 
 bool caveats_is_chosen(const struct recent *r) {
-        return r->at || r->user || r->until.seq != 0;
+        return r->at || r->user || r->own_job || r->until.seq != 0;
 }
 
 bool caveats_is_afterwards(const struct recent *r, const struct user_change *c,
@@ -31,13 +31,13 @@ void caveats_add_missing(const struct recent *r, struct user_change *c) {
         add_missing(r, c, r->listing.damaged);
 }
 
-/* Whether the last version before the change is gone, and so may have been part of it. */
-static bool follows_pruned(const struct recent *r, const struct user_change *c) {
+bool caveats_follows_pruned(const struct recent *r, const struct user_change *c) {
         const struct position previous = recent_previous(r, c);
 
         for (guint i = 0; i < r->listing.pruned->len; i++) {
                 const struct row *row = &g_array_index(r->listing.pruned, struct row, i);
                 if (position_cmp(row->version.at.pos, previous) > 0 &&
+                    position_cmp(row->version.at.pos, r->since) > 0 &&
                     position_cmp(row->version.at.pos, c->before) <= 0 &&
                     history_path_within(row->path, r->path) &&
                     (!g_hash_table_contains(c->paths, row->path) || row_has_other_job(c->first)))
@@ -65,7 +65,7 @@ void caveats_print_unseen(const struct user_change *c, FILE *out) {
 }
 
 void caveats_print_pruned(const struct recent *r, const struct user_change *c, FILE *out) {
-        if (follows_pruned(r, c))
+        if (caveats_follows_pruned(r, c))
                 (void)fputs(
                         "The version before it was pruned or forgotten. If that was part of this "
                         "change, it is not undone.\n",

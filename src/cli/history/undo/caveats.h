@@ -4,7 +4,7 @@
 
 #include "history/list/recent.h"
 
-/* Whether an option or a number selects the change, so that there may be later ones. */
+/* Whether an option, a number or its job selects the change, so that there may be later ones. */
 bool caveats_is_chosen(const struct recent *r);
 /* Whether the row comes after a chosen change. Its undo has to judge those separately. */
 bool caveats_is_afterwards(const struct recent *r, const struct user_change *c,
@@ -15,6 +15,8 @@ bool caveats_is_afterwards(const struct recent *r, const struct user_change *c,
 void caveats_add_missing(const struct recent *r, struct user_change *c);
 /* Whether pruning has taken steps out of the change, which may have been somebody else's. */
 bool caveats_spans_gap(const struct recent *r, const struct user_change *c);
+/* Whether the last version before the change is gone, and so may have been part of it. */
+bool caveats_follows_pruned(const struct recent *r, const struct user_change *c);
 /* Prints what pruning, or a process that the daemon could not see, leaves uncertain. */
 void caveats_print_unseen(const struct user_change *c, FILE *out);
 void caveats_print_pruned(const struct recent *r, const struct user_change *c, FILE *out);

@@ -1,6 +1,5 @@
-/* doubts.h: whether the last change is clearly the one that `undo --yes` is meant for. Nobody has
- * seen it, and the rules of grouping.h can take somebody else's work, too much or too little.
- * Main thread only. */
+/* doubts.h: whether `undo --yes` may take back the last change unseen, when it is typed at a prompt
+ * or has --user. For scripts, see script.h. Main thread only. */
 #pragma once
 
 #include "history/list/recent.h"
@@ -8,5 +7,3 @@
 /* Returns why the change is in doubt, or NULL; g_free it. `adjoining`: as change_adjoining gives.
  */
 char *doubts_find(const struct recent *r, const struct user_change *c, const GPtrArray *adjoining);
-/* Whether another change was still under way when this one began. */
-bool doubts_overlaps_another(const struct recent *r, const struct user_change *c);

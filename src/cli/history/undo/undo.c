@@ -13,6 +13,7 @@
 #include "menu.h"
 #include "obstacles.h"
 #include "remade.h"
+#include "script.h"
 #include "selection.h"
 
 #include "common/consent.h"
@@ -145,6 +146,14 @@ static void print_adjoining(const struct recent *r, const GPtrArray *adjoining, 
                       arg_given(&cli->args, "--yes") ? " --yes" : "");
 }
 
+/* Whether another change was still under way when this one began. */
+static bool overlaps_another(const struct recent *r, const struct user_change *c) {
+        const GPtrArray *all = r->grouping.changes;
+        const struct user_change *previous = all->len > 1 ? all->pdata[all->len - 2] : c;
+
+        return previous != c && position_cmp(previous->last->version.at.pos, c->before) > 0;
+}
+
 static void describe(const struct recent *r, struct user_change *c, const GPtrArray *adjoining,
                      bool has_menu) {
         const struct cli *cli = r->listing.session->cli;
@@ -164,9 +173,9 @@ static void describe(const struct recent *r, struct user_change *c, const GPtrAr
             position_cmp(newest->version.at.pos, c->last->version.at.pos) > 0)
                 (void)fputs("Later saves have changed nothing.\n", out);
         caveats_print_pruned(r, c, out);
-        if (has_menu) /* it shows the other changes */
+        if (has_menu || r->own_job) /* it shows the other changes, or the job has none */
                 return;
-        if (!caveats_is_chosen(r) && doubts_overlaps_another(r, c))
+        if (!caveats_is_chosen(r) && overlaps_another(r, c))
                 (void)fprintf(out,
                               "Other changes were made meanwhile, and are not undone; see: %s\n",
                               list);
@@ -177,24 +186,6 @@ static void describe(const struct recent *r, struct user_change *c, const GPtrAr
                               "It may be the end of a larger change, whose rest is not undone; "
                               "for earlier ones: %s\n",
                               list);
-}
-
-/* A script means its own last save. If that has changed nothing, `c` is somebody else's work. */
-static int refuse_foreign(const struct recent *r, const struct user_change *c) {
-        const struct row *own = NULL;
-
-        for (guint i = 0; i < r->rows->len; i++) {
-                const struct row *row = r->rows->pdata[i];
-                if (row->by_caller && facts_of(row)->job != 0 && !facts_of(row)->at_prompt)
-                        own = row;
-        }
-        if (caveats_is_chosen(r) || c->last->by_caller || !own || !row_changes_nothing(own) ||
-            (is_later(c->last, own) &&
-             (same_person(own, c->last) || ns_between(own, c->first) > LONG_PAUSE_NS)))
-                return 0;
-        return cli_fail(r->listing.session->cli, CTL_FAILED,
-                        "nothing to undo: this script's last save changed nothing, and that change "
-                        "is another job's; to undo it anyway, give its position to --change");
 }
 
 /* The symlinks in a directory are only named. */
@@ -338,8 +329,6 @@ static int judge_alone(const struct recent *r, struct user_change *c, struct pos
         int exit = caveats_is_chosen(r) ? refuse_changed_since(r->listing.session, c, undone) : 0;
 
         if (exit == 0)
-                exit = refuse_foreign(r, c);
-        if (exit == 0)
                 exit = refuse_entangled(r, c);
         if (exit == 0)
                 exit = caveats_refuse_wider(r, c);
@@ -364,7 +353,7 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
                                 "undo them one by one, or use --from and --to",
                                 choice);
         g_autofree char *doubt = NULL;
-        if (request.confirmed && !request.dry_run && !choice)
+        if (request.confirmed && !request.dry_run && !choice && !r->own_job)
                 doubt = doubts_find(r, c, adjoining);
         if (doubt && consent_can_ask(s->cli)) {
                 (void)cli_fail(s->cli, 0, "%s", doubt); /* returns 0 */
@@ -374,7 +363,7 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         request.when = POSITION_WORD(c->before);
         request.seen = s->span.end.pos;
         request.to = c->last->version.at.pos;
-        exit = caveats_is_chosen(r) ? 0 : refuse_link(s, request.to);
+        exit = r->at || r->user ? 0 : refuse_link(s, request.to);
         if (exit == 0)
                 exit = open_menu(r, &request, &menu);
         if (exit != 0)
@@ -393,7 +382,7 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         }
         (void)fflush(stdout); /* main checks the stream */
         if (menu) {
-                exit = refuse_foreign(r, c) ?: selection_judge(menu, r, parts);
+                exit = selection_judge(menu, r, parts);
                 caveats_add_missing(r, c);
                 return ask_with_menu(s, request, menu, exit);
         }
@@ -404,6 +393,25 @@ static int undo_change(struct recent *r, const char *choice, struct position fir
         if (doubt && request.confirmed)
                 return consent_refuse(s->cli, doubt, "--change", POSITION_WORD(request.to), NULL);
         return confirm_and_revert(s, request, THIS_CHANGE);
+}
+
+/* `changes` lists where a job's change ends. An earlier position of apply or put in it means that
+ * command alone. */
+static int read_named(struct recent *r) {
+        const int exit = recent_read(r, 1);
+
+        for (guint i = 0; exit == 0 && r->changes->len > 0 && i < r->rows->len; i++) {
+                const struct user_change *c = r->changes->pdata[0];
+                const struct row named = *(const struct row *)r->rows->pdata[i];
+                if (position_cmp(named.version.at.pos, *r->at) != 0 || !row_is_by_us(&named) ||
+                    same_process(&named, c->last))
+                        continue;
+                r->apart = &named;
+                const int again = recent_read(r, 1);
+                r->apart = nullptr;
+                return again;
+        }
+        return exit;
 }
 
 /* `choice`: as --change takes it, or NULL for the last change. */
@@ -417,12 +425,20 @@ static int undo_choice(const struct cli *cli, const char *choice, struct revert_
                                  "--change takes a position such as 3.1042, or 3.1030..3.1042");
         r.at = choice ? &last : NULL;
         r.user = arg_text(&cli->args, "--user");
+        r.whole_jobs = request.confirmed && !choice;
+        const bool means_own = r.whole_jobs && !r.user && script_is_caller();
         /* A script may run the command after "To undo all", so that keeps to the short pause. */
         r.adjoining_ns = first.seq != 0 ? LONG_PAUSE_NS : STEP_PAUSE_NS;
         int exit = request.dry_run ? 0 : submit_catch_up(cli);
         if (exit == 0)
                 exit = session_open(&s, cli->args.words[0]);
-        if (exit == 0)
+        if (exit != 0)
+                return exit;
+        if (means_own)
+                exit = script_read_change(&r);
+        else if (choice && first.seq == 0)
+                exit = read_named(&r);
+        else
                 exit = recent_read(&r, 1);
         if (exit != 0)
                 return exit;
@@ -451,16 +467,20 @@ static int cli_undo(struct cli *cli) {
 const struct cli_command command_undo = COMMAND(
         "undo", "PATH", cli_undo, "take back the last change of a file or directory",
         .help = "A change is what one typed command, such as a script or git pull, has done at or "
-                "below PATH until it paused. Within a script, it is "
-                "what one program has done. Shows the last change, whoever made it, and asks. On a "
-                "terminal it also numbers the recent changes, with one line for those that repeat; "
-                "answer 2, 1-3 or 1,3 to see what undoing those would change, and then confirm. An "
-                "undo is a change too, so a second one takes it back; coterie changes lists "
-                "earlier ones.",
+                "below PATH until it paused. Shows the last change, whoever made it, and asks. On "
+                "a terminal it also numbers the recent changes, with one line for those that "
+                "repeat; answer 2, 1-3 or 1,3 to see what undoing those would change, and then "
+                "confirm. An undo is a change too, so a second one takes it back; coterie changes "
+                "lists earlier ones. In a script, --yes takes back all that the script's own "
+                "process group has done at or below PATH. If that is nothing, or several changes "
+                "with pauses between them, it changes nothing and exits with 1. For any other "
+                "change, a script gives --change, for example with the position that apply or put "
+                "has printed.",
         .examples = "coterie undo /etc/cluster.d/app/app.conf\n"
                     "coterie undo /etc/cluster.d/app --user alice",
         .options = OPTIONS(
-                OPTION_YES("do not ask if the change is clear; required without a terminal"),
+                OPTION_YES(
+                        "do not ask if the change is your own, or is named; required without a terminal"),
                 OPTION("--dry-run", "only show the change and list what would change"),
                 OPTION("--change POSITION",
                        "undo this change instead of the last; FIRST..LAST undoes adjoining changes of one user"),
