@@ -24,6 +24,7 @@ struct load {
         int root;
         bool was_empty;
         bool is_streamed; /* the review has not seen the members */
+        struct tar_quota *quota; /* only for a pipe into the tree, until it has been read */
         struct review *review;
         struct extractor *extractor;
 };
@@ -31,6 +32,7 @@ struct load {
 static void load_done(struct load *l) {
         extractor_free(l->extractor);
         review_free(l->review);
+        g_free(l->quota);
         cleanup_fdp_(&l->fd);
         cleanup_fdp_(&l->root);
 }
@@ -48,7 +50,7 @@ static void begin_step(const struct load *l, const char *name) {
 static struct tar_source source_of(const struct load *l, int copy) {
         const bool numeric_owner = arg_given(&l->cli->args, "--numeric-owner");
 
-        return (struct tar_source){.reader = tar_reader_new(l->fd, copy, numeric_owner),
+        return (struct tar_source){.reader = tar_reader_new(l->fd, copy, l->quota, numeric_owner),
                                    .extractor = l->extractor};
 }
 
@@ -78,7 +80,28 @@ static bool is_skipped_top(const struct load *l, const struct extract_member *m)
         return !(l->was_empty && !opens && (exposes || (own && !(now->mode & S_IWOTH))));
 }
 
+static bool is_too_large(const struct load *l) {
+        return l->quota && l->quota->is_exceeded;
+}
+
+static struct cli_problem size_problem(const struct load *l, const char *outcome) {
+        const char *limit = "tree_size_max";
+
+        if (l->quota->inodes > l->quota->inodes_max)
+                limit = "inodes_max";
+        return cli_problem(CTL_FAILED,
+                           "%s: the archive exceeds the tree's %s; %s; check that it is the right "
+                           "one, or raise the limit with `coterie set`",
+                           l->file, limit, outcome);
+}
+
 /* --- the first pass */
+
+static bool can_be_read_twice(int fd) {
+        struct stat st;
+
+        return lseek(fd, 0, SEEK_CUR) >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
+}
 
 static struct cli_problem copying_problem(errint_t error) {
         return cli_problem(CTL_FAILED,
@@ -92,9 +115,8 @@ static struct cli_problem copying_problem(errint_t error) {
 static struct cli_problem review_members(struct load *l) {
         off_t start = lseek(l->fd, 0, SEEK_CUR);
         cleanup_fd int copy = -1;
-        struct stat st;
 
-        if (start < 0 || fstat(l->fd, &st) < 0 || !S_ISREG(st.st_mode)) {
+        if (!can_be_read_twice(l->fd)) {
                 start = 0;
                 copy = memfd_create("archive", MFD_CLOEXEC); /* keeps secrets off the disks */
                 if (copy < 0)
@@ -110,6 +132,8 @@ static struct cli_problem review_members(struct load *l) {
                         (void)extractor_review(l->extractor, m); /* the second pass asks again */
         }
         progress_end();
+        if (is_too_large(l))
+                return size_problem(l, "nothing was loaded");
         if (tar_reader_copy_error(source.reader) < 0)
                 return copying_problem(tar_reader_copy_error(source.reader));
         note_pause(l, &source);
@@ -154,8 +178,10 @@ static struct cli_problem check(struct load *l) {
                 return p;
         l->extractor = extractor_new(l->review, "", EXTRACT_ARCHIVE);
         l->is_streamed = review_is_trivial(l->review);
-        if (!l->is_streamed)
+        if (!l->is_streamed) {
                 p = review_members(l);
+                g_clear_pointer(&l->quota, g_free);
+        }
         if (p.exit == 0)
                 p = review_check(l->review, nullptr, 0);
         if (p.exit == 0 && arg_given(&l->cli->args, "--merge"))
@@ -206,6 +232,8 @@ static struct cli_problem conclude(const struct load *l, const struct tar_source
         const bool any = c->files + counts.directories + c->symlinks + c->others + c->links > 0;
         errint_t r = extractor_failure(l->extractor, &(const char *){});
 
+        if (r == 0 && is_too_large(l))
+                return size_problem(l, any ? "a part of it was loaded" : "nothing was loaded");
         if (r == 0 && more < 0)
                 return cli_problem(CTL_FAILED, "%s: %s; %s", l->file,
                                    tar_reader_fault(source->reader),
@@ -257,8 +285,10 @@ static struct cli_problem unpack(const struct load *l) {
 
 static struct cli_problem load(struct load *l) {
         char why[RESOLVE_WHY];
+        const bool is_in_tree = tree_mount_holds(l->into);
+        struct tar_quota quota;
 
-        if (tree_mount_holds(l->into))                       /* the checks need its present state */
+        if (is_in_tree)                                      /* the checks need its present state */
                 (void)cli_drop(submit_try_catch_up(l->cli)); /* best effort */
         if (resolve_open_guarded(l->into, O_PATH | O_DIRECTORY, 0, l->cli->write_guard, &l->root,
                                  why) < 0)
@@ -277,6 +307,8 @@ static struct cli_problem load(struct load *l) {
                         CTL_FAILED,
                         "%s is not empty; use --merge to load the archive over its contents",
                         l->into);
+        if (is_in_tree && !can_be_read_twice(l->fd) && tar_quota_of(l->root, &quota) == 0)
+                l->quota = g_memdup2(&quota, sizeof(quota));
         tar_locale();
         const struct cli_problem p = check(l);
         if (p.exit != 0)

@@ -14,10 +14,12 @@
 #define HEADERS_MAX ((size_t)64 << 20) /* of one member */
 #define GLOBALS_MAX ((size_t)1 << 20)
 #define XATTR_KEY   "SCHILY.xattr."
+#define TOO_LARGE "it is larger than the tree may be"
 #define MUST_BE     "it must be a tar archive, " TAR_STREAM_FORMS
 
 struct tar_reader {
         struct tar_stream *stream;
+        struct tar_quota *quota;
         struct archive *tar;
         GByteArray *window; /* the decompressed bytes from window_at on */
         int64_t window_at;
@@ -60,12 +62,13 @@ static void free_string(void *string) {
         (void)g_string_free(string, TRUE);
 }
 
-struct tar_reader *tar_reader_new(int fd, int copy, bool numeric_owner) {
+struct tar_reader *tar_reader_new(int fd, int copy, struct tar_quota *quota, bool numeric_owner) {
         struct tar_reader *r = NEW(struct tar_reader);
         struct stat st;
 
         r->input_type = fstat(fd, &st) == 0 ? st.st_mode & S_IFMT : 0;
-        r->stream = tar_stream_new(fd, copy);
+        r->stream = tar_stream_new(fd, copy, quota);
+        r->quota = quota;
         r->numeric_owner = numeric_owner;
         r->globals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, free_string);
         r->tar = archive_read_new();
@@ -357,10 +360,19 @@ static int finish(struct tar_reader *r, int64_t marker) {
         return tar_stream_finish(r->stream) < 0 ? fail(r, NULL, tar_stream_fault(r->stream)) : 0;
 }
 
+/* The quota also counts the data that nobody has asked for. */
+static bool skip_data(struct tar_reader *r) {
+        int more = r->quota != nullptr;
+
+        while (more > 0)
+                more = tar_reader_data(r, &(struct tar_block){});
+        return more == 0 && archive_read_data_skip(r->tar) == ARCHIVE_OK;
+}
+
 int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
         struct tar_member *m = &r->member;
 
-        if (r->fault[0] || (r->in_data && archive_read_data_skip(r->tar) != ARCHIVE_OK))
+        if (r->fault[0] || (r->in_data && !skip_data(r)))
                 return fail(r, r->tar, "it cannot be read");
         *m = (struct tar_member){0};
         r->in_data = false;
@@ -393,6 +405,9 @@ int tar_reader_next(struct tar_reader *r, const struct tar_member **ret) {
         if (is_too_long(archive_entry_pathname(m->entry)) ||
             is_too_long(archive_entry_hardlink(m->entry)))
                 reject(m, "its path is longer than the limit of 4096 bytes");
+        if (!tar_quota_add_member(r->quota, archive_entry_pathname(m->entry),
+                                  archive_entry_hardlink(m->entry)))
+                return fail(r, nullptr, TOO_LARGE);
         *ret = m;
         return 1;
 }
@@ -405,6 +420,8 @@ int tar_reader_data(struct tar_reader *r, struct tar_block *ret) {
                 return 0;
         if (code != ARCHIVE_OK)
                 return fail(r, r->tar, "it cannot be read");
+        if (!tar_quota_add_data(r->quota, block.data, block.len))
+                return fail(r, nullptr, TOO_LARGE);
         *ret = block;
         return 1;
 }

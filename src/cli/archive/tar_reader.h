@@ -4,6 +4,7 @@
  * ids, and ACLs become xattrs. The reader owns all that it returns. One thread. */
 #pragma once
 
+#include "tar_quota.h"
 #include "base/base.h"
 #include <archive_entry.h>
 
@@ -18,8 +19,8 @@ struct tar_block {
         int64_t offset;
 };
 
-/* The descriptors are as for tar_stream_new. */
-struct tar_reader *tar_reader_new(int fd, int copy, bool numeric_owner);
+/* The first three are as for tar_stream_new. Reading fails once the archive exceeds the quota. */
+struct tar_reader *tar_reader_new(int fd, int copy, struct tar_quota *quota, bool numeric_owner);
 void tar_reader_free(struct tar_reader *r);
 DEFINE_FREEP(tar_reader_free, struct tar_reader)
 

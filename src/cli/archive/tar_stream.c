@@ -19,6 +19,7 @@ static const uint8_t GZIP_MAGIC[] = {0x1f, 0x8b, 0x08};
 
 struct tar_stream {
         int fd, copy;
+        struct tar_quota *quota;
         errint_t copy_error;
         struct archive *archive;
         z_stream z; /* next_in and avail_in are the unused input, with or without gzip */
@@ -47,7 +48,7 @@ static errint_t fail_in_libarchive(struct tar_stream *s) {
 static errint_t copy_input(const struct tar_stream *s, size_t n) {
         const uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)getpagesize();
 
-        if (s->bytes_read + n > memory / 2)
+        if (s->bytes_read + n > memory / 2 || !tar_quota_allows_input(s->quota, s->bytes_read + n))
                 return -EFBIG;
         return io_write_all(s->copy, s->input + s->z.avail_in, n);
 }
@@ -116,12 +117,13 @@ static la_ssize_t feed(struct archive *archive, void *ctx, const void **ret) {
         return len;
 }
 
-struct tar_stream *tar_stream_new(int fd, int copy) {
+struct tar_stream *tar_stream_new(int fd, int copy, struct tar_quota *quota) {
         struct tar_stream *s = NEW(struct tar_stream);
         struct archive_entry *whole;
 
         s->fd = fd;
         s->copy = copy;
+        s->quota = quota;
         s->z.next_in = s->input;
         s->archive = archive_read_new();
         int code = inflateInit2(&s->z, GZIP_WINDOW_BITS);
@@ -191,7 +193,7 @@ errint_t tar_stream_verify(int fd, char ret_fault[TAR_FAULT_SIZE]) {
 
         if (start < 0 || fstat(fd, &st) < 0 || !S_ISREG(st.st_mode))
                 return 0;
-        CLEANUP(tar_stream_freep) struct tar_stream *s = tar_stream_new(fd, -1);
+        CLEANUP(tar_stream_freep) struct tar_stream *s = tar_stream_new(fd, -1, nullptr);
         errint_t r = tar_stream_finish(s) < 0 && !s->input_ended ? -EBADMSG : 0;
         if (lseek(fd, start, SEEK_SET) < 0)
                 r = fail(s, "it cannot be read: ", strerror(errno));

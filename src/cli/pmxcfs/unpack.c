@@ -113,7 +113,7 @@ errint_t unpack_bytes(uint8_t *bytes, size_t len, sqlite3 **ret, char ret_fault[
 }
 
 errint_t unpack_database(int fd, sqlite3 **ret, char ret_fault[SQL_FAULT_MAX]) {
-        CLEANUP(tar_stream_freep) struct tar_stream *in = tar_stream_new(fd, -1);
+        CLEANUP(tar_stream_freep) struct tar_stream *in = tar_stream_new(fd, -1, nullptr);
         CLEANUP(unpacked_done) struct unpacked u = {0};
         struct stat st;
         const bool is_regular = fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
