@@ -124,9 +124,9 @@ char *paths_resolve_named(const struct definition *d, const char *mountpoint, js
 }
 
 /* If the linked paths do not fit into a report, their directories stand for them. */
-char *paths_resolve(const struct definition *d, const char *mountpoint, json_t **ret) {
+char *paths_resolve(const struct definition *d, const char *mountpoint, const struct recall *recall, json_t **ret) {
         char *problem = paths_resolve_named(d, mountpoint, ret);
-        g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint);
+        g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint, recall);
 
         for (bool done = problem; !done; done = done && fit(*ret)) {
                 done = true;
@@ -184,8 +184,8 @@ bool paths_are_private(const char *mountpoint, const json_t *paths, const json_t
         return false;
 }
 
-json_t *paths_linked(const struct definition *d, const char *mountpoint) {
-        g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint);
+json_t *paths_linked(const struct definition *d, const char *mountpoint, const struct recall *recall) {
+        g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint, recall);
         json_t *set = json_object();
 
         for (guint i = 0; i < linked->len; i++)

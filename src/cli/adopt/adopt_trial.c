@@ -117,7 +117,7 @@ static char *show_copy_to_all(const struct adopt_node *n, const json_t *copy) {
                 json_auto_t *paths = NULL;
                 if (d->problem || strcmp(d->name, n->draft.definition->name) == 0)
                         continue;
-                g_free(paths_resolve(d, n->mountpoint, &paths)); /* its runner reports it */
+                g_free(paths_resolve(d, n->mountpoint, nullptr, &paths)); /* its runner reports it */
                 if (!paths_overlap(paths, n->path))
                         continue;
                 g_autofree char *failure = run_check(d);
@@ -147,7 +147,7 @@ static char *try_out(const struct adopt_trial *t, json_t *result) {
 
         if (n->is_new)
                 target_suppose_forgotten(d->name);
-        if (problem || (problem = target_take(d, n->mountpoint, true, &files)))
+        if (problem || (problem = target_take(d, n->mountpoint, nullptr, true, &files)))
                 return problem;
         g_autoptr(GTree) own = target_local_only(d, files), none = target_files_new();
         target_suppose_unwanted(n->deletes ? own : none);

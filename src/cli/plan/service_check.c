@@ -25,7 +25,7 @@ static bool enter_preview(void *proposal) {
         g_autoptr(GTree) files = NULL;
 
         if (!problem && p->definition->n_targets > 0)
-                problem = target_take(p->definition, p->mountpoint, true, &files)
+                problem = target_take(p->definition, p->mountpoint, nullptr, true, &files)
                                   ?: target_preview(p->definition->name, files);
         if (problem)
                 (void)dprintf(STDERR_FILENO, "%s\n", problem);
@@ -36,7 +36,7 @@ static bool enter_preview(void *proposal) {
 static bool touches(const struct check_proposal *p, const struct definition *d) {
         json_auto_t *paths = NULL;
 
-        g_free(paths_resolve(d, p->mountpoint, &paths));
+        g_free(paths_resolve(d, p->mountpoint, nullptr, &paths));
         for (size_t i = 0; i < p->n; i++)
                 if (paths_overlap(paths, p->entries[i].path))
                         return true;

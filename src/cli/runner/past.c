@@ -38,8 +38,8 @@ static int take_in_child(void *past) {
                         ? preview_enter(mountpoint, (void *)p->entries->data, p->entries->len)
                         : NULL;
 
-        problem = problem ?: paths_resolve(d, mountpoint, &paths);
-        problem = problem ?: target_take(d, mountpoint, false, &record.files);
+        problem = problem ?: paths_resolve(d, mountpoint, nullptr, &paths);
+        problem = problem ?: target_take(d, mountpoint, nullptr, false, &record.files);
         record.files = record.files ?: target_files_new();
         enc_init(&listing, ANSWER_MAX);
         target_record_encode(&record, &listing);

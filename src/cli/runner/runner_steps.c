@@ -110,7 +110,7 @@ static char *work_on_files(struct worker *w, enum step step) {
                 return target_obstacle(w->definition, w->view.mountpoint);
         case STEP_STAGE:
                 unstage(w);
-                return target_take(w->definition, w->view.mountpoint, false, &w->files);
+                return target_take(w->definition, w->view.mountpoint, &w->view.recall, false, &w->files);
         case STEP_INSTALL:
                 return install(w);
         case STEP_KEEP:
@@ -235,7 +235,7 @@ static void note_good(void *worker) {
         struct worker *w = worker;
 
         json_decref(w->reporter.good_links);
-        w->reporter.good_links = paths_linked(w->definition, w->view.mountpoint);
+        w->reporter.good_links = paths_linked(w->definition, w->view.mountpoint, &w->view.recall);
 }
 
 /* One path that exists shows that the definition is about this tree; the others may be optional. */

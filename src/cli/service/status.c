@@ -1,4 +1,5 @@
 /* status.c: `coterie service status` and `coterie service wait`. */
+#include "altered.h"
 #include "base/env.h"
 #include "common/command_line.h"
 #include "common/progress.h"
@@ -270,7 +271,7 @@ struct wait {
         struct failure failure;  /* of the rollout that this waits for */
         struct path_set paths;   /* of the first report that was seen */
         char change[STATE_TEXT]; /* of those paths, at that time */
-        char state[STATE_TEXT];  /* likewise; "" if the caller cannot read them */
+        struct position at;      /* likewise */
         bool moved;              /* they have changed since */
         GArray *reverts;         /* that stood when this began */
         uint64_t overcome_ms;    /* since when only outdated copies of a failure are left, or 0 */
@@ -314,11 +315,9 @@ static void begin(struct wait *w) {
         }
         if (failure->after[0] && (!busy || failure->finished))
                 w->earlier = *failure;
-        if (w->paths.list[0]) {
-                view_follow(v, &w->paths);
+        if (w->paths.list[0])
                 REPORT_SET(w->change, tree_change(view_tree(v), &w->paths));
-                REPORT_SET(w->state, view_tree(v).read(v, &w->paths)->state);
-        }
+        w->at = v->position;
         w->reverts = view_reverts(v);
         v->request = highest + 1;
         w->began = true;
@@ -327,11 +326,6 @@ static void begin(struct wait *w) {
 /* `after` follows rewrites of the same content, so it tells nothing. */
 static bool is_same_failure(const struct failure *a, const struct failure *b) {
         return a->present && b->present && a->node == b->node && strcmp(a->change, b->change) == 0;
-}
-
-static bool has_other_content(struct wait *w) {
-        return w->state[0] &&
-               strcmp(view_tree(&w->view).read(&w->view, &w->paths)->state, w->state) != 0;
 }
 
 /* A runner drops a reverted failure at the next change. While the paths are rewritten all the time,
@@ -400,7 +394,7 @@ static bool is_new(struct wait *w, const struct service_revert *now) {
                                        : old->stands))
                         return false;
         }
-        return now->stands || (revert->change[0] && revert->after[0] && has_other_content(w));
+        return now->stands || (revert->change[0] && revert->after[0] && altered_since(&w->view, &w->paths, w->at));
 }
 
 /* A revert without a failure here: of a service that shares a path, or of a node that has died. */

@@ -25,6 +25,7 @@ struct view {
 
         struct position read_at;    /* from before the followed paths were read */
         struct paths_memory memory; /* of those; the caller may set its `progress` */
+        struct recall recall;
 
         GHashTable *digests, *quiet; /* private from here */
         struct path_set followed;

@@ -20,6 +20,7 @@
 
 struct take {
         const char *mountpoint;
+        const struct recall *recall;
         GTree *files, *installed; /* NULL for a walk that reads no contents */
         GTree *left;              /* see target_left_directories */
         const char *contents;     /* the directory of target_contents.h */
@@ -261,21 +262,43 @@ static void add(const struct take_way *w, const char *source, const char *path,
         t->has_files |= !S_ISDIR(n.mode) && (w->up || target_file_has_bytes(&f) || !local.stx_size);
 }
 
+static bool is_stored(const struct take *t, const struct target_file *old,
+                      const struct target_digest *digest) {
+        return old && target_digest_equal(digest, &old->digest) &&
+               contents_have(t->contents, digest);
+}
+
 /* The content stays in memory only if the installed file's stored one cannot serve. */
-static errint_t read_item(const struct take *t, const char *source, const char *path,
-                          struct mounted_state *ret, struct target_digest *ret_digest) {
+static errint_t read_item(const struct take *t, const struct recalled *known, const char *source,
+                          const char *path, struct mounted_state *ret,
+                          struct target_digest *ret_digest) {
         const struct target_file *old = g_tree_lookup(t->installed, path);
 
-        if (old && target_file_has_bytes(old)) {
+        if (known && (target_digest_equal(&known->digest, &(struct target_digest){}) ||
+                      is_stored(t, old, &known->digest))) {
+                ret->node = known->node;
+                ret->node.xattrs = g_memdup2(known->node.xattrs, known->node.xattrs_len);
+                *ret_digest = known->digest;
+                return 0;
+        }
+        if (!known && old && target_file_has_bytes(old)) {
                 const errint_t r = disk_describe(source, ret, ret_digest);
-                if (r < 0 || (target_digest_equal(ret_digest, &old->digest) &&
-                              contents_have(t->contents, ret_digest)))
+                if (r < 0 || is_stored(t, old, ret_digest))
                         return r;
                 mounted_state_done(ret);
         }
         const errint_t r = disk_read(source, ret);
         *ret_digest = target_digest_of(ret->node.content);
         return r;
+}
+
+static errint_t list_names(const struct recalled *known, const char *source, GPtrArray **ret) {
+        if (!known || !known->entries)
+                return disk_list(source, ret);
+        *ret = g_ptr_array_new_with_free_func(g_free);
+        for (guint i = 0; i < known->entries->len; i++)
+                g_ptr_array_add(*ret, g_strdup(((struct mounted_entry *)known->entries->pdata[i])->name));
+        return 0;
 }
 
 /* --- links */
@@ -363,6 +386,7 @@ static char *visit(struct take_way w, const char *source, const char *path) {
         struct take_way behind = w;
         g_autoptr(GPtrArray) names = NULL;
         const struct statx st = disk_stat(source);
+        const struct recalled *known = recall_find(t->recall, &st);
         const mode_t mode = st.stx_mode;
         struct target_digest digest = {0};
         cleanup_free char *end = S_ISLNK(mode) ? follow(&behind, source) : NULL;
@@ -380,7 +404,7 @@ static char *visit(struct take_way w, const char *source, const char *path) {
         if (end && (behind.per_node || disk_stat(end).stx_mode))
                 return visit(behind, end, path);
         errint_t r = txn_path_check(path)
-                             ?: t->files ? read_item(t, source, path, &item, &digest)
+                             ?: t->files ? read_item(t, known, source, path, &item, &digest)
                                          : 0;
         w.node = item.node;
         if (r == 0 && w.node.mode && !permits(&w.node, w.user, S_ISDIR(w.node.mode) ? 5 : 4))
@@ -388,7 +412,7 @@ static char *visit(struct take_way w, const char *source, const char *path) {
         if (S_ISREG(w.node.mode) || S_ISDIR(w.node.mode) || (S_ISLNK(w.node.mode) && w.up))
                 add(&w, source, path, &digest);
         if (r == 0 && S_ISDIR(t->files ? w.node.mode : mode))
-                r = disk_list(source, &names);
+                r = list_names(known, source, &names);
         char *problem = disk_problem(source, r);
         for (guint i = 0; !problem && names && i < names->len; i++) {
                 const char *name = names->pdata[i];
@@ -422,8 +446,8 @@ static char *visit_path(struct take *t, const char *path, const char *target) {
         return problem;
 }
 
-GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint) {
-        struct take t = {.mountpoint = mountpoint,
+GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint, const struct recall *recall) {
+        struct take t = {.mountpoint = mountpoint, .recall = recall,
                          .linked = g_ptr_array_new_with_free_func(g_free)};
 
         for (size_t i = 0; i < d->n_targets; i++) /* target_take reports a problem */
@@ -544,12 +568,12 @@ static bool is_same_mount(struct statx a, struct statx b) {
                a.stx_dev_minor == b.stx_dev_minor;
 }
 
-char *target_take(const struct definition *d, const char *mountpoint, bool lenient, GTree **ret) {
+char *target_take(const struct definition *d, const char *mountpoint, const struct recall *recall, bool lenient, GTree **ret) {
         g_autoptr(GTree) files = target_files_new(), installed = target_installed(d->name);
         g_autoptr(GTree) left = target_left_directories(d->name);
         g_autoptr(GPtrArray) linked = g_ptr_array_new_with_free_func(g_free);
         g_autofree char *contents = contents_directory(d->name);
-        const struct take t = {.mountpoint = mountpoint,
+        const struct take t = {.mountpoint = mountpoint, .recall = recall,
                                .installed = installed,
                                .left = left,
                                .contents = contents,

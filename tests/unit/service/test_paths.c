@@ -23,7 +23,8 @@ START_TEST(only_further_paths_extend_the_list) {
         g_autofree char *directory = g_dir_make_tmp("coterie-test.XXXXXX", NULL);
         cleanup_fd int root = open(directory, O_RDONLY | O_CLOEXEC);
         CLEANUP(paths_memory_done) struct paths_memory memory = {0};
-        uint64_t last = paths_read(root, &paths, &memory).spread_ms;
+        CLEANUP(recall_done) struct recall recall = {};
+        uint64_t last = paths_read(root, &paths, &recall, &memory).spread_ms;
 
         ck_assert_uint_eq(last, 0);
         for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
@@ -32,7 +33,7 @@ START_TEST(only_further_paths_extend_the_list) {
                 ck_assert(steps[i].content ? g_file_set_contents(path, steps[i].content, -1, NULL)
                                            : unlink(path) == 0);
                 memory.restarts_list = steps[i].restarts;
-                const uint64_t now = paths_read(root, &paths, &memory).spread_ms;
+                const uint64_t now = paths_read(root, &paths, &recall, &memory).spread_ms;
                 ck_assert_msg((now > last) == steps[i].extends, "step %zu", i);
                 last = now;
         }

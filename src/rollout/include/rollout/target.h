@@ -13,6 +13,7 @@
 #pragma once
 
 #include "rollout/definition.h"
+#include "rollout/recall.h"
 #include "rollout/target_plan.h"
 
 #include <jansson.h>
@@ -24,8 +25,8 @@ char *target_state_directory(const char *service);
 void target_on_progress(void (*progress)(void *ctx), void *ctx);
 
 /* The paths of the tree that links lead to and whose changes count too, such as per-node files.
- * They need not exist. Reads no contents. */
-GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint);
+ * They need not exist. Reads no contents. What `recall` has is not read again; it may be NULL. */
+GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint, const struct recall *recall);
 
 /* Why this node can install nothing, whatever the tree holds: an unknown owner, or a bad target. */
 char *target_obstacle(const struct definition *d, const char *mountpoint);
@@ -33,7 +34,7 @@ char *target_obstacle(const struct definition *d, const char *mountpoint);
  * has not stored yet are kept in memory. It is from one position if the paths are unchanged
  * afterwards. A missing path, or an empty one for a mirror, is a problem, or with `lenient` is left
  * out. Limits are checked before any content is read. */
-char *target_take(const struct definition *d, const char *mountpoint, bool lenient, GTree **ret);
+char *target_take(const struct definition *d, const char *mountpoint, const struct recall *recall, bool lenient, GTree **ret);
 /* The content of a file that is installed or was taken; blob_unref it. It may be NULL if empty. */
 char *target_content(const char *service, const struct target_file *f, struct blob **ret);
 
