@@ -30,15 +30,29 @@ GPtrArray *path_directories_above(const char *path) {
         return all;
 }
 
+bool path_go_up(char *path) {
+        char *slash = strrchr(path, '/');
+
+        if (!path[1])
+                return false;
+        slash[slash == path] = '\0';
+        return true;
+}
+
 int path_compare(const void *a, const void *b, void *unused) {
         (void)unused;
         return txn_path_cmp(a, b);
 }
 
-static int open_name(int parent, const char *name, int flags) {
+static int open_beneath(int parent, const char *path, int flags, uint64_t resolve) {
         struct open_how how = {.flags = (uint64_t)(flags | O_NOFOLLOW | O_CLOEXEC),
-                               .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
-        const int fd = (int)syscall(SYS_openat2, parent, name, &how, sizeof(how));
+                               .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | resolve};
+
+        return (int)syscall(SYS_openat2, parent, path, &how, sizeof(how));
+}
+
+static int open_name(int parent, const char *name, int flags) {
+        const int fd = open_beneath(parent, name, flags, RESOLVE_NO_XDEV);
 
         if (fd >= 0 || errno != EXDEV)
                 return fd;
@@ -46,26 +60,51 @@ static int open_name(int parent, const char *name, int flags) {
                 errno = EXDEV;
                 return -1;
         }
-        how.resolve &= ~(uint64_t)RESOLVE_NO_XDEV;
-        return (int)syscall(SYS_openat2, parent, name, &how, sizeof(how));
+        return open_beneath(parent, name, flags, 0);
 }
 
-errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **ret_name) {
-        if (path[0] != '/' || strcmp(path, VIRTUAL) == 0 || path_is_below(path, VIRTUAL))
-                return -EINVAL;
+int mounted_jump(int root, const char *path, size_t len) {
+        g_autofree char *relative = len > 1 ? g_strndup(path + 1, len - 1) : g_strdup(".");
+        const int fd = open_beneath(root, relative, O_PATH | O_DIRECTORY, RESOLVE_NO_XDEV);
+
+        if (fd >= 0)
+                return fd;
+        return errno == ENOENT ? -ENOENT : -EAGAIN;
+}
+
+static int walk_to_parent(int root, const char *path) {
         g_auto(GStrv) names = g_strsplit(path + 1, "/", 0);
-        for (size_t i = 0; names[i]; i++)
-                if (!op_name_valid(names[i], strlen(names[i])))
-                        return -EINVAL;
-        cleanup_fd int fd = open_name(root, ".", O_PATH);
+        int fd = open_name(root, ".", O_PATH);
+
         if (fd < 0)
                 return -errno;
         for (size_t i = 0; names[i] && names[i + 1]; i++) {
-                cleanup_fd int above = steal_fd(&fd);
+                cleanup_fd int above = fd;
                 if ((fd = open_name(above, names[i], O_PATH | O_DIRECTORY)) < 0)
                         return errno == ELOOP ? -ENOTDIR : -errno;
         }
-        *ret_fd = steal_fd(&fd);
+        return fd;
+}
+
+static bool has_valid_names(const char *path) {
+        for (const char *slash = path; path[1] && *slash;) {
+                const char *name = slash + 1;
+                slash = strchrnul(name, '/');
+                if (!op_name_valid(name, (size_t)(slash - name)))
+                        return false;
+        }
+        return true;
+}
+
+errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **ret_name) {
+        if (path[0] != '/' || strcmp(path, VIRTUAL) == 0 || path_is_below(path, VIRTUAL) || !has_valid_names(path))
+                return -EINVAL;
+        int fd = mounted_jump(root, path, (size_t)(strrchr(path, '/') - path));
+        if (fd == -EAGAIN)
+                fd = walk_to_parent(root, path);
+        if (fd < 0)
+                return fd;
+        *ret_fd = fd;
         *ret_name = path[1] ? strrchr(path, '/') + 1 : ".";
         return 0;
 }

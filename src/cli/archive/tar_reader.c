@@ -106,14 +106,17 @@ errint_t tar_reader_copy_error(const struct tar_reader *r) {
 }
 
 char *tar_normalise(const char *path) {
-        g_auto(GStrv) parts = g_strsplit(path, "/", -1);
-        GString *out = g_string_new(NULL);
+        GString *out = g_string_sized_new(strlen(path) + 1);
 
-        for (char **part = parts; *part; part++) {
-                if (strcmp(*part, "..") == 0)
+        for (const char *name = path, *end; *name; name = end + (*end == '/')) {
+                end = strchrnul(name, '/');
+                const gssize len = end - name;
+                if (len == 2 && name[0] == '.' && name[1] == '.')
                         return g_string_free(out, true);
-                if (**part && strcmp(*part, ".") != 0)
-                        g_string_append_printf(out, "/%s", *part);
+                if (len == 0 || (len == 1 && name[0] == '.'))
+                        continue;
+                g_string_append_c(out, '/');
+                g_string_append_len(out, name, len);
         }
         if (out->len == 0)
                 g_string_append_c(out, '/');

@@ -2,6 +2,7 @@
 #include "present.h"
 
 #include "core/limits.h"
+#include "mounted/mounted.h"
 #include "repo/inode_writer.h"
 #include "rights.h"
 
@@ -57,16 +58,24 @@ static void note_error(struct present *p, const char *path, errint_t r) {
         p->error_path = g_strdup(path);
 }
 
-/* Returns a descriptor that is valid until the next call, or -errno. */
-static int open_directory(struct present *p, const char *path) {
-        if (g_strcmp0(path, p->open_path) == 0)
-                return p->open_fd;
+static int walk_to(const struct present *p, const char *path) {
         g_auto(GStrv) names = g_strsplit(path + 1, "/", -1);
         int fd = inode_open(p->top, ".", O_PATH, INODE_ANY);
+
         for (char **name = names; *name && fd >= 0; name++) {
                 cleanup_fd int parent = fd;
                 fd = inode_open(parent, *name, O_PATH | O_DIRECTORY, INODE_ANY);
         }
+        return fd;
+}
+
+/* Returns a descriptor that is valid until the next call, or -errno. */
+static int open_directory(struct present *p, const char *path) {
+        if (g_strcmp0(path, p->open_path) == 0)
+                return p->open_fd;
+        int fd = mounted_jump(p->top, path, strlen(path));
+        if (fd == -EAGAIN)
+                fd = walk_to(p, path);
         cleanup_fdp_(&p->open_fd);
         g_free(p->open_path);
         p->open_path = g_strdup(path);

@@ -28,6 +28,7 @@ struct extract_batch {
         mode_t umask;
         struct rule_shaper *rules;
         GTree *entries; /* path -> struct txn_entry */
+        GString *way;   /* a directory that is listed, and passed with all above it; or "" */
         uint64_t bytes;
 };
 
@@ -88,6 +89,7 @@ struct extract_batch *extract_batch_new(const struct review *review, int directo
                                     .mount_id = st.stx_mnt_id,
                                     .umask = umask(0),
                                     .rules = review_rules(review),
+.way = g_string_new(""),
                                     .entries = g_tree_new_full(path_compare, NULL, g_free, g_free)};
         (void)umask(b->umask);
         return b;
@@ -97,6 +99,7 @@ void extract_batch_free(struct extract_batch *b) {
         if (!b)
                 return;
         g_tree_unref(b->entries);
+        (void)g_string_free(b->way, true);
         free(b->top);
         free(b);
 }
@@ -164,21 +167,36 @@ static struct txn_entry *find_or_observe(struct extract_batch *b, const char *pa
         return observe(b, path);
 }
 
-/* Lists the path and the directories above it, of which the missing ones will be created. */
-static struct txn_entry *entry_at(struct extract_batch *b, const char *path) {
-        g_autoptr(GPtrArray) above = path_directories_above(path);
-        bool is_absent = false;
+static bool way_is_absent(const struct extract_batch *b) {
+        const struct txn_entry *e = g_tree_lookup(b->entries, b->way->str);
 
-        for (guint i = 0; i < above->len; i++) {
-                struct txn_entry *e = find_or_observe(b, above->pdata[i], is_absent);
-                if (!e ||
-                    (e->node.mode == 0 && !put_directory(b, above->pdata[i], 0775 & ~b->umask, e)))
+        return e && e->condition == TXN_IF_ABSENT;
+}
+
+/* Extends the way by a directory, which will be created if it is missing. */
+static bool pass(struct extract_batch *b, const char *directory) {
+        struct txn_entry *e = find_or_observe(b, directory, way_is_absent(b));
+
+        if (!e || (e->node.mode == 0 && !put_directory(b, directory, 0775 & ~b->umask, e)) ||
+            !only_root_writes(e->node.mode, e->node.uid))
+                return false;
+        g_string_assign(b->way, directory);
+        return true;
+}
+
+/* Lists the path and the directories above it. The way then ends above the path, so the caller may
+ * change the entry. */
+static struct txn_entry *entry_at(struct extract_batch *b, const char *path) {
+        while (b->way->len > 0 && !path_is_below(path, b->way->str))
+                g_string_truncate(b->way, path_go_up(b->way->str) ? strlen(b->way->str) : 0);
+        if (b->way->len == 0 && path[1] && !pass(b, "/"))
+                return NULL;
+        for (const char *slash; (slash = strchr(path + b->way->len + 1, '/'));) {
+                g_autofree char *directory = g_strndup(path, (size_t)(slash - path));
+                if (!pass(b, directory))
                         return NULL;
-                if (!only_root_writes(e->node.mode, e->node.uid))
-                        return NULL;
-                is_absent = e->condition == TXN_IF_ABSENT;
         }
-        return find_or_observe(b, path, is_absent);
+        return find_or_observe(b, path, way_is_absent(b));
 }
 
 /* The kernel has to check xattrs, and a transaction has neither holes nor hard links. */
@@ -264,6 +282,7 @@ bool extract_batch_commit(struct extract_batch *b) {
                 changes |= e.action == TXN_PUT;
         }
         g_tree_remove_all(b->entries);
+        g_string_truncate(b->way, 0);
         b->bytes = 0;
         if (!changes)
                 return true;

@@ -2,7 +2,7 @@
  *
  * A member whose name is taken is built under a temporary name and renamed once it is complete.
  * libarchive's own extraction cannot be used: it also installs files that it wrote only in part.
- * Paths are resolved one component at a time, and each must still lead to the inode that was made.
+ * No path leads through a symlink, and a directory must still be the inode that was made.
  * Directories get their attributes last. Until then a new one has INODE_UNFINISHED, by which the
  * next run knows to finish it.
  *
@@ -233,12 +233,31 @@ static struct inode_id id_at(const struct extractor *x, const char *path) {
         return id ? *id : INODE_ANY;
 }
 
+/* Opens the deepest directory above the path that is still the very inode to which a walk has led
+ * before; else the top. *ret_end is where its name ends in the path. */
+static int open_known_above(const struct extractor *x, const char *path, const char **ret_end) {
+        g_autofree char *above = g_strdup(path);
+        const struct inode_id *id = nullptr;
+        struct stat st;
+
+        while (!id && path_go_up(above) && above[1])
+                id = g_hash_table_lookup(x->ids, above);
+        cleanup_fd int fd = id ? mounted_jump(x->top, above, strlen(above)) : -1;
+        if (fd >= 0 && fstat(fd, &st) == 0 && st.st_ino == id->ino && st.st_uid == id->uid) {
+                *ret_end = path + strlen(above);
+                return steal_fd(&fd);
+        }
+        *ret_end = path;
+        return inode_open(x->top, ".", O_PATH | O_DIRECTORY, INODE_ANY);
+}
+
 /* Returns a descriptor of the directory that holds the path, or -errno. */
 static int walk_to_parent(const struct extractor *x, const char *path, bool create) {
         const int flags = O_PATH | O_DIRECTORY;
-        int fd = inode_open(x->top, ".", flags, INODE_ANY);
+        const char *end = path;
+        int fd = open_known_above(x, path, &end);
 
-        for (const char *end = path; fd >= 0 && (end = strchr(end + 1, '/'));) {
+        while (fd >= 0 && (end = strchr(end + 1, '/'))) {
                 g_autofree char *above = g_strndup(path, (size_t)(end - path));
                 const char *name = last_name(above);
                 cleanup_fd int parent = fd;

@@ -184,13 +184,12 @@ static struct txn_node ruled(struct review *r, const char *path, struct txn_node
 
 /* The directory from which a new path inherits. Missing ones would pass its ACL on. */
 static const struct txn_node *bequest_for(struct review *r, const char *path) {
-        g_autoptr(GPtrArray) above = path_directories_above(path);
+        g_autofree char *above = g_strdup(path);
 
-        for (guint i = above->len; i-- > 0;) {
-                const struct txn_node *directory =
-                        g_hash_table_lookup(r->bequests, above->pdata[i]);
+        while (path_go_up(above)) {
+                const struct txn_node *directory = g_hash_table_lookup(r->bequests, above);
                 if (!directory)
-                        directory = review_present(r, above->pdata[i]);
+                        directory = review_present(r, above);
                 if (S_ISDIR(directory->mode))
                         return directory;
         }
@@ -316,11 +315,11 @@ static void deploy(struct review *r, const struct wanted_path *w, const struct t
 }
 
 static const struct txn_node *existing_directory_above(struct review *r, const char *path) {
-        g_autoptr(GPtrArray) above = path_directories_above(path);
+        g_autofree char *above = g_strdup(path);
 
-        for (guint i = above->len; i-- > 0;)
-                if (S_ISDIR(review_present(r, above->pdata[i])->mode))
-                        return review_present(r, above->pdata[i]);
+        while (path_go_up(above))
+                if (S_ISDIR(review_present(r, above)->mode))
+                        return review_present(r, above);
         return review_present(r, "/");
 }
 

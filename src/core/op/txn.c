@@ -44,9 +44,13 @@ static int rank(char c) {
 }
 
 static size_t shared_length(const char *a, const char *b) {
+        const size_t len = strnlen(b, strlen(a));
         size_t n = 0;
 
-        while (a[n] && a[n] == b[n])
+        /* The paths of a deep tree share long beginnings. */
+        while (n + sizeof(uint64_t) <= len && memcmp(a + n, b + n, sizeof(uint64_t)) == 0)
+                n += sizeof(uint64_t);
+        while (n < len && a[n] == b[n])
                 n++;
         return n;
 }

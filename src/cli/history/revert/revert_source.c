@@ -50,14 +50,13 @@ static int read_state(const struct restoration *r, const char *path, const char 
 }
 
 static int add_origins(struct revert_survey *v, const char *path, const char *when) {
-        g_autoptr(GPtrArray) above = path_directories_above(path);
+        g_autofree char *directory = g_strdup(path);
 
-        for (guint i = 0; i < above->len; i++) {
-                const char *directory = above->pdata[i];
+        while (path_go_up(directory)) {
                 const struct path_change *c = g_tree_lookup(v->r->changes, directory);
                 struct path_change read;
                 if (!g_hash_table_add(v->origins, g_strconcat(when, directory, NULL)))
-                        continue;
+                        break; /* it has come with those above it */
                 if (!c) {
                         const int exit = read_state(v->r, directory, when, &read);
                         if (exit != 0)

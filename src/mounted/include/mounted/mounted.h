@@ -14,8 +14,14 @@
 bool path_is_below(const char *path, const char *directory);
 /* "/", "/a" and "/a/b" for "/a/b/c"; none for "/". The array owns them. */
 GPtrArray *path_directories_above(const char *path);
+/* Cuts the path down to its directory. False: it is "/" already. */
+bool path_go_up(char *path);
 int path_compare(const void *a, const void *b, void *unused); /* txn_path_cmp for a GTree */
 
+/* Opens the directory that the first `len` bytes of the path name, with O_PATH, in one call at any
+ * depth. Returns a descriptor; -ENOENT; or -EAGAIN if only a walk name by name can tell, as for a
+ * symlink or a mount on the way. */
+int mounted_jump(int root, const char *path, size_t len);
 /* Opens the parent with O_PATH; *ret_name points into path, or is "." for the root.
  * -ENOTDIR: a component is a symlink or a file; -EINVAL: not a path of the tree. */
 errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **ret_name);
