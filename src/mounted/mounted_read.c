@@ -250,9 +250,48 @@ errint_t mounted_read_at(int parent, const char *name, struct mounted_state *ret
 }
 
 errint_t mounted_read(int root, const char *path, struct mounted_state *ret) {
-        cleanup_fd int parent = -1;
+        CLEANUP(mounted_cursor_done) struct mounted_cursor cursor = {.root = root};
+
+        return mounted_cursor_read(&cursor, path, ret);
+}
+
+void mounted_cursor_done(struct mounted_cursor *c) {
+        if (c->directory)
+                cleanup_fdp_(&c->fd);
+        g_clear_pointer(&c->directory, g_free);
+}
+
+/* The root's entries always go through mounted_parent, which knows the virtual name. */
+static bool is_at(const struct mounted_cursor *c, const char *path) {
+        if (!c->directory || !c->directory[1] || !g_str_has_prefix(path, c->directory))
+                return false;
+        const char *name = path + strlen(c->directory);
+        return op_name_valid(name, strlen(name));
+}
+
+errint_t mounted_cursor_parent(struct mounted_cursor *c, const char *path, int *ret_fd,
+                               const char **ret_name) {
+        if (!is_at(c, path)) {
+                mounted_cursor_done(c);
+                const errint_t r = mounted_parent(c->root, path, &c->fd, ret_name);
+                if (r < 0 && r != -ENOENT)
+                        return r;
+                if (r < 0)
+                        c->fd = r;
+                c->directory = g_strndup(path, (size_t)(strrchr(path, '/') - path) + 1);
+        }
+        if (c->fd < 0)
+                return c->fd;
+        *ret_fd = c->fd;
+        *ret_name = path[1] ? path + strlen(c->directory) : ".";
+        return 0;
+}
+
+errint_t mounted_cursor_read(struct mounted_cursor *c, const char *path,
+                             struct mounted_state *ret) {
         const char *name = "";
-        errint_t r = mounted_parent(root, path, &parent, &name);
+        int parent = -1;
+        const errint_t r = mounted_cursor_parent(c, path, &parent, &name);
 
         if (r == -ENOENT || r == -ENOTDIR)
                 return absent(ret);

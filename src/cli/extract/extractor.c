@@ -272,11 +272,10 @@ static int walk_to_parent(const struct extractor *x, const char *path, bool crea
         return fd;
 }
 
-/* The same. A backup never replaces a directory, so the latest one can serve again. */
-static int open_parent(struct extractor *x, const char *path, bool create) {
-        if (x->kind != EXTRACT_BACKUP)
-                return walk_to_parent(x, path, create);
+/* The same, but the latest directory serves again. */
+static int reopen_parent(struct extractor *x, const char *path, bool create) {
         g_autofree char *parent = g_path_get_dirname(path);
+
         if (x->latest < 0 || strcmp(parent, x->latest_path) != 0) {
                 cleanup_fdp_(&x->latest);
                 g_free(x->latest_path);
@@ -287,6 +286,13 @@ static int open_parent(struct extractor *x, const char *path, bool create) {
                 return x->latest;
         const int fd = fcntl(x->latest, F_DUPFD_CLOEXEC, 0);
         return fd < 0 ? -errno : fd;
+}
+
+/* A backup never replaces a directory. */
+static int open_parent(struct extractor *x, const char *path, bool create) {
+        if (x->kind == EXTRACT_BACKUP)
+                return reopen_parent(x, path, create);
+        return walk_to_parent(x, path, create);
 }
 
 static int open_path(void *extractor, const char *path) {
@@ -557,7 +563,7 @@ static gboolean finish_directory(void *path, void *item, void *extractor) {
 /* Identifies the inode that the transaction has made for a member. */
 static bool find_committed(struct extractor *x, struct extract_item *item) {
         const struct extract_member *m = &item->member;
-        cleanup_fd int dir = open_parent(x, m->path, false);
+        cleanup_fd int dir = reopen_parent(x, m->path, false); /* only root can swap names here */
         struct stat st;
 
         if (dir < 0 || fstatat(dir, last_name(m->path), &st, AT_SYMLINK_NOFOLLOW) < 0)
@@ -570,6 +576,8 @@ static bool find_committed(struct extractor *x, struct extract_item *item) {
 static void commit_members(struct extractor *x) {
         const bool applied = x->batch && extract_batch_commit(x->batch);
 
+        if (applied && x->kind == EXTRACT_ARCHIVE)
+                cleanup_fdp_(&x->latest);
         for (guint i = 0; i < x->deferred->len; i++) {
                 struct extract_item *item = x->deferred->pdata[i];
                 bool good = false;

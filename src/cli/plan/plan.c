@@ -18,6 +18,7 @@ struct plan_item {
 struct plan {
         const struct cli *cli;
         int root;
+        struct mounted_cursor cursor; /* the conditions notice what it misses */
         struct review *review;
         struct plan_options options;
         struct read_set *read; /* paths that were wanted or are deleted */
@@ -49,7 +50,8 @@ struct plan *plan_new(struct review *review, struct plan_options options) {
 
         *p = (struct plan){.cli = cli,
                            .root = review_top(review),
-                           .review = review,
+                           .cursor.root = review_top(review),
+.review = review,
                            .options = options,
                            .read = read_set_new(options.times),
                            .overlap = options.is_step ? NULL : overlap_new(cli),
@@ -63,6 +65,7 @@ struct plan *plan_new(struct review *review, struct plan_options options) {
 void plan_free(struct plan *p) {
         if (!p)
                 return;
+        mounted_cursor_done(&p->cursor);
         read_set_free(p->read);
         overlap_free(p->overlap);
         g_free(p->pruned);
@@ -145,14 +148,14 @@ static struct cli_problem reading_problem(const struct plan *p, const char *path
         return submit_path_problem(CTL_FAILED, path, strerror(-error));
 }
 
-static struct cli_problem read_path(const struct plan *p, const char *path,
+static struct cli_problem read_path(struct plan *p, const char *path,
                                     struct mounted_state *ret) {
         const errint_t r = txn_path_check(path);
 
         if (r == -EINVAL)
                 return submit_path_problem(CTL_FAILED, path,
                                            "a virtual file, not part of the tree");
-        return reading_problem(p, path, r ?: mounted_read(p->root, path, ret));
+        return reading_problem(p, path, r ?: mounted_cursor_read(&p->cursor, path, ret));
 }
 
 static struct cli_problem compare(struct plan *p, const char *path, const struct txn_node *now,
@@ -261,7 +264,7 @@ void plan_cover(struct plan *p, const char *path, path_test_fn ignores) {
 
 struct cli_problem plan_keep(struct plan *p, const char *path) {
         CLEANUP(mounted_state_done) struct mounted_state now = {};
-        const errint_t r = txn_path_check(path) ?: mounted_read(p->root, path, &now);
+        const errint_t r = txn_path_check(path) ?: mounted_cursor_read(&p->cursor, path, &now);
 
         if (r == -EINVAL || r == -EXDEV)
                 return CLI_NO_PROBLEM;
@@ -468,6 +471,7 @@ static struct cli_problem refuse_if_changed(struct plan *p) {
                 return changed_meanwhile(path);
         if (!p->pruned || !overlap_has_gap(p->overlap))
                 return CLI_NO_PROBLEM;
+        mounted_cursor_done(&p->cursor);
         const struct cli_problem problem = prune(p, p->pruned);
         if (problem.exit != 0 || p->items->len == planned)
                 return problem;

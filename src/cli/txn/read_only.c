@@ -1,6 +1,7 @@
 /* read_only.c: see read_only.h. */
 #include "read_only.h"
 
+#include "mounted/mounted.h"
 #include "submit.h"
 #include "tree_path.h"
 
@@ -11,6 +12,7 @@
 struct read_only {
         char *mountpoint;
         bool bypassed;
+        struct mounted_cursor cursor;
         GHashTable *writable; /* set of directories */
 };
 
@@ -33,6 +35,7 @@ struct cli_problem read_only_problem(const char *path) {
 struct read_only *read_only_new(int root, const char *given) {
         struct read_only *r = NEW(struct read_only);
 
+        r->cursor.root = root;
         r->mountpoint = tree_mount_path(root);
         r->writable = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
         if (given) {
@@ -45,15 +48,25 @@ struct read_only *read_only_new(int root, const char *given) {
 void read_only_free(struct read_only *r) {
         if (!r)
                 return;
+        mounted_cursor_done(&r->cursor);
         g_free(r->mountpoint);
         g_hash_table_unref(r->writable);
         free(r);
 }
 
-static bool is_mount_point(const char *path) {
+static bool is_mount_point(struct read_only *r, const char *path, const char *whole) {
+        const char *name = whole;
+        int parent = AT_FDCWD;
         struct statx st;
+        const errint_t error = mounted_cursor_parent(&r->cursor, path, &parent, &name);
 
-        return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
+        if (error == -ENOENT)
+                return false;
+        if (error < 0 || !path[1]) { /* as below another mount */
+                parent = AT_FDCWD;
+                name = whole;
+        }
+        return statx(parent, name, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
                st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
 }
 
@@ -63,11 +76,11 @@ struct cli_problem read_only_try(struct read_only *r, const char *path) {
         g_autofree char *directory = g_path_get_dirname(whole);
 
         if (r->bypassed ||
-            (g_hash_table_contains(r->writable, directory) && !is_mount_point(whole)))
+            (g_hash_table_contains(r->writable, directory) && !is_mount_point(r, path, whole)))
                 return CLI_NO_PROBLEM;
         if (read_only_at(whole))
                 return read_only_problem(whole);
-        if (!is_mount_point(whole))
+        if (!is_mount_point(r, path, whole))
                 g_hash_table_add(r->writable, g_steal_pointer(&directory));
         return CLI_NO_PROBLEM;
 }

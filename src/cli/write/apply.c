@@ -82,10 +82,10 @@ static struct cli_problem keep_root(struct apply *a, const struct txn_node *sour
 }
 
 /* `path` is relative to the source, with a leading slash. */
-static struct cli_problem want(struct apply *a, const char *path, struct mounted_walk *walk) {
+static struct cli_problem want(struct apply *a, const char *path, struct mounted_cursor *cursor, struct mounted_walk *walk) {
         CLEANUP(mounted_state_done) struct mounted_state item = {0};
         g_autofree char *target = g_build_filename(a->target, path[1] ? path : NULL, NULL);
-        errint_t r = mounted_read(a->source_fd, path, &item);
+        errint_t r = mounted_cursor_read(cursor, path, &item);
 
         if (r == 0 && !item.node.mode)
                 r = -ENOENT;
@@ -110,11 +110,12 @@ static struct cli_problem want(struct apply *a, const char *path, struct mounted
 static struct cli_problem make_plan(struct apply *a) {
         CLEANUP(mounted_walk_done)
         struct mounted_walk walk = {.root = a->source_fd, .foreign = true};
-        struct cli_problem p = want(a, "/", &walk);
+        CLEANUP(mounted_cursor_done) struct mounted_cursor cursor = {.root = a->source_fd};
+        struct cli_problem p = want(a, "/", &cursor, &walk);
 
         for (const struct mounted_entry *e; p.exit == 0 && (e = mounted_walk_next(&walk));)
                 if (!is_excluded(a, e->path, e->is_directory))
-                        p = want(a, e->path, &walk);
+                        p = want(a, e->path, &cursor, &walk);
         if (p.exit != 0 || !arg_given(&a->cli->args, "--delete"))
                 return p;
         return plan_prune(a->plan, a->target);

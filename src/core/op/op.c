@@ -25,8 +25,9 @@ errint_t op_name_check(const struct op_name *name) {
                 return -EINVAL;
         if (name->len > LIMIT_NAME)
                 return -ENAMETOOLONG;
-        if (memchr(name->text, '/', name->len) || memchr(name->text, '\0', name->len))
-                return -EINVAL;
+        for (size_t i = 0; i < name->len; i++)
+                if (name->text[i] == '/' || name->text[i] == '\0')
+                        return -EINVAL;
         if (name->text[0] == '.' && (name->len == 1 || (name->len == 2 && name->text[1] == '.')))
                 return -EINVAL;
         return 0;

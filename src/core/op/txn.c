@@ -31,7 +31,8 @@ errint_t txn_path_check(const char *path) {
         if (!path[1])
                 return 0;
         for (const char *at = path; *at; at += n + 1) {
-                n = strcspn(at + 1, "/");
+                for (n = 0; at[n + 1] && at[n + 1] != '/';) /* a call costs more than most names */
+                        n++;
                 errint_t r = op_name_check(&(struct op_name){at + 1, n});
                 if (r < 0)
                         return r;

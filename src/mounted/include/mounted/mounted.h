@@ -43,6 +43,20 @@ struct mounted_state {
 errint_t mounted_read(int root, const char *path, struct mounted_state *ret);
 errint_t mounted_read_at(int parent, const char *name, struct mounted_state *ret);
 errint_t mounted_read_attributes(int fd, struct mounted_state *ret); /* all but the content */
+
+/* Keeps the directory of the last path open, or remembers that it is missing. So a further entry
+ * costs the same at any depth, but a rename of that directory goes unnoticed. Set only `root`. */
+struct mounted_cursor {
+        int root;
+        char *directory; /* up to its slash; NULL: none */
+        int fd;          /* or -errno */
+};
+void mounted_cursor_done(struct mounted_cursor *c); /* it can be used again */
+/* As mounted_parent, but the descriptor is borrowed until the next call. */
+errint_t mounted_cursor_parent(struct mounted_cursor *c, const char *path, int *ret_fd,
+                               const char **ret_name);
+errint_t mounted_cursor_read(struct mounted_cursor *c, const char *path, struct mounted_state *ret);
+
 void mounted_state_done(struct mounted_state *s);
 bool mounted_same(const struct txn_node *a, const struct txn_node *b); /* apart from the times */
 struct attr mounted_attr(const struct txn_node *node);
