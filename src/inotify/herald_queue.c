@@ -253,9 +253,11 @@ static void add_entry(struct herald_queue *q, const struct change_set *s, const 
 }
 
 static void queue_part(struct herald_queue *q, const struct change_set *s, uint64_t seq, uint64_t now_ms) {
-        bool entries = false;
-        for (size_t i = 0; i < s->n; i++)
+        bool entries = false, contents = false; /* a rule's fix can have all files in one part */
+        for (size_t i = 0; i < s->n; i++) {
                 entries |= s->items[i].kind == CHANGE_ENTRY_ADD || s->items[i].kind == CHANGE_ENTRY_DEL;
+                contents |= s->items[i].kind == CHANGE_CONTENT;
+        }
         for (size_t i = 0; i < s->n; i++) {
                 const struct change *c = &s->items[i];
                 if (c->kind == CHANGE_ENTRY_ADD || c->kind == CHANGE_ENTRY_DEL) {
@@ -268,7 +270,7 @@ static void queue_part(struct herald_queue *q, const struct change_set *s, uint6
                                 e->writer = s->origin;
                 } else if (c->kind == CHANGE_INODE_GONE && !entries) {
                         add_touched(q, c->ino, c->is_dir, HERALD_GONE_ITSELF | HERALD_SELF, seq, now_ms);
-                } else if ((c->kind == CHANGE_ATTR || c->kind == CHANGE_XATTR) && !entries && !find(s, CHANGE_CONTENT, NULL, c->ino)) {
+                } else if ((c->kind == CHANGE_ATTR || c->kind == CHANGE_XATTR) && !entries && !(contents && find(s, CHANGE_CONTENT, NULL, c->ino))) {
                         add_touched(q, c->ino, c->is_dir, HERALD_ATTRIB, seq, now_ms);
                 }
         }
