@@ -130,7 +130,10 @@ static void put_top_if_doubtful(struct query *q, bool has_lost_paths) {
 void history_answer_compare(const struct history_sources *s, struct ctl_call *c) {
         CLEANUP(query_done) struct query q = {.sources = s, .call = c, .compares = true};
         const char *from = ctl_call_word(c, 2), *to = ctl_call_word(c, 3);
+        const char *cursor = ctl_call_word(c, ctl_call_count(c) - 1);
 
+        if (ctl_call_count(c) > 5 && !query_take_parts(&q, ctl_call_word(c, 4)))
+                return;
         if (!query_open(&q) || !query_top_is_known(&q))
                 return;
         q.to = (struct past_moment){.at.pos = q.span.end.pos};
@@ -148,9 +151,9 @@ void history_answer_compare(const struct history_sources *s, struct ctl_call *c)
                 return;
         query_begin_page(&q);
         const bool has_lost_paths = query_put_lost(&q);
-        if (!ctl_call_word(c, 4)[0])
+        if (!cursor[0])
                 put_top_if_doubtful(&q, has_lost_paths);
-        query_fill_page(&q, ctl_call_word(c, 4), put_states);
+        query_fill_page(&q, cursor, put_states);
 }
 
 void history_answer_state(const struct history_sources *s, struct ctl_call *c) {

@@ -13,6 +13,8 @@ struct query {
         const struct history_sources *sources;
         struct ctl_call *call;
         const char *top;
+        /* The only paths that are wanted, sorted; a last slash means all below. NULL: all. */
+        GPtrArray *parts;
         struct settings settings;
         /* The top's present state was read before the view was opened, so that the view has all
          * changes that led to it. */
@@ -35,6 +37,7 @@ struct query {
 
 bool query_fail(struct ctl_call *c, errint_t error);
 void query_done(struct query *q);
+bool query_take_parts(struct query *q, const char *list); /* before query_open */
 bool query_open(struct query *q);
 /* As history_view_next, which no request may call itself, since this hides what a user may not see.
  */

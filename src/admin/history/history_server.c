@@ -39,6 +39,7 @@ static const struct query_kind {
         {"list", 4, history_answer_list, true},
         {"pruned", 4, history_answer_pruned, true},
         {"compare", 5, history_answer_compare, true},
+        {"compare", 6, history_answer_compare, true},
         {"state", 3, history_answer_state, true},
         {"arrivals", 4, history_answer_arrivals, true},
         {"known", 2, history_answer_known, true},

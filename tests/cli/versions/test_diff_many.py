@@ -74,6 +74,34 @@ def changes_of_one_file_share_runs(t):
     eq(run(t, d, 'changes', '-p'), (singly, 2))
 
 
+def bytes_received(t, d, *words):
+    output, _ = run(t, d, *words, prefix=['strace', '-qq', '-yy', '-o', t.dir / 'calls', '-e',
+                                          'trace=read,recvfrom,recvmsg'])
+    lines = (t.dir / 'calls').read_text().splitlines()
+    return output, sum(int(line.split()[-1]) for line in lines
+                       if '<UNIX' in line and line.split()[-1].isdigit())
+
+
+@test(programs=['strace'])
+def each_change_fetches_only_its_own_paths(t):
+    d = t.daemon()
+    sizes = []
+    for count in 10, 80:
+        top = d.mnt / str(count)
+        (top / 'sub').mkdir(parents=True)
+        for n in range(count):
+            subprocess.run(['setsid', '-w', 'sh', '-c', f'echo a >{n}; echo b >sub/{n}'], cwd=top,
+                           check=True)
+            if n == count // 2:
+                d.sync(checkpoint=True)
+        subprocess.run(['setsid', '-w', 'sh', '-c', 'mv sub sub.old'], cwd=top, check=True)
+        output, size = bytes_received(t, d, 'changes', top, '-p')
+        eq([output.count(line) for line in (b'\n+a\n', b'\n+b\n', b'\n-b\n')],
+           [count, 2 * count, count])
+        sizes.append(size)
+    assert 0 < sizes[1] <= 10 * sizes[0], sizes
+
+
 @test
 def no_content_is_left_or_open_to_others(t):
     d = t.daemon()

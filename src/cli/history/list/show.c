@@ -242,15 +242,39 @@ static void print_all(struct differ *d, GTree *changes) {
         g_ptr_array_foreach(empty, print_empty_file, NULL);
 }
 
+/* All that the change concerns below the session's path; none if that is the whole. */
+static GPtrArray *parts_of(const struct session *s, const struct user_change *c) {
+        GPtrArray *parts = g_ptr_array_new_with_free_func(g_free);
+        g_autofree char *all = g_strconcat(s->path, s->path[1] ? "/" : "", nullptr);
+        GHashTableIter paths;
+        void *path = nullptr;
+
+        if (change_concerns(c, all))
+                return parts;
+        g_hash_table_iter_init(&paths, c->paths);
+        while (g_hash_table_iter_next(&paths, &path, nullptr)) {
+                g_autofree char *beside =
+                        g_strndup(path, (size_t)(strrchr(path, '/') - (char *)path) + 1);
+                g_autofree char *below = g_strconcat(path, "/", nullptr);
+                if (!history_path_within(path, s->path) ||
+                    (beside[1] && change_concerns(c, beside)))
+                        continue;
+                g_ptr_array_add(parts, g_strdup(path));
+                if (change_concerns(c, below))
+                        g_ptr_array_add(parts, g_steal_pointer(&below));
+        }
+        return parts;
+}
+
 /* Without what others have changed beside it meanwhile. */
 static int compare_change(struct session *s, const struct user_change *c, struct position end,
                           GTree **ret) {
-        g_autoptr(GPtrArray) others = g_ptr_array_new();
+        g_autoptr(GPtrArray) others = g_ptr_array_new(), parts = parts_of(s, c);
 
         /* What this node had before it caught up has no position in the cluster. */
         const char *from =
                 c->last->version.what & VERSION_CAUGHT_UP ? "" : POSITION_WORD(c->before);
-        const int exit = session_compare_listed(s, from, POSITION_WORD(end), ret);
+        const int exit = session_compare_parts(s, from, POSITION_WORD(end), parts, ret);
         for (GTreeNode *n = exit == 0 ? g_tree_node_first(*ret) : NULL; n; n = g_tree_node_next(n))
                 if (!change_concerns(c, g_tree_node_key(n)))
                         g_ptr_array_add(others, g_tree_node_key(n));

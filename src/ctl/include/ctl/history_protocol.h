@@ -5,6 +5,8 @@
  *   pruned PATH SINCE CURSOR      as list, with only the items HISTORY_PRUNED and HISTORY_LOST
  *   compare PATH FROM TO CURSOR   their states at two moments; TO is empty for the present, and
  *                                 FROM for the moment before the last change up to TO
+ *   compare PATH FROM TO PARTS CURSOR    the same for some of those paths, and with a FROM. PARTS
+ *                                 is in Base64, each as bytes; a last slash means all below
  *   state PATH AT                 as compare, for PATH alone
  *   arrivals PATH FROM CURSOR     what was renamed there from an excluded path since FROM
  *   unfinished PATH AT CURSOR     the saves there that had begun but not ended at AT
