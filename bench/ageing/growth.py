@@ -4,6 +4,7 @@ time, the peak memory and how they grow.
 
 Needs root and a C compiler. bench/README.md describes the method."""
 import argparse
+import itertools
 import shutil
 import subprocess
 import sys
@@ -17,6 +18,7 @@ sys.path += [str(ROOT / name) for name in ('bench/cluster', 'tests/cluster', 'te
 sys.dont_write_bytecode = True
 
 import daemon  # noqa: E402
+import growth_shapes  # noqa: E402
 import growth_steps  # noqa: E402
 import harness  # noqa: E402
 import report  # noqa: E402
@@ -62,7 +64,8 @@ def run_tree(work: Path, files: int, aged: bool, costs: Costs) -> None:
     """Keeps the least figures of all rounds. Each has a new tree, as the commands age it."""
     tree = Tree(work / 'tree', work / 'timelapse.so')
     growth_steps.populate(tree, files, aged)
-    for title, words in growth_steps.steps(tree):
+    for title, words in itertools.chain(growth_steps.steps(tree),
+                                        growth_shapes.steps(tree, files)):
         cost = measure(tree, work / 'measured', words)
         least = costs.get(title, cost)
         costs[title] = Cost(min(cost.seconds, least.seconds),
