@@ -65,6 +65,11 @@ static void run_owners(struct ctl_call *c) {
                 reply_text(c, owner_names_report(targets_of(c)->state));
 }
 
+static void run_acl_inodes(struct ctl_call *c) {
+        if (needs_tree(c))
+                acl_inodes_command(targets_of(c), c);
+}
+
 static void run_metrics(struct ctl_call *c) {
         reply_text(c, report_metrics(targets_of(c)->report));
 }
@@ -475,6 +480,7 @@ const struct ctl_command daemon_commands[] = {
         {"locks", 0, 0, "locks", run_locks, ""},
         {"usage", 0, 0, "usage", run_usage, NULL},
         {"owners", 0, 0, "owners", run_owners, NULL},
+        {"acl-inodes", 0, 0, "acl-inodes", run_acl_inodes, NULL},
         {"sync", 0, 1, "sync [checkpoint]", run_sync, NULL},
         {"refresh", 0, 0, "refresh", run_refresh, NULL},
         {"scrub", 0, 0, "scrub", run_scrub, NULL},

@@ -75,7 +75,7 @@ def nonsense_over_the_control_socket(t):
     (d.mnt / 'file').write_text('x')
     words = ['', 'x', '0', '-1', '18446744073709551616', 'read', 'append', 'begin', 'next', 'end', 'set', 'get', 'unset', 'init', 'info', 'a/b', '\x01', 'y' * 5000]
     asked = 0
-    for name in ('status', 'metrics', 'locks', 'usage', 'sync', 'set', 'get', 'log', 'node', 'trace', 'cluster', 'image', 'rule', 'txn', 'history', 'changed-since', 'nothing', ''):
+    for name in ('status', 'metrics', 'locks', 'usage', 'sync', 'set', 'get', 'log', 'node', 'trace', 'cluster', 'image', 'rule', 'txn', 'history', 'changed-since', 'acl-inodes', 'nothing', ''):
         for first in words:
             for rest in ([], ['x'], ['0', '0', 'loud', '0'], ['0', 'x', 'info', '0'], ['0', '0', 'info', '-1'], ['self', ''], ['x'] * 20):
                 try:

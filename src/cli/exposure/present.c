@@ -19,6 +19,8 @@ struct present {
         GArray *above;      /* NULL until it is needed */
         char *open_path;    /* the directory that was opened last */
         int open_fd;
+        GHashTable *acl_inodes; /* NULL: any inode may have an ACL */
+        dev_t device;           /* of those */
         errint_t error;
         char *error_path;
         uint8_t buffer[LIMIT_XATTR_VALUE];
@@ -40,6 +42,7 @@ void present_free(struct present *p) {
         g_clear_pointer(&p->above, g_array_unref);
         g_free(p->open_path);
         cleanup_fdp_(&p->open_fd);
+        g_clear_pointer(&p->acl_inodes, g_hash_table_unref);
         g_free(p->error_path);
         free(p);
 }
@@ -115,6 +118,19 @@ static errint_t read_acl(struct present *p, int dir, const char *name, const cha
         return xattrs->err;
 }
 
+void present_learn_acls(struct present *p, GHashTable *inodes) {
+        struct stat st = {};
+
+        (void)fstat(p->top, &st); /* or no device matches */
+        p->device = st.st_dev;
+        p->acl_inodes = inodes;
+}
+
+static bool may_have_acl(const struct present *p, const struct stat *st) {
+        return !p->acl_inodes || st->st_dev != p->device ||
+               g_hash_table_contains(p->acl_inodes, &(uint64_t){st->st_ino});
+}
+
 static errint_t read_inode(struct present *p, int dir, const char *name, struct txn_node *ret) {
         CLEANUP(enc_done) struct enc xattrs = {};
         struct stat st;
@@ -127,8 +143,9 @@ static errint_t read_inode(struct present *p, int dir, const char *name, struct 
         if (S_ISLNK(st.st_mode))
                 return 0;
         enc_init(&xattrs, SSIZE_MAX);
-        errint_t r = read_acl(p, dir, name, ACL_ACCESS, &xattrs);
-        if (r == 0 && S_ISDIR(st.st_mode))
+        const bool asks = may_have_acl(p, &st);
+        errint_t r = asks ? read_acl(p, dir, name, ACL_ACCESS, &xattrs) : 0;
+        if (asks && r == 0 && S_ISDIR(st.st_mode))
                 r = read_acl(p, dir, name, ACL_DEFAULT, &xattrs);
         ret->xattrs = xattrs.data;
         ret->xattrs_len = xattrs.len;

@@ -14,6 +14,9 @@ DEFINE_FREEP(present_free, struct present)
 
 /* Saves reading a path that the caller has read anyway. */
 void present_learn(struct present *p, const char *path, const struct txn_node *node);
+/* Only these inodes of the top's filesystem have an ACL, so the others need not be asked. Takes
+ * the set of uint64_t. */
+void present_learn_acls(struct present *p, GHashTable *inodes);
 
 /* The results of these belong to `p`. A path that cannot be reached has mode 0. One that was not
  * learned also has its mtime. */

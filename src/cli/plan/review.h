@@ -64,6 +64,9 @@ int review_top(const struct review *r);
 struct rule_shaper *review_rules(const struct review *r);
 /* The rights that a path had when the review first looked; mode 0 if it was not there. */
 const struct txn_node *review_present(struct review *r, const char *path);
+/* Saves a request for each path of review_present, at the cost of one for the whole tree. The top
+ * must be the mount. Call it at most once. */
+void review_expect_many(struct review *r);
 /* Whether no path can do harm: the directory is empty, and nothing changes the source's rights. A
  * source that cannot be read twice may then be written as it comes, without review_add. */
 bool review_is_trivial(struct review *r);

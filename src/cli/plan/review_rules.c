@@ -19,6 +19,21 @@ struct cli_problem review_find_rules(struct review *r) {
         return submit_try_rules(r->cli, r->rules);
 }
 
+/* Without an answer, each path is asked. */
+void review_expect_many(struct review *r) {
+        json_auto_t *list =
+                cli_ask_quietly(r->cli, r->cli->timeout_ms, 1, (const char *const[]){"acl-inodes"});
+
+        if (!json_is_array(list))
+                return;
+        GHashTable *inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, nullptr);
+        for (size_t i = 0; i < json_array_size(list); i++) {
+                const json_int_t ino = json_integer_value(json_array_get(list, i));
+                (void)g_hash_table_add(inodes, g_memdup2(&ino, sizeof(ino)));
+        }
+        present_learn_acls(r->present, inodes);
+}
+
 /* The path in the tree of a directory below the top; NULL if it is outside. */
 static const char *entrance_at(struct review *r, const char *directory) {
         void *known = nullptr;

@@ -95,6 +95,7 @@ struct cli_problem rule_fix_review(const struct cli *cli, const char *name, cons
                                 &f.review);
         if (p.exit != 0)
                 return p;
+        review_expect_many(f.review);
         add_paths(&f, name);
         return review_check(f.review, nullptr, 0);
 }

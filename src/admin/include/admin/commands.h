@@ -54,6 +54,10 @@ extern const size_t daemon_commands_n;
  * "finding" and "remedy", about such directories. */
 void rules_command(const struct command_targets *t, struct ctl_call *c);
 
+/* `acl-inodes` answers with a JSON array of the inodes that have an ACL, or fails if they are too
+ * many. Through the mount, that takes a request for each file. */
+void acl_inodes_command(const struct command_targets *t, struct ctl_call *c);
+
 /* `txn TABLE-LENGTH` comes with a memfd, sealed against writing and shrinking, that holds the
  * contents and the table of a transaction (core/txn.h). The answer comes when that is stable or
  * refused; its body is the number of steps, in decimal. With `dry-run` as a second word, it is
