@@ -97,7 +97,8 @@ static bool has_valid_names(const char *path) {
 }
 
 errint_t mounted_parent(int root, const char *path, int *ret_fd, const char **ret_name) {
-        if (path[0] != '/' || strcmp(path, VIRTUAL) == 0 || path_is_below(path, VIRTUAL) || !has_valid_names(path))
+        if (path[0] != '/' || strcmp(path, VIRTUAL) == 0 || path_is_below(path, VIRTUAL) ||
+            !has_valid_names(path))
                 return -EINVAL;
         int fd = mounted_jump(root, path, (size_t)(strrchr(path, '/') - path));
         if (fd == -EAGAIN)

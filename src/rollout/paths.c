@@ -124,7 +124,8 @@ char *paths_resolve_named(const struct definition *d, const char *mountpoint, js
 }
 
 /* If the linked paths do not fit into a report, their directories stand for them. */
-char *paths_resolve(const struct definition *d, const char *mountpoint, const struct recall *recall, json_t **ret) {
+char *paths_resolve(const struct definition *d, const char *mountpoint, const struct recall *recall,
+                    json_t **ret) {
         char *problem = paths_resolve_named(d, mountpoint, ret);
         g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint, recall);
 
@@ -184,7 +185,8 @@ bool paths_are_private(const char *mountpoint, const json_t *paths, const json_t
         return false;
 }
 
-json_t *paths_linked(const struct definition *d, const char *mountpoint, const struct recall *recall) {
+json_t *paths_linked(const struct definition *d, const char *mountpoint,
+                     const struct recall *recall) {
         g_autoptr(GPtrArray) linked = target_linked_paths(d, mountpoint, recall);
         json_t *set = json_object();
 

@@ -117,7 +117,8 @@ static char *show_copy_to_all(const struct adopt_node *n, const json_t *copy) {
                 json_auto_t *paths = NULL;
                 if (d->problem || strcmp(d->name, n->draft.definition->name) == 0)
                         continue;
-                g_free(paths_resolve(d, n->mountpoint, nullptr, &paths)); /* its runner reports it */
+                g_free(paths_resolve(d, n->mountpoint, nullptr,
+                                     &paths)); /* its runner reports it */
                 if (!paths_overlap(paths, n->path))
                         continue;
                 g_autofree char *failure = run_check(d);

@@ -23,7 +23,7 @@ struct load {
         int fd; /* the archive */
         int root;
         bool was_empty;
-        bool is_streamed; /* the review has not seen the members */
+        bool is_streamed;        /* the review has not seen the members */
         struct tar_quota *quota; /* only for a pipe into the tree, until it has been read */
         struct review *review;
         struct extractor *extractor;

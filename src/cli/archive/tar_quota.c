@@ -7,8 +7,8 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
-constexpr uint64_t INODE_BYTES_MIN = 256;   /* that df counts for an empty file */
-constexpr uint64_t HEADER_BYTES = 4 * KIB;  /* of a member, on average at most */
+constexpr uint64_t INODE_BYTES_MIN = 256;    /* that df counts for an empty file */
+constexpr uint64_t HEADER_BYTES = 4 * KIB;   /* of a member, on average at most */
 constexpr uint64_t PADDING_BYTES = 65 * MIB; /* more than the zeros that are read behind the end */
 
 errint_t tar_quota_of(int directory, struct tar_quota *ret) {

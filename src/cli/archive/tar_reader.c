@@ -14,7 +14,7 @@
 #define HEADERS_MAX ((size_t)64 << 20) /* of one member */
 #define GLOBALS_MAX ((size_t)1 << 20)
 #define XATTR_KEY   "SCHILY.xattr."
-#define TOO_LARGE "it is larger than the tree may be"
+#define TOO_LARGE   "it is larger than the tree may be"
 #define MUST_BE     "it must be a tar archive, " TAR_STREAM_FORMS
 
 struct tar_reader {

@@ -4,8 +4,8 @@
  * ids, and ACLs become xattrs. The reader owns all that it returns. One thread. */
 #pragma once
 
-#include "tar_quota.h"
 #include "base/base.h"
+#include "tar_quota.h"
 #include <archive_entry.h>
 
 struct tar_member { /* valid until the next one is read */

@@ -89,7 +89,7 @@ struct extract_batch *extract_batch_new(const struct review *review, int directo
                                     .mount_id = st.stx_mnt_id,
                                     .umask = umask(0),
                                     .rules = review_rules(review),
-.way = g_string_new(""),
+                                    .way = g_string_new(""),
                                     .entries = g_tree_new_full(path_compare, NULL, g_free, g_free)};
         (void)umask(b->umask);
         return b;

@@ -51,7 +51,7 @@ struct plan *plan_new(struct review *review, struct plan_options options) {
         *p = (struct plan){.cli = cli,
                            .root = review_top(review),
                            .cursor.root = review_top(review),
-.review = review,
+                           .review = review,
                            .options = options,
                            .read = read_set_new(options.times),
                            .overlap = options.is_step ? NULL : overlap_new(cli),
@@ -148,8 +148,7 @@ static struct cli_problem reading_problem(const struct plan *p, const char *path
         return submit_path_problem(CTL_FAILED, path, strerror(-error));
 }
 
-static struct cli_problem read_path(struct plan *p, const char *path,
-                                    struct mounted_state *ret) {
+static struct cli_problem read_path(struct plan *p, const char *path, struct mounted_state *ret) {
         const errint_t r = txn_path_check(path);
 
         if (r == -EINVAL)

@@ -267,7 +267,8 @@ static int submit(struct rollback *r, const struct failure *failure) {
                 return exit;
         }
         const struct paths_digests after =
-                paths_read(r->view->root, &failure->paths, &r->reporter->view->recall, &r->reporter->view->memory);
+                paths_read(r->view->root, &failure->paths, &r->reporter->view->recall,
+                           &r->reporter->view->memory);
         REPORT_SET(revert->after, after.change);
         REPORT_SET(revert->state, after.state);
         return 0;
@@ -286,7 +287,8 @@ static int revert(struct rollback *r) {
         exit = exit ?: plan_paths(r, paths, failure->not_to_revert);
         if (exit != 0)
                 return exit;
-        const struct paths_digests now = paths_read(v->root, &failure->paths, &r->reporter->view->recall, NULL);
+        const struct paths_digests now =
+                paths_read(v->root, &failure->paths, &r->reporter->view->recall, NULL);
         if (strcmp(now.change, failure->change) != 0)
                 return cli_fail(v->cli, CTL_CONDITION, "the paths have changed again");
         if (plan_count(r->plan) == 0)

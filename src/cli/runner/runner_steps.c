@@ -110,7 +110,8 @@ static char *work_on_files(struct worker *w, enum step step) {
                 return target_obstacle(w->definition, w->view.mountpoint);
         case STEP_STAGE:
                 unstage(w);
-                return target_take(w->definition, w->view.mountpoint, &w->view.recall, false, &w->files);
+                return target_take(w->definition, w->view.mountpoint, &w->view.recall, false,
+                                   &w->files);
         case STEP_INSTALL:
                 return install(w);
         case STEP_KEEP:

@@ -255,7 +255,8 @@ static int keep_other_files(const struct publication *p) {
         json_auto_t *paths = NULL;
         int exit = 0;
 
-        g_free(paths_resolve(p->selection->definition, p->mountpoint, nullptr, &paths)); /* gives the rest */
+        g_free(paths_resolve(p->selection->definition, p->mountpoint, nullptr,
+                             &paths)); /* gives the rest */
         for (size_t i = 0; i < json_array_size(paths); i++)
                 plan_cover(p->plan, json_string_value(json_array_get(paths, i)), is_ignored);
         FOR_FILES (f, p->wanted)
@@ -349,7 +350,8 @@ int service_publish(struct cli *cli) {
                 return exit;
         p.plan =
                 plan_new(p.review, (struct plan_options){.keeps = is_unselected, .ctx = p.sources});
-        if ((exit = refuse(&p, target_take(s.definition, p.mountpoint, nullptr, true, &p.wanted))) != 0)
+        if ((exit = refuse(&p,
+                           target_take(s.definition, p.mountpoint, nullptr, true, &p.wanted))) != 0)
                 return exit;
         p.ahead = target_published_ahead(s.definition->name, p.wanted);
         if ((exit = selection_choose(&s, with_new ? SELECT_SHARED_NEW : SELECT_NAMED_NEW,

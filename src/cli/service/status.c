@@ -394,7 +394,8 @@ static bool is_new(struct wait *w, const struct service_revert *now) {
                                        : old->stands))
                         return false;
         }
-        return now->stands || (revert->change[0] && revert->after[0] && altered_since(&w->view, &w->paths, w->at));
+        return now->stands ||
+               (revert->change[0] && revert->after[0] && altered_since(&w->view, &w->paths, w->at));
 }
 
 /* A revert without a failure here: of a service that shares a path, or of a node that has died. */

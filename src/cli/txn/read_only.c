@@ -70,13 +70,25 @@ static bool is_mount_point(struct read_only *r, const char *path, const char *wh
                st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
 }
 
+/* One that is no mount point is as the directory above it, also if it is yet to be made. */
+static bool is_known_writable(struct read_only *r, const char *path, const char *directory) {
+        if (g_hash_table_contains(r->writable, directory))
+                return true;
+        g_autofree char *parent = g_path_get_dirname(path), *above = g_path_get_dirname(directory);
+        if (!parent[1] || !g_hash_table_contains(r->writable, above) ||
+            is_mount_point(r, parent, directory))
+                return false;
+        (void)g_hash_table_add(r->writable, g_strdup(directory));
+        return true;
+}
+
 /* Each statfs is a request to the daemon, so a directory answers for its entries. */
 struct cli_problem read_only_try(struct read_only *r, const char *path) {
         g_autofree char *whole = g_strconcat(r->mountpoint, path, NULL);
         g_autofree char *directory = g_path_get_dirname(whole);
 
         if (r->bypassed ||
-            (g_hash_table_contains(r->writable, directory) && !is_mount_point(r, path, whole)))
+            (is_known_writable(r, path, directory) && !is_mount_point(r, path, whole)))
                 return CLI_NO_PROBLEM;
         if (read_only_at(whole))
                 return read_only_problem(whole);

@@ -82,7 +82,8 @@ static struct cli_problem keep_root(struct apply *a, const struct txn_node *sour
 }
 
 /* `path` is relative to the source, with a leading slash. */
-static struct cli_problem want(struct apply *a, const char *path, struct mounted_cursor *cursor, struct mounted_walk *walk) {
+static struct cli_problem want(struct apply *a, const char *path, struct mounted_cursor *cursor,
+                               struct mounted_walk *walk) {
         CLEANUP(mounted_state_done) struct mounted_state item = {0};
         g_autofree char *target = g_build_filename(a->target, path[1] ? path : NULL, NULL);
         errint_t r = mounted_cursor_read(cursor, path, &item);

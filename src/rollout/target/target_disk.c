@@ -60,8 +60,7 @@ struct statx disk_stat(const char *path) {
         cleanup_fd int dir = open_parent(path);
         struct statx st;
 
-        return dir >= 0 && statx(dir, name_of(path), AT_SYMLINK_NOFOLLOW, RECALL_STATX, &st) ==
-                                       0
+        return dir >= 0 && statx(dir, name_of(path), AT_SYMLINK_NOFOLLOW, RECALL_STATX, &st) == 0
                        ? st
                        : (struct statx){0};
 }

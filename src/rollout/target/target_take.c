@@ -297,7 +297,8 @@ static errint_t list_names(const struct recalled *known, const char *source, GPt
                 return disk_list(source, ret);
         *ret = g_ptr_array_new_with_free_func(g_free);
         for (guint i = 0; i < known->entries->len; i++)
-                g_ptr_array_add(*ret, g_strdup(((struct mounted_entry *)known->entries->pdata[i])->name));
+                g_ptr_array_add(*ret,
+                                g_strdup(((struct mounted_entry *)known->entries->pdata[i])->name));
         return 0;
 }
 
@@ -446,8 +447,10 @@ static char *visit_path(struct take *t, const char *path, const char *target) {
         return problem;
 }
 
-GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint, const struct recall *recall) {
-        struct take t = {.mountpoint = mountpoint, .recall = recall,
+GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint,
+                               const struct recall *recall) {
+        struct take t = {.mountpoint = mountpoint,
+                         .recall = recall,
                          .linked = g_ptr_array_new_with_free_func(g_free)};
 
         for (size_t i = 0; i < d->n_targets; i++) /* target_take reports a problem */
@@ -568,12 +571,14 @@ static bool is_same_mount(struct statx a, struct statx b) {
                a.stx_dev_minor == b.stx_dev_minor;
 }
 
-char *target_take(const struct definition *d, const char *mountpoint, const struct recall *recall, bool lenient, GTree **ret) {
+char *target_take(const struct definition *d, const char *mountpoint, const struct recall *recall,
+                  bool lenient, GTree **ret) {
         g_autoptr(GTree) files = target_files_new(), installed = target_installed(d->name);
         g_autoptr(GTree) left = target_left_directories(d->name);
         g_autoptr(GPtrArray) linked = g_ptr_array_new_with_free_func(g_free);
         g_autofree char *contents = contents_directory(d->name);
-        const struct take t = {.mountpoint = mountpoint, .recall = recall,
+        const struct take t = {.mountpoint = mountpoint,
+                               .recall = recall,
                                .installed = installed,
                                .left = left,
                                .contents = contents,

@@ -5,8 +5,8 @@ import pwd
 import shutil
 import subprocess
 
-from daemon import BIN
-from harness import eq, group_options, test
+from daemon import BIN, Meter
+from harness import at_most, eq, group_options, test
 from target_site import USER, Site, attributes, contents, write
 
 group_options(__name__, labels=['asan-nightly'])
@@ -259,3 +259,26 @@ def two_services_share_a_target(t):
             s.run('service', 'wait', 'web')
             eq(contents(s.target), {name[4:]: i for name in files})
     eq(s.saved(), [])
+
+
+@test
+def a_rollout_reads_only_what_has_changed(t):
+    s = Site(t)
+    files = {f'{n % 20}/{n}': str(n) for n in range(100)}
+    s.change(files)
+    with s.runner():
+        s.wait()
+        with Meter(s.d) as meter:
+            (s.app / '0/0').write_text('new')
+            s.wait()
+        at_most(meter['opens'], 20, 'opens')
+        # Nor does it overlook changes of names and rights, whatever the times say.
+        times = (s.app / '1').stat()
+        (s.app / '1/1').rename(s.app / '1/moved')
+        os.utime(s.app / '1', ns=(times.st_atime_ns, times.st_mtime_ns))
+        (s.app / '2/2').chmod(0o600)
+        (s.app / '3/3').unlink()
+        (s.app / '4/link').symlink_to('4')
+        s.wait()
+        eq(contents(s.target), contents(s.app))
+        eq((s.target / '2/2').stat().st_mode & 0o777, 0o600)

@@ -1,6 +1,7 @@
 """A plan holds for all that it read: apply, revert, publish and a rollout's revert."""
 import json
 import os
+import struct
 import subprocess
 from pathlib import Path
 
@@ -278,3 +279,44 @@ def a_daemon_that_gives_no_events_leads_to_the_same_results(t: Context) -> None:
     for script, status in (('touch outside', 0), ('touch app/new', 1)):
         done = revert(t, d, 'echo 2 >app/a', before=script, unknown=unknown)
         eq((done.returncode, (d.mnt / 'app/a').read_text()), (status, '1'), done.stderr)
+
+
+def count_calls(t: Context, d: Daemon, *words: str | Path) -> int:
+    """Of those that take a path."""
+    subprocess.run(['strace', '-qq', '-o', t.dir / 'calls', '-e', 'trace=%file', BIN / 'coterie',
+                    '--run-dir', d.run_dir, *words], stdout=subprocess.DEVNULL, check=True)
+    return len((t.dir / 'calls').read_text().splitlines())
+
+
+@test(programs=['strace'])
+def a_path_takes_as_many_calls_at_any_depth(t: Context) -> None:
+    d = t.daemon()
+    calls = []
+    for name, way in (('flat', lambda n: f'{n}/'), ('deep', lambda n: 'd/' * (n + 1))):
+        src, top = t.dir / name, d.mnt / name
+        write(src, {f'{way(n)}{k}': 'x' for n in range(40) for k in range(3)})
+        subprocess.run(['tar', '-C', src, '-cf', t.dir / 'all.tar', '.'], check=True)
+        (top / 'loaded').mkdir(parents=True)
+        load = count_calls(t, d, 'load', t.dir / 'all.tar', '--into', top / 'loaded')
+        before = now(d)
+        applied = count_calls(t, d, 'apply', src, '--to', top / 'app')
+        eq(contents(top / 'app'), contents(top / 'loaded'))
+        undone = count_calls(t, d, 'undo', top, '--from', before, '--to', now(d), '--yes')
+        eq(os.listdir(top), ['loaded'])
+        calls.append((load, applied, undone))
+    for flat, deep in zip(*calls):
+        at_most(deep, flat * 3 // 2, 'calls')
+
+
+@test
+def the_review_of_a_rule_asks_only_for_the_acls_that_exist(t: Context) -> None:
+    d = t.daemon()
+    write(d.mnt / 'app', {str(n): 'x' for n in range(100)})
+    entries = [(1, 6, -1), (2, 0, 4243), (4, 4, -1), (16, 4, -1), (32, 4, -1)]  # keeps 4243 out
+    os.setxattr(d.mnt / 'app/7', 'system.posix_acl_access',
+                struct.pack('<I', 2) + b''.join(struct.pack('<HHi', *e) for e in entries))
+    with Meter(d) as meter:
+        done = d.coterie('rule', 'add', 'open', 'mode', '/app', 'owner=4243', '--fix', check=False)
+    eq((done.returncode, 'app/7' in done.stderr, '1 path' in done.stderr), (1, True, True),
+       done.stderr)
+    at_most(meter['fuse_getxattr'], 20, 'requests')

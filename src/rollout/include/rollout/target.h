@@ -26,7 +26,8 @@ void target_on_progress(void (*progress)(void *ctx), void *ctx);
 
 /* The paths of the tree that links lead to and whose changes count too, such as per-node files.
  * They need not exist. Reads no contents. What `recall` has is not read again; it may be NULL. */
-GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint, const struct recall *recall);
+GPtrArray *target_linked_paths(const struct definition *d, const char *mountpoint,
+                               const struct recall *recall);
 
 /* Why this node can install nothing, whatever the tree holds: an unknown owner, or a bad target. */
 char *target_obstacle(const struct definition *d, const char *mountpoint);
@@ -34,7 +35,8 @@ char *target_obstacle(const struct definition *d, const char *mountpoint);
  * has not stored yet are kept in memory. It is from one position if the paths are unchanged
  * afterwards. A missing path, or an empty one for a mirror, is a problem, or with `lenient` is left
  * out. Limits are checked before any content is read. */
-char *target_take(const struct definition *d, const char *mountpoint, const struct recall *recall, bool lenient, GTree **ret);
+char *target_take(const struct definition *d, const char *mountpoint, const struct recall *recall,
+                  bool lenient, GTree **ret);
 /* The content of a file that is installed or was taken; blob_unref it. It may be NULL if empty. */
 char *target_content(const char *service, const struct target_file *f, struct blob **ret);
 
