@@ -6,7 +6,8 @@
  *   compare PATH FROM TO CURSOR   their states at two moments; TO is empty for the present, and
  *                                 FROM for the moment before the last change up to TO
  *   compare PATH FROM TO PARTS CURSOR    the same for some of those paths, and with a FROM. PARTS
- *                                 is in Base64, each as bytes; a last slash means all below
+ *                                 is in Base64, each as bytes; a last slash means all below,
+ *                                 and none may cover another
  *   state PATH AT                 as compare, for PATH alone
  *   arrivals PATH FROM CURSOR     what was renamed there from an excluded path since FROM
  *   unfinished PATH AT CURSOR     the saves there that had begun but not ended at AT

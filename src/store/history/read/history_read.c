@@ -24,6 +24,7 @@ struct forget {
 struct history_view {
         struct history *history;
         char *top;
+        const GPtrArray *parts; /* while it is opened; may be NULL */
         struct history_span span;
         struct history_mark lost;
         struct timeline *timeline;
@@ -113,6 +114,17 @@ errint_t noting_damage(struct history *h, errint_t r) {
 
 /* --- views */
 
+static bool is_in_parts(const struct history_view *v, const char *path) {
+        if (!v->parts || strcmp(path, v->top) == 0)
+                return true;
+        const guint above = search_first_above(v->parts, 0, path);
+        if (above == 0)
+                return false;
+        const char *part = v->parts->pdata[above - 1];
+        return strcmp(path, part) == 0 ||
+               (g_str_has_prefix(path, part) && g_str_has_suffix(part, "/"));
+}
+
 static errint_t copy_version(void *view, struct pending *p) {
         struct history_view *v = view;
 
@@ -120,7 +132,7 @@ static errint_t copy_version(void *view, struct pending *p) {
                 const struct history_version version = pending_version(p);
                 (void)temporary_unfold(v->top, p->path, &version, v->unfolded);
         }
-        if (p->path_len == 0 || !history_path_within(p->path, v->top))
+        if (p->path_len == 0 || !is_in_parts(v, p->path) || !history_path_within(p->path, v->top))
                 return 0;
         struct pending *copy = xmalloc(sizeof(*p) + p->size);
         *copy = (struct pending){.at = p->at, .size = p->size, .path_len = p->path_len};
@@ -197,6 +209,11 @@ static errint_t find_expired(void *view, const struct history_moment *m, struct 
 
 errint_t history_view_open(struct history *h, const char *top, struct position live,
                            struct history_view **ret) {
+        return history_view_open_parts(h, top, nullptr, live, ret);
+}
+
+errint_t history_view_open_parts(struct history *h, const char *top, const GPtrArray *parts,
+                                 struct position live, struct history_view **ret) {
         errint_t r = h ? history_wait_for(h, live) : -ESTALE;
         uint64_t age = 0;
 
@@ -215,7 +232,9 @@ errint_t history_view_open(struct history *h, const char *top, struct position l
         v->rows = g_array_new(FALSE, FALSE, sizeof(struct history_row));
         g_array_set_clear_func(v->rows, row_clear);
         v->versions = g_array_new(FALSE, FALSE, sizeof(struct history_version));
+        v->parts = parts;
         r = take_snapshot(v, &age);
+        v->parts = nullptr;
         if (r < 0)
                 return r;
         failpoint_pause("history.view");

@@ -7,6 +7,8 @@
 
 #include "core/state.h"
 
+#include <glib.h>
+
 #define HISTORY_GAPS_MAX 32u
 
 /* The `what` of a placeholder for a damaged version. Its mark is the latest that the version can
@@ -160,6 +162,11 @@ uint64_t history_size(struct history *h);
 struct history_view;
 errint_t history_view_open(struct history *h, const char *top, struct position live,
                            struct history_view **ret);
+/* The same, but it is right only for the top and the `parts`: sorted paths, in which a last slash
+ * means all below, and none of which covers another. That saves copying the other versions that
+ * wait for a checkpoint. */
+errint_t history_view_open_parts(struct history *h, const char *top, const GPtrArray *parts,
+                                 struct position live, struct history_view **ret);
 void history_view_close(struct history_view *v);
 DEFINE_FREEP(history_view_close, struct history_view)
 const struct history_span *history_view_span(const struct history_view *v);
