@@ -121,9 +121,16 @@ static void take_event(struct overlap *o, const json_t *event) {
 
 /* --- all events */
 
+bool overlap_is_own(const struct overlap *o, uint64_t node, uint64_t pid) {
+        return o->pid != 0 && pid == o->pid && node == o->node;
+}
+
+const char *overlap_position(const struct overlap *o) {
+        return o->position;
+}
+
 static bool is_own(const struct overlap *o, const json_t *event) {
-        return o->pid != 0 && cli_number(event, "pid") == o->pid &&
-               cli_number(event, "node") == o->node;
+        return overlap_is_own(o, cli_number(event, "node"), cli_number(event, "pid"));
 }
 
 /* A gap counts wherever it is, since it may hide this process's last change. */

@@ -28,6 +28,8 @@ void overlap_update_to_own(struct overlap *o);
 /* The position of the first change that this process has made since the last update; g_free it.
  * NULL if the feed shows none. */
 char *overlap_own_position(const struct overlap *o);
+const char *overlap_position(const struct overlap *o); /* of the last update; "": unknown */
+bool overlap_is_own(const struct overlap *o, uint64_t node, uint64_t pid); /* this process */
 
 bool overlap_has_gap(const struct overlap *o); /* some changes are unknown */
 /* The first changed path that matches, valid as long as `o`; else NULL. */

@@ -145,7 +145,8 @@ static struct cli_problem submit(struct apply *a) {
                 return plan_dry_run(a->plan);
         if (plan_count(a->plan) == 0)
                 return plan_submit(a->plan);
-        return receipt_submit(a->cli, a->plan, &a->position);
+        return receipt_submit(a->cli, a->plan, (struct receipt_place){a->root, a->target},
+                              &a->position);
 }
 
 /* Replaces a->plan by a new one, which also lists the changes of the old. */

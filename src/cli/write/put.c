@@ -98,7 +98,7 @@ static struct cli_problem submit(const struct cli *cli, int root, struct txn_ent
         plan_add(plan, e);
         if (!cli->json && !isatty(STDOUT_FILENO)) /* cron would mail the position */
                 return plan_submit(plan);
-        return receipt_submit(cli, plan, position);
+        return receipt_submit(cli, plan, (struct receipt_place){root, e->path}, position);
 }
 
 static int cli_put(struct cli *cli) {

@@ -5,10 +5,16 @@
 
 #include "plan/plan.h"
 
+struct receipt_place {
+        int root;         /* the mount */
+        const char *path; /* in the tree; the plan changes nothing outside it */
+};
+
 /* As plan_submit, for a plan of one transaction that changes something. After a success, it
- * replaces *position; g_free it. That is NULL if the feed has lost the change, or if the daemon
- * cannot see this process. */
-struct cli_problem receipt_submit(const struct cli *cli, struct plan *plan, char **position);
+ * replaces *position; g_free it. That is NULL if neither the feed nor the history has the change,
+ * or if the daemon cannot see this process. */
+struct cli_problem receipt_submit(const struct cli *cli, struct plan *plan,
+                                  struct receipt_place place, char **position);
 
 /* One line on standard output, unless the position is NULL or --json was given. */
 void receipt_print(const struct cli *cli, const char *position);

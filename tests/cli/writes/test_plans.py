@@ -74,12 +74,14 @@ def apply_refuses_new_names_or_deletes_them(t: Context) -> None:
 @test
 def the_position_is_that_of_the_commands_own_change(t: Context) -> None:
     Path('/proc/self/comm').write_text('coterie')  # the daemon takes the relay for the command
-    for before, left in ('', OLD), ('echo x >app/new', {**OLD, 'new': 'x\n'}):
-        d = t.daemon(f'd{len(left)}')
+    for n, (before, after, left) in enumerate((
+            ('', 'touch outside', OLD), ('', OVERFLOW_FEED, OLD),
+            ('echo x >app/new', 'sleep 1.1', {**OLD, 'new': 'x\n'}))):
+        d = t.daemon(f'd{n}', options=SMALL_FEED)
         src = reset(t, d)
-        relay = Relay(d, before=before, after='touch outside' + ('; sleep 1.1' if before else ''))
+        relay = Relay(d, before=before, after=after)
         done = apply(relay, src, '--delete', '--json')
-        eq(relay.counts['before'], 2 if before else 1, 'transactions')
+        eq(relay.counts['before'], 2 if n > 0 else 1, 'transactions')  # a gap needs a check
         d.coterie('undo', d.mnt, '--yes', '--change', json.loads(succeeded(done))['position'])
         eq(contents(d.mnt / 'app'), left)
 
