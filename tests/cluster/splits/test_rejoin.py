@@ -130,7 +130,8 @@ def the_loser_of_a_split_refuses_the_positions_that_both_sides_have_used(c):
     listed = json.loads(c.coterie(2, 'history', '--json', '/mnt/app.conf').stdout)['versions']
     eq([version['position'] for version in listed if version.get('discarded')], positions[2])
     eq('-5 on 2\n+19 on 1\n' in c.coterie(2, 'changes', '-p', '/mnt').stdout, True)
-    eq(c.coterie(2, 'changes', '-n', 2, '--since', positions[2][2], '/mnt').stdout.count('discarded'), 1)
+    newest = c.coterie(2, 'changes', '-n', 2, '--since', positions[2][2], '/mnt').stdout
+    eq(newest.count('discarded'), 1, newest)
 
 
 def take_token(c, node):
