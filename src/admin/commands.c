@@ -432,7 +432,7 @@ static void run_rule(struct ctl_call *c) {
 static void run_history(struct ctl_call *c) {
         if (!ctl_call_peer(c).reader && eraser_command(targets_of(c)->eraser, c))
                 return;
-        if (needs_tree(c))
+        if (needs_tree(c) && (ctl_call_peer(c).reader || !eraser_forget(targets_of(c)->eraser, c)))
                 history_command(targets_of(c)->history, c);
 }
 

@@ -364,7 +364,7 @@ static void make_admin(struct daemon *d) {
                                             .alarm = conflict_alarm_new(&d->cluster, d->state, d->conflicts, nodekeys),
                                             .installer = conf_installer_new(d->state, nodekeys, d->options->corosync_conf.text),
                                             .nodekeys = nodekeys,
-                                            .history = history_server_new(&d->cluster, d->state, store_history(d->store)),
+                                            .history = history_server_new(d->state, store_history(d->store)),
                                             .eraser = eraser_new(&eraser),
                                             .images = images_new(&images),
                                             .scrubber = scrubber_new(&scrubber),

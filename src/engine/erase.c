@@ -2,6 +2,7 @@
 #include "engine/scrub.h"
 #include "engine_internal.h"
 
+#include "base/hold.h"
 #include "core/history_settings.h"
 
 #include <malloc.h>
@@ -12,6 +13,14 @@ void engine_watch_forgets(struct engine *e, void (*forgotten)(void *ctx, const s
         PRE(!e->started);
         e->erase.forgotten = forgotten;
         e->erase.ctx = ctx;
+}
+
+void engine_cluster_id(struct engine *e, uint8_t ret[CLUSTER_ID_SIZE]) {
+        struct repl_status status;
+
+        HOLD(&e->repl_lock);
+        repl_status(e->repl, &status);
+        memcpy(ret, status.cluster_id, CLUSTER_ID_SIZE);
 }
 
 void erase_applied(struct engine *e, const struct op *op) {

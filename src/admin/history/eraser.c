@@ -9,13 +9,13 @@
 #include "core/history_settings.h"
 #include "ctl/history_protocol.h"
 #include "ctl/service_report.h"
-#include "engine/discarded_tree.h"
 #include "engine/scrub.h"
-#include "store/files.h"
+#include "forget_call.h"
+#include "forget_links.h"
+#include "old_copies.h"
 
 #include <fcntl.h>
 #include <glib.h>
-#include <glob.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -26,7 +26,6 @@
 #define RETRY_MAX_MS (3600u * 1000u)
 #define RUNNER_MS    250   /* between checks that the awaited runner still runs */
 #define REQUESTS_MAX 1024u /* that wait for a runner */
-#define COPIES_MAX   8u
 #define TEXT_MAX     1000u
 
 struct eraser_request {
@@ -34,6 +33,8 @@ struct eraser_request {
         uint64_t seq;
         struct timestamp time;
         bool fresh; /* see ctl/history_protocol.h */
+        bool has_previous;
+        char previous[HISTORY_FORGET_TEXT];
 };
 
 /* What is known about the last request. */
@@ -54,6 +55,7 @@ struct eraser {
         GArray *requests;     /* for the runner, oldest first */
         struct eraser_outcome last;
         bool busy;                           /* the engine erases */
+        bool follows;                        /* `last` has the request that the state has */
         char attempted[HISTORY_FORGET_TEXT]; /* for this request */
         bool settled;                        /* the published outcome is final */
 };
@@ -65,6 +67,7 @@ static void remember(struct eraser *x, const struct eraser_request *q) {
         g_array_append_val(x->requests, *q);
         x->last = (struct eraser_outcome){.request = *q};
         x->settled = false;
+        x->follows = true;
 }
 
 static void on_forget(void *ctx, const struct op *op) {
@@ -73,6 +76,8 @@ static void on_forget(void *ctx, const struct op *op) {
 
         memcpy(q.text, op->setting.text, MIN_OF(op->setting.len, sizeof(q.text) - 1));
         HOLD(&x->lock);
+        q.has_previous = x->follows && strcmp(q.text, x->last.request.text) != 0;
+        memcpy(q.previous, x->last.request.text, sizeof(q.previous));
         remember(x, &q);
         waker_wake(x->config.wake);
 }
@@ -99,11 +104,10 @@ void eraser_free(struct eraser *x) {
         free(x);
 }
 
-/* A start and a state transfer bring a request without its operation. */
-static struct eraser_request follow_state(struct eraser *x) {
+/* Under the state's lock. A start and a state transfer bring a request without its operation. */
+static struct eraser_request follow_tree(struct eraser *x, const struct tree *tree) {
         const struct setting_info *info =
                 settings_find(HISTORY_FORGET_NAME, strlen(HISTORY_FORGET_NAME));
-        const struct tree *tree = shared_state_read(x->config.state)->tree;
         const struct setting_change *change = tree_setting_change(tree, info);
         struct eraser_request q = {.seq = UINT64_MAX};
 
@@ -115,8 +119,46 @@ static struct eraser_request follow_state(struct eraser *x) {
         HOLD(&x->lock);
         if (strcmp(q.text, x->last.request.text) != 0)
                 remember(x, &q);
+        x->follows = true;
+        return q;
+}
+
+static struct eraser_request follow_state(struct eraser *x) {
+        const struct eraser_request q = follow_tree(x, shared_state_read(x->config.state)->tree);
+
         shared_state_done_read(x->config.state);
         return q;
+}
+
+GArray *eraser_replaced(struct eraser *x, const struct tree *old, const struct tree *now) {
+        uint8_t id[CLUSTER_ID_SIZE];
+
+        engine_cluster_id(x->config.cluster->engine, id);
+        GArray *missed = forget_links_between(tree_log(now), id, tree_settings(old)->history_forget,
+                                              tree_settings(now)->history_forget);
+        for (guint i = 0; i + 1 < missed->len; i++) {
+                const struct forget_request *m = &g_array_index(missed, struct forget_request, i);
+                struct eraser_request q = {.time = m->time};
+                memcpy(q.text, m->text, sizeof(q.text));
+                HOLD(&x->lock);
+                remember(x, &q);
+        }
+        (void)follow_tree(x, now);
+        waker_wake(x->config.wake);
+        return missed;
+}
+
+bool eraser_previous(struct eraser *x, const char *request, char ret[HISTORY_FORGET_TEXT]) {
+        HOLD(&x->lock);
+        for (guint i = x->requests->len; i-- > 0;) {
+                const struct eraser_request *q =
+                        &g_array_index(x->requests, struct eraser_request, i);
+                if (strcmp(q->text, request) != 0)
+                        continue;
+                memcpy(ret, q->previous, HISTORY_FORGET_TEXT);
+                return q->has_previous;
+        }
+        return false;
 }
 
 /* --- the store */
@@ -145,45 +187,6 @@ static bool claim_attempt(struct eraser *x, const struct eraser_request *q) {
         x->busy = true;
         memcpy(x->attempted, q->text, sizeof(x->attempted));
         return true;
-}
-
-static void add_matches(json_t *paths, const char *pattern) {
-        glob_t found = {0};
-
-        (void)glob(pattern, 0, NULL, &found); /* else it is empty */
-        for (size_t i = 0; i < found.gl_pathc && json_array_size(paths) < COPIES_MAX; i++)
-                (void)json_array_append_new(paths, report_text(found.gl_pathv[i]));
-        globfree(&found);
-}
-
-/* What `cluster remove` and a join have set aside, what a repair has displaced, and copies that
- * somebody has made, such as PATH.bak. */
-static void add_namesakes(json_t *paths, const char *db) {
-        g_autoptr(GString) literal = g_string_new(nullptr);
-
-        for (const char *c = db; *c; c++)
-                g_string_append_printf(literal, strchr("*?[\\", *c) ? "\\%c" : "%c", *c);
-        g_autofree char *set_aside = g_strconcat(literal->str, "[.~]*", nullptr);
-        g_autofree char *displaced = g_strconcat(literal->str, DISPLACED_SUFFIX "*", nullptr);
-        add_matches(paths, set_aside);
-        add_matches(paths, displaced);
-}
-
-/* They may hold what no other file has, so only the administrator removes them. */
-static json_t *old_copies(const struct eraser *x) {
-        static const char *const suffixes[] = {ASIDE_SUFFIX "/oldest", ASIDE_SUFFIX "/latest",
-                                               DISCARDED_SUFFIX};
-        json_t *paths = json_array();
-
-        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
-                g_autofree char *path = g_strconcat(x->config.cluster->db, suffixes[i], NULL);
-                if (access(path, F_OK) == 0)
-                        (void)json_array_append_new(paths, report_text(path));
-        }
-        add_namesakes(paths, x->config.cluster->db);
-        for (const char *const *pattern = x->config.old_copies; pattern && *pattern; pattern++)
-                add_matches(paths, *pattern);
-        return paths;
 }
 
 /* --- the runner */
@@ -262,9 +265,9 @@ static int report_store(struct eraser *x, const struct eraser_request *q) {
 
 static int report_runner(struct eraser *x, const struct eraser_request *q) {
         const enum runner runner = find_runner(x);
-        json_auto_t *status =
-                json_pack("{ssso}", "state", ERASURE_RUNNING, "copies", old_copies(x));
+        json_auto_t *status = json_pack("{ss}", "state", ERASURE_RUNNING);
 
+        old_copies_report(x->config.cluster->db, x->config.old_copies, status);
         (void)pthread_mutex_lock(&x->lock);
         const bool current = strcmp(x->last.request.text, q->text) == 0;
         const bool wakes = current && runner == RUNNER_LISTENS && !x->last.runner_woken;
@@ -391,5 +394,14 @@ bool eraser_command(struct eraser *x, struct ctl_call *c) {
         } else {
                 return false;
         }
+        return true;
+}
+
+bool eraser_forget(struct eraser *x, struct ctl_call *c) {
+        if (strcmp(ctl_call_word(c, 0), "forget") != 0 || ctl_call_count(c) < 2 ||
+            ctl_call_count(c) > 3)
+                return false;
+        (void)follow_state(x);
+        forget_call_run(x, &x->config, c);
         return true;
 }

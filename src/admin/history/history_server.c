@@ -1,14 +1,12 @@
 /* history_server.c: see admin/history.h. */
 #include "history_query.h"
 
-#include "admin/caller.h"
 #include "base/hold.h"
 #include "base/work_queue.h"
 
 #include <glib.h>
 
 struct history_server {
-        const struct cluster *cluster;
         struct history_sources sources;
         pthread_mutex_t answering; /* held while sources are in use */
         struct work_queue *calls;  /* at most one per client */
@@ -69,11 +67,9 @@ static void answer(void *server, void *call) {
         kind_of(call)->answer(&s->sources, call);
 }
 
-struct history_server *history_server_new(const struct cluster *cluster, struct shared_state *state,
-                                          struct history *history) {
+struct history_server *history_server_new(struct shared_state *state, struct history *history) {
         struct history_server *s = NEW(struct history_server);
 
-        s->cluster = cluster;
         s->sources = (struct history_sources){.state = state, .history = history};
         (void)pthread_mutex_init(&s->answering, NULL);
         s->calls = work_queue_new("history", answer, s, -1);
@@ -93,70 +89,6 @@ void history_server_free(struct history_server *s) {
         free(s);
 }
 
-/* --- forget */
-
-struct forget_call {
-        const struct cluster *cluster;
-        struct shared_state *state;
-        struct ctl_call *call;
-};
-
-static void forget_done(void *ctx, errint_t error) {
-        cleanup_free struct forget_call *f = ctx;
-
-        if (error < 0)
-                cluster_fail_call(f->cluster, f->call, error, "");
-        else
-                ctl_call_reply(f->call, CTL_OK, "", NULL, 0);
-}
-
-static uint64_t seq_of_last_request(struct shared_state *state) {
-        const struct setting_info *info =
-                settings_find(HISTORY_FORGET_NAME, strlen(HISTORY_FORGET_NAME));
-        const struct setting_change *change =
-                tree_setting_change(shared_state_read(state)->tree, info);
-        const uint64_t seq = change ? change->seq : UINT64_MAX;
-
-        shared_state_done_read(state);
-        return seq;
-}
-
-/* The request itself has made a checkpoint due, and that one is enough. */
-static void forget_flushed(void *ctx, const struct op_result *result) {
-        struct forget_call *f = ctx;
-
-        if (result->error < 0)
-                forget_done(f, result->error);
-        else
-                engine_checkpoint_up_to(f->cluster->engine, seq_of_last_request(f->state),
-                                        forget_done, f);
-}
-
-/* The barrier makes sure that no power cut brings the versions back on any member. */
-static void forget_applied(void *ctx, const struct op_result *result) {
-        struct forget_call *f = ctx;
-
-        if (result->error < 0)
-                forget_done(f, result->error);
-        else
-                engine_barrier(f->cluster->engine, forget_flushed, f);
-}
-
-static void forget(const struct history_server *s, struct ctl_call *c) {
-        char text[HISTORY_FORGET_TEXT];
-        struct forget_call *f = NEW(struct forget_call);
-        struct op op = {.kind = OP_SETTING,
-                        .caller = caller_of(c),
-                        .setting = {.name = {HISTORY_FORGET_NAME, strlen(HISTORY_FORGET_NAME)},
-                                    .text = text,
-                                    .len = sizeof(text) - 1}};
-
-        *f = (struct forget_call){s->cluster, s->sources.state, c};
-        history_forget_text(env_random64(env_system()), ctl_call_word(c, 1), text);
-        env_system()->realtime(NULL, &op.time.sec, &op.time.nsec);
-        engine_submit(s->cluster->engine, &op, forget_applied, f, NULL);
-}
-
 struct history *history_server_history(struct history_server *s) {
         return s->sources.history;
 }
@@ -164,10 +96,6 @@ struct history *history_server_history(struct history_server *s) {
 void history_command(struct history_server *s, struct ctl_call *c) {
         if (ctl_call_peer(c).reader && !(kind_of(c) && kind_of(c)->has_scope)) {
                 ctl_call_deny(c);
-                return;
-        }
-        if (strcmp(ctl_call_word(c, 0), "forget") == 0 && ctl_call_count(c) == 2) {
-                forget(s, c);
                 return;
         }
         if (!kind_of(c)) {

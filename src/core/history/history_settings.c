@@ -1,11 +1,14 @@
 /* history_settings.c: see core/history_settings.h. */
 #include "core/history_settings.h"
 
+#include "base/codec.h"
 #include "core/temp_names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+
+#define CHECK_BITS 24u
 
 const char *history_exclude_fault(const char *text, size_t len) {
         char names[LIMIT_NAME + 1];
@@ -37,6 +40,31 @@ const char *history_forget_fault(const char *text, size_t len) {
 void history_forget_text(uint64_t nonce, const char *path, char ret[HISTORY_FORGET_TEXT]) {
         (void)snprintf(ret, HISTORY_FORGET_NONCE + 1, "%016" PRIx64, nonce);
         hash128_text(hash128_of(path, strlen(path)), ret + HISTORY_FORGET_NONCE);
+}
+
+static uint64_t nonce_until(uint64_t seq, const char request[HISTORY_FORGET_TEXT]) {
+        uint8_t bytes[sizeof(seq)];
+
+        le_put(bytes, seq, sizeof(bytes));
+        const struct hash128 check = hash128_chain(hash128_of(bytes, sizeof(bytes)),
+                                                   request + HISTORY_FORGET_NONCE, HASH128_TEXT - 1);
+        return seq << CHECK_BITS | check.lo >> (64 - CHECK_BITS);
+}
+
+void history_forget_text_until(uint64_t seq, const char *path, char ret[HISTORY_FORGET_TEXT]) {
+        history_forget_text(0, path, ret);
+        history_forget_text(nonce_until(seq, ret), path, ret);
+}
+
+uint64_t history_forget_until(const char request[HISTORY_FORGET_TEXT]) {
+        uint64_t nonce = 0;
+
+        if (!request[0])
+                return 0;
+        for (const char *c = request; c < request + HISTORY_FORGET_NONCE; c++)
+                nonce = 16 * nonce + (uint64_t)(*c <= '9' ? *c - '0' : *c - 'a' + 10);
+        const uint64_t seq = nonce >> CHECK_BITS;
+        return nonce == nonce_until(seq, request) ? seq : 0;
 }
 
 static bool names(const char *request, const char *path, size_t len) {

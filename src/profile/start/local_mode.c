@@ -12,7 +12,7 @@
 #include <glib.h>
 #include <unistd.h>
 
-#define RECORD SITE_DATABASE "-local"
+#define RECORD SITE_DATABASE LOCAL_SUFFIX
 
 static struct local_record membership_of(const struct store_loaded *loaded) {
         uint64_t id[2];

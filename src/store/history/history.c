@@ -30,7 +30,8 @@
  * - Damaged tables are replaced by what repair/history_scan.c can save. A start, a checkpoint and
  *   a reader may each find the damage. If that fails, the next checkpoint drops the tables.
  * - A takeover, or a start from the tail, records a gap, with one version per path that differs
- *   (store/replaced.h). If the node has missed a request to forget, the history starts anew.
+ *   (store/replaced.h). If the node has missed requests to forget that it cannot learn, the
+ *   history starts anew.
  * - A content whose chain of patches has lost a step fails its digest, and counts as pruned,
  *   or as damaged if a step was. */
 #include "history_private.h"

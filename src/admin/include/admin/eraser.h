@@ -15,6 +15,9 @@
 
 #include "admin/cluster.h"
 #include "admin/nodekeys.h"
+#include "core/history_settings.h"
+
+#include <glib.h>
 
 struct eraser;
 struct eraser_config {
@@ -32,3 +35,7 @@ void eraser_free(struct eraser *x);
 /* Main thread only. Returns the milliseconds until the next call, or -1. */
 int eraser_tick(struct eraser *x);
 bool eraser_command(struct eraser *x, struct ctl_call *c); /* false: it is another request */
+bool eraser_forget(struct eraser *x, struct ctl_call *c);  /* likewise; it needs a tree */
+/* Under the state's write lock, when a state transfer has replaced the tree. Returns the requests
+ * that the node has missed, as struct forget_request (store/replaced.h). The caller frees them. */
+GArray *eraser_replaced(struct eraser *x, const struct tree *old, const struct tree *now);

@@ -9,8 +9,7 @@
 
 struct history_server;
 /* `history` may be NULL: the database is damaged. */
-struct history_server *history_server_new(const struct cluster *cluster, struct shared_state *state,
-                                          struct history *history);
+struct history_server *history_server_new(struct shared_state *state, struct history *history);
 /* After the control server has stopped, and before the engine does. Answers what waits. */
 /* For a database that has been replaced. The old history must stay valid. */
 void history_server_set(struct history_server *s, struct history *history);

@@ -7,7 +7,7 @@
 #include "common/progress.h"
 #include "core/history_settings.h"
 #include "ctl/service_report.h"
-#include "history/listing.h"
+#include "earlier_names.h"
 #include "mounted/mounted.h"
 #include "rollout/target_erase.h"
 #include "txn/submit.h"
@@ -73,6 +73,72 @@ static bool is_unknown(struct session *s, const json_t *erasure) {
         return !known && !may_be_unrecorded(s) && !is_mentioned(s);
 }
 
+/* --- splits */
+
+/* With a weak quorum, a node outside the ring may be writable too, and its tree may be the one that
+ * survives. That would discard the request. `done` is what has happened so far. */
+static int refuse_if_split(const struct cli *cli, const json_t *status, const char *done) {
+        const json_t *offline = json_object_get(status, "offline");
+        const char *weakness = cli_text(json_object_get(status, "cluster"), "weak_quorum");
+
+        for (size_t i = 0; weakness[0] && i < json_array_size(offline); i++) {
+                const json_t *node = json_array_get(offline, i);
+                if (cli_flag(node, "in_ring") || strcmp(cli_text(node, "witness"), "voter") == 0)
+                        continue;
+                return cli_fail(cli, CTL_FAILED,
+                                "%s: node %s is away, and may go on by itself and keep the versions "
+                                "(%s); repeat the command when it is back or removed",
+                                done, node_described(status, cli_number(node, "node")), weakness);
+        }
+        return 0;
+}
+
+static int ask_status(const struct cli *cli, json_t **ret) {
+        return cli_ask_json(cli, 1, (const char *const[]){"status"}, ret);
+}
+
+/* --- the requests */
+
+struct requests {
+        GArray *earlier; /* struct earlier_name */
+        guint sent;      /* of those */
+};
+
+static bool has_hard_links(const struct history_listing *l) {
+        for (guint i = 0; i < l->versions->len; i++) {
+                const struct path_state *was = &g_array_index(l->versions, struct row, i).version.was;
+                if (!S_ISDIR(was->mode) && was->nlink > 1)
+                        return true;
+        }
+        return false;
+}
+
+/* The earlier names come first, since only the path's versions lead to them. A daemon that does not
+ * know the third word of a request drops the history of absent nodes anyway. */
+static int send_requests(const struct history_listing *l, struct requests *r) {
+        const struct cli *cli = l->session->cli;
+
+        for (; r->sent < MIN_OF(r->earlier->len, EARLIER_NAMES_MAX); r->sent++) {
+                const struct earlier_name *name =
+                        &g_array_index(r->earlier, struct earlier_name, r->sent);
+                g_autofree char *seq = g_strdup_printf("%ju", (uintmax_t)name->until.seq);
+                const struct cli_problem problem = cli_try(
+                        cli, 4, (const char *const[]){"history", "forget", name->path, seq}, NULL);
+                if (problem.exit != 0 && problem.exit != CTL_USAGE)
+                        return cli_tell(cli, problem);
+                if (cli_drop(problem) != 0)
+                        break;
+        }
+        const char *const words[] = {"history", "forget", l->session->path, FORGET_PARTIAL};
+        if (r->sent < r->earlier->len || has_hard_links(l)) {
+                const struct cli_problem problem = cli_try(cli, 4, words, NULL);
+                if (problem.exit != CTL_USAGE)
+                        return cli_tell(cli, problem);
+                (void)cli_drop(problem);
+        }
+        return cli_ask(cli, 3, words, NULL);
+}
+
 /* --- waiting for the nodes */
 
 static bool has_state(const json_t *node, const char *state) {
@@ -134,7 +200,7 @@ static char *node_text(const struct outcome *o, const json_t *node) {
 static void note_away(struct outcome *o, const json_t *node) {
         g_autofree char *name = node_text(o, node);
 
-        NOTE(o, "%s, which is not synced; it erases when it returns, and drops its history", name);
+        NOTE(o, "%s, which is not synced; it erases when it returns", name);
 }
 
 static void note_installed(struct outcome *o, const char *service, const char *node) {
@@ -203,6 +269,9 @@ static void judge_node(struct outcome *o, const json_t *node) {
                 NOTE(o, "the old database in %s on %s; delete it if you do not need it", path,
                      name);
         }
+        if (cli_number(node, "more_copies") > 0)
+                NOTE(o, "%ju more old databases in the same places on %s",
+                     (uintmax_t)cli_number(node, "more_copies"), name);
 }
 
 static void note_conflicts(struct outcome *o, const json_t *node) {
@@ -227,6 +296,48 @@ static void judge(struct outcome *o, const json_t *erasure) {
         for (size_t i = 0; i < json_array_size(holders); i++)
                 note_conflicts(o, json_array_get(holders, i));
         NOTE(o, "what the tree holds now, copies of the file, backups, and freed disk blocks");
+}
+
+static void note_earlier_names(struct outcome *o, const struct requests *r) {
+        for (guint i = r->sent; i < MIN_OF(r->earlier->len, r->sent + LIVE_SHOWN); i++) {
+                cleanup_free char *shown = session_shown(
+                        o->session, g_array_index(r->earlier, struct earlier_name, i).path);
+                NOTE(o, "the earlier name %s; forget it too", shown);
+        }
+        if (r->earlier->len > r->sent + LIVE_SHOWN)
+                NOTE(o, "%u more earlier names; forget the directories that they were in",
+                     r->earlier->len - r->sent - LIVE_SHOWN);
+}
+
+static void print_earlier_names(const struct session *s, const struct requests *r) {
+        for (guint i = 0; i < r->sent; i++) {
+                const struct earlier_name *name = &g_array_index(r->earlier, struct earlier_name, i);
+                cleanup_free char *shown = session_shown(s, name->path);
+                (void)printf("Erased what it held as %s, until %s%s.\n", shown,
+                             POSITION_WORD(name->until),
+                             name->is_shared ? "; files that had left that name keep their versions"
+                                             : "");
+        }
+}
+
+/* Whatever has replaced a file under its new name may still have the content. */
+static void print_later_names(const struct history_listing *l) {
+        const struct session *s = l->session;
+        g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        const struct row *last = NULL;
+
+        for (guint i = 0; i < l->versions->len && g_hash_table_size(seen) < LIVE_SHOWN; i++) {
+                const struct row *row = &g_array_index(l->versions, struct row, i);
+                g_autofree char *later = row_other_path(row);
+                if (!later || !history_hands_on_name(&row->version, row->path) ||
+                    history_path_within(later, s->path) || g_hash_table_contains(seen, later) ||
+                    (last && position_cmp(last->version.at.pos, row->version.at.pos) == 0))
+                        continue;
+                cleanup_free char *shown = session_shown(s, later);
+                (void)printf("It was renamed to %s, which keeps its later versions.\n", shown);
+                (void)g_hash_table_add(seen, g_steal_pointer(&later));
+                last = row;
+        }
 }
 
 /* Names the files of the listed versions that now exist outside the session's path. */
@@ -259,16 +370,23 @@ static void print_live_names(const struct history_listing *l) {
 static void print_not_forgotten(const struct history_listing *l, const char *shown) {
         const struct session *s = l->session;
         const uint32_t type = mounted_type(s->root, s->path);
-        bool pruned = l->pruned->len > 0;
+        bool pruned = l->pruned->len > 0, missed = false;
 
         if (l->versions->len == 0 && !pruned)
                 (void)puts("This node had no version of it; check the path if you expected some.");
         if (S_ISLNK(type))
                 (void)printf("%s is a symlink; the history of its target is not forgotten.\n",
                              shown);
+        print_later_names(l);
         print_live_names(l);
-        for (guint i = 0; i < l->versions->len; i++)
-                pruned |= history_follows_gap(&g_array_index(l->versions, struct row, i).version);
+        for (guint i = 0; i < l->versions->len; i++) {
+                const struct history_version *v = &g_array_index(l->versions, struct row, i).version;
+                pruned |= history_follows_gap(v);
+                missed |= v->what & VERSION_CAUGHT_UP && v->what & (VERSION_CREATED | VERSION_REPLACED);
+        }
+        if (missed && s->path[1])
+                (void)puts("It came while this node was away, so a name that it had before may keep "
+                           "its content; see `coterie history` on another node.");
         if (pruned && s->path[1])
                 (void)puts("Its older versions were already gone, so a name that it had back then "
                            "may keep its content.");
@@ -284,16 +402,19 @@ static void print_json(const struct history_listing *l, const GPtrArray *unreach
         cli_dump_json(o, stdout, 0);
 }
 
-static int report(const struct history_listing *l, const char *shown, const json_t *erasure) {
+static int report(const struct history_listing *l, const char *shown, const struct requests *requests, const json_t *erasure) {
         const struct cli *cli = l->session->cli;
         g_autoptr(GPtrArray) unreached = g_ptr_array_new_with_free_func(g_free);
         json_auto_t *status = NULL;
-        int exit = cli_ask_json(cli, 1, (const char *const[]){"status"}, &status);
+        int exit = ask_status(cli, &status);
         struct outcome o = {
                 .cli = cli, .session = l->session, .status = status, .unreached = unreached};
 
+        if (exit == 0)
+                exit = refuse_if_split(cli, status, "the versions are forgotten only on this side");
         if (exit != 0)
                 return exit;
+        note_earlier_names(&o, requests);
         judge(&o, erasure);
         if (o.exit != 0)
                 return o.exit;
@@ -303,6 +424,7 @@ static int report(const struct history_listing *l, const char *shown, const json
         }
         (void)printf("Erased the history of %s (versions on this node: %u).\n", shown,
                      l->versions->len);
+        print_earlier_names(l->session, requests);
         print_not_forgotten(l, shown);
         for (guint i = 0; i < unreached->len; i++)
                 (void)printf("Not reached: %s.\n", (const char *)unreached->pdata[i]);
@@ -332,7 +454,7 @@ static int forget(struct history_listing *l) {
         struct session *s = l->session;
         const struct cli *cli = s->cli;
         cleanup_free char *shown = session_shown(s, s->path);
-        json_auto_t *before = NULL, *erasure = NULL;
+        json_auto_t *before = NULL, *status = NULL, *erasure = NULL;
 
         if (!s->path[1] && !arg_given(&cli->args, "--all"))
                 return cli_fail(cli, CTL_USAGE,
@@ -352,10 +474,16 @@ static int forget(struct history_listing *l) {
                                 "%s is or was a directory; give --all to forget everything below "
                                 "it on all nodes, or name a file in it",
                                 shown);
-        int exit = cli_ask(cli, 3, (const char *const[]){"history", "forget", s->path}, NULL);
+        g_autoptr(GArray) earlier = earlier_names_find(l);
+        struct requests requests = {.earlier = earlier};
+        int exit = ask_status(cli, &status);
+        if (exit == 0 && cli_flag(status, "writable")) /* else the request is refused for that */
+                exit = refuse_if_split(cli, status, "nothing is forgotten");
+        if (exit == 0)
+                exit = send_requests(l, &requests);
         if (exit == 0)
                 exit = await_nodes(cli, &erasure);
-        return exit != 0 ? exit : report(l, shown, erasure);
+        return exit != 0 ? exit : report(l, shown, &requests, erasure);
 }
 
 int cli_history_forget(struct cli *cli) {

@@ -24,9 +24,14 @@
  *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts
  *   forget PATH                   answers when this node has removed the versions
+ *   forget PATH partial           likewise, but other names may have the contents too, so a node that
+ *                                 misses the request drops its whole history
+ *   forget PATH SEQUENCE          removes the contents that PATH had until that operation renamed it.
+ *                                 It answers before that is done, so one of the others must follow
  *   erasure                       how far the members are with erasing for the last `forget`:
  *                                 {"request": TEXT, "writable": BOOL, "nodes": [{"node", "self",
- *                                 "state", "reason", "runner_stopped", "installed", "copies"}]}
+ *                                 "state", "reason", "runner_stopped", "installed", "copies",
+ *                                 "more_copies"}]}
  *   forgotten                     for the runner: [{"request", "time_us", "fresh"}], oldest first.
  *                                 A fresh request also covers files that were saved after its time,
  *                                 by a rollout that its command has been waiting for
@@ -46,6 +51,8 @@
 #define HISTORY_DAMAGED_TEXT "damaged"
 /* Ends a time that an earlier answer gave for a duration. It is counted back from now, too. */
 #define HISTORY_COUNTED_ZONE " UTC"
+
+#define FORGET_PARTIAL "partial"
 
 #define ERASURE_RUNNING "erasing"
 #define ERASURE_DONE    "erased"

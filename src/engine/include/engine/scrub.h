@@ -36,6 +36,8 @@ void engine_skip_last_scrub(struct engine *e);
  * `coterie history forget` that is applied. */
 void engine_watch_forgets(struct engine *e, void (*forgotten)(void *ctx, const struct op *op),
                           void *ctx);
+/* Also under the state's lock. */
+void engine_cluster_id(struct engine *e, uint8_t ret[CLUSTER_ID_SIZE]);
 /* Runs store_erase once a checkpoint has the operation `seq`. `done` is called from any thread. */
 void engine_erase(struct engine *e, uint64_t seq, void (*done)(void *ctx, errint_t error),
                   void *ctx);

@@ -1,6 +1,7 @@
 /* history_contents.c: see history_contents.h. */
 #include "history_contents.h"
 #include "history/history_unpack.h"
+#include "history_earlier_name.h"
 #include "history_evict.h"
 #include "history_gaps.h"
 #include "history_patches.h"
@@ -354,6 +355,7 @@ struct forgetting {
         GHashTable *last;  /* by inode: 2 * the id of its last version there, + 1 if not empty */
         GHashTable *names; /* path -> struct later_name */
         GArray *mentions;  /* the ascending ids of the versions that may name a forgotten path */
+        GArray *earlier;   /* likewise of those that a request for an earlier name covers */
 };
 
 static struct by_inode file_at(const struct path_state *state, uint64_t id) {
@@ -418,6 +420,8 @@ static void find_forgotten(void *ctx, const char *path, const struct history_row
         struct by_inode *known = g_hash_table_lookup(f->last, &row->version.was.ino);
         if (known && row->version.was.check == row->id)
                 known->value -= known->value % 2;
+        if (has_number(f->earlier, row->id))
+                add_forgotten(f, file_at(&row->version.was, row->id));
         for (int temporary = 0; temporary <= 1; temporary++)
                 if (had_name(f->request, path, &row->version, temporary, &state))
                         add_forgotten(f, file_at(&state, row->id));
@@ -456,7 +460,7 @@ static bool is_concerned(void *ctx, const char *path, const struct history_entry
         for (size_t i = 0; i < x->n; i++)
                 if (has_number(f->mentions, x->refs[i].id))
                         return true;
-        return prune_forgets(f->request, path);
+        return prune_request_covers(f->request, path);
 }
 
 /* All that the file contained until it lost the name, and what it takes to restore that. */
@@ -479,10 +483,13 @@ errint_t contents_forget(struct pruning *p, const char *request) {
         g_autoptr(GHashTable) names =
                 g_hash_table_new_full(g_str_hash, g_str_equal, free, later_name_free);
         g_autoptr(GArray) mentions = g_array_new(FALSE, FALSE, sizeof(uint64_t));
-        struct forgetting f = {p, request, last, names, mentions};
+        g_autoptr(GArray) earlier = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+        struct forgetting f = {p, request, last, names, mentions, earlier};
         const struct history_selection concerned = {.wants = is_concerned};
         errint_t r = find_mentions(&f);
 
+        if (r == 0 && history_forget_until(request) != 0)
+                r = earlier_name_versions(p, request, earlier);
         if (r == 0)
                 r = history_rows_each(&p->rows, &concerned, find_forgotten, &f);
         GList *inodes = g_list_sort(g_hash_table_get_keys(last), history_by_id);

@@ -196,7 +196,7 @@ errint_t prune_remove_bare(struct pruning *p, const char *path) {
 
 /* --- forgetting */
 
-bool prune_forgets(const char *request, const char *path) {
+bool prune_request_covers(const char *request, const char *path) {
         const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
         size_t start = 0;
         const size_t len = scratch_edited_name(name, &start);
@@ -211,11 +211,15 @@ bool prune_forgets(const char *request, const char *path) {
                history_forget_covers(request, hidden);
 }
 
+bool prune_forgets(const char *request, const char *path) {
+        return prune_request_covers(request, path) && history_forget_until(request) == 0;
+}
+
 bool history_forgets_with(const char *named, const char *path) {
         char request[HISTORY_FORGET_TEXT];
 
         history_forget_text(0, named, request);
-        return prune_forgets(request, path);
+        return prune_request_covers(request, path);
 }
 
 static bool is_not_forgotten(void *request, const char *path, const struct history_entry *x) {
@@ -227,6 +231,8 @@ errint_t prune_forget(struct pruning *p, const char *request) {
         char path[LIMIT_PATH + 1] = "";
         errint_t r = 0;
 
+        if (history_forget_until(request) != 0)
+                return contents_flush(p);
         while (r == 0) {
                 r = history_db_each_entry(p->home, path, &p->entry, is_not_forgotten,
                                           (void *)&request);

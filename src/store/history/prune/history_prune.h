@@ -61,6 +61,8 @@ errint_t prune_to_count(struct pruning *p, const char *path, uint64_t versions_m
 errint_t prune_add(struct pruning *p, const char *path, struct pending *const *versions, size_t n,
                    uint64_t versions_max);
 /* Whether the request covers the path, or the file whose swap file it is. */
+bool prune_request_covers(const char *request, const char *path);
+/* Whether it removes the path's versions, which one for an earlier name does not. */
 bool prune_forgets(const char *request, const char *path);
 errint_t prune_forget(struct pruning *p, const char *request);
 /* Past what is older than the age. Maintenance then removes those versions. */

@@ -261,6 +261,11 @@ bool history_offer_late(struct history *h, uint64_t ino, const struct blob *cont
 
 /* --- settings */
 
+static void forget(struct history *h, const char request[HISTORY_FORGET_TEXT]) {
+        memcpy(batch_close(h)->forget, request, HISTORY_FORGET_TEXT);
+        h->urgent = true;
+}
+
 /* Takes effect at h->end. */
 static void take_settings(struct history *h, const struct settings *next) {
         const struct settings *was = &h->settings;
@@ -271,8 +276,7 @@ static void take_settings(struct history *h, const struct settings *next) {
                 history_reset(h);
                 h->urgent |= on;
         } else if (on && strcmp(was->history_forget, next->history_forget) != 0) {
-                memcpy(batch_close(h)->forget, next->history_forget, HISTORY_FORGET_TEXT);
-                h->urgent = true;
+                forget(h, next->history_forget);
         } else if (on && was->history_exclude[0] &&
                    strcmp(was->history_exclude, next->history_exclude) != 0) {
                 struct batch *b = batch_close(h);
@@ -361,9 +365,9 @@ static bool can_go_on(const struct history *h, const struct replacement *what) {
         /* A new member would get a version of every file, and has none to keep. */
         if (what->reason == REPLACED_BY_TAKEOVER && h->end.pos.seq == 0)
                 return false;
-        /* A missed request to forget names no path that is known here, so everything goes. */
+        /* If it is not known what was forgotten meanwhile, everything goes. */
         return versions_enabled(&h->settings) && versions_enabled(next) &&
-               strcmp(h->settings.history_forget, next->history_forget) == 0;
+               (what->n_missed > 0 || strcmp(h->settings.history_forget, next->history_forget) == 0);
 }
 
 /* Where a gap ends that leads to a state at `pos`; see history_position. */
@@ -416,5 +420,8 @@ void history_replaced(struct history *h, const struct replacement *what, uint64_
         struct batch *b = batch_close(h);
         b->has_gap = true;
         b->gap = (struct history_gap){.from = from, .to = to};
+        for (size_t i = 0; i < what->n_missed; i++)
+                forget(h, what->missed[i].text);
+        memcpy(h->settings.history_forget, next->history_forget, SETTING_TEXT_MAX);
         take_settings(h, next);
 }

@@ -132,6 +132,9 @@ char *history_temporary_path(const struct history_version *v, const char *path);
 bool history_excludes(const char *patterns, const char *path); /* as in history_exclude */
 /* Whether forgetting `named` removes the versions of `path`. */
 bool history_forgets_with(const char *named, const char *path);
+/* Whether the path's file has left for an unrelated name, so that the next file there is not its
+ * successor. An editor that renames FILE to FILE~ goes on with the same file. */
+bool history_hands_on_name(const struct history_version *v, const char *path);
 bool history_path_within(const char *path, const char *top); /* it is top, or below it */
 
 /* Paths that have lost all their versions may share one row, which has this name in a directory

@@ -2,6 +2,7 @@
  * operation of its log leads. Everything that puts another tree in place says so here. */
 #pragma once
 
+#include "core/history_settings.h"
 #include "core/state.h"
 
 struct store;
@@ -19,6 +20,10 @@ struct replacement {
         enum replacement_reason reason;
         const struct state *old; /* NULL for a copy; the same as `now` if only the sequence rose */
         const struct state *now;
+        /* All requests to forget that lie between the two, oldest first. With none, the history
+         * starts anew if the last requests of the two states differ. */
+        const struct forget_request *missed;
+        size_t n_missed;
 };
 
 /* Call it before anybody can read the new state. The start writes that of the tail by itself; in

@@ -1,0 +1,20 @@
+/* earlier_names.h: the names that a file or directory had before it was renamed, for `forget`.
+ *
+ * Each node finds the other names of a forgotten file by its inode. But an editor replaces the
+ * inode, and a node that was away has not seen the rename. So this node's history is asked where
+ * the path came from, then where that came from, and each answer becomes a request of its own. */
+#pragma once
+
+#include "history/listing.h"
+
+#define EARLIER_NAMES_MAX 64u /* that are followed; each takes a pass over every node's history */
+
+struct earlier_name {
+        char *path;
+        struct position until; /* of the rename */
+        bool is_shared;        /* other files had it before, and keep their contents */
+};
+
+/* Of the listed path, the nearest first, as struct earlier_name. There may be more than
+ * EARLIER_NAMES_MAX. */
+GArray *earlier_names_find(const struct history_listing *l);
