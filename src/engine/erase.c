@@ -34,7 +34,7 @@ void erase_applied(struct engine *e, const struct op *op) {
 static errint_t erase_run(struct engine *e, struct store_job *job) {
         (void)job;
         engine_trace(e, "erasure: begins");
-        errint_t r = store_erase(e->config.store);
+        errint_t r = store_erase(e->config.store, e->erase.request);
         engine_trace(e, "erasure: ended: %d", r);
         (void)malloc_trim(0); /* as after a checkpoint */
         return r;
@@ -49,18 +49,77 @@ static void erase_done(struct engine *e, struct store_job *job, errint_t error) 
         free(job);
 }
 
-bool erase_continue(struct engine *e) {
-        if (!e->erase.waiters)
-                return false;
+static void start_exchange(struct engine *e, struct waiter *waiters) {
         struct store_job *job = NEW(struct store_job);
+
         *job = (struct store_job){.run = erase_run,
                                   .done = erase_done,
                                   .place = JOB_ALONE,
                                   .exclusive = true,
                                   .is_database_work = true,
-                                  .seq = e->shared->pos.seq};
-        job->waiters = steal_pointer(&e->erase.waiters);
+                                  .seq = e->shared->pos.seq,
+                                  .waiters = waiters};
+        engine_write_out(e);
         engine_job_start(e, job);
+}
+
+static void start_beside(struct engine *e, struct store_job like) {
+        struct store_job *job = NEW(struct store_job);
+
+        *job = like;
+        job->place = JOB_BESIDE_FLUSHES;
+        job->is_database_work = true;
+        engine_job_start(e, job);
+}
+
+static errint_t discard_run(struct engine *e, struct store_job *job) {
+        (void)job;
+        store_erase_discard(e->config.store);
+        return 0;
+}
+
+static void discard_done(struct engine *e, struct store_job *job, errint_t error) {
+        (void)error;
+        e->erase.waiters = job->waiters;
+        if (atomic_load(&e->failed))
+                erase_abandon(e, -EROFS);
+        free(job);
+}
+
+static errint_t draft_run(struct engine *e, struct store_job *job) {
+        (void)job;
+        engine_trace(e, "erasure: the draft begins");
+        errint_t r = store_erase_draft(e->config.store, e->erase.request);
+        engine_trace(e, "erasure: the draft has ended: %d", r);
+        (void)malloc_trim(0);
+        return r;
+}
+
+static void draft_done(struct engine *e, struct store_job *job, errint_t error) {
+        if (error < 0) {
+                erase_done(e, job, error);
+                return;
+        }
+        if (engine_may_checkpoint(e) && !atomic_load(&e->troubled) && !atomic_load(&e->failed))
+                start_exchange(e, job->waiters);
+        else
+                start_beside(e, (struct store_job){.run = discard_run,
+                                                   .done = discard_done,
+                                                   .waiters = job->waiters});
+        free(job);
+}
+
+bool erase_continue(struct engine *e) {
+        struct waiter *waiters = steal_pointer(&e->erase.waiters);
+
+        if (!waiters)
+                return false;
+        if (e->erase.has_drafted)
+                start_exchange(e, waiters);
+        else
+                start_beside(e, (struct store_job){
+                                        .run = draft_run, .done = draft_done, .waiters = waiters});
+        e->erase.has_drafted = true;
         return true;
 }
 
@@ -71,6 +130,7 @@ void erase_abandon(struct engine *e, errint_t error) {
 struct erase_call {
         struct engine *engine;
         struct waiter *waiter;
+        char request[HISTORY_FORGET_TEXT];
 };
 
 /* After a success, this is called by the runner, which settles before it ends. */
@@ -84,14 +144,17 @@ static void checkpoint_done(void *ctx, errint_t error) {
                 waiters_done(call->waiter, error);
                 return;
         }
-        call->waiter->next = e->erase.waiters;
+        PRE(!e->erase.waiters);
         e->erase.waiters = call->waiter;
+        memcpy(e->erase.request, call->request, sizeof(call->request));
+        e->erase.has_drafted = false;
 }
 
-void engine_erase(struct engine *e, uint64_t seq, void (*done)(void *ctx, errint_t error),
-                  void *ctx) {
+void engine_erase(struct engine *e, const char *request, uint64_t seq,
+                  void (*done)(void *ctx, errint_t error), void *ctx) {
         struct erase_call *call = NEW(struct erase_call);
 
         *call = (struct erase_call){e, waiter_new(done, ctx)};
+        (void)g_strlcpy(call->request, request, sizeof(call->request));
         engine_checkpoint_up_to(e, seq, checkpoint_done, call);
 }

@@ -4,7 +4,7 @@ from contextlib import contextmanager
 from daemon import wait_until
 
 NAMES = ('history.prune', 'history.forget', 'history.read', 'history.view', 'history.scrub',
-         'store.content.sync')
+         'store.content.sync', 'store.erase.copied', 'store.erase.drafted')
 
 
 def environment(directory):

@@ -300,7 +300,7 @@ int eraser_tick(struct eraser *x) {
         if (store_is_erased(engine_store(engine), q.text))
                 return is_settled(x) ? -1 : report_runner(x, &q);
         if (claim_attempt(x, &q))
-                engine_erase(engine, q.seq, on_erased, x);
+                engine_erase(engine, q.text, q.seq, on_erased, x);
         (void)pthread_mutex_lock(&x->lock);
         x->settled = false;
         (void)pthread_mutex_unlock(&x->lock);

@@ -8,6 +8,7 @@
 #include "local_record.h"
 #include "repl/vouch.h"
 #include "site.h"
+#include "store/files.h"
 
 #include <glib.h>
 #include <unistd.h>

@@ -161,7 +161,7 @@ errint_t exchange_commit(struct disk *disk, const char *db, enum exchange_kind k
         g_autofree char *ballast = path_in_place(db, p->staged, BALLAST_SUFFIX);
 
         (void)disk->ops->unlink(disk, ballast); /* if there is one; it is not exchanged */
-        errint_t r = store_read_back(disk, staged, expected, ret);
+        errint_t r = expected ? store_read_back(disk, staged, expected, ret) : 0;
         if (r == 0)
                 r = ret->damage[0] ? -EIO : disk->ops->sync_dir(disk, staged);
         if (r < 0)

@@ -131,6 +131,7 @@ struct history {
         GHashTable *unneeded;  /* inodes with excluded names whose contents no version borrows */
         uint64_t patched[251]; /* by a hash of the inode: bytes since its last whole content */
         bool urgent;           /* a setting changed, or this node's clock was set */
+        bool is_copied;        /* see history_move.h */
         bool fresh;            /* nothing was recorded or stored yet */
         /* Written by capture, then the checkpoint's: */
         GPtrArray *captured; /* the first of `batches` */
@@ -147,6 +148,7 @@ struct history {
         uint64_t stored_after;                    /* versions, if it commits */
         enum store_maintenance maintenance_after; /* likewise */
         _Atomic uint64_t stored;
+        uint64_t commits;
         struct early_pruning early;
         struct unlogged_pruning unlogged;
         struct timeline *stored_timeline; /* as in the tables; NULL: none */

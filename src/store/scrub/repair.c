@@ -1,4 +1,4 @@
-/* repair.c: writes a store again from memory, if it is damaged or holds what was forgotten.
+/* repair.c: writes a store again from memory, if it is damaged.
  *
  * There is one repair for every kind of damage, and it trusts none of the old files:
  * 1. It leaves a mark, so that a start after a crash does not vouch for the old files.
@@ -17,35 +17,29 @@
  *
  * Files that have taken the store's names are kept in step 5 (displaced.h), or that step fails.
  *
- * An erasure takes the same steps after a checkpoint. The old files are sound, so it needs no mark,
- * and a failure up to step 3 does no harm. A later one makes the store damaged. The second half of
- * the new database id is a hash of the last request to forget, so the commit that removes the old
- * files also records that they are gone. */
+ * erasure.c takes the same steps. */
+#include "repair.h"
+
 #include "base/hold.h"
 #include "content/content_move.h"
 #include "displaced.h"
 #include "file_watch.h"
-#include "history/repair/history_move.h"
 #include "home/home_move.h"
 #include "oplog/oplog_move.h"
 #include "store/exchange.h"
 #include "store/files.h"
-#include "store_private.h"
 #include "swap.h"
 
 #include "base/env.h"
 #include "base/failpoint.h"
 #include "base/log.h"
 
-#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #define ID_TAG_AT 8u
 
-/* Tests end or fail a repair between its steps. */
-static errint_t next_step(errint_t r) {
+errint_t repair_step(errint_t r) {
         if (failpoint("store.repair.kill") < 0)
                 (void)raise(SIGKILL);
         return r < 0 ? r : failpoint("store.repair.step");
@@ -127,16 +121,10 @@ static bool may_resume(const struct sqlite_store *s) {
         return s->scrub->staged && s->disk->ops->exists(s->disk, path, &there) == 0 && there;
 }
 
-/* It borrows the ballast. */
-static void staged_free(struct sqlite_store *staged) {
+void staged_free(struct sqlite_store *staged) {
         if (staged)
                 staged->ballast = NULL;
         sqlite_store_free(staged);
-}
-DEFINE_FREEP(staged_free, struct sqlite_store)
-
-static uint64_t tag_of(const char *request) {
-        return hash128_of(request, strlen(request)).lo;
 }
 
 void store_note_id(struct sqlite_store *s) {
@@ -146,8 +134,7 @@ void store_note_id(struct sqlite_store *s) {
         atomic_store(&s->id_tag, dec_u64(&d));
 }
 
-/* `erased` is the tag of an erasure, and NULL in a repair. */
-static errint_t create_staged(struct sqlite_store *s, const uint64_t *erased,
+errint_t staged_create(struct sqlite_store *s, const uint64_t *erased,
                               struct sqlite_store **ret) {
         g_autofree char *path = exchange_staged_path(s->path, EXCHANGE_REPAIR);
         const struct store_config config = {.path = path,
@@ -184,7 +171,7 @@ static errint_t create_staged(struct sqlite_store *s, const uint64_t *erased,
         return 0;
 }
 
-static errint_t copy_history(struct sqlite_store *s, struct sqlite_store *n, bool suspect,
+errint_t staged_copy_history(struct sqlite_store *s, struct sqlite_store *n, bool suspect,
                              struct history_copy *ret) {
         const struct home_meta meta = s->meta;
 
@@ -204,7 +191,7 @@ static errint_t copy_history(struct sqlite_store *s, struct sqlite_store *n, boo
         return home_commit(n->home, &n->meta);
 }
 
-static errint_t write_state(struct sqlite_store *s, struct sqlite_store *n) {
+errint_t staged_write_state(struct sqlite_store *s, struct sqlite_store *n, struct hash128 *ret_digest) {
         const struct store_memory_access *memory = &s->scrub->memory;
 
         (void)pthread_mutex_lock(&s->lock);
@@ -212,13 +199,25 @@ static errint_t write_state(struct sqlite_store *s, struct sqlite_store *n) {
         n->promised = s->promised;
         const uint64_t adopted = s->adopted;
         (void)pthread_mutex_unlock(&s->lock);
-        return store_replace(&n->base, memory->hold(memory->ctx), adopted, memory->release,
-                             memory->ctx);
+        const struct state *state = memory->hold(memory->ctx);
+        *ret_digest = state_digest(state);
+        return store_replace(&n->base, state, adopted, memory->release, memory->ctx);
 }
 
-/* `n` is left with the old files. Other threads know the home and the content by their addresses,
- * so those stay. */
-static void take_files(struct sqlite_store *s, struct sqlite_store *n) {
+/* Under lock. The new files may be of an earlier state. What the old database lacks includes all
+ * that they lack, but the places of those contents are in the old files. */
+static void rewrite_changed_contents(struct sqlite_store *s) {
+        for (size_t i = 0; i < s->dirty.inode_slots; i++) {
+                struct dirty_inode *in = &s->dirty.inodes[i];
+                if (in->ino != 0 && in->flags & (DIRTY_CONTENT | DIRTY_GONE)) {
+                        in->log_len = 0;
+                        file_forget(s, in->ino);
+                }
+        }
+}
+
+/* Other threads know the home and the content by their addresses, so those stay. */
+void staged_take_files(struct sqlite_store *s, struct sqlite_store *n, bool is_current) {
         home_swap(s->home, n->home);
         content_swap(s->content, n->content);
         s->meta = n->meta;
@@ -230,12 +229,15 @@ static void take_files(struct sqlite_store *s, struct sqlite_store *n) {
         (void)pthread_mutex_lock(&s->lock);
         SWAP(s->log, n->log);
         SWAP(s->files, n->files);
-        dirty_done(&s->dirty);
         content_release(s->content, s->compaction.reserved + s->later);
         s->later = s->capture.later = 0;
         s->compaction = (struct compaction){0};
         s->half = n->half;
         s->tick = MAX_OF(s->tick, n->tick);
+        if (is_current)
+                dirty_done(&s->dirty);
+        else
+                rewrite_changed_contents(s);
         s->content_lost = 0;
         s->replacing = false;
         (void)pthread_mutex_unlock(&s->lock);
@@ -243,32 +245,28 @@ static void take_files(struct sqlite_store *s, struct sqlite_store *n) {
 }
 
 /* Steps 2 and 3, and the first half of 4. The lock keeps a full disk from pruning the history. */
-static errint_t move_to_new_files(struct sqlite_store *s, const uint64_t *erased,
-                                  uint64_t *ret_lost) {
+static errint_t move_to_new_files(struct sqlite_store *s, uint64_t *ret_lost) {
         CLEANUP(staged_freep) struct sqlite_store *n = NULL;
         struct history_copy copied = {0};
 
         HOLD(&s->home_lock);
-        errint_t r = next_step(create_staged(s, erased, &n));
+        errint_t r = repair_step(staged_create(s, NULL, &n));
         if (r == 0)
-                r = next_step(copy_history(s, n, !erased, &copied));
+                r = repair_step(staged_copy_history(s, n, true, &copied));
         if (r == 0)
-                r = next_step(write_state(s, n));
-        if (r == 0 && erased && !ballast_is_held(s->ballast))
-                r = -ENOSPC; /* step 4 might have to prune the history */
+                r = repair_step(staged_write_state(s, n, &(struct hash128){}));
         if (r < 0) {
+                history_copy_abandon(s->history);
                 exchange_discard(s->disk, s->path);
                 return r;
         }
-        if (erased) /* a damaged file is left as it is */
-                tail_retire(s);
-        take_files(s, n);
+        staged_take_files(s, n, true);
         history_moved(s->history, &copied);
         *ret_lost += copied.lost;
         return 0;
 }
 
-static errint_t checkpoint(struct sqlite_store *s, enum store_checkpoint_kind kind) {
+errint_t repair_checkpoint(struct sqlite_store *s, enum store_checkpoint_kind kind) {
         const struct store_memory_access *memory = &s->scrub->memory;
         errint_t r = store_prepare(&s->base, memory->hold(memory->ctx), kind);
 
@@ -276,21 +274,18 @@ static errint_t checkpoint(struct sqlite_store *s, enum store_checkpoint_kind ki
         return r < 0 ? r : store_checkpoint_run(&s->base);
 }
 
-static errint_t switch_names(struct sqlite_store *s, struct scrub_findings *ret_findings) {
-        struct store_memory_access *memory = &s->scrub->memory;
-        const struct scrub_expectation expected = {state_digest(memory->hold(memory->ctx)), memory};
-
-        memory->release(memory->ctx);
+errint_t staged_switch_names(struct sqlite_store *s, const struct scrub_expectation *expected,
+                             struct scrub_findings *ret_findings) {
         HOLD(&s->home_lock);
         errint_t r = keep_displaced(s); /* now, since a start would complete the commit */
         if (r == 0)
-                r = exchange_commit(s->disk, s->path, EXCHANGE_REPAIR, &expected, ret_findings);
+                r = exchange_commit(s->disk, s->path, EXCHANGE_REPAIR, expected, ret_findings);
         cleanup_free char *located =
                 exchange_locate(s->disk, s->path, ""); /* even after an error */
         s->scrub->committed = s->scrub->committed || strcmp(located, s->path) != 0;
         if (r == 0) /* again, since reading the new files back may have taken long */
                 r = keep_displaced(s);
-        r = next_step(r);
+        r = repair_step(r);
         if (r == 0)
                 r = exchange_finish(s->disk, s->path, false);
         if (r < 0)
@@ -300,9 +295,17 @@ static errint_t switch_names(struct sqlite_store *s, struct scrub_findings *ret_
         content_renamed(s->content, s->content_path);
         home_renamed(s->home, s->path);
         s->home_doubtful = true; /* SQLite knows the journal by its old name */
-        r = next_step(store_fresh_home(s));
+        r = repair_step(store_fresh_home(s));
         watch_new_files(s);
         return r < 0 ? r : exchange_unmark(s->disk, s->path, EXCHANGE_REPAIR);
+}
+
+static errint_t verify_and_switch(struct sqlite_store *s, struct scrub_findings *ret_findings) {
+        struct store_memory_access *memory = &s->scrub->memory;
+        const struct scrub_expectation expected = {state_digest(memory->hold(memory->ctx)), memory};
+
+        memory->release(memory->ctx);
+        return staged_switch_names(s, &expected, ret_findings);
 }
 
 errint_t store_repair(struct store *base, uint64_t *ret_lost, struct scrub_findings *ret_findings) {
@@ -314,107 +317,18 @@ errint_t store_repair(struct store *base, uint64_t *ret_lost, struct scrub_findi
         s->stopped = false; /* a clean stop has found the damage */
         (void)pthread_mutex_unlock(&s->lock);
         errint_t r = check_path(s);
-        if (r == 0 && !may_resume(s) && (r = next_step(prepare(s))) == 0)
-                r = move_to_new_files(s, NULL, ret_lost);
+        if (r == 0 && !may_resume(s) && (r = repair_step(prepare(s))) == 0)
+                r = move_to_new_files(s, ret_lost);
         const bool staged = r == 0;
         if (r == 0)
-                r = next_step(checkpoint(s, CHECKPOINT_RESCUE));
+                r = repair_step(repair_checkpoint(s, CHECKPOINT_RESCUE));
         if (r == 0)
-                r = switch_names(s, ret_findings);
+                r = verify_and_switch(s, ret_findings);
         s->scrub->staged = staged && disk_is_full(r);
         s->scrub->repairing = false;
         HOLD(&s->lock);
         s->trouble = r;
         if (r == 0)
                 s->scrub->damage[0] = '\0';
-        return r;
-}
-
-/* --- erasing */
-
-bool store_is_erased(struct store *base, const char *request) {
-        return atomic_load(&STORE_OF(base)->id_tag) == tag_of(request);
-}
-
-/* They are copies of the log and of unused content. The exchange flushes their directory. */
-static errint_t remove_cut_files(struct sqlite_store *s) {
-        static const char *const suffixes[] = {CUT_SUFFIX OPLOG_SUFFIX, CUT_SUFFIX CONTENT_SUFFIX};
-
-        for (size_t i = 0; i < ARRAY_LEN(suffixes); i++) {
-                g_autofree char *path = g_strconcat(s->path, suffixes[i], NULL);
-                errint_t r = s->disk->ops->unlink(s->disk, path);
-                if (r < 0 && r != -ENOENT)
-                        return r;
-        }
-        return 0;
-}
-
-/* A rename would replace a symlink and leave the secret in its target, or fail for a mount. */
-static errint_t check_replaceable(const struct sqlite_store *s) {
-        const char *const paths[] = {s->path, s->log_path, s->content_path};
-        struct statx st;
-
-        for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-                if (statx(AT_FDCWD, paths[i], AT_SYMLINK_NOFOLLOW, STATX_TYPE, &st) == 0 &&
-                    (S_ISLNK(st.stx_mode) || st.stx_attributes & STATX_ATTR_MOUNT_ROOT))
-                        return -EXDEV;
-        return 0;
-}
-
-/* Unlike a repair, an erasure can wait, so it leaves the ballast to those that cannot. */
-static errint_t prepare_erasure(struct sqlite_store *s) {
-        struct disk_info info = {0};
-
-        exchange_discard(s->disk, s->path);
-        errint_t r = checkpoint(s, CHECKPOINT_NORMAL);
-        if (r == 0)
-                r = check_replaceable(s);
-        if (r == 0)
-                r = store_check_files(s);
-        if (r == 0 && !store_hold_ballast(s))
-                r = -ENOSPC;
-        if (r == 0)
-                r = s->disk->ops->info(s->disk, s->path, &info);
-        if (r < 0)
-                return r;
-        HOLD(&s->home_lock);
-        const uint64_t needed =
-                s->log_size + content_live_bytes(s->content) + home_used_bytes(s->home);
-        return info.fs_free < needed ? -ENOSPC : remove_cut_files(s);
-}
-
-static errint_t erase(struct sqlite_store *s, uint64_t tag) {
-        struct scrub_findings findings = {0};
-        uint64_t lost = 0;
-        errint_t r = move_to_new_files(s, &tag, &lost);
-
-        if (r < 0)
-                return r;
-        if (lost > 0)
-                log_warning("store: old versions that were damaged, and are gone now: %llu",
-                            (unsigned long long)lost);
-        r = next_step(checkpoint(s, CHECKPOINT_RESCUE));
-        if (r == 0)
-                r = switch_names(s, &findings);
-        s->scrub->staged = disk_is_full(r);
-        if (r < 0)
-                store_set_damaged(s, "%s: could not be replaced after `history forget`: %s",
-                                  s->path, findings.damage[0] ? findings.damage : strerror(-r));
-        return r;
-}
-
-errint_t store_erase(struct store *base) {
-        struct sqlite_store *s = STORE_OF(base);
-        const struct store_memory_access *memory = &s->scrub->memory;
-        const uint64_t tag = tag_of(tree_settings(memory->hold(memory->ctx)->tree)->history_forget);
-
-        memory->release(memory->ctx);
-        errint_t r = store_is_damaged(base, NULL) ? -ESTALE : prepare_erasure(s);
-        if (r < 0)
-                return r;
-        HOLD(&s->scrub->erasing);
-        s->scrub->repairing = true;
-        r = erase(s, tag);
-        s->scrub->repairing = false;
         return r;
 }

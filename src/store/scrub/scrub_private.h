@@ -6,19 +6,22 @@
 
 #include <pthread.h>
 
+struct erasure_draft;
 struct sqlite_store;
 
 struct scrub_state {
         struct store_memory_access memory;
         struct file_watch *watch; /* NULL: none */
         pthread_mutex_t checking; /* held by store_check_files, before home_lock */
-        pthread_mutex_t erasing;  /* held by store_erase; between `checking` and home_lock */
+        pthread_mutex_t erasing;  /* held while erasing; between `checking` and home_lock */
         bool repairing; /* of the thread that flushes: the files are not at their names yet */
         bool committed; /* likewise: the new database may be at its name, and the watch is old */
         bool staged; /* likewise: the store has the new files, and the disk was full after that */
+        struct erasure_draft *draft; /* of whoever does the database's work; NULL: none */
         char damage[STORE_DAMAGE_MAX]; /* protected by the store's lock */
 };
 void scrub_state_free(struct scrub_state *x);
+void erasure_draft_free(struct erasure_draft *d);
 
 /* Remembers the first damage; the store is in trouble from then on. Takes the store's lock. */
 void store_set_damaged(struct sqlite_store *s, const char *format, ...)

@@ -35,6 +35,7 @@ void store_enable_repair(struct store *base, const struct store_memory_access *m
 void scrub_state_free(struct scrub_state *x) {
         if (!x)
                 return;
+        erasure_draft_free(x->draft);
         file_watch_free(x->watch);
         (void)pthread_mutex_destroy(&x->checking);
         (void)pthread_mutex_destroy(&x->erasing);

@@ -169,6 +169,64 @@ def edits_renames_and_pruning_leave_no_part_behind(t):
 
 
 @test
+def earlier_names_lose_what_the_file_held_and_no_more(t):
+    d = t.daemon(options=SMALL_LOG)
+    secrets, kept = [], []
+
+    def write(path, data):
+        replace(path, data)
+        return path, now(d), data
+
+    def leave_secret(path):
+        secrets.append(os.urandom(300))
+        write(path, secrets[-1])
+        write(path, b'none')
+
+    (d.mnt / 'app').mkdir()
+    first, second, last = d.mnt / 'app/a', d.mnt / 'app/b', d.mnt / 'shop/b'
+    kept.append(write(first, b'of a file that leaves the name'))
+    first.rename(d.mnt / 'left')
+    write(d.mnt / 'left', b'changed')
+    kept.append(write(d.mnt / 'app/beside', b'of a neighbor'))
+    write(d.mnt / 'app/beside', b'changed')
+    leave_secret(first)
+    first.rename(d.mnt / 'app/a~').unlink()  # as vim does
+    leave_secret(first)
+    d.sync(checkpoint=True)
+    first.rename(second)
+    kept += [write(first, text) for text in (b'of a later file', b'changed')]
+    leave_secret(second)
+    (d.mnt / 'app').rename(d.mnt / 'shop')
+    leave_secret(last)
+    for _ in 'first', 'repeated':
+        said = d.coterie('history', 'forget', last).stdout
+        eq((found(secrets, d.db.parent), said.count('Not reached')), ([], 1), said)
+        eq([shown(d, path, at) for path, at, _ in kept], [data for *_, data in kept])
+
+    leave_secret(d.mnt / 'outside')
+    (d.mnt / 'outside').rename(d.mnt / 'shop/c')
+    leave_secret(d.mnt / 'shop/deleted')
+    (d.mnt / 'shop/deleted').unlink()
+    (d.mnt / 'shop').rename(d.mnt / 'store')
+    said = d.coterie('history', 'forget', d.mnt / 'store', '--all').stdout
+    eq((found(secrets, d.db.parent), f'{d.mnt}/outside' in said), ([], True), said)
+    eq(shown(d, *kept[0][:2]), kept[0][2])
+
+
+@test
+def names_that_are_not_followed_are_printed(t):
+    d = t.daemon(options=SMALL_LOG)
+    (d.mnt / 'keys').mkdir()
+    for i in range(65):
+        (d.mnt / str(i)).touch()
+        (d.mnt / str(i)).rename(d.mnt / 'keys' / str(i))
+    (d.mnt / 'keys/0').rename(d.mnt / 'later')
+    said = d.coterie('history', 'forget', d.mnt / 'keys', '--all').stdout
+    for words in f'Not reached: the earlier name {d.mnt}/64;', f'renamed to {d.mnt}/later,':
+        eq(words in said, True, said)
+
+
+@test
 def an_unknown_path_is_an_error(t):
     d = t.daemon(options=SMALL_LOG)
     s = Leak(d)
@@ -301,13 +359,17 @@ def cut_files_go_and_databases_set_aside_are_named(t):
     aside.mkdir(parents=True)
     shutil.copy(f'{d.db}-oplog', f'{d.db}-cut-oplog')
     shutil.copy(f'{d.db}-content', f'{d.db}-cut-content')
-    copies = [aside, *(f'{d.db}{end}' for end in ('.bak', '.removed.Ab12Cd', '-displaced-1'))]
+    copies = [aside, *(f'{d.db}{end}' for end in ('-content.bak', '-displaced-1', '.bak',
+                                                 '.removed.Ab12Cd', '_old'))]
     for path in *copies[1:], f'{d.db}2':
         open(path, 'x').close()
     said = d.coterie('history', 'forget', s.keys, '--all', '--json').stdout
     unreached = json.loads(said)['unreached']
     eq((s.found(), len(unreached)), ([], len(copies) + 1))
-    eq([path for path, line in zip(copies, unreached) if f' {path} ' not in line], [])
+    eq([path for path in copies if f' {path} ' not in ''.join(unreached)], [])
+    for i in range(5):
+        open(f'{d.db}.{i}', 'x').close()
+    eq('Not reached: 3 more old databases' in s.forget().stdout, True)
 
 
 def secret_text():

@@ -1,13 +1,17 @@
 """Nothing that the history does holds up a write or a flush."""
 import os
+import random
+import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import metrics
 import pauses
 from daemon import BIN, wait_until
+from erasure import SIZES, found, leak, new_secrets
 from harness import at_least, at_most, eq, group_options, test
 from history_queries import now, shown
+from workload import snapshot
 
 group_options(__name__, labels=['tsan'])
 
@@ -87,6 +91,68 @@ def what_others_write_while_it_forgets_is_in_the_new_files(t):
         save(d.mnt / 'state', b'meanwhile')
         eq(command.poll(), None, 'the status before the versions are gone')
     eq(command.wait(), 0)
+    d.kill()
+    d.start()
+    eq((d.mnt / 'state').read_bytes(), b'meanwhile')
+
+
+def change_everything(top, rng):
+    """Each kind of change, to files that lie in rows, in shared units and in extents."""
+    for size in SIZES:
+        for how in 'wb', 'ab', 'r+b':
+            with open(top / f'{how}{size}', how) as f:
+                f.write(rng.randbytes(size // 2))
+        os.truncate(top / f'cut{size}', rng.randrange(size))
+        save(top / 'new', rng.randbytes(size))
+        (top / 'new').rename(top / f'replaced{size}')
+        os.setxattr(top / f'kept{size}', 'user.a', rng.randbytes(8))
+    for path in sorted(top.glob('gone*'))[::2]:
+        path.unlink()
+
+
+@test
+def while_it_writes_the_new_files(t):
+    d, rng = start(t), random.Random(0)
+    top, states = d.mnt / 'mixed', []
+    top.mkdir()
+    for size in SIZES:
+        for name in 'wb', 'ab', 'r+b', 'cut', 'replaced', 'kept', 'gone':
+            (top / f'{name}{size}').write_bytes(rng.randbytes(size))
+    for name in 'store.erase.copied', 'store.erase.drafted':
+        secrets = new_secrets()
+        leak(d.mnt / 'keys', secrets)
+        shutil.rmtree(d.mnt / 'keys')
+        with pauses.paused(t.dir, d.log, name,
+                           lambda: begin(d, 'history', 'forget', d.mnt / 'keys', '--all')) as command:
+            drafted = os.stat(f'{d.db}-repair').st_ino
+            for _ in range(2):
+                states.append((now(d), {path: path.read_bytes() for path in top.iterdir()}))
+                change_everything(top, rng)
+            keeps_inode = os.open(f'{d.db}-repair', os.O_PATH)
+        eq((command.wait(), found(secrets, d.db.parent), d.db.stat().st_ino), (0, [], drafted))
+        os.close(keeps_inode)
+    d.coterie('scrub')
+    eq(d.status()['scrub']['repairs_total'], 0)
+    tree = snapshot(d.mnt)
+    d.kill()
+    eq(d.check().returncode, 0)
+    d.start()
+    eq(snapshot(d.mnt), tree)
+    eq([(at, path.name) for at, files in states for path, data in files.items()
+        if shown(d, path, at) != data], [])
+
+
+@test
+def a_new_sync_level_makes_it_write_the_files_again(t):
+    d, secrets = start(t), new_secrets()
+    leak(d.mnt / 'keys', secrets)
+    shutil.rmtree(d.mnt / 'keys')
+    with pauses.paused(t.dir, d.log, 'store.erase.drafted',
+                       lambda: begin(d, 'history', 'forget', d.mnt / 'keys', '--all')) as command:
+        save(d.mnt / 'state', b'meanwhile')
+        change = begin(d, 'set', 'sync_level=file')
+        wait_until(lambda: d.status()['store']['waiting'], 60, 'the change of the level waits')
+    eq((command.wait(), change.wait(), found(secrets, d.db.parent)), (0, 0, []))
     d.kill()
     d.start()
     eq((d.mnt / 'state').read_bytes(), b'meanwhile')

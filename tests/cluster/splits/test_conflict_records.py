@@ -49,6 +49,8 @@ def the_losing_side_is_restored(c):
     split(c)
     run(CONFLICT_DATA / 'losing.sh', cwd=c.mnt(2))
     c.coterie(2, 'set', 'locks_max=1234')
+    done = c.coterie(2, 'history', 'forget', '/mnt/conf', check=False)
+    eq((done.returncode, 'nothing is forgotten: node 1 is away' in done.stderr), (1, True))
     c.coterie(2, 'sync', '--checkpoint')
     c.write(1, 'conf', 'changed on both sides')
     losing, winning = states(c.mnt(2)), states(c.mnt(1))
@@ -71,6 +73,7 @@ def the_losing_side_is_restored(c):
     eq(c.coterie(1, 'get', 'locks_max').stdout, '1234\n')
     eq(c.coterie(2, 'conflicts', 'show', '--kept', '--content', '/conf').stdout,
        'changed on both sides')
+    c.coterie(2, 'history', 'forget', '/mnt/conf')
 
 
 @test(timeout=120)

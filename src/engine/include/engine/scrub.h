@@ -38,6 +38,7 @@ void engine_watch_forgets(struct engine *e, void (*forgotten)(void *ctx, const s
                           void *ctx);
 /* Also under the state's lock. */
 void engine_cluster_id(struct engine *e, uint8_t ret[CLUSTER_ID_SIZE]);
-/* Runs store_erase once a checkpoint has the operation `seq`. `done` is called from any thread. */
-void engine_erase(struct engine *e, uint64_t seq, void (*done)(void *ctx, errint_t error),
-                  void *ctx);
+/* Runs store_erase for the request once a checkpoint has its operation `seq`. `done` is called from
+ * any thread, and the next call must wait for that. */
+void engine_erase(struct engine *e, const char *request, uint64_t seq,
+                  void (*done)(void *ctx, errint_t error), void *ctx);

@@ -387,6 +387,7 @@ void history_committed(struct history *h, uint64_t tick) {
         content_free_at(h->config.content, (void *)h->freed->data, h->freed->len, tick);
         g_array_unref(h->freed);
         h->freed = g_array_new(FALSE, FALSE, sizeof(struct oplog_extent));
+        h->commits++;
         atomic_store(&h->stored, h->stored_after);
         atomic_store(&h->maintenance, h->maintenance_after);
         pruned_paths_committed(&h->pruned_paths);

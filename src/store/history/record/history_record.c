@@ -232,7 +232,7 @@ bool history_offer(struct history *h, uint64_t ino, const struct history_place *
         HOLD(&h->lock);
         struct batch *b = batch_current(h);
         struct pending *p = g_hash_table_lookup(b->contents, &ino);
-        if (!p || position_cmp(p->at.pos, h->end.pos) <= 0 || !p->content->blob ||
+        if (h->is_copied || !p || position_cmp(p->at.pos, h->end.pos) <= 0 || !p->content->blob ||
             blob_size(p->content->blob) != place->raw_len)
                 return false;
         keep_extents(b, p->content, place);

@@ -27,6 +27,7 @@ static uint64_t count_lost(const struct history_scan *scan) {
 
 static void add_pending_extents(struct history *h, GArray *extents) {
         HOLD(&h->lock);
+        h->is_copied = true;
         for (guint i = 0; i < h->batches->len; i++) {
                 const struct batch *b = h->batches->pdata[i];
                 for (guint k = 0; k < b->versions->len; k++) {
@@ -66,7 +67,7 @@ errint_t history_copy(struct history *h, struct position pos, bool suspect, stru
 
         if (!h)
                 return 0;
-        *ret = (struct history_copy){.pos = pos};
+        *ret = (struct history_copy){.pos = pos, .commits = h->commits};
         if (!suspect && is_sound(h, &meta)) {
                 ret->tables = true;
                 h->stored_after = meta.count;
@@ -78,16 +79,29 @@ errint_t history_copy(struct history *h, struct position pos, bool suspect, stru
                 r = history_db_extents(home, extents);
         if (r < 0)
                 return r;
+        ret->stored = ret->tables ? h->stored_after : 0;
         add_pending_extents(h, extents);
         return content_copy(h->config.content, content, (void *)extents->data, extents->len);
+}
+
+bool history_copy_is_current(struct history *h, const struct history_copy *copied) {
+        return !h || h->commits == copied->commits;
+}
+
+void history_copy_abandon(struct history *h) {
+        if (!h)
+                return;
+        HOLD(&h->lock);
+        h->is_copied = false;
 }
 
 void history_moved(struct history *h, const struct history_copy *copied) {
         if (!h)
                 return;
+        history_copy_abandon(h);
         h->unowned = h->drops_all = h->pages_damaged = h->abandoned = false;
         g_clear_pointer(&h->salvage, history_scan_free);
-        atomic_store(&h->stored, copied->tables ? h->stored_after : 0);
+        atomic_store(&h->stored, copied->stored);
         survey_free(steal_pointer(&h->survey));
         if (copied->tables)
                 return;

@@ -21,7 +21,8 @@ enum exchange_kind {
 
 errint_t exchange_begin(struct disk *disk, const char *db, enum exchange_kind kind);
 char *exchange_staged_path(const char *db, enum exchange_kind kind); /* g_free it */
-/* -EIO with ret->damage: the new files are not sound, or do not hold the expected state. */
+/* -EIO with ret->damage: the new files are not sound, or do not hold the expected state. With NULL
+ * for that, the caller has read them back. */
 errint_t exchange_commit(struct disk *disk, const char *db, enum exchange_kind kind,
                          const struct scrub_expectation *expected, struct scrub_findings *ret);
 /* Completes a committed exchange, if there is one. With `lock`, -EBUSY if its daemon still runs. */

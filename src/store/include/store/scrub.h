@@ -60,10 +60,16 @@ bool store_is_damaged(struct store *s, char ret_damage[STORE_DAMAGE_MAX]);
  * that could not be carried over. *ret_findings is set once the new files have been read back. */
 errint_t store_repair(struct store *s, uint64_t *ret_lost, struct scrub_findings *ret_findings);
 
-/* Writes sound files anew in the same way, so that they hold nothing but the state and the history.
- * Call it instead of a checkpoint, while the state does not change. After an error the old files
- * stay in use, unless the store is damaged then. -EXDEV: one of them is a symlink or a mount. */
-errint_t store_erase(struct store *s);
-/* Whether the files were written by store_erase while that was the setting history_forget. Any
- * thread, and also for a read-only store; no I/O. */
+/* These write sound files anew in the same way, so that they hold nothing but the state and the
+ * history. Call them instead of a checkpoint, after one that has the `request` to forget.
+ *
+ * A draft does nearly all of the work, while operations go on. One of the other two must follow it.
+ * store_erase adds what has changed since, or does all the work if there is no draft that fits. The
+ * state must not change meanwhile. After an error the old files stay in use, unless the store is
+ * damaged then. -EXDEV: one of them is a symlink or a mount. */
+errint_t store_erase_draft(struct store *s, const char *request);
+errint_t store_erase(struct store *s, const char *request);
+void store_erase_discard(struct store *s);
+/* Whether the files were written by store_erase for that request. Any thread,
+ * and also for a read-only store; no I/O. */
 bool store_is_erased(struct store *s, const char *request);
