@@ -56,6 +56,14 @@ int listing_fetch(struct history_listing *l, const char *since) {
         return exit;
 }
 
+int listing_fetch_renames(struct history_listing *l) {
+        const char *const words[] = {"renames", l->session->path};
+        int exit = session_ask(l->session, words, 2, false, take_item, l);
+
+        g_array_sort(l->versions, by_position); /* stable */
+        return exit;
+}
+
 int listing_fetch_pruned(struct history_listing *l, const char *since) {
         const char *const words[] = {"pruned", l->session->path, since};
 

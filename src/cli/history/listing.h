@@ -32,6 +32,7 @@ void listing_done(struct history_listing *l);
 int listing_fetch(struct history_listing *l, const char *since);
 /* Likewise, but adds only the pruned paths. */
 int listing_fetch_pruned(struct history_listing *l, const char *since);
+int listing_fetch_renames(struct history_listing *l); /* also those that a save hides */
 /* After listing_fetch since a position, or of all versions: sets their `after`. */
 int listing_add_results(struct history_listing *l);
 
