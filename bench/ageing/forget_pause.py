@@ -59,6 +59,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('--bin', type=Path, default=ROOT / 'build/bin', help='of the programs')
     parser.add_argument('--files', type=int, default=100_000)
+    parser.add_argument('--inner', action='store_true', help=argparse.SUPPRESS)
     options = parser.parse_args()
     daemon.BIN = options.bin.resolve()
     harness.enter_namespaces()

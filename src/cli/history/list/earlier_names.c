@@ -54,8 +54,8 @@ static void follow(struct name_search *s, guint index) {
         CLEANUP(listing_done) struct history_listing l = listing_of(&earlier);
 
         earlier.quiet = true;
-        if (session_open_as(&earlier, whole, true) != 0 || listing_fetch(&l, "") != 0)
-                return; /* its versions were pruned */
+        if (session_open_as(&earlier, whole, true) != 0 || listing_fetch_renames(&l) != 0)
+                return;
         g_autoptr(GHashTable) departures = find_departures(l.versions, name.until);
         g_array_index(s->names, struct earlier_name, index).is_shared =
                 g_hash_table_contains(departures, name.path);

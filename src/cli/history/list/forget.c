@@ -100,6 +100,7 @@ static int ask_status(const struct cli *cli, json_t **ret) {
 /* --- the requests */
 
 struct requests {
+        const struct history_listing *renames;
         GArray *earlier; /* struct earlier_name */
         guint sent;      /* of those */
 };
@@ -377,7 +378,6 @@ static void print_not_forgotten(const struct history_listing *l, const char *sho
         if (S_ISLNK(type))
                 (void)printf("%s is a symlink; the history of its target is not forgotten.\n",
                              shown);
-        print_later_names(l);
         print_live_names(l);
         for (guint i = 0; i < l->versions->len; i++) {
                 const struct history_version *v = &g_array_index(l->versions, struct row, i).version;
@@ -425,6 +425,7 @@ static int report(const struct history_listing *l, const char *shown, const stru
         (void)printf("Erased the history of %s (versions on this node: %u).\n", shown,
                      l->versions->len);
         print_earlier_names(l->session, requests);
+        print_later_names(requests->renames);
         print_not_forgotten(l, shown);
         for (guint i = 0; i < unreached->len; i++)
                 (void)printf("Not reached: %s.\n", (const char *)unreached->pdata[i]);
@@ -474,8 +475,9 @@ static int forget(struct history_listing *l) {
                                 "%s is or was a directory; give --all to forget everything below "
                                 "it on all nodes, or name a file in it",
                                 shown);
-        g_autoptr(GArray) earlier = earlier_names_find(l);
-        struct requests requests = {.earlier = earlier};
+        CLEANUP(listing_done) struct history_listing renames = listing_of(s);
+        struct requests requests = {.renames = listing_fetch_renames(&renames) == 0 ? &renames : l};
+        g_autoptr(GArray) earlier = requests.earlier = earlier_names_find(requests.renames);
         int exit = ask_status(cli, &status);
         if (exit == 0 && cli_flag(status, "writable")) /* else the request is refused for that */
                 exit = refuse_if_split(cli, status, "nothing is forgotten");
