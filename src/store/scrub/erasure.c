@@ -198,10 +198,16 @@ static bool take_draft(struct sqlite_store *s) {
         return true;
 }
 
+/* As a checkpoint would. That also removes the lazy file, which the new log does not know. */
+static errint_t flush_old_files(struct sqlite_store *s) {
+        const errint_t r = store_flush_all(s, &(uint64_t){});
+
+        return r < 0 ? store_trouble(s, r) : store_check_files(s);
+}
+
 /* -EAGAIN: there is no draft that fits. */
 static errint_t exchange(struct sqlite_store *s) {
-        uint64_t flushed = 0;
-        errint_t r = s->scrub->draft ? s->base.ops->barrier(&s->base, &flushed) : -EAGAIN;
+        errint_t r = s->scrub->draft ? flush_old_files(s) : -EAGAIN;
 
         if (r < 0)
                 return r;
