@@ -22,7 +22,7 @@ static void add_matches(GPtrArray *paths, const char *pattern) {
 
 /* It is erased, has no contents, or is reported in another way. */
 static bool is_own(const char *suffix) {
-        static const char *const others[] = {NODE_SUFFIX,  ASIDE_SUFFIX, SERVICE_RECORDS,
+        static const char *const others[] = {NODE_SUFFIX, ASIDE_SUFFIX, SERVICE_RECORDS,
                                              LOCAL_SUFFIX, nullptr};
 
         for (size_t i = 0; i < STORE_FILES; i++)

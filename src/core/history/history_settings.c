@@ -46,8 +46,8 @@ static uint64_t nonce_until(uint64_t seq, const char request[HISTORY_FORGET_TEXT
         uint8_t bytes[sizeof(seq)];
 
         le_put(bytes, seq, sizeof(bytes));
-        const struct hash128 check = hash128_chain(hash128_of(bytes, sizeof(bytes)),
-                                                   request + HISTORY_FORGET_NONCE, HASH128_TEXT - 1);
+        const struct hash128 check = hash128_chain(
+                hash128_of(bytes, sizeof(bytes)), request + HISTORY_FORGET_NONCE, HASH128_TEXT - 1);
         return seq << CHECK_BITS | check.lo >> (64 - CHECK_BITS);
 }
 

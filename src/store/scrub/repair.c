@@ -134,8 +134,7 @@ void store_note_id(struct sqlite_store *s) {
         atomic_store(&s->id_tag, dec_u64(&d));
 }
 
-errint_t staged_create(struct sqlite_store *s, const uint64_t *erased,
-                              struct sqlite_store **ret) {
+errint_t staged_create(struct sqlite_store *s, const uint64_t *erased, struct sqlite_store **ret) {
         g_autofree char *path = exchange_staged_path(s->path, EXCHANGE_REPAIR);
         const struct store_config config = {.path = path,
                                             .level = s->level,
@@ -191,7 +190,8 @@ errint_t staged_copy_history(struct sqlite_store *s, struct sqlite_store *n, boo
         return home_commit(n->home, &n->meta);
 }
 
-errint_t staged_write_state(struct sqlite_store *s, struct sqlite_store *n, struct hash128 *ret_digest) {
+errint_t staged_write_state(struct sqlite_store *s, struct sqlite_store *n,
+                            struct hash128 *ret_digest) {
         const struct store_memory_access *memory = &s->scrub->memory;
 
         (void)pthread_mutex_lock(&s->lock);

@@ -1,5 +1,5 @@
-/* repair.h (private to scrub): the steps that a repair (repair.c) shares with an erasure. `s` is the
- * running store, and `n` the staged one with the new files. */
+/* repair.h (private to scrub): the steps that a repair (repair.c) shares with an erasure. `s` is
+ * the running store, and `n` the staged one with the new files. */
 #pragma once
 
 #include "history/repair/history_move.h"

@@ -17,7 +17,7 @@ struct scrub_state {
         bool repairing; /* of the thread that flushes: the files are not at their names yet */
         bool committed; /* likewise: the new database may be at its name, and the watch is old */
         bool staged; /* likewise: the store has the new files, and the disk was full after that */
-        struct erasure_draft *draft; /* of whoever does the database's work; NULL: none */
+        struct erasure_draft *draft;   /* of whoever does the database's work; NULL: none */
         char damage[STORE_DAMAGE_MAX]; /* protected by the store's lock */
 };
 void scrub_state_free(struct scrub_state *x);

@@ -26,7 +26,8 @@ static void add_source(struct name_search *s, const struct row *row) {
 
         if (!source || history_path_within(source, s->session->path))
                 return;
-        g_autofree char *key = g_strconcat(POSITION_WORD(row->version.at.pos), " ", source, nullptr);
+        g_autofree char *key =
+                g_strconcat(POSITION_WORD(row->version.at.pos), " ", source, nullptr);
         if (is_seen(s, key))
                 return;
         const struct earlier_name name = {g_steal_pointer(&source), row->version.at.pos};
@@ -69,7 +70,8 @@ static void follow(struct name_search *s, guint index) {
 }
 
 GArray *earlier_names_find(const struct history_listing *l) {
-        g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
+        g_autoptr(GHashTable) seen =
+                g_hash_table_new_full(g_str_hash, g_str_equal, g_free, nullptr);
         struct name_search s = {l->session, g_array_new(FALSE, FALSE, sizeof(struct earlier_name)),
                                 seen};
 

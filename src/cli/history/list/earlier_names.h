@@ -15,6 +15,6 @@ struct earlier_name {
         bool is_shared;        /* other files had it before, and keep their contents */
 };
 
-/* Of the path whose renames are listed, the nearest first, as struct earlier_name. There may be more
- * than EARLIER_NAMES_MAX. */
+/* Of the path whose renames are listed, the nearest first, as struct earlier_name. There may be
+ * more than EARLIER_NAMES_MAX. */
 GArray *earlier_names_find(const struct history_listing *l);

@@ -85,10 +85,11 @@ static int refuse_if_split(const struct cli *cli, const json_t *status, const ch
                 const json_t *node = json_array_get(offline, i);
                 if (cli_flag(node, "in_ring") || strcmp(cli_text(node, "witness"), "voter") == 0)
                         continue;
-                return cli_fail(cli, CTL_FAILED,
-                                "%s: node %s is away, and may go on by itself and keep the versions "
-                                "(%s); repeat the command when it is back or removed",
-                                done, node_described(status, cli_number(node, "node")), weakness);
+                return cli_fail(
+                        cli, CTL_FAILED,
+                        "%s: node %s is away, and may go on by itself and keep the versions "
+                        "(%s); repeat the command when it is back or removed",
+                        done, node_described(status, cli_number(node, "node")), weakness);
         }
         return 0;
 }
@@ -107,7 +108,8 @@ struct requests {
 
 static bool has_hard_links(const struct history_listing *l) {
         for (guint i = 0; i < l->versions->len; i++) {
-                const struct path_state *was = &g_array_index(l->versions, struct row, i).version.was;
+                const struct path_state *was =
+                        &g_array_index(l->versions, struct row, i).version.was;
                 if (!S_ISDIR(was->mode) && was->nlink > 1)
                         return true;
         }
@@ -312,7 +314,8 @@ static void note_earlier_names(struct outcome *o, const struct requests *r) {
 
 static void print_earlier_names(const struct session *s, const struct requests *r) {
         for (guint i = 0; i < r->sent; i++) {
-                const struct earlier_name *name = &g_array_index(r->earlier, struct earlier_name, i);
+                const struct earlier_name *name =
+                        &g_array_index(r->earlier, struct earlier_name, i);
                 cleanup_free char *shown = session_shown(s, name->path);
                 (void)printf("Erased what it held as %s, until %s%s.\n", shown,
                              POSITION_WORD(name->until),
@@ -380,13 +383,16 @@ static void print_not_forgotten(const struct history_listing *l, const char *sho
                              shown);
         print_live_names(l);
         for (guint i = 0; i < l->versions->len; i++) {
-                const struct history_version *v = &g_array_index(l->versions, struct row, i).version;
+                const struct history_version *v =
+                        &g_array_index(l->versions, struct row, i).version;
                 pruned |= history_follows_gap(v);
-                missed |= v->what & VERSION_CAUGHT_UP && v->what & (VERSION_CREATED | VERSION_REPLACED);
+                missed |= v->what & VERSION_CAUGHT_UP &&
+                          v->what & (VERSION_CREATED | VERSION_REPLACED);
         }
         if (missed && s->path[1])
-                (void)puts("It came while this node was away, so a name that it had before may keep "
-                           "its content; see `coterie history` on another node.");
+                (void)puts(
+                        "It came while this node was away, so a name that it had before may keep "
+                        "its content; see `coterie history` on another node.");
         if (pruned && s->path[1])
                 (void)puts("Its older versions were already gone, so a name that it had back then "
                            "may keep its content.");
@@ -402,7 +408,8 @@ static void print_json(const struct history_listing *l, const GPtrArray *unreach
         cli_dump_json(o, stdout, 0);
 }
 
-static int report(const struct history_listing *l, const char *shown, const struct requests *requests, const json_t *erasure) {
+static int report(const struct history_listing *l, const char *shown,
+                  const struct requests *requests, const json_t *erasure) {
         const struct cli *cli = l->session->cli;
         g_autoptr(GPtrArray) unreached = g_ptr_array_new_with_free_func(g_free);
         json_auto_t *status = NULL;

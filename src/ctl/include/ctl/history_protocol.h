@@ -25,11 +25,11 @@
  *   several PATH AT               [BOOL], as history_view_has_several says
  *   size                          {"bytes": NUMBER}, as history_size counts
  *   forget PATH                   answers when this node has removed the versions
- *   forget PATH partial           likewise, but other names may have the contents too, so a node that
- *                                 misses the request drops its whole history
- *   forget PATH SEQUENCE          removes the contents that PATH had until that operation renamed it.
- *                                 It answers before that is done, so one of the others must follow
- *   erasure                       how far the members are with erasing for the last `forget`:
+ *   forget PATH partial           likewise, but other names may have the contents too, so a node
+ * that misses the request drops its whole history forget PATH SEQUENCE          removes the
+ * contents that PATH had until that operation renamed it. It answers before that is done, so one of
+ * the others must follow erasure                       how far the members are with erasing for the
+ * last `forget`:
  *                                 {"request": TEXT, "writable": BOOL, "nodes": [{"node", "self",
  *                                 "state", "reason", "runner_stopped", "installed", "copies",
  *                                 "more_copies"}]}

@@ -367,7 +367,8 @@ static bool can_go_on(const struct history *h, const struct replacement *what) {
                 return false;
         /* If it is not known what was forgotten meanwhile, everything goes. */
         return versions_enabled(&h->settings) && versions_enabled(next) &&
-               (what->n_missed > 0 || strcmp(h->settings.history_forget, next->history_forget) == 0);
+               (what->n_missed > 0 ||
+                strcmp(h->settings.history_forget, next->history_forget) == 0);
 }
 
 /* Where a gap ends that leads to a state at `pos`; see history_position. */

@@ -9,7 +9,7 @@
 #define BALLAST_SUFFIX "-ballast"
 #define CUT_SUFFIX     "-cut" /* followed by the suffix of the file that was truncated */
 #define NOTE_SUFFIX    "-note"
-#define NODE_SUFFIX    "-node" /* of the machine, so it does not move with the database */
+#define NODE_SUFFIX    "-node"  /* of the machine, so it does not move with the database */
 #define LOCAL_SUFFIX   "-local" /* the profile's record of local mode */
 #define DAMAGED_SUFFIX "-damaged"
 #define REPAIR_SUFFIX                                                                              \
