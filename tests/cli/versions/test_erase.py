@@ -359,8 +359,8 @@ def cut_files_go_and_databases_set_aside_are_named(t):
     aside.mkdir(parents=True)
     shutil.copy(f'{d.db}-oplog', f'{d.db}-cut-oplog')
     shutil.copy(f'{d.db}-content', f'{d.db}-cut-content')
-    copies = [aside, *(f'{d.db}{end}' for end in ('-content.bak', '-displaced-1', '.bak',
-                                                 '.removed.Ab12Cd', '_old'))]
+    ends = '-content.bak', '-displaced-1', '.bak', '.removed.Ab12Cd', '_old'
+    copies = [aside, *(f'{d.db}{end}' for end in ends)]
     for path in *copies[1:], f'{d.db}2':
         open(path, 'x').close()
     said = d.coterie('history', 'forget', s.keys, '--all', '--json').stdout

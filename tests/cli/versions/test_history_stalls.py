@@ -114,6 +114,7 @@ def change_everything(top, rng):
 def while_it_writes_the_new_files(t):
     d, rng = start(t), random.Random(0)
     top, states = d.mnt / 'mixed', []
+    words = 'history', 'forget', d.mnt / 'keys', '--all'
     top.mkdir()
     for size in SIZES:
         for name in 'wb', 'ab', 'r+b', 'cut', 'replaced', 'kept', 'gone':
@@ -122,8 +123,7 @@ def while_it_writes_the_new_files(t):
         secrets = new_secrets()
         leak(d.mnt / 'keys', secrets)
         shutil.rmtree(d.mnt / 'keys')
-        with pauses.paused(t.dir, d.log, name,
-                           lambda: begin(d, 'history', 'forget', d.mnt / 'keys', '--all')) as command:
+        with pauses.paused(t.dir, d.log, name, lambda: begin(d, *words)) as command:
             drafted = os.stat(f'{d.db}-repair').st_ino
             for _ in range(2):
                 states.append((now(d), {path: path.read_bytes() for path in top.iterdir()}))
