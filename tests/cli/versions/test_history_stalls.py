@@ -125,8 +125,8 @@ def while_it_writes_the_new_files(t):
         shutil.rmtree(d.mnt / 'keys')
         with pauses.paused(t.dir, d.log, name, lambda: begin(d, *words)) as command:
             drafted = os.stat(f'{d.db}-repair').st_ino
+            states.append((now(d), {path: path.read_bytes() for path in top.iterdir()}))
             for _ in range(2):
-                states.append((now(d), {path: path.read_bytes() for path in top.iterdir()}))
                 change_everything(top, rng)
             keeps_inode = os.open(f'{d.db}-repair', os.O_PATH)
         eq((command.wait(), found(secrets, d.db.parent), d.db.stat().st_ino), (0, [], drafted))
