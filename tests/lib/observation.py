@@ -168,15 +168,15 @@ class Probe:
         return ABSENT if done.stderr.endswith('did not exist at that time') else None
 
     def history(self, since=None):
-        """The result of `coterie history --json`."""
+        """The result of `coterie history --json`, and `since` if the listing begins there."""
         words = ['history', self.status['mountpoint'], '--json']
         if since:
             done = self.coterie(*words, '--since', position_text(since))
             if done.returncode == 0:  # otherwise the tree has never had that position
-                return json.loads(done.stdout)
+                return json.loads(done.stdout), since
         done = self.coterie(*words)
         if done.returncode == 0:
-            return json.loads(done.stdout)
+            return json.loads(done.stdout), None
         for reason in NO_HISTORY:
             if reason in done.stderr:
                 raise Unavailable(reason)
@@ -256,4 +256,5 @@ def observe(probe, since=None):
         since = epoch, sequence - versions_max()
     limits = {name: probe.settings[name]['changed']
               for name in ('history', 'history_age_max', 'history_bytes_max')}
-    return Observation(probe.status, probe.history(since), since, probe.tree(), limits)
+    history, since = probe.history(since)
+    return Observation(probe.status, history, since, probe.tree(), limits)
