@@ -220,6 +220,11 @@ static bool may_go_on(struct submission *s, struct fs *fs, errint_t loaded) {
         }
         if (refuse_virtual(s, fs))
                 return false;
+        const char *forbidden = fs_forbids(fs, &s->op);
+        if (forbidden) {
+                refuse(s, -EACCES, forbidden);
+                return false;
+        }
         if (is_dry_run(s))
                 return true;
         s->guard = fs_guard_new(fs, s->op.caller.pid);

@@ -285,6 +285,11 @@ static bool backend_restriction(void *ctx, char *buf, size_t size) {
         return !d->options->read_only.number && extension_restriction(&d->extension, engine_writable(ctx), buf, size);
 }
 
+static const char *backend_forbids(void *ctx, const struct op *op) {
+        const struct daemon *d = engine_hooks_ctx(ctx);
+        return extension_forbids(&d->extension, op);
+}
+
 static void backend_before_rmdir(void *ctx, const char *name) {
         const struct daemon *d = engine_hooks_ctx(ctx);
         extension_before_rmdir(&d->extension, name);
@@ -314,6 +319,7 @@ struct fs_backend daemon_backend(struct daemon *d) {
         b.node_set = backend_node_set;
         b.writable = backend_writable_mount;
         b.restriction = backend_restriction;
+        b.forbids = backend_forbids;
         b.before_rmdir = backend_before_rmdir;
         b.has_tree = backend_has_tree;
         if (d->options->standalone.number)

@@ -72,7 +72,13 @@ errint_t extension_writable(const struct extension_slot *x, errint_t verdict) {
         return x->self ? x->ops->writable(x->self, verdict) : verdict;
 }
 
+const char *extension_forbids(const struct extension_slot *x, const struct op *op) {
+        return x->self ? x->ops->forbids(x->self, op) : nullptr;
+}
+
 errint_t extension_admit(const struct extension_slot *x, const struct op *op) {
+        if (extension_forbids(x, op))
+                return -EACCES;
         return x->self ? x->ops->admit(x->self, op) : 0;
 }
 

@@ -26,7 +26,8 @@ void extension_free(struct extension_slot *x);
 void extension_applied(const struct extension_slot *x, const struct engine_operation *o);
 void extension_replaced(const struct extension_slot *x);
 errint_t extension_writable(const struct extension_slot *x, errint_t verdict);
-errint_t extension_admit(const struct extension_slot *x, const struct op *op);
+const char *extension_forbids(const struct extension_slot *x, const struct op *op);
+errint_t extension_admit(const struct extension_slot *x, const struct op *op); /* asks that too */
 void extension_before_rmdir(const struct extension_slot *x, const char *name);
 bool extension_restriction(const struct extension_slot *x, errint_t verdict, char *buf,
                            size_t size);

@@ -77,7 +77,7 @@ static errint_t type_check(struct fs *fs, uint64_t ino, bool size, struct attr *
                 return -ESTALE;
         if (size && !S_ISREG(ret->mode))
                 return S_ISDIR(ret->mode) ? -EISDIR : -EINVAL;
-        return fs_writable(fs);
+        return size ? fs_editable(fs, ino) : fs_writable(fs);
 }
 
 static void fill_setattr(struct flight *f, const struct attr *a, const struct fs_set *s) {

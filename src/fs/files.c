@@ -52,7 +52,7 @@ static errint_t open_check(struct fs *fs, uint64_t ino, int flags) {
         if ((flags & O_ACCMODE) == O_RDONLY && !(flags & O_TRUNC))
                 return 0;
         /* Programs that ignore the result of close(2) exist: what is known to fail fails here. */
-        return fs_writable(fs);
+        return fs_editable(fs, ino);
 }
 
 void fs_open(struct fs *fs, const struct fs_caller *c, uint64_t ino, int flags, bool kill_suid, struct fs_reply *r) {

@@ -192,6 +192,16 @@ errint_t fs_removable(struct fs *fs) {
         return r == FS_ONLY_REMOVALS ? 0 : r;
 }
 
+const char *fs_forbids(struct fs *fs, const struct op *op) {
+        return backend_of(fs)->forbids ? backend_of(fs)->forbids(backend_of(fs)->ctx, op) : nullptr;
+}
+
+errint_t fs_editable(struct fs *fs, uint64_t ino) {
+        if (fs_forbids(fs, &(struct op){.kind = OP_WRITE, .write.ino = ino}))
+                return -EACCES;
+        return fs_writable(fs);
+}
+
 bool fs_restriction(struct fs *fs, char *buf, size_t size) {
         buf[0] = '\0';
         return backend_of(fs)->restriction && backend_of(fs)->restriction(backend_of(fs)->ctx, buf, size);

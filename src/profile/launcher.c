@@ -37,12 +37,26 @@ struct flags {
         bool foreground, debug, local;
 };
 
+static const struct option options[] = {
+        {"foreground", no_argument, NULL, 'f'}, {"debug", no_argument, NULL, 'd'},
+        {"local", no_argument, NULL, 'l'},      {"help", no_argument, NULL, 'h'},
+        {"version", no_argument, NULL, 'V'},    {0}};
+
+/* A daemon that resumes after a restart has the same arguments, but never gets to parse_flags.
+ * Those of a helper process are unknown here, and must stay in their order. */
+static bool has_local_flag(int argc, char **argv) {
+        bool found = false;
+
+        opterr = 0;
+        for (int c; (c = getopt_long(argc, argv, "+fdlh", options, NULL)) != -1;)
+                found |= c == 'l';
+        opterr = 1;
+        optind = 0;
+        return found;
+}
+
 /* Returns the exit code, or -1 to go on. */
 static int parse_flags(int argc, char **argv, struct flags *flags) {
-        static const struct option options[] = {
-                {"foreground", no_argument, NULL, 'f'}, {"debug", no_argument, NULL, 'd'},
-                {"local", no_argument, NULL, 'l'},      {"help", no_argument, NULL, 'h'},
-                {"version", no_argument, NULL, 'V'},    {0}};
         int c;
 
         while ((c = getopt_long(argc, argv, "fdlh", options, NULL)) != -1 && c != '?') {
@@ -170,6 +184,8 @@ int launcher_main(int argc, char **argv) {
         int status = 0;
 
         disk_admit_readers();
+        if (has_local_flag(argc, argv))
+                profile_force_local();
         if (daemon_program_begin(argc, argv, &pmxcfs_profile, &status))
                 return status;
         status = parse_flags(argc, argv, &flags);

@@ -5,3 +5,6 @@
 #include "daemon/extension.h"
 
 extern const struct extension pmxcfs_profile;
+
+/* The command line has -l. Call it before the daemon starts or resumes. */
+void profile_force_local(void);

@@ -1,8 +1,10 @@
 /* fuzz_pve_request.c: requests to the service pve2. Input: u8 id, then the body.
  *
  * Checked: a malformed request gets EINVAL or ECHRNG and has no effect; replies that are JSON are
- * valid JSON; a client that is not root changes nothing and reads no secret. */
+ * valid JSON; a client that is not root changes nothing and reads no secret; only the right
+ * index gets the next piece of a reply. */
 #include "profile_rig.h"
+#include "pve2/pieces.h"
 
 #include <jansson.h>
 
@@ -51,6 +53,20 @@ static void ask(struct service *s, bool is_root, int32_t id, const uint8_t *body
                 check_json(&reply);
 }
 
+static void ask_for_piece(const uint8_t *body, size_t len) {
+        struct pieces_pool pool = {};
+        struct pieces client = {.pool = &pool};
+        CLEANUP(enc_done) struct enc reply;
+        struct piece piece;
+
+        enc_init(&reply, KIB);
+        enc_raw(&reply, "ab", 2);
+        POST(pieces_begin(&client, &reply, 1).flags == PIECE_MORE);
+        const bool is_right = len == 4 && memcmp(body, (const uint8_t[4]){1}, 4) == 0;
+        POST(pieces_next(&client, body, len, 1, &piece) == (is_right ? 0 : -EINVAL));
+        pieces_drop(&client);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         struct profile_rig rig;
 
@@ -59,6 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         profile_rig_init(&rig, data + 1, size - 1); /* the body is also a guest's file */
         ask(&rig.service, false, data[0], data + 1, size - 1);
         ask(&rig.service, true, data[0], data + 1, size - 1);
+        ask_for_piece(data + 1, size - 1);
         profile_rig_done(&rig);
         return 0;
 }

@@ -15,6 +15,7 @@ import sys
 BUFFER = 1 << 20
 (VERSIONS, MEMBERS, GUESTS, SET_STATUS, GET_STATUS, GET_FILE, LOG, GET_LOG, _, METRICS, PROPERTY,
  TOKEN, PROPERTIES) = range(1, 14)
+PIECES, NEXT_PIECE, MORE, LAST = 1 << 30, 1 << 16, 2, 4
 
 
 def name(text):
@@ -41,6 +42,22 @@ class Requests:
         if error:
             raise OSError(-error, os.strerror(-error))
         return reply
+
+    def piece(self, number, body=b''):
+        """Returns (0 or minus errno, flags, index, bytes)."""
+        error, reply = self.call(number | PIECES, body)
+        return error, *struct.unpack_from('<I4xI', reply), reply[16:]
+
+    def next_piece(self, index):
+        return self.piece(NEXT_PIECE, struct.pack('<I', index))
+
+    def in_pieces(self, number, body=b''):
+        pieces = [self.piece(number, body)]
+        while pieces[-1][1] == MORE:
+            pieces.append(self.next_piece(len(pieces)))
+        assert [p[:3] for p in pieces] == [(0, MORE if p is not pieces[-1] else LAST, index)
+                                           for index, p in enumerate(pieces)]
+        return b''.join(p[3] for p in pieces)
 
     def json(self, number, body=b''):
         return json.loads(self.ask(number, body))
@@ -89,6 +106,7 @@ class Client(Requests):
         if n < 0:
             return n, b''
         echoed, claimed, error = struct.unpack_from('<i4xi4xi4x', self.buffer)
+        number = number & ~PIECES if number > 0 else number
         assert (echoed, claimed) == (number, n), (echoed, claimed, number, n)
         return error, ctypes.string_at(ctypes.addressof(self.buffer) + 24, n - 24)
 

@@ -9,6 +9,8 @@ from hosts import DATA, PATIENCE, wait_until
 
 JSON_REPLIES = (client.VERSIONS, client.MEMBERS, client.GUESTS, client.GET_LOG, client.PROPERTY,
                 client.PROPERTIES)
+OBSERVED_SINCE = ('cluster-id', 'multipath.cfg', 'multipath-overrides.conf',
+                  'virtual-guest/used-guest-ids')
 
 
 def load(mode):
@@ -32,6 +34,7 @@ def comparable(exchange, reply):
         return reply
     value = json.loads(reply)
     if number == client.VERSIONS:
+        value = {key: version for key, version in value.items() if key not in OBSERVED_SINCE}
         blank(value, 'starttime', 'clinfo', *(list(value)[2:-1] if clustered else []))
     elif number == client.MEMBERS:
         blank(value, 'version')
@@ -49,6 +52,8 @@ def comparable(exchange, reply):
 
 
 def expected(exchange):
+    if exchange['error'] == -errno.ENOBUFS:  # pmxcfs now refuses to send such a reply
+        return -errno.EMSGSIZE, b''
     if 'reply_hex' in exchange:
         return exchange['error'], comparable(exchange, bytes.fromhex(exchange['reply_hex']))
     return exchange['error'], comparable(exchange, exchange['reply'].encode())

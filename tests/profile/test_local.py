@@ -52,7 +52,8 @@ def the_root_has_the_virtual_files(t):
         (host.tree / name).touch()
     with open(host.tree / 'x.tmp.1', 'w'):
         eq(sorted(os.listdir(host.tree)),
-           sorted({*stored, *FILES, *LINKS, '.clusterlog', '.rrd', '.debug', 'x.tmp.1'}))
+           sorted({*stored, *FILES, *LINKS, '.clusterlog', '.rrd', '.debug', 'cluster-id',
+                   'x.tmp.1'}))
     c.set('rrd/pve-storage-9.0/alder/local', b'1:2:3\0')
     texts = {name: c.ask(number) for name, number in FILES.items()}
     texts['.clusterlog'] = c.ask(client.GET_LOG, bytes(17))
@@ -98,8 +99,34 @@ def a_new_tree_gets_the_rules_and_settings(t):
     host.stop()
     host.start('-l')
     (host.tree / 'large').write_bytes(bytes(2 << 20))
-    eq(host.client().call(client.GET_FILE, b'large\0'), (-errno.ENOBUFS, b''))
+    eq(host.client().call(client.GET_FILE, b'large\0'), (-errno.EMSGSIZE, b''))
     host.stop()
+
+
+@test
+def large_replies_come_in_pieces(t):
+    host = started(t)
+    host.coterie('set', 'file_size_max=4M')
+    c, other = host.client(), host.client(WWW_DATA, WWW_DATA)
+    content, refused = os.urandom(3 << 20), (-errno.EINVAL, client.LAST, 0, b'')
+    for size in 0, 1, client.BUFFER - 40, client.BUFFER - 39, client.BUFFER, len(content):
+        (host.tree / 'large').write_bytes(content[:size])
+        eq(c.in_pieces(client.GET_FILE, b'large\0') == content[:size], True, size)
+        eq(c.next_piece(0), refused)
+    eq(c.piece(client.GET_FILE, b'absent\0'), (-errno.ENOENT, client.LAST, 0, b''))
+    eq(other.piece(client.GET_FILE, b'priv/x\0'), (-errno.EPERM, client.LAST, 0, b''))
+
+    first = other.piece(client.GET_FILE, b'large\0')[3]
+    for interrupt in (lambda: c.ask(client.VERSIONS), lambda: c.in_pieces(client.VERSIONS),
+                      lambda: eq(c.next_piece(2), refused),
+                      lambda: eq(c.piece(client.NEXT_PIECE, b'\1'), refused)):
+        eq(c.piece(client.GET_FILE, b'large\0')[:3], (0, client.MORE, 0))
+        interrupt()
+        eq(c.next_piece(1), refused)
+    (host.tree / 'large').write_text('changed')
+    eq(first + other.next_piece(1)[3] == content[:2 * len(first)], True, 'the former content')
+    eq([entry for entry in c.log() if entry['tag'] == 'coterie'], [], 'warnings')
+    host.stop()  # with an unfinished reply
 
 
 @test
@@ -108,7 +135,8 @@ def counters_move_with_their_files(t):
     c = host.client()
     last = c.json(client.VERSIONS)
     paths = list(last)[3:-1]
-    eq(len(paths), 43)
+    eq(len(paths), 47)
+    paths.remove('cluster-id')
 
     def moved():
         nonlocal last
@@ -218,11 +246,14 @@ def an_unknown_request_is_logged_once(t):
     for c in host.client(), host.client(WWW_DATA, WWW_DATA):
         for number in 14, 14, 15, 1000, 1001, -1:
             eq(c.call(number), (-errno.ECHRNG, b''))
+        for number in 14, 16:
+            eq(c.piece(number), (-errno.ECHRNG, client.LAST, 0, b''))
         eq(c.call(client.GET_FILE)[0], -errno.EINVAL)
     entries = [entry for entry in reversed(c.log()) if entry['tag'] == 'coterie']
     eq({entry['pri'] for entry in entries}, {4})
     for text in '\n'.join(entry['msg'] for entry in entries), host.log():
-        eq(re.findall(r'unknown request (\S+); .* upgrade Coterie', text), ['14', '15', '1000'])
+        eq(re.findall(r'unknown request (\S+); .* upgrade Coterie', text),
+           ['14', '15', '1000', '16'])
     host.stop()
 
 
@@ -306,7 +337,13 @@ def wait_for_rrd(host, name, when):
 @test
 def metrics_go_to_rrd_files(t):
     need_program('rrdtool')
-    host = started(t)
+    host = Host(t.dir)
+    graphs = host.path('/var/lib/rrdcached/db')
+    for name, mode in (('pve-storage-9.0', 0o755), ('pve-storage-9.0/birch', 0o755),
+                       ('pve-storage-9.0/own', 0o775), ('other', 0o755)):
+        (graphs / name).mkdir()
+        (graphs / name).chmod(mode)
+    host.start('-l')
     c, now = host.client(), int(time.time()) + 1
     numbers = [str(n) for n in range(1, 30)]
     for key in ('pve-vm-9.0/../../escaped', 'pve-storage-9.0/../x', 'unknown/1'):
@@ -322,6 +359,9 @@ def metrics_go_to_rrd_files(t):
         c.set('rrd/' + key, value.encode())
         eq(wait_for_rrd(host, name, now + step), (numbers[:given] + ['U'] * kept)[:kept], key)
     eq(sum(path.is_file() for path in host.path('/var/lib/rrdcached').rglob('*')), 3)
+    eq({path.name: shown(path)[0] for path in graphs.rglob('*') if path.is_dir()},
+       {'own': 0o775, 'other': 0o755, **dict.fromkeys(
+           ('pve-node-9.0', 'pve-vm-9.0', 'pve-storage-9.0', 'alder', 'birch'), 0o750)})
     info = rrd_info(host, 'pve-vm-9.0/100')
     eq((info['step'], info['ds[cpu].minimal_heartbeat'], info['ds[cpu].type']),
        ('60', '120', 'GAUGE'))

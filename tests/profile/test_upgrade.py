@@ -62,6 +62,8 @@ def verify(cluster, written, versions):
         eq({f'written/{path.name}': path.read_text() for path in host.tree.glob('written/*')},
            {name: name for name in written}, host.name)
         eq(records_on(host), set(), host.name)
+        wait_until((host.tree / 'cluster-id').exists, PATIENCE, 'the id')
+    return {(host.tree / 'cluster-id').read_text() for host in cluster.hosts}
 
 
 def roll(t, forward, back):
@@ -74,7 +76,7 @@ def roll(t, forward, back):
         hosts = cluster.hosts
         (hosts[0].tree / 'priv/lock').mkdir(parents=True)
         new = hosts[0].coterie('--version').stdout.split()[1]
-        versions = [releases.LAST] * 2
+        versions, ids = [releases.LAST] * 2, set()
         for (programs, version, how), host in itertools.product(
                 ((BIN, new, forward), (old, releases.LAST, back)), hosts):
             with writing([h for h in hosts if h is not host or how == 'restart'], written):
@@ -86,7 +88,8 @@ def roll(t, forward, back):
                     cluster.start(host)
                 wait_writable(*hosts)
             versions[host.number - 1] = version
-            verify(cluster, written, versions)
+            ids |= verify(cluster, written, versions)
+            eq(len(ids), 1, ids)
         print(f'{len(written)} acknowledged files')
         for host in hosts:
             cluster.stop(host)

@@ -14,7 +14,7 @@
 #define UNDECIDED_SHOWN 20u
 #define SEEN_BYTES_MAX  (64 * MIB)
 
-/* --- locks. Nobody would hold one that came back, and somebody may hold one that would go. */
+/* --- locks and cluster-id (plan/spared.h) */
 
 static bool is_of_lock(const struct run *run, const struct discarded_item *x) {
         const struct rule_shaper *rules = run->target->rules;
@@ -27,17 +27,22 @@ static bool is_of_lock(const struct run *run, const struct discarded_item *x) {
         return spared_is_in_lock(rules, "/", x->path, is_directory);
 }
 
-static void take_out_locks(struct run *run, GPtrArray *locks) {
+static bool is_of_id(const struct run *run, const struct discarded_item *x) {
+        return x->kind != DISCARDED_SETTING && spared_is_id(run->target->rules, x->path);
+}
+
+static void take_out_spared(struct run *run, GPtrArray *spared) {
         guint kept = 0;
 
         for (guint i = 0; i < run->records->len; i++) {
                 struct stored_conflict *s = run->records->pdata[i];
-                if (s->record.incomplete || !is_of_lock(run, &s->record.item)) {
+                const struct discarded_item *x = &s->record.item;
+                if (s->record.incomplete || !(is_of_lock(run, x) || is_of_id(run, x))) {
                         run->records->pdata[kept++] = s;
                         continue;
                 }
                 g_hash_table_remove(run->chosen, s);
-                g_ptr_array_add(locks, s);
+                g_ptr_array_add(spared, s);
         }
         g_ptr_array_set_size(run->records, (gint)kept);
 }
@@ -213,11 +218,11 @@ static int review_records(struct run *run) {
         return cli_tell(target->cli, review_check(run->review, nullptr, 0));
 }
 
-int policy_check(struct run *run, GPtrArray *locks) {
+int policy_check(struct run *run, GPtrArray *spared) {
         const bool in_bulk = run->target->in_bulk;
 
         if (in_bulk)
-                take_out_locks(run, locks);
+                take_out_spared(run, spared);
         if (run->records->len == 0)
                 return 0;
         if (in_bulk)

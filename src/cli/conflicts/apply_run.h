@@ -33,9 +33,9 @@ errint_t apply_read_wanted(const struct run *run, const struct stored_conflict *
 
 /* --- apply_policy.c */
 
-/* Looks at the tree, and refuses or asks. In bulk, it takes locks out of the chosen records, and
- * adds them to `locks`. Returns 0 if the run may go on, and else an exit status. */
-int policy_check(struct run *run, GPtrArray *locks);
+/* Looks at the tree, and refuses or asks. In bulk, it takes locks and cluster-id out of the chosen
+ * records, and adds them to `spared`. Returns 0 if the run may go on, and else an exit status. */
+int policy_check(struct run *run, GPtrArray *spared);
 bool policy_holds_back(const struct run *run, const struct stored_conflict *s);
 void policy_report(struct run *run, const struct stored_conflict *s); /* why it is held back */
 /* In bulk, only the state that was found to be unchanged may be replaced. Otherwise -EEXIST. */

@@ -2,8 +2,8 @@
 #include "policy.h"
 
 /* The user has named that very path. So one can put a file into a lock that one holds, and prepare
- * the next corosync.conf. */
-constexpr unsigned NAMED = CHECK_LOCKS | CHECK_RING_REPLACE | CHECK_RING_DELETE;
+ * the next corosync.conf. A change of cluster-id is refused by the daemon. */
+constexpr unsigned NAMED = CHECK_LOCKS | CHECK_RING_REPLACE | CHECK_RING_DELETE | CHECK_ID;
 /* A deployment may bring the next corosync.conf, which `cluster conf apply` then installs. */
 constexpr unsigned NEXT_RING = CHECK_RING_REPLACE;
 /* Bringing an earlier state back must work while a service is broken. The runners check it. */

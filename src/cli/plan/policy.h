@@ -28,6 +28,7 @@ enum plan_check {
         CHECK_READ_ONLY = 1 << 3,    /* no path is on a read-only mount */
         CHECK_EXPOSURE = 1 << 4,
         CHECK_SERVICES = 1 << 5, /* the services that use the paths pass their own checks */
+        CHECK_ID = 1 << 6,       /* the profile's cluster-id is left out */
 };
 
 enum plan_inheritance {

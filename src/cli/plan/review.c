@@ -5,6 +5,7 @@
 #include "exposure/rights.h"
 #include "exposure/way_in.h"
 #include "mounted/mounted.h"
+#include "pmxcfs_rules.h"
 #include "spared.h"
 #include "txn/delegated.h"
 #include "txn/tree_path.h"
@@ -113,15 +114,37 @@ static bool is_in_lock(struct review *r, const char *path, bool is_directory) {
         return spared_is_in_lock(r->rules, top ?: "/", whole, is_directory);
 }
 
-bool review_needs_content(struct review *r, const char *path) {
+static bool is_id(struct review *r, const char *path) {
+        if (!review_runs(r, CHECK_ID) || !strstr(path, PMXCFS_ID_PATH))
+                return false;
+        g_autofree char *whole = review_path_in_tree(r, path);
+        return whole && spared_is_id(r->rules, whole);
+}
+
+/* A source that has the present id is the ordinary case, and needs no word. */
+static void tell_of_id(struct review *r, const char *path, const struct txn_node *node) {
+        CLEANUP(mounted_state_done) struct mounted_state now = {};
+
+        if (r->told_of_id || (mounted_read(r->top, path, &now) == 0 && S_ISREG(node->mode) &&
+                              blob_equal(now.node.content, node->content)))
+                return;
+        (void)cli_fail(r->cli, 0, SPARED_ID_TEXT);
+        r->told_of_id = true;
+}
+
+static bool names_ring_conf(struct review *r, const char *path) {
         if (!g_str_has_suffix(path, RING_CONF_PATH))
                 return false;
         g_autofree char *whole = review_path_in_tree(r, path);
         return g_strcmp0(whole, RING_CONF_PATH) == 0;
 }
 
+bool review_needs_content(struct review *r, const char *path) {
+        return names_ring_conf(r, path) || is_id(r, path);
+}
+
 static bool is_ring_conf(struct review *r, const char *path, enum plan_check check) {
-        if (!review_runs(r, check) || !review_needs_content(r, path))
+        if (!review_runs(r, check) || !names_ring_conf(r, path))
                 return false;
         if (!r->ring_conf_is_read) {
                 g_autofree char *whole = g_strconcat(r->directory, path, nullptr);
@@ -133,7 +156,8 @@ static bool is_ring_conf(struct review *r, const char *path, enum plan_check che
 }
 
 bool review_protects(struct review *r, const char *path, bool is_directory) {
-        return is_in_lock(r, path, is_directory) || is_ring_conf(r, path, CHECK_RING_DELETE);
+        return is_in_lock(r, path, is_directory) || is_ring_conf(r, path, CHECK_RING_DELETE) ||
+               is_id(r, path);
 }
 
 static bool spares_ring_conf(struct review *r, const char *path, const struct txn_node *node) {
@@ -156,6 +180,10 @@ bool review_spares(struct review *r, const char *path, const struct txn_node *no
         const bool is_directory = S_ISDIR(node->mode) || (is_in_lock(r, path, true) &&
                                                           S_ISDIR(review_present(r, path)->mode));
 
+        if (is_id(r, path)) {
+                tell_of_id(r, path, node);
+                return true;
+        }
         if (!is_in_lock(r, path, is_directory))
                 return spares_ring_conf(r, path, node);
         if (!r->told_of_locks)

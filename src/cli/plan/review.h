@@ -5,7 +5,7 @@
  * that a deployment keeps, the ACLs that are inherited, and what the path rules force. Then it runs
  * all checks on that result, in this order:
  *
- * 1. Locks and the corosync.conf in force are left out (spared.h).
+ * 1. Locks, the corosync.conf in force and cluster-id are left out (spared.h).
  * 2. No path is on a read-only mount.
  * 3. Deletions that the user may not mean need --yes.
  * 4. A deployment from a more private source needs a decision (deployment.h).

@@ -6,6 +6,7 @@
 #include "config/corosync_conf.h"
 #include "config/options.h"
 #include "mounted/mounted.h"
+#include "pmxcfs_rules.h"
 
 #include <string.h>
 
@@ -20,6 +21,11 @@ bool spared_is_in_lock(const struct rule_shaper *rules, const char *top, const c
                 if (rule_shaper_is_lock(rules, at))
                         return true;
         return false;
+}
+
+bool spared_is_id(const struct rule_shaper *rules, const char *path) {
+        return (strcmp(path, PMXCFS_ID_PATH) == 0 || path_is_below(path, PMXCFS_ID_PATH)) &&
+               rule_shaper_concerns(rules, PMXCFS_RULE_NAME, "/");
 }
 
 struct blob *spared_ring_conf(const char *mountpoint) {

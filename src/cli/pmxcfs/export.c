@@ -91,7 +91,8 @@ static bool check_entry(void *ctx, uint64_t cookie, const char *name, size_t len
 static void add_violation(void *ctx, const char *path, const char *problem, bool fixable) {
         struct pmxcfs_exporter *x = ctx;
 
-        if (fixable && x->reset_modes)
+        /* Up to version 0.10.0, the rule gave the id a wider mode than pmxcfs does. */
+        if (fixable && (x->reset_modes || strcmp(path, PMXCFS_ID_PATH) == 0))
                 return;
         x->wrong_modes += fixable;
         problem_add(&x->problems, path, strlen(path), "%s", problem);

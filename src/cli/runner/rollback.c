@@ -119,7 +119,7 @@ static int compare_path(struct rollback *r, const char *path,
         skip_ignored(r, changes);
         (void)ring_conf_leave_out(&s, changes); /* the rest goes back all the same */
         x.changes = changes;
-        restoration_skip_locks(&x);
+        restoration_skip_spared(&x);
         return restoration_make(&x) ?: use(r, &x);
 }
 

@@ -4,10 +4,11 @@
 #include "json.h"
 #include "stored.h"
 
-/* As of pve-cluster 9.1.6. Clients do not cache a file that is missing here. */
+/* As of pve-cluster 9.1.17. Clients do not cache a file that is missing here. */
 static const char *const paths[] = {
         "corosync.conf",
         "corosync.conf.new",
+        "cluster-id",
         "storage.cfg",
         "user.cfg",
         "domains.cfg",
@@ -31,6 +32,8 @@ static const char *const paths[] = {
         "status.cfg",
         "replication.cfg",
         "ceph.conf",
+        "multipath.cfg",
+        "multipath-overrides.conf",
         "sdn/vnets.cfg",
         "sdn/zones.cfg",
         "sdn/controllers.cfg",
@@ -45,6 +48,7 @@ static const char *const paths[] = {
         "sdn/.running-config",
         "virtual-guest/cpu-models.conf",
         "virtual-guest/profiles.cfg",
+        "virtual-guest/used-guest-ids",
         "firewall/cluster.fw",
         "mapping/directory.cfg",
         "mapping/pci.cfg",

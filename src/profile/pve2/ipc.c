@@ -5,12 +5,15 @@
 #include "base/log.h"
 #include "base/thread.h"
 #include "base/waker.h"
+#include "pieces.h"
 
 #include <poll.h>
 #include <qb/qbipcs.h>
 #include <qb/qbloop.h>
 #include <stdio.h>
 #include <unistd.h>
+
+constexpr size_t POOL_BYTES_MAX = 128 * MIB;
 
 static struct {
         struct service *service;
@@ -20,18 +23,29 @@ static struct {
         struct thread_loop thread;
         struct enc request, reply; /* the thread's; they keep their memory */
         uint64_t reported;         /* the thread's; a bit for each unknown request */
-} ipc = {.thread.wake = -1};
+        /* The thread's; apart, so that www-data cannot displace root's replies. */
+        struct pieces_pool root_pool, group_pool;
+} ipc = {.thread.wake = -1,
+         .root_pool.bytes_max = POOL_BYTES_MAX,
+         .group_pool.bytes_max = POOL_BYTES_MAX};
 
-/* The context of root's connections; that of the others is NULL. */
-static char root_mark;
+/* The context of a connection. */
+struct ipc_client {
+        bool is_root;
+        struct pieces pieces;
+};
 
 static int32_t on_accept(qb_ipcs_connection_t *c, uid_t uid, gid_t gid) {
-        if (uid == 0 && gid == 0)
-                qb_ipcs_context_set(c, &root_mark);
-        else if (gid != SITE_GROUP)
+        const bool is_root = uid == 0 && gid == 0;
+
+        if (!is_root && gid != SITE_GROUP)
                 return -EPERM;
-        else if (!admission_has_room())
+        if (!is_root && !admission_has_room())
                 return -EMFILE;
+        struct ipc_client *client = NEW(struct ipc_client);
+        client->is_root = is_root;
+        client->pieces.pool = is_root ? &ipc.root_pool : &ipc.group_pool;
+        qb_ipcs_context_set(c, client);
         ipc.admitted = c;
         return 0;
 }
@@ -53,53 +67,122 @@ static void report_unknown(int32_t id) {
         service_warn(ipc.service, text);
 }
 
-static errint_t answer(qb_ipcs_connection_t *c, int32_t id, const uint8_t *message, size_t size) {
-        size_t room = (size_t)qb_ipcs_connection_get_buffer_size(c);
-        size_t header = sizeof(struct qb_ipc_request_header);
-        struct qb_ipcs_connection_stats stats;
+static size_t room_of(qb_ipcs_connection_t *c) {
+        return (size_t)qb_ipcs_connection_get_buffer_size(c);
+}
 
-        /* libqb passes on the size that the client claims. Up to `room`, that stays within the
-         * client's own ring, which it can still write to: hence the copy. */
-        if (size < header || size > room)
+/* libqb passes on the size that the client claims. Up to its buffer's size, that stays within the
+ * client's own ring, which it can still write to: hence the copy. */
+static errint_t copy_body(qb_ipcs_connection_t *c, const uint8_t *message, size_t size) {
+        const size_t header = sizeof(struct qb_ipc_request_header);
+
+        enc_reset(&ipc.request);
+        if (size < header || size > room_of(c))
                 return -EINVAL;
         enc_raw(&ipc.request, message + header, size - header);
-        if (ipc.request.err)
-                return -EINVAL;
+        return ipc.request.err ? -EINVAL : 0;
+}
+
+static const void *body(void) {
+        return ipc.request.len > 0 ? (const void *)ipc.request.data : "";
+}
+
+/* Leaves the whole reply in ipc.reply. */
+static errint_t answer(qb_ipcs_connection_t *c, int32_t id) {
+        struct ipc_client *client = qb_ipcs_context_get(c);
+        struct qb_ipcs_connection_stats stats;
+
+        pieces_drop(&client->pieces);
+        enc_reset(&ipc.reply);
         (void)qb_ipcs_connection_stats_get(c, &stats, false); /* fails only for NULL */
-        struct service_client client = {.is_root = qb_ipcs_context_get(c) == &root_mark,
-                                        .pid = (uint32_t)stats.client_pid};
-        errint_t r = service_answer(ipc.service, client, id,
-                                    ipc.request.len ? ipc.request.data : message, ipc.request.len,
-                                    &ipc.reply);
+        const struct service_client who = {client->is_root, (uint32_t)stats.client_pid};
+        const errint_t r =
+                service_answer(ipc.service, who, id, body(), ipc.request.len, &ipc.reply);
         if (r == -ECHRNG)
                 report_unknown(id);
-        /* A reply that cannot be sent would leave the client waiting for ever. */
-        return r == 0 && sizeof(struct qb_ipc_response_header) + ipc.reply.len > room ? -ENOBUFS
-                                                                                      : r;
+        return r;
+}
+
+/* A reply that cannot be sent would leave the client waiting for ever. */
+static errint_t answer_whole(qb_ipcs_connection_t *c, int32_t id, struct piece *ret) {
+        const errint_t r = answer(c, id);
+
+        if (r < 0)
+                return r;
+        if (sizeof(struct qb_ipc_response_header) + ipc.reply.len > room_of(c))
+                return -EMSGSIZE;
+        *ret = (struct piece){.data = ipc.reply.data, .len = ipc.reply.len};
+        return 0;
+}
+
+static errint_t answer_piece(qb_ipcs_connection_t *c, int32_t id, struct piece *ret) {
+        const size_t headers = sizeof(struct qb_ipc_response_header) + sizeof(struct piece_header);
+        struct ipc_client *client = qb_ipcs_context_get(c);
+
+        if (room_of(c) <= headers)
+                return -EMSGSIZE;
+        if (id == PIECES_NEXT)
+                return pieces_next(&client->pieces, body(), ipc.request.len, room_of(c) - headers,
+                                   ret);
+        const errint_t r = answer(c, id);
+        if (r < 0)
+                return r;
+        *ret = pieces_begin(&client->pieces, &ipc.reply, room_of(c) - headers);
+        return 0;
+}
+
+static void send_reply(qb_ipcs_connection_t *c, int32_t id, errint_t error, bool in_pieces,
+                       const struct piece *piece) {
+        struct qb_ipc_response_header header;
+        struct piece_header more;
+        struct iovec iov[3] = {{&header, sizeof(header)}};
+        size_t n = 1;
+
+        memset(&header, 0, sizeof(header)); /* with their padding */
+        memset(&more, 0, sizeof(more));
+        header.id = id;
+        header.error = error;
+        more.flags = piece->flags;
+        more.index = piece->index;
+        if (in_pieces)
+                iov[n++] = (struct iovec){&more, sizeof(more)};
+        if (piece->len > 0)
+                iov[n++] = (struct iovec){(void *)(uintptr_t)piece->data, piece->len};
+        header.size = (int32_t)(iov[0].iov_len + iov[1].iov_len + iov[2].iov_len);
+        const ssize_t sent = qb_ipcs_response_sendv(c, iov, n);
+        if (sent < 0) /* the client does not read its replies */
+                log_debug("a reply to a client of pve2 was dropped: %s", strerror((int)-sent));
 }
 
 static int32_t on_message(qb_ipcs_connection_t *c, void *message, size_t size) {
+        struct ipc_client *client = qb_ipcs_context_get(c);
         struct qb_ipc_request_header request;
-        struct qb_ipc_response_header header;
+        struct piece piece = {.flags = PIECE_LAST};
 
-        memset(&header, 0, sizeof(header)); /* with its padding */
-        enc_reset(&ipc.request);
-        enc_reset(&ipc.reply);
         memcpy(&request, message, sizeof(request)); /* in the ring it is not aligned */
-        header.id = request.id;
-        header.error = answer(c, header.id, message, size);
-        struct iovec iov[] = {{&header, sizeof(header)},
-                              {ipc.reply.data, header.error < 0 ? 0 : ipc.reply.len}};
-        header.size = (int32_t)(iov[0].iov_len + iov[1].iov_len);
-        ssize_t sent = qb_ipcs_response_sendv(c, iov, iov[1].iov_len > 0 ? 2 : 1);
-        if (sent < 0) /* the client does not read its replies */
-                log_debug("a reply to a client of pve2 was dropped: %s", strerror((int)-sent));
+        const bool in_pieces = request.id > 0 && (request.id & PIECES_BIT);
+        const int32_t id = in_pieces ? request.id - PIECES_BIT : request.id;
+        errint_t r = copy_body(c, message, size);
+        if (r == 0 && in_pieces)
+                r = answer_piece(c, id, &piece);
+        else if (r == 0)
+                r = answer_whole(c, id, &piece);
+        send_reply(c, id, r, in_pieces, &piece);
+        if (piece.flags != PIECE_MORE)
+                pieces_drop(&client->pieces);
         return 0;
 }
 
 static int32_t on_closed(qb_ipcs_connection_t *c) {
         (void)c;
         return 0;
+}
+
+static void on_destroyed(qb_ipcs_connection_t *c) {
+        cleanup_free struct ipc_client *client = qb_ipcs_context_get(c);
+
+        if (client) /* else it was refused */
+                pieces_drop(&client->pieces);
 }
 
 static int32_t job_add(enum qb_loop_priority p, void *data, qb_loop_job_dispatch_fn fn) {
@@ -140,7 +223,8 @@ static void *serve(void *arg) {
 static errint_t listen_for_clients(void) {
         struct qb_ipcs_service_handlers service = {.connection_accept = on_accept,
                                                    .msg_process = on_message,
-                                                   .connection_closed = on_closed};
+                                                   .connection_closed = on_closed,
+                                                   .connection_destroyed = on_destroyed};
         struct qb_ipcs_poll_handlers poll = {.job_add = job_add,
                                              .dispatch_add = dispatch_add,
                                              .dispatch_mod = dispatch_mod,

@@ -9,8 +9,10 @@
 #include "rrd_schema.h"
 #include "site.h"
 
+#include <glob.h>
 #include <rrd.h>
 #include <rrd_client.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define QUEUE_BYTES_MAX (16 * MIB)
@@ -18,6 +20,7 @@
 #define DRAIN_MS        1000u
 #define ABANDON_S       2
 #define WARN_EVERY_MS   60000u
+#define DIRECTORY_MODE  0750
 
 struct rrd_job {
         size_t size;       /* of key and value */
@@ -79,7 +82,7 @@ static time_t midnight(void) {
 static bool create_file(const char *path, const struct rrd_sample *sample) {
         g_autofree char *directory = g_path_get_dirname(path);
 
-        if (g_mkdir_with_parents(directory, 0755) < 0) {
+        if (g_mkdir_with_parents(directory, DIRECTORY_MODE) < 0) {
                 rrd_set_error((char[]){"%s: %s"}, directory, strerror(errno));
                 return false;
         }
@@ -130,9 +133,30 @@ static struct rrd_job *next_job(struct rrd_writer *w, bool *ret_overflowed) {
         return job;
 }
 
+/* Up to version 0.10.0, they were made with mode 0755. Any other mode is an administrator's. */
+static void close_directories(void) {
+        glob_t found = {};
+        struct stat st;
+
+        /* Without a match, the list is empty. */
+        (void)glob(SITE_RRD_DIR "/{pve-*,pve-storage-*/*}/", GLOB_BRACE, nullptr, &found);
+        for (size_t i = 0; i < found.gl_pathc; i++) {
+                const char *path = found.gl_pathv[i];
+                char quoted[LIMIT_PATH];
+                if (stat(path, &st) < 0 || st.st_mode != (S_IFDIR | 0755) ||
+                    chmod(path, DIRECTORY_MODE) == 0)
+                        continue;
+                const char *cause = strerror(errno);
+                log_warning("any user can read the graphs in %s: %s; run chmod 750 on it",
+                            log_quote(path, strlen(path), quoted, sizeof(quoted)), cause);
+        }
+        globfree(&found);
+}
+
 static void *work(void *writer) {
         bool overflowed;
 
+        close_directories();
         for (struct rrd_job *job; (job = next_job(writer, &overflowed)); free(job)) {
                 if (overflowed)
                         warn(writer, "*", "metrics arrive faster than they can be written");

@@ -155,7 +155,5 @@ errint_t service_answer(struct service *s, struct service_client client, int32_t
 
         if (r == 0)
                 r = dispatch(s, client, &q, out);
-        if (r == 0)
-                r = out->err;
-        return r == -EMSGSIZE ? -ENOBUFS : r;
+        return r ?: out->err;
 }

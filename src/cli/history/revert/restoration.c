@@ -37,7 +37,7 @@ void restoration_done(struct restoration *r) {
 
 bool restoration_leaves_alone(const char *exclude, const struct rule_shaper *rules,
                               const char *path, bool is_directory) {
-        return history_excludes(exclude, path) ||
+        return history_excludes(exclude, path) || spared_is_id(rules, path) ||
                (is_directory && rule_shaper_is_lock(rules, path));
 }
 
@@ -89,18 +89,19 @@ static bool is_pinned(void *restoration, const char *path) {
         return holds(restoration, path, NULL, is_kept_by_path);
 }
 
-void restoration_skip_locks(struct restoration *r) {
+void restoration_skip_spared(struct restoration *r) {
         g_autoptr(GPtrArray) skipped = g_ptr_array_new();
 
-        if (!rule_shaper_has_locks(r->rules))
-                return;
         for (GTreeNode *at = g_tree_node_first(r->changes); at; at = g_tree_node_next(at)) {
                 const struct path_change *c = g_tree_node_value(at);
                 const bool is_directory = S_ISDIR(c->from.state.mode) || S_ISDIR(c->to.state.mode);
-                if (!spared_is_in_lock(r->rules, "/", c->path, is_directory))
+                if (spared_is_id(r->rules, c->path))
+                        r->skips_id |= !path_state_equal(&c->from.state, &c->to.state);
+                else if (spared_is_in_lock(r->rules, "/", c->path, is_directory))
+                        r->skips_locks |= !path_state_equal(&c->from.state, &c->to.state);
+                else
                         continue;
                 g_ptr_array_add(skipped, c->path);
-                r->skips_locks |= !path_state_equal(&c->from.state, &c->to.state);
         }
         for (guint i = 0; i < skipped->len; i++)
                 g_tree_remove(r->changes, skipped->pdata[i]);

@@ -38,6 +38,7 @@ struct restoration {
         size_t links;             /* restored paths that were hard links */
         size_t forced;            /* restored paths to which a rule gives another owner or mode */
         bool skips_locks;         /* a lock directory differs */
+        bool skips_id;            /* cluster-id differs */
         uint64_t restored_bytes;  /* of the contents that come back */
         uint64_t displaced_bytes; /* about what the revert adds to the history, uncompressed */
         /* Why it would delete or leave behind something without a history; NULL: it would not. */
@@ -47,9 +48,9 @@ struct restoration {
 };
 void restoration_done(struct restoration *r);
 
-/* Removes lock directories, and what is in them, from r->changes. */
-void restoration_skip_locks(struct restoration *r);
-/* Whether a revert must not delete that path: it is a lock, or it has no history. */
+/* Removes cluster-id, lock directories and what is in them from r->changes. */
+void restoration_skip_spared(struct restoration *r);
+/* Whether a revert must not delete that path: it is a lock or cluster-id, or it has no history. */
 bool restoration_keeps(void *restoration, const char *path, bool is_directory);
 
 /* The same, by a session's `exclude`. */

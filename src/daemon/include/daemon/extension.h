@@ -56,6 +56,10 @@ struct extension {
         /* Returns the error for a change through the mount, FS_ONLY_REMOVALS (fs/extension.h),
          * or 0. verdict is the daemon's own. */
         errint_t (*writable)(void *self, errint_t verdict);
+        /* Why this node never sends that operation, and the remedy; or NULL. The text is static,
+         * and the operation fails with EACCES. It is also asked in advance, so it has no effects.
+         */
+        const char *(*forbids)(void *self, const struct op *op);
 
         /* --- On any thread, with no lock held. */
 

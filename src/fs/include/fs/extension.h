@@ -8,6 +8,7 @@
 #include "core/attr.h"
 
 struct fs;
+struct op;
 
 struct fs_root_file {
         const char *name;
@@ -32,6 +33,10 @@ struct fs_root_files {
 
 /* Like fs_writable, for removing a name or an extended attribute. */
 errint_t fs_removable(struct fs *fs);
+/* Why submitting that operation would fail with EACCES, and the remedy; or NULL. */
+const char *fs_forbids(struct fs *fs, const struct op *op);
+/* Like fs_writable, for one inode. Writes are gathered, so their operation would fail too late. */
+errint_t fs_editable(struct fs *fs, uint64_t ino);
 /* Why the extension refuses changes, and the remedy; "" if it does not. Call without locks. */
 bool fs_restriction(struct fs *fs, char *buf, size_t size); /* true: a node runs another program */
 /* Whether an absolute path in the tree is at or below one of fs_config.root_files. */

@@ -159,6 +159,7 @@ struct fs_backend {
         errint_t (*writable)(void *ctx); /* 0, or -EROFS: no quorum, store failed */
         struct fs_standing (*standing)(void *ctx); /* under any lock; NULL: this node has the only copy */
         bool (*restriction)(void *ctx, char *buf, size_t size); /* for fs_restriction; may be NULL */
+        const char *(*forbids)(void *ctx, const struct op *op); /* for fs_forbids; may be NULL */
         void (*before_rmdir)(void *ctx, const char *name); /* without locks; may wait; may be NULL */
         bool (*has_tree)(void *ctx);     /* under any lock; NULL: always. Without one the root answers EIO instead of looking empty */
         /* Tells the kernel to forget pages (and attributes) of an inode: an append that landed elsewhere, an orphan … Queued. */
