@@ -8,7 +8,7 @@ import stat
 import daemon
 from harness import eq, fails, test
 from hosts import DATABASE, PATIENCE, WWW_DATA, Host, corosync_conf, wait_until
-from splitting import PAIR_AND_VOTER, STALE, force, running, wait_writable
+from splitting import PAIR_AND_VOTER, STALE, force, records_on, running, wait_writable
 
 ID, KNOWN, OTHER = '/etc/pve/cluster-id', 'abcdefghijklmnop2345', 'z' * 20 + '\n'
 LINE = 'mode /cluster-id file=0440'
@@ -197,3 +197,25 @@ def a_cluster_makes_one_when_most_nodes_are_synced(t):
         for host in cluster.hosts:
             wait_until(host.path(ID).exists, PATIENCE, 'the new id')
         eq((id_of(second), id_of(first) != former), (id_of(first), True))
+
+
+@test(timeout=400)
+def conflict_records_do_not_change_it(t):
+    with running(t, PAIR_AND_VOTER) as cluster:
+        first, second = cluster.hosts
+        wait_until(second.path(ID).exists, PATIENCE, 'the id')
+        present = id_of(second)
+        cluster.stop(second)
+        wait_writable(first)
+        first.write('newer', 'x')
+        second.start('-l')
+        second.path(ID).unlink()
+        second.write('lost', 'x')
+        second.stop()
+        cluster.start(second)
+        wait_writable(first, second)
+        wait_until(lambda: records_on(second) == {'cluster-id', 'lost'}, PATIENCE, 'the records')
+        eq(second.coterie('conflicts', 'apply', '/cluster-id', check=False).returncode, 1)
+        eq(STAYS in second.coterie('conflicts', 'apply', '--all').stderr, True)
+        eq((id_of(first), id_of(second), (first.tree / 'lost').read_text(), records_on(second)),
+           (present, present, 'x', set()))
