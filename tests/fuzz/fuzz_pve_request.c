@@ -57,7 +57,7 @@ static void ask_for_piece(const uint8_t *body, size_t len) {
         struct pieces_pool pool = {};
         struct pieces client = {.pool = &pool};
         CLEANUP(enc_done) struct enc reply;
-        struct piece piece;
+        struct reply_piece piece;
 
         enc_init(&reply, KIB);
         enc_raw(&reply, "ab", 2);

@@ -59,7 +59,7 @@ def the_dump_of_a_join_restores_the_former_tree(t):
     wanted = fill(host)
     host.stop()
     join(host)
-    eq(files_after_start(host), {})
+    eq(list(files_after_start(host)), ['cluster-id'])
     load_dump(host)
     host.coterie('check', DATABASE)
     serves(host, wanted)
@@ -73,7 +73,7 @@ def a_join_after_a_crash_keeps_the_log_for_the_dump(t):
     logged = fill(host, 5)
     host.stop(signal.SIGKILL)
     join(host)
-    eq(files_after_start(host), {})
+    eq(list(files_after_start(host)), ['cluster-id'])
     load_dump(host)
     serves(host, dumped)
 
@@ -119,6 +119,6 @@ def a_link_that_has_outlived_config_db_is_kept(t):
     host.run('mount', '--bind', LINK, LINK)  # its rename fails
     eq(host.start(check=False).returncode, 1)
     host.run('umount', LINK)
-    eq(files_after_start(host), {})
+    eq(list(files_after_start(host)), ['cluster-id'])
     kept, = host.path(STATE).glob('backup/config-*.db')
     eq((kept.read_bytes() == joined, os.path.exists(f'{kept}-oplog')), (True, True))

@@ -204,7 +204,7 @@ def a_restore_takes_effect_after_a_power_cut(t):
     host.run('mount', '--bind', t.dir / 'boot_id', '/proc/sys/kernel/random/boot_id')
 
     host.run('mount', '-o', 'loop', t.dir / 'own.img', STATE)
-    serves(host, {}, placed=False)
+    serves(host, {'cluster-id': wanted['cluster-id']}, placed=False)
     host.run('umount', STATE)
     host.run('mount', '-o', 'loop', t.dir / 'restored.img', STATE)
     restore(host, IN_PLACE[0], wanted)

@@ -104,18 +104,18 @@ static errint_t answer(qb_ipcs_connection_t *c, int32_t id) {
 }
 
 /* A reply that cannot be sent would leave the client waiting for ever. */
-static errint_t answer_whole(qb_ipcs_connection_t *c, int32_t id, struct piece *ret) {
+static errint_t answer_whole(qb_ipcs_connection_t *c, int32_t id, struct reply_piece *ret) {
         const errint_t r = answer(c, id);
 
         if (r < 0)
                 return r;
         if (sizeof(struct qb_ipc_response_header) + ipc.reply.len > room_of(c))
                 return -EMSGSIZE;
-        *ret = (struct piece){.data = ipc.reply.data, .len = ipc.reply.len};
+        *ret = (struct reply_piece){.data = ipc.reply.data, .len = ipc.reply.len};
         return 0;
 }
 
-static errint_t answer_piece(qb_ipcs_connection_t *c, int32_t id, struct piece *ret) {
+static errint_t answer_piece(qb_ipcs_connection_t *c, int32_t id, struct reply_piece *ret) {
         const size_t headers = sizeof(struct qb_ipc_response_header) + sizeof(struct piece_header);
         struct ipc_client *client = qb_ipcs_context_get(c);
 
@@ -132,7 +132,7 @@ static errint_t answer_piece(qb_ipcs_connection_t *c, int32_t id, struct piece *
 }
 
 static void send_reply(qb_ipcs_connection_t *c, int32_t id, errint_t error, bool in_pieces,
-                       const struct piece *piece) {
+                       const struct reply_piece *piece) {
         struct qb_ipc_response_header header;
         struct piece_header more;
         struct iovec iov[3] = {{&header, sizeof(header)}};
@@ -157,7 +157,7 @@ static void send_reply(qb_ipcs_connection_t *c, int32_t id, errint_t error, bool
 static int32_t on_message(qb_ipcs_connection_t *c, void *message, size_t size) {
         struct ipc_client *client = qb_ipcs_context_get(c);
         struct qb_ipc_request_header request;
-        struct piece piece = {.flags = PIECE_LAST};
+        struct reply_piece piece = {.flags = PIECE_LAST};
 
         memcpy(&request, message, sizeof(request)); /* in the ring it is not aligned */
         const bool in_pieces = request.id > 0 && (request.id & PIECES_BIT);

@@ -10,11 +10,11 @@ void pieces_drop(struct pieces *p) {
         *p = (struct pieces){.pool = p->pool};
 }
 
-static struct piece cut(struct pieces *p, size_t room) {
-        struct piece piece = {.flags = PIECE_MORE,
-                              .index = p->index++,
-                              .data = p->reply.data + p->sent,
-                              .len = MIN_OF(room, p->reply.len - p->sent)};
+static struct reply_piece cut(struct pieces *p, size_t room) {
+        struct reply_piece piece = {.flags = PIECE_MORE,
+                                    .index = p->index++,
+                                    .data = p->reply.data + p->sent,
+                                    .len = MIN_OF(room, p->reply.len - p->sent)};
 
         p->sent += piece.len;
         if (p->sent == p->reply.len)
@@ -22,12 +22,13 @@ static struct piece cut(struct pieces *p, size_t room) {
         return piece;
 }
 
-struct piece pieces_begin(struct pieces *p, struct enc *reply, size_t room) {
+struct reply_piece pieces_begin(struct pieces *p, struct enc *reply, size_t room) {
         struct pieces_pool *pool = p->pool;
 
         PRE(p->index == 0 && room > 0);
         if (reply->len <= room)
-                return (struct piece){.flags = PIECE_LAST, .data = reply->data, .len = reply->len};
+                return (struct reply_piece){
+                        .flags = PIECE_LAST, .data = reply->data, .len = reply->len};
         while (pool->clients.length > 0 && pool->bytes + reply->len > pool->bytes_max)
                 pieces_drop(g_queue_peek_head(&pool->clients));
         p->reply = *reply;
@@ -38,7 +39,7 @@ struct piece pieces_begin(struct pieces *p, struct enc *reply, size_t room) {
 }
 
 errint_t pieces_next(struct pieces *p, const void *body, size_t len, size_t room,
-                     struct piece *ret) {
+                     struct reply_piece *ret) {
         struct dec d;
 
         dec_init(&d, body, len);

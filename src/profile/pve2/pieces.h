@@ -24,7 +24,7 @@ struct piece_header {
         alignas(8) uint32_t index;
 };
 
-struct piece {
+struct reply_piece {
         uint32_t flags, index;
         const uint8_t *data; /* valid until the next call for any client of its pool */
         size_t len;
@@ -48,9 +48,9 @@ struct pieces {
 
 /* Returns the first piece, of at most `room` bytes. If more follow, it takes the memory of `reply`,
  * which is then empty. */
-struct piece pieces_begin(struct pieces *p, struct enc *reply, size_t room);
+struct reply_piece pieces_begin(struct pieces *p, struct enc *reply, size_t room);
 /* Answers PIECES_NEXT. -EINVAL: the body is not the index of the next piece. */
 errint_t pieces_next(struct pieces *p, const void *body, size_t len, size_t room,
-                     struct piece *ret);
+                     struct reply_piece *ret);
 /* Frees the reply. Call it for any other request, and when the last piece has been sent. */
 void pieces_drop(struct pieces *p);

@@ -4,13 +4,13 @@
 
 constexpr size_t ROOM = 4;
 
-static struct piece begin(struct pieces *p, struct enc *reply, size_t len) {
+static struct reply_piece begin(struct pieces *p, struct enc *reply, size_t len) {
         enc_reset(reply);
         enc_raw(reply, "0123456789abcdef", len);
         return pieces_begin(p, reply, ROOM);
 }
 
-static errint_t next(struct pieces *p, uint8_t index, struct piece *ret) {
+static errint_t next(struct pieces *p, uint8_t index, struct reply_piece *ret) {
         return pieces_next(p, (const uint8_t[4]){index}, 4, ROOM, ret);
 }
 
@@ -19,9 +19,9 @@ START_TEST(every_length_arrives_whole) {
         struct pieces client = {.pool = &pool};
         CLEANUP(enc_done) struct enc reply;
 
-        enc_init(&reply, KIB);
+        enc_init(&reply, 16);
         for (size_t len = 1; len <= 16; len++) {
-                struct piece piece = begin(&client, &reply, len);
+                struct reply_piece piece = begin(&client, &reply, len);
                 size_t at = 0;
                 for (uint8_t index = 0;; index++) {
                         ck_assert_uint_eq(piece.index, index);
@@ -44,9 +44,9 @@ START_TEST(the_oldest_reply_makes_room) {
         struct pieces_pool pool = {.bytes_max = 20};
         struct pieces clients[3] = {{.pool = &pool}, {.pool = &pool}, {.pool = &pool}};
         CLEANUP(enc_done) struct enc reply;
-        struct piece piece;
+        struct reply_piece piece;
 
-        enc_init(&reply, KIB);
+        enc_init(&reply, 16);
         for (size_t i = 0; i < 3; i++)
                 (void)begin(&clients[i], &reply, 10);
         ck_assert_uint_eq(pool.bytes, 20);
