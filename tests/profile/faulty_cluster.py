@@ -151,6 +151,8 @@ class Cluster:
                                              check=False).returncode == 0,
                        PATIENCE, 'the cluster is founded')
         first.wait_quorate()
+        if not PMXCFS and len(self.commands) < len(self.hosts):  # others may not know the file
+            first.wait_for_id()
         for host in self.hosts:
             first.write('nodes/%s/pve-ssl.pem' % host.name, 'certificate')
         first.write('user.cfg', 'users')

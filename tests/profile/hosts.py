@@ -149,6 +149,10 @@ class Host:
         wait_until(lambda: self.is_quorate() == wanted, PATIENCE,
                    '%s is %squorate' % (self.name, '' if wanted else 'not '))
 
+    def wait_for_id(self):
+        """A cluster makes it by itself, a moment after most of its nodes are synced."""
+        wait_until((self.tree / 'cluster-id').exists, PATIENCE, '%s has cluster-id' % self.name)
+
     def members(self):
         return json.loads((self.tree / '.members').read_text())
 
@@ -197,6 +201,7 @@ class Network:
         for host in self.hosts:
             host.wait_quorate()
             wait_until(lambda: complete(host), PATIENCE, '%s sees all nodes' % host.name)
+            host.wait_for_id()
 
     def start_from_sample(self):
         """As the manual switches a cluster: one node imports, and the others start empty."""

@@ -147,7 +147,7 @@ def a_directory_is_left_alone_until_it_is_removed(t):
     host, _ = switched_earlier(t, lambda path: path.mkdir())
     host.start()
     host.path(ID).rmdir()
-    wait_until(host.path(ID).exists, PATIENCE, 'the id')
+    host.wait_for_id()
     id_of(host)
     host.stop()
 
@@ -179,7 +179,7 @@ def a_cluster_makes_one_when_most_nodes_are_synced(t):
     with running(t, PAIR_AND_VOTER) as cluster:
         first, second = cluster.hosts
         for host in cluster.hosts:
-            wait_until(host.path(ID).exists, PATIENCE, 'the id')
+            host.wait_for_id()
             fails(errno.EACCES, host.path(ID).unlink)
         former = id_of(first)
         eq(id_of(second), former)
@@ -195,7 +195,7 @@ def a_cluster_makes_one_when_most_nodes_are_synced(t):
         cluster.start(second)
         wait_writable(first, second)
         for host in cluster.hosts:
-            wait_until(host.path(ID).exists, PATIENCE, 'the new id')
+            host.wait_for_id()
         eq((id_of(second), id_of(first) != former), (id_of(first), True))
 
 
@@ -203,7 +203,7 @@ def a_cluster_makes_one_when_most_nodes_are_synced(t):
 def conflict_records_do_not_change_it(t):
     with running(t, PAIR_AND_VOTER) as cluster:
         first, second = cluster.hosts
-        wait_until(second.path(ID).exists, PATIENCE, 'the id')
+        second.wait_for_id()
         present = id_of(second)
         cluster.stop(second)
         wait_writable(first)

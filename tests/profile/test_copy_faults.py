@@ -114,7 +114,7 @@ def a_slow_dump_that_succeeds_restores(t):
     host.stop()
     put(host, host.path(SAVED).read_bytes(), wipe=True)
     eq(host.start('-l', check=False).returncode, 0, 'the start from a dump that has succeeded')
-    eq(len(files(host)), 300, 'restored files')
+    eq(len(files(host)), 301, 'restored files, with cluster-id')
 
 
 @contextlib.contextmanager
@@ -428,7 +428,7 @@ def a_restore_after_a_crash_takes_effect_or_is_refused(t):
     host.stop(signal.SIGKILL)
     replace_database(host, saved)
     if host.start(check=False).returncode == 0 and host.status()['writable']:
-        eq(list(files(host)), ['user.cfg'], 'the files after the restore')
+        eq(sorted(files(host)), ['cluster-id', 'user.cfg'], 'the files after the restore')
 
 
 @test

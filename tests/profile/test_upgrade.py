@@ -62,7 +62,7 @@ def verify(cluster, written, versions):
         eq({f'written/{path.name}': path.read_text() for path in host.tree.glob('written/*')},
            {name: name for name in written}, host.name)
         eq(records_on(host), set(), host.name)
-        wait_until((host.tree / 'cluster-id').exists, PATIENCE, 'the id')
+        host.wait_for_id()
     return {(host.tree / 'cluster-id').read_text() for host in cluster.hosts}
 
 
