@@ -126,7 +126,7 @@ def a_host_that_was_switched_earlier_gets_one(t):
     host.coterie('export', 'pmxcfs', '/run/out.db')
     host.stop()
     host.run('sh', '-c', f'rm -r {DATABASE}*')
-    host.coterie('import', 'pmxcfs', '/run/out.db', '--db', DATABASE)
+    host.run('cp', '/run/out.db', DATABASE)
     host.start()
     eq(id_of(host), first)
     host.stop()

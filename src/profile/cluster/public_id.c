@@ -33,7 +33,7 @@ struct public_id {
         _Atomic uint64_t ino; /* 0 unless it is a regular file */
         /* The main thread's: */
         bool retired; /* this run makes no id any more */
-        bool submitted, rule_was_refused;
+        bool submitted, settled, rule_was_refused;
         errint_t logged;
         uint64_t retry_at_ms;
         _Atomic int result;
@@ -53,7 +53,7 @@ static bool has_valid_content(const struct tree *t) {
         if (stored_read(t, PMXCFS_ID_PATH, &text) < 0 || text.len < ID_LENGTH)
                 return false;
         for (size_t i = 0; i < ID_LENGTH; i++)
-                if (!memchr(ALPHABET, text.data[i], strlen(ALPHABET)))
+                if (text.data[i] == '\0' || !strchr(ALPHABET, text.data[i]))
                         return false;
         return text.len == ID_LENGTH || text.data[ID_LENGTH] == '\n';
 }
@@ -272,11 +272,12 @@ static void take_result(struct public_id *p, errint_t error) {
                 log_warning("cannot make " SITE_MOUNT PMXCFS_ID_PATH " yet, and will try again: %s",
                             strerror(-error));
         p->logged = error;
+        p->settled = true;
         p->retry_at_ms = env_now_ms() + RETRY_MS;
 }
 
-bool public_id_is_under_way(const struct public_id *p) {
-        return p->submitted;
+bool public_id_is_settled(const struct public_id *p) {
+        return p->retired || p->settled;
 }
 
 int public_id_advance(struct public_id *p) {
@@ -295,6 +296,7 @@ int public_id_advance(struct public_id *p) {
         const int planned = plan(p, shared_state_read(p->host->state)->tree);
         shared_state_done_read(p->host->state);
         if (planned == 0) {
+                p->settled = true;
                 p->retired = p->forced_local;
                 return -1;
         }

@@ -25,6 +25,7 @@ void public_id_tree_changed(struct public_id *p, const struct tree *t);
 /* Call it while the profile allows writes. Submits an operation if one is due, and wakes the main
  * thread when that has ended. Returns the milliseconds until the next call is due, or -1. */
 int public_id_advance(struct public_id *p);
-bool public_id_is_under_way(const struct public_id *p); /* advance has yet to see a result */
+/* Whether advance has found nothing left to do, or has met a failure that will not pass soon. */
+bool public_id_is_settled(const struct public_id *p);
 /* Why this node must not send the operation, or NULL. Any thread; it takes no lock. */
 const char *public_id_forbids(const struct public_id *p, const struct op *op);
