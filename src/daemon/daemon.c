@@ -60,6 +60,7 @@ static void make_engine(struct daemon *d, struct repl_continuation continuation)
                          .promised = d->loaded.promised,
                          .adopted = d->loaded.adopted,
                          .forgetful = may_have_forgotten(d),
+                         .lacks_flushed = d->loaded.lacks_flushed,
                          .damage = daemon_heals(d) ? &damage : NULL,
                          .ack_timeout_ms = o->ack_timeout.number,
                          .forgetful_wait_ms = o->forgetful_wait.number,

@@ -47,7 +47,8 @@ static void replayed(void *ctx, struct position before, const struct store_recor
         feed_applied(d->feed, r->pos, r->op, result, r->changes, r->state->tree);
 }
 
-static bool vouches(void *ctx, const struct state *state, const struct store_loaded *loaded) {
+static enum store_doubt doubts(void *ctx, const struct state *state,
+                               const struct store_loaded *loaded) {
         const struct daemon *d = ctx;
         const char *db = d->options->db.text;
         uint8_t note[REPL_NOTE_SIZE];
@@ -63,12 +64,13 @@ static bool vouches(void *ctx, const struct state *state, const struct store_loa
                 .watermark = watermark_get(d->watermark, loaded->cluster_id, &mark) ? &mark : NULL};
 
         note_read(db, note);
-        const char *doubt = vouch_doubt(&evidence);
-        if (doubt)
+        const char *loss = vouch_flushed_loss(&evidence);
+        const char *doubt = loss ? loss : vouch_doubt(&evidence);
+        if (loss || (doubt && !loaded->forgetful))
                 log_warning(
                         "this node may have lost acknowledged writes: %s; it does not vouch for them until it has caught up",
                         doubt);
-        return !doubt;
+        return loss ? DOUBT_FLUSHED : doubt ? DOUBT_UNFLUSHED : DOUBT_NONE;
 }
 
 /* Not before the store has recorded a doubt that the old watermark gave rise to. */
@@ -117,7 +119,7 @@ errint_t daemon_load_store(struct daemon *d, struct fault *f) {
         config.salvage = true;
         config.salvage_any = !o->standalone.number;
         config.replayed = replayed;
-        config.vouches = o->standalone.number ? NULL : vouches;
+        config.doubts = o->standalone.number ? NULL : doubts;
         config.replayed_ctx = d;
         read_boot_id(d->boot_id, sizeof(d->boot_id));
         struct state *state = shared_state_write(d->state);

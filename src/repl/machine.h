@@ -160,7 +160,7 @@ struct choice {
         bool complete;          /* every vote is present, by figures that nobody has forced */
         bool beginning;         /* of the cluster: the founder has promised nothing yet, so nobody has anything to forget */
         bool stale;             /* an absent node may have written after all of these */
-        bool needs_treeless;    /* HOLD: only the votes of members without a tree would let it go on */
+        bool risks_flushed;     /* HOLD: only the votes of members that may lack flushed writes, or have no tree, would let it go on */
         struct election_peers awaited;   /* which, where that is known */
 };
 /* Whether member i belongs to a cluster that is still empty while another one here has data. */

@@ -67,6 +67,7 @@ enum {
         STATE_WEIGHS_SIDES = 8, /* the sender knows rule 29 */
         STATE_FORCED = 16,      /* its figures are an administrator's */
         STATE_COUNTS_RUNNING = 32, /* it knows that rule 29 begins with the running nodes */
+        STATE_LACKS_FLUSHED = 64,  /* forgetful, and not just after a power cut */
 };
 struct wire_state {
         uint8_t cluster_id[16];

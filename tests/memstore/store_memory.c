@@ -457,8 +457,8 @@ errint_t store_open_memory(const struct store_config *config, struct store_backi
         ret_loaded->adopted = s->adopted;
         memcpy(ret_loaded->cluster_id, b->cluster_id, CLUSTER_ID_SIZE);
         ret_loaded->unflushed = !b->clean && !b->flushes;
-        if (!s->read_only && !ret_loaded->forgetful && config->vouches)
-                ret_loaded->forgetful = !config->vouches(config->replayed_ctx, state, ret_loaded);
+        if (!s->read_only && !ret_loaded->forgetful && config->doubts)
+                ret_loaded->forgetful = config->doubts(config->replayed_ctx, state, ret_loaded) != DOUBT_NONE;
         if (!s->read_only) {
                 b->exists = true;
                 b->forgetful = ret_loaded->forgetful;

@@ -7,8 +7,9 @@
 
 struct node;
 
-/* As store_config.vouches; the context is the node. */
-bool older_files_vouches(void *node, const struct state *state, const struct store_loaded *loaded);
+/* As store_config.doubts; the context is the node. */
+enum store_doubt older_files_doubts(void *node, const struct state *state,
+                                    const struct store_loaded *loaded);
 
 void older_files_copy(struct node *x);
 /* While its daemon is down: its database becomes the copy. The seed decides which witnesses are

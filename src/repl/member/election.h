@@ -23,6 +23,7 @@ struct change_id election_acked(const struct repl *r);  /* the newest one known 
 bool election_answered_early(const struct election *s); /* it may have, in its last epoch */
 void election_stable(struct repl *r);                   /* the stable position moved */
 void election_barrier(struct repl *r, uint64_t seq); /* a caller on some node asked for a flush */
+void election_flushed(struct repl *r);               /* this node's disk has flushed */
 void election_leased(struct election *s, uint64_t token); /* an operation has taken a lease */
 
 void election_encode_info(const struct repl *r, struct enc *e);

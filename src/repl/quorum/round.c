@@ -91,7 +91,7 @@ static bool have_own_quorum(const struct member *members, size_t n, const struct
 }
 
 bool round_has_quorum(const struct member *members, size_t n, bool forgive, struct choice *c) {
-        uint64_t votes = 0, with_tree = 0, remember = 0, expected = 0, extra = UINT32_MAX,
+        uint64_t votes = 0, has_flushed = 0, remember = 0, expected = 0, extra = UINT32_MAX,
                  needed = 1;
         bool forced = false;
         for (size_t i = 0; i < n; i++) {
@@ -103,8 +103,8 @@ bool round_has_quorum(const struct member *members, size_t n, bool forgive, stru
                         return false;
                 }
                 votes += s->votes;
-                if (!cluster_id_is_none(s->cluster_id))
-                        with_tree += s->votes;
+                if (!cluster_id_is_none(s->cluster_id) && !(s->flags & STATE_LACKS_FLUSHED))
+                        has_flushed += s->votes;
                 /* an empty node remembers nothing either */
                 bool forgetful = (s->flags & STATE_FORGETFUL) || cluster_id_is_none(s->cluster_id);
                 if (!forgetful || repl_variant(VARIANT_FORGETFUL_VOTES))
@@ -140,7 +140,7 @@ bool round_has_quorum(const struct member *members, size_t n, bool forgive, stru
         if (votes + extra >= expected || forgive)
                 return true;
         c->kind = CHOICE_HOLD;
-        c->needs_treeless = with_tree + extra < needed || (unsure && 2 * with_tree <= expected);
+        c->risks_flushed = has_flushed + extra < needed || (unsure && 2 * has_flushed <= expected);
         c->obstacle = OBSTACLE_FORGETFUL;
         c->why = "too many members may have lost acknowledged writes: waiting for the other nodes";
         return false;

@@ -10,6 +10,7 @@ from versions import undo_last
 FORGETFUL_SECONDS = 1
 OPTIONS = [f'--forgetful-wait={FORGETFUL_SECONDS}s']
 RECORDS = 300
+FILES = 'cd /var/lib/coterie; '
 
 
 def now(c, node):
@@ -47,15 +48,21 @@ def applying_all_conflicts_takes_few_transactions(c):
     at_most(messages, RECORDS // 10, f'messages for {RECORDS} records')
 
 
-@test
-def an_empty_node_does_not_help_to_outvote_flushed_writes(c):
+def node_2_forgets(c, command):
+    """Node 3 misses a flushed write. `saved` has node 2's files from just before, in that epoch."""
     c.shutdown(3)
     c.wait_primary([1, 2], 40, synced=2)
+    c.write(1, 'app.conf', 'old')
+    c.coterie(1, 'sync')
+    c.inside(2, 'sh', '-ec', FILES + 'rm -rf saved; mkdir saved; cp -r tree.db* saved')
     c.write(1, 'app.conf', 'precious')
     c.coterie(1, 'sync')
     c.coterie(2, 'stop')
-    c.inside(2, 'sh', '-c', 'cd /var/lib/coterie && mv tree.db* "$(mktemp -d old.XXXXXX)"')
+    c.inside(2, 'sh', '-ec', FILES + command)
     c.shutdown(1)
+
+
+def the_others_wait_for_node_1(c):
     c.boot(2, 3)
     c.wait(lambda: len(c.status(3)['members']) == 2, 40, 'nodes 2 and 3 meet')
 
@@ -66,6 +73,29 @@ def an_empty_node_does_not_help_to_outvote_flushed_writes(c):
     c.boot(1)
     c.wait_primary([1, 2, 3], 60, synced=3)
     eq(c.read(3, 'app.conf'), 'precious')
+
+
+@test
+def an_empty_node_does_not_help_to_outvote_flushed_writes(c):
+    node_2_forgets(c, 'rm -r tree.db*')
+    the_others_wait_for_node_1(c)
+
+
+@test
+def files_that_are_older_than_the_note_do_not_help_either(c):
+    """The copy was not closed, and the boot is another, as after a power cut."""
+    node_2_forgets(c, 'rm saved/tree.db-note; cp -r saved/* .')
+    c.shutdown(2)
+    the_others_wait_for_node_1(c)
+
+
+@test
+def a_node_remembers_after_a_boot_that_its_files_are_older(c):
+    """Only the watermark tells, and the boot takes it."""
+    node_2_forgets(c, 'cp -r saved/* .')
+    c.script('start', 2, 'daemon')
+    c.shutdown(2)
+    the_others_wait_for_node_1(c)
 
 
 @test

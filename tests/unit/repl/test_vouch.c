@@ -93,6 +93,37 @@ START_TEST(a_copy_needs_the_watermark) {
 }
 END_TEST
 
+START_TEST(a_power_cut_explains_only_what_was_not_flushed) {
+        struct epoch_note ahead = {.promised = PROMISED + 1,
+                                   .acked = {.epoch = PROMISED, .seq = SEQ + 2},
+                                   .flushed = SEQ};
+
+        evidence.log_unflushed = evidence.log_cut = true;
+        write_note(ahead, cluster);
+        ck_assert(!vouches() && !vouch_flushed_loss(&evidence));
+        ahead.flushed = SEQ + 1;
+        write_note(ahead, cluster);
+        ck_assert(vouch_flushed_loss(&evidence));
+        ahead.promised = PROMISED - 1; /* a takeover has followed */
+        write_note(ahead, cluster);
+        ck_assert(!vouch_flushed_loss(&evidence));
+        write_note((struct epoch_note){.promised = PROMISED + 1, .acked.epoch = PROMISED + 1},
+                   cluster);
+        ck_assert(vouch_flushed_loss(&evidence));
+        memset(note, 0, sizeof(note));
+        ck_assert(vouch_flushed_loss(&evidence));
+}
+END_TEST
+
+START_TEST(a_closed_log_must_have_all_that_was_acknowledged) {
+        evidence.log_cut = true;
+        ck_assert(vouch_flushed_loss(&evidence));
+        evidence.log_cut = false;
+        write_note((struct epoch_note){.promised = PROMISED, .acked.seq = SEQ + 1}, cluster);
+        ck_assert(vouch_flushed_loss(&evidence));
+}
+END_TEST
+
 Suite *suite_vouch(void) {
         Suite *s = suite_create("vouch");
         TCase *t = tcase_create("vouch");
@@ -102,6 +133,8 @@ Suite *suite_vouch(void) {
         tcase_add_test(t, the_note_must_not_be_ahead);
         tcase_add_test(t, an_open_log_needs_the_watermark);
         tcase_add_test(t, a_copy_needs_the_watermark);
+        tcase_add_test(t, a_power_cut_explains_only_what_was_not_flushed);
+        tcase_add_test(t, a_closed_log_must_have_all_that_was_acknowledged);
         suite_add_tcase(s, t);
         return s;
 }

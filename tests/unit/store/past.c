@@ -63,7 +63,7 @@ static void record(struct node *n, enum recording how, unsigned from, unsigned t
         n->span.n_gaps = how != RECORDS_ALL;
         n->span.gaps[0].from = mark(how == LOSES_A_SPLIT ? to - 1 : from);
         n->span.gaps[0].to = mark(to);
-        strcpy(n->span.gaps[0].patterns, how == EXCLUDES ? "f" : "");
+        n->span.gaps[0].patterns[0] = how == EXCLUDES ? 'f' : '\0';
         n->fork = (struct history_fork){mark(from).pos, mark(to - 1).pos, mark(to).pos};
         n->context.n_forks = how == LOSES_A_SPLIT;
         if (how == IS_OFFLINE)

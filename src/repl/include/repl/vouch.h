@@ -28,6 +28,8 @@ struct vouch_evidence {
 
 /* NULL if the member may vouch; else the reason why not, a static string. */
 const char *vouch_doubt(const struct vouch_evidence *e);
+/* The doubt, if it concerns more than a power cut can take; else NULL. */
+const char *vouch_flushed_loss(const struct vouch_evidence *e);
 /* The note, with all changes of the state as acknowledged. False if the member may not vouch. */
 bool vouch_for_all(const struct vouch_evidence *e, uint8_t ret[REPL_NOTE_SIZE]);
 /* The note of a tree that has been standalone so far, and now founds a cluster. */

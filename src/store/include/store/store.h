@@ -29,6 +29,7 @@ enum sync_level { LEVEL_NONE = 0, LEVEL_FILESYSTEM = 1, LEVEL_FILE = 2 };
 const char *sync_level_text(enum sync_level l);
 const char *sync_method_text(enum sync_method m);
 
+enum store_doubt { DOUBT_NONE, DOUBT_UNFLUSHED, DOUBT_FLUSHED }; /* which of its writes a store may lack */
 struct store_config {
         const char *path; /* of the database; "-oplog" and "-content" beside it */
         const char *run_dir; /* where lazy records wait, in the file STORE_LAZY_NAME; NULL: they go to the log like others */
@@ -52,9 +53,9 @@ struct store_config {
         struct metrics *metrics;
         /* An operation of the log was applied again, while store_open_sqlite runs; before: the position that it was applied to. May be NULL. */
         void (*replayed)(void *ctx, struct position before, const struct store_record *r, const struct op_result *result);
-        /* Asked after replay, before anything is written, unless the store is forgetful or damaged already. False makes it
-         * forgetful. So does a file that is older than the others, which is damage if this is NULL. */
-        bool (*vouches)(void *ctx, const struct state *state, const struct store_loaded *loaded);
+        /* Asked after replay, before anything is written, unless the store is new or damaged. A doubt makes it forgetful. So does a
+         * file that is older than the others, which is damage if this is NULL. */
+        enum store_doubt (*doubts)(void *ctx, const struct state *state, const struct store_loaded *loaded);
         void *replayed_ctx; /* for both */
         const struct store_progress *progress; /* of store_check; else NULL */
 };
@@ -70,6 +71,7 @@ struct store_loaded {
         bool cut;           /* replay ended before something that looks like a record */
         bool forgetful;     /* may lack what this node acknowledged: created now, or unclean, of another boot and below level file then, or not vouched for; or an earlier
                              * start found it so, and since then no epoch was adopted, no history taken over and no cluster founded */
+        bool lacks_flushed; /* forgetful, and may lack more than a power cut takes; it lasts as long */
         bool read_only;     /* damaged: opened for rescue; reason says what is wrong, in one line */
         char reason[STORE_REASON];
         bool waits_for_room; /* opened without writing, as after a rescue that found the disk full. Neither the state nor a cluster id that
