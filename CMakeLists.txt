@@ -21,7 +21,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 include(CoterieLibraries)  # the targets PkgConfig::NAME
 
-set(COTERIE_LAYERS base core repl repo mounted rollout store net fs fuse ctl config engine inotify guardian admin daemon cli profile)
+set(COTERIE_LAYERS base core repl repo mounted rollout store config net fs fuse ctl engine inotify guardian admin daemon cli profile)
 foreach(layer ${COTERIE_LAYERS})
   add_subdirectory(src/${layer})
 endforeach()

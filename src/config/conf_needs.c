@@ -2,6 +2,7 @@
 #include "config/conf_needs.h"
 
 #include "base/io.h"
+#include "config/ring_crypto.h"
 
 #include <fcntl.h>
 #include <glib.h>
@@ -39,11 +40,9 @@ static bool has(const struct conf *c, const char *section, const char *key, cons
 }
 
 char *conf_key_path(const struct conf *c) {
-        const char *implied = has(c, "totem", "secauth", "on") ? "implied" : "none";
-        g_autofree char *cipher = conf_value(c, "totem", "crypto_cipher", implied);
-        g_autofree char *hash = conf_value(c, "totem", "crypto_hash", implied);
+        const struct ring_crypto crypto = ring_crypto_of_conf(c);
 
-        if (strcmp(cipher, "none") == 0 && strcmp(hash, "none") == 0)
+        if (!crypto.encrypts && !crypto.authenticates)
                 return NULL;
         return conf_value(c, "totem", "keyfile",
                           has(c, "totem", "key", NULL) ? CONF_DEFAULT_KEY : NULL);

@@ -4,6 +4,7 @@
 #include "base/keyfile.h"
 #include "config/conf_needs.h"
 #include "config/options.h"
+#include "config/ring_crypto.h"
 
 #include <glib.h>
 #include <netinet/in.h>
@@ -12,13 +13,6 @@
 #include <sys/socket.h>
 
 constexpr unsigned COROSYNC_FIRST_PORT = 5405; /* of link 0; the others follow */
-
-bool direct_port_has_key(const struct conf *c) {
-        g_autofree char *secauth = conf_value(c, "totem", "secauth", "off");
-        g_autofree char *hash = conf_value(c, "totem", "crypto_hash", nullptr);
-
-        return hash ? strcmp(hash, "none") != 0 : strcmp(secauth, "on") == 0;
-}
 
 struct link_ports {
         uint64_t of_link[CONF_LINKS_MAX]; /* 0: corosync's default */
@@ -100,7 +94,7 @@ static bool belongs_to_a_tree(uint16_t port) {
 }
 
 uint16_t direct_port_choose(const struct conf *c, uint16_t first) {
-        if (c && !direct_port_has_key(c))
+        if (c && !ring_crypto_of_conf(c).authenticates) /* the daemon would refuse the port */
                 return 0;
         for (uint16_t port = first; port != 0; port++)
                 if (!(c && direct_port_is_corosyncs(c, port)) && !has_socket(port) &&

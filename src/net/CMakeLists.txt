@@ -1,1 +1,1 @@
-coterie_library(net USES base core repl LIBS PkgConfig::COROSYNC Threads::Threads)
+coterie_library(net USES base core repl config LIBS PkgConfig::COROSYNC Threads::Threads)

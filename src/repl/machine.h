@@ -305,6 +305,7 @@ struct repl {
         struct heard *heard;  /* leases that can expire */
         size_t n_heard, cap_heard;
         uint64_t lease_at; /* now, when the next one has to be looked at; 0: none */
+        uint64_t absent_until; /* now, until which the nodes outside the view keep their locks; 0: they do not */
 
         /* expulsion */
         struct readmit *readmit;
@@ -463,7 +464,7 @@ bool request_waits(const struct repl *r, const struct op_origin *o); /* it is ou
 void request_saved(struct repl *r, uint64_t number);                 /* its effect was saved: if it was given up, it needs no record */
 
 /* holders.c */
-void holders_active(struct repl *r); /* the epoch is ours: whose locks have to go? */
+void holders_active(struct repl *r, bool reconnected); /* the epoch is ours: whose locks have to go? */
 void holders_changed(struct repl *r);
 void holders_check(struct repl *r);
 

@@ -85,6 +85,7 @@ void check_owners(struct doctor *d);
 /* doctor_memory.c */
 void check_memory(struct doctor *d);
 /* doctor_cluster.c */
+bool doctor_is_corosync(pid_t pid);
 void check_corosync(struct doctor *d);
 void check_timeouts(struct doctor *d);
 void check_quorum(struct doctor *d);

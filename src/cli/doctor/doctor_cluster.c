@@ -29,7 +29,7 @@ static bool is_on(const struct doctor *d, const char *key) {
 
 /* --- is it there? */
 
-static bool is_corosync(pid_t pid) {
+bool doctor_is_corosync(pid_t pid) {
         char name[PROC_NAME_SIZE];
 
         return proc_name(pid, name) == 0 && strcmp(name, "corosync") == 0;
@@ -70,7 +70,7 @@ void check_corosync(struct doctor *d) {
                       "not connected: %s", cli_text(c, "problem")[0] ? cli_text(c, "problem") : "coteried is still connecting");
         else if (!d->text)
                 return; /* nothing says that this is a node of a cluster */
-        else if (proc_any(0, is_corosync))
+        else if (proc_any(0, doctor_is_corosync))
                 found(d, LEVEL_OK, "corosync", "", "corosync is running");
         else
                 found(d, LEVEL_FAULT, "corosync", "systemctl start corosync; " IF_OUTDATED, "corosync is not running");

@@ -1,4 +1,5 @@
 /* doctor_ring.c: does corosync's ring make progress, and if not, which link is to blame? */
+#include "base/proc.h"
 #include "common/profile_host.h"
 #include "doctor.h"
 #include "observe/absent_vote.h"
@@ -8,15 +9,39 @@
 #include <inttypes.h>
 #include <string.h>
 
-static const char link_remedy[] = "compare the MTU of all interfaces and switch ports on that link "
-                                  "(ping -M do -s SIZE); check routes, firewalls and packet loss";
+#define LINK_REMEDY                                                                                \
+        "compare the MTU of all interfaces and switch ports on that link (ping -M do -s SIZE); check routes, firewalls and packet loss"
+#define ASK_OTHERS "run `coterie doctor` on the other nodes too; "
+
+/* A ring also stalls if a link between those fails, which this node cannot see. */
+static bool has_two_other_nodes(const struct doctor *d) {
+        return json_array_size(json_object_get(d->status, "members")) +
+                       json_array_size(json_object_get(d->status, "offline")) >
+               2;
+}
+
+static bool is_stopped_corosync(pid_t pid) {
+        return doctor_is_corosync(pid) && g_ascii_toupper(proc_peek(pid).state) == 'T';
+}
+
+/* A sound corosync does not answer either while it looks for a ring. */
+static void report_silent(struct doctor *d, bool stalled) {
+        const char *cause = "it finds no stable ring, or hangs";
+        const char *remedy = ASK_OTHERS "check the links and their MTU, or restart corosync";
+
+        if (proc_any(0, is_stopped_corosync)) {
+                cause = "it is stopped";
+                remedy = "resume it with kill -CONT";
+        } else if (has_two_other_nodes(d)) {
+                cause = "it finds no stable ring, as when a link between any two nodes fails, or it hangs";
+        }
+        found(d, LEVEL_FAULT, "ring", remedy, "%scorosync has not responded for %d s: %s",
+              stalled ? "stalled: " : "", RING_ANSWER_MS / 1000, cause);
+}
 
 static void report_unread(struct doctor *d, errint_t error, bool stalled) {
         if (error == -ETIMEDOUT)
-                found(d, LEVEL_FAULT, "ring",
-                      "if corosync is stopped, resume it with kill -CONT; otherwise check its links' MTU, or restart it",
-                      "%scorosync has not responded for %d s: it is stopped or hung",
-                      stalled ? "stalled: " : "", RING_ANSWER_MS / 1000);
+                report_silent(d, stalled);
         else if (stalled)
                 found(d, LEVEL_FAULT, "ring", "run `coterie doctor` as root to see the likely link",
                       "stalled; cannot read corosync's statistics: %s", strerror(-error));
@@ -30,13 +55,19 @@ static void report_links(struct doctor *d, const struct ring_stats *stats, bool 
         enum link_symptom symptom = ring_suspect(stats, &link);
         /* After one such period, corosync should have formed a new ring, if only with itself. */
         bool tokenless = stats->token_age_ms > 2 * (stats->token_timeout_ms + stats->consensus_ms);
+        const bool has_others = has_two_other_nodes(d);
+        const char *remedy = has_others ? ASK_OTHERS LINK_REMEDY : LINK_REMEDY;
+        const char *or_other = has_others && symptom < LINK_SMALL_MTU
+                                       ? ", or a link between other nodes has failed"
+                                       : "";
 
         if (tokenless || (stalled && stats->token_age_ms > stats->token_timeout_ms))
-                found(d, LEVEL_FAULT, "ring", link_remedy,
-                      "stalled: corosync has had no token for %" PRIu64 " s; likely cause: %s",
-                      stats->token_age_ms / 1000, link);
+                found(d, LEVEL_FAULT, "ring", remedy,
+                      "stalled: corosync has had no token for %" PRIu64 " s; likely cause: %s%s",
+                      stats->token_age_ms / 1000, link, or_other);
         else if (stalled)
-                found(d, LEVEL_FAULT, "ring", link_remedy, "stalled; likely cause: %s", link);
+                found(d, LEVEL_FAULT, "ring", remedy, "stalled; likely cause: %s%s", link,
+                      or_other);
         else if (2 * stats->token_age_ms > stats->token_timeout_ms)
                 found(d, LEVEL_ADVICE, "ring", "run `coterie doctor` again in a few seconds",
                       "corosync has had no token for %" PRIu64 " ms", stats->token_age_ms);
@@ -44,7 +75,7 @@ static void report_links(struct doctor *d, const struct ring_stats *stats, bool 
                 found(d, LEVEL_ADVICE, "ring",
                       "start corosync there; if it runs, check the network", "%s", link);
         else if (symptom >= LINK_SMALL_MTU) /* the lesser ones may lie far in the past */
-                found(d, LEVEL_ADVICE, "ring", link_remedy, "%s", link);
+                found(d, LEVEL_ADVICE, "ring", LINK_REMEDY, "%s", link);
         else
                 found(d, LEVEL_OK, "ring", "", "the token is circulating");
 }

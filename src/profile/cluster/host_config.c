@@ -3,6 +3,7 @@
 
 #include "base/child.h"
 #include "base/hold.h"
+#include "base/program.h"
 #include "base/waker.h"
 #include "config/conf_rollout.h"
 #include "config/corosync_check.h"
@@ -12,6 +13,7 @@
 
 #include <glib.h>
 #include <inttypes.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #define RELOAD_DELAY_MS 1000u /* for the other nodes to install their files */
@@ -47,6 +49,7 @@ struct host_config {
         uint64_t missed_version; /* of the host's file, if corosync may still run with an older one
                                   */
         pid_t reloader;
+        int reloader_output;       /* open while there is one */
         _Atomic uint64_t finished; /* like handled, but after the reload; any thread reads it */
 };
 
@@ -229,24 +232,32 @@ static void reload_failed(const struct host_config *h, const char *reason) {
 }
 
 static void start_reload(struct host_config *h) {
+        cleanup_fd int output = memfd_create("reload", MFD_CLOEXEC);
         const struct child c = {.argv = CHILD_ARGV("corosync-cfgtool", "-R"),
-                                .fds = {CHILD_NULL, CHILD_NULL},
+                                .fds = {CHILD_NULL, output, output},
                                 .isolated = true};
-        errint_t r = child_start(&c, &h->reloader);
+        errint_t r = output < 0 ? -errno : child_start(&c, &h->reloader);
 
         h->reload_at_ms = 0;
         if (r < 0)
                 reload_failed(h, r == -ENOENT ? "corosync-cfgtool is not installed" : strerror(-r));
+        else
+                h->reloader_output = steal_fd(&output);
 }
 
+/* From corosync 3.1.9 on, the tool prints the cause of some failures. */
 static void reap_reloader(struct host_config *h) {
+        char output[400] = "";
         int status = 0;
 
         if (h->reloader == 0 || !child_has_ended(h->reloader, &status))
                 return;
         h->reloader = 0;
-        if (status != 0)
-                reload_failed(h, "corosync-cfgtool failed");
+        cleanup_fd int fd = h->reloader_output;
+        if (status == 0)
+                return;
+        const bool has_output = pread(fd, output, sizeof(output) - 1, 0) > 0;
+        reload_failed(h, has_output ? program_one_line(output) : "corosync-cfgtool failed");
 }
 
 int host_config_tick(struct host_config *h) {

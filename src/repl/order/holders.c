@@ -47,9 +47,16 @@ static void propose(struct repl *r, struct op *op) {
         request_submit(r, &ev);
 }
 
+static bool is_in_view(const struct repl *r, uint32_t node) {
+        for (size_t i = 0; i < r->n_members; i++)
+                if (r->members[i].id.node == node)
+                        return true;
+        return false;
+}
+
 static bool propose_gone(void *ctx, uint32_t node, uint64_t incarnation) {
         struct repl *r = ctx;
-        if (is_alive(r, node, incarnation))
+        if (is_alive(r, node, incarnation) || (r->absent_until && !is_in_view(r, node)))
                 return true;
         struct op op = {.kind = OP_MEMBER_GONE, .member_gone = {.node = node, .incarnation = incarnation, .epoch = r->choice.epoch}};
         repl_log(r, 6, "node %u left the cluster; its locks are released", node);
@@ -113,8 +120,17 @@ static bool expire(void *ctx, const struct lock_info *info) {
         return true;
 }
 
+static void release_gone(struct repl *r) {
+        if (r->absent_until <= r->now)
+                r->absent_until = 0;
+        if (is_lowest(r))
+                locks_each_member(r->state->locks, propose_gone, r);
+}
+
 /* The timer. What is proposed and not yet applied, or somebody else's, is looked at again later. */
 void holders_check(struct repl *r) {
+        if (repl_phase(r) == PHASE_ACTIVE && r->absent_until && r->absent_until <= r->now)
+                release_gone(r);
         if (!r->lease_at || r->lease_at > r->now)
                 return;
         if (repl_phase(r) == PHASE_ACTIVE)
@@ -122,9 +138,12 @@ void holders_check(struct repl *r) {
         r->lease_at = r->now + MAX_OF(repl_ack_timeout(r) / 4, (uint64_t)1);
 }
 
-void holders_active(struct repl *r) {
+/* When corosync is restarted everywhere, the last node to lose it may have applied operations that no other one has. It then catches up
+ * by difference, and could not tell who has had its locks. So they stay for as long as its holders' writes wait. */
+void holders_active(struct repl *r, bool reconnected) {
+        if (reconnected)
+                r->absent_until = r->now + MAX_OF((uint64_t)REPL_PATIENCE_MS, r->config.read_only_grace_ms);
         holders_changed(r);
-        if (is_lowest(r))
-                locks_each_member(r->state->locks, propose_gone, r);
+        release_gone(r);
         holders_check(r);
 }

@@ -26,7 +26,7 @@ QUICK = (
 SLOW = (
     (('stop', 3, 'daemon'), ('cont', 3, 'daemon'), 'node 3 was expelled', 'is not responding'),
     (('stop', 3, 'corosync'), ('cont', 3, 'corosync'), 'node 3 (node3) is offline',
-     'it is stopped or hung'),
+     'it is stopped'),
     (('shutdown', 3), ('boot', 3), UNREACHABLE, 'corosync is not running'),
     (('powercut', 3), ('boot', 3), UNREACHABLE, 'corosync is not running'),
 )

@@ -10,6 +10,7 @@ from pathlib import Path
 from harness import eq, group_options, test, volume
 from nemesis import (ALL, CorosyncEverywhere, CorosyncInALoop, CorosyncUnitEverywhere,
                      CorosyncUnitInAFastLoop, CorosyncUnitInALoop)
+from open_files import Process
 
 group_options(__name__, seconds=30, long=True, serial_if_soak=True)
 
@@ -87,6 +88,37 @@ def no_lock_is_lost(c, fault):
     runs = writers_go_on(c, fault)
     spoiled = [run for run in runs if run != ([], [])]
     eq(spoiled[len(runs) // 20:], [], 'nodes that caught up by difference, and harmed writers')
+
+
+class LastNodeIsAhead:
+    """Node 3 alone applies its writers' last operations, and misses the next epoch."""
+
+    def __init__(self, c):
+        self.c = c
+
+    def once(self):
+        c = self.c
+        for n in 1, 2:
+            c.script('stop', n, 'daemon')
+        before = c.status(3)['sequence']
+        with Process(c, 3, 'chmod', '600', '/mnt/idle'):
+            c.wait(lambda: c.status(3)['sequence'] > before, 30, 'node 3 is ahead')
+            for n in 3, 1, 2:
+                c.script('kill', n, 'corosync')
+            for n in 1, 2:
+                c.script('cont', n, 'daemon')
+                c.script('start', n, 'corosync')
+            c.wait_primary((1, 2), 90, synced=2)
+            c.script('start', 3, 'corosync')
+
+
+@test(timeout=240)
+def the_last_node_keeps_its_locks(c):
+    for n in ALL:
+        c.coterie(n, 'set', 'read_only_grace=300s')
+    c.write(3, 'idle', '')
+    replaced, harmed = run_once(c, LastNodeIsAhead(c), 'ahead')
+    eq((replaced, harmed), ([3], []))
 
 
 @test(timeout=volume(240, 2400))

@@ -198,6 +198,20 @@ def packets_are_lost_one_way(c):
     eq(os.path.exists(c.mnt(3) / 'one-way'), os.path.exists(c.mnt(1) / 'one-way'))
 
 
+@test(timeout=300)
+def a_link_between_two_others_fails(c):
+    """Corosync mostly finds no stable ring then. If it does, there is no fault to report."""
+    c.wait_primary(ALL, 60, synced=3)
+    c.script('cut', 1, 2)
+    c.script('cut', 2, 1)
+    error_of(os.mkdir, c.mnt(3) / 'between')
+    for level, finding in ring_findings(c, 3):
+        eq(level != 'fault' or 'a link between' in finding, True, finding)
+        c.notes.append(finding)
+    c.script('heal')
+    recover(c)
+
+
 @test(timeout=120)
 def an_idle_node_notices_and_can_be_stopped(c):
     c.wait_primary(ALL, 60, synced=3)
@@ -208,7 +222,7 @@ def an_idle_node_notices_and_can_be_stopped(c):
     assert_reported(c)
     eq(c.status(3)['counters']['stalls'], stalls + 1)
     (level, finding), = ring_findings(c, 3)
-    eq((level, 'stopped or hung' in finding), ('fault', True), finding)
+    eq((level, finding.endswith('it is stopped')), ('fault', True), finding)
     refused = c.coterie(3, 'restart', check=False)
     eq((refused.returncode, 'the ring is stalled' in refused.stderr), (1, True), refused.stderr)
     c.coterie(3, 'stop')

@@ -80,24 +80,48 @@ START_TEST(one_that_was_cut_off_has_no_place) {
 }
 END_TEST
 
-START_TEST(locks_stay_and_new_requests_are_not_taken_for_old_ones) {
+static void take_lock(struct hcluster *c, size_t i) {
         struct op lock = {.kind = OP_LOCK,
                           .lock = {.ino = LOCKED_INO,
                                    .owner = 1,
                                    .flags = LOCK_WHOLE | LOCK_EXCLUSIVE,
                                    .end = UINT64_MAX}};
+        const uint64_t token = hc_submit(c, i, &lock, (struct op_payload){0});
+
+        hc_settle(c);
+        hc_ok(c, i, token);
+}
+
+START_TEST(an_absent_node_keeps_its_locks_for_a_while_after_a_reconnection) {
+        const bool reconnects = _i;
         struct hcluster c;
 
         hc_three(&c);
-        uint64_t token = hc_submit(&c, 0, &lock, (struct op_payload){0});
+        take_lock(&c, 2);
+        for (size_t i = 0; reconnects && i < 2; i++)
+                hc_step(&c, i, &(struct repl_event){.kind = REPL_CLOSED});
+        (void)hc_view(&c, HC_SET(0, 1));
         hc_settle(&c);
-        hc_ok(&c, 0, token);
+        hc_tick(&c, REPL_PATIENCE_MS - 1);
+        ck_assert(c.nodes[0].primary);
+        ck_assert_int_eq(locks_empty(c.nodes[1].state.locks), !reconnects);
+        hc_tick(&c, 1);
+        ck_assert(locks_empty(c.nodes[1].state.locks));
+        hc_done(&c);
+}
+END_TEST
+
+START_TEST(locks_stay_and_new_requests_are_not_taken_for_old_ones) {
+        struct hcluster c;
+
+        hc_three(&c);
+        take_lock(&c, 0);
         restart(&c, 0, true);
         restart(&c, 0, true); /* a second time, before any view */
         (void)hc_view(&c, ALL3);
         hc_settle(&c);
         ck_assert(!locks_empty(c.nodes[1].state.locks));
-        token = hc_mkdir(&c, 0, "after");
+        const uint64_t token = hc_mkdir(&c, 0, "after");
         hc_settle(&c);
         hc_ok(&c, 0, token);
         ck_assert(hc_has(&c, 2, "after"));
@@ -115,6 +139,8 @@ Suite *suite_continuation(void) {
         tcase_add_test(t, one_that_never_joins_is_expelled);
         tcase_add_test(t, one_that_was_cut_off_has_no_place);
         tcase_add_test(t, locks_stay_and_new_requests_are_not_taken_for_old_ones);
+        tcase_add_loop_test(t, an_absent_node_keeps_its_locks_for_a_while_after_a_reconnection, 0,
+                            2);
         suite_add_tcase(s, t);
         return s;
 }

@@ -5,8 +5,6 @@
 
 #define DIRECT_PORT_USUAL 5415
 
-/* Whether corosync authenticates its packets. If not, the daemon refuses the port. */
-bool direct_port_has_key(const struct conf *c);
 /* Whether corosync listens on this UDP port with the configuration `c`. */
 bool direct_port_is_corosyncs(const struct conf *c, uint16_t port);
 /* Returns the first port from `first` on that is free: corosync does not use it, no socket has it,
