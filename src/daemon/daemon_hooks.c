@@ -90,7 +90,7 @@ static void hook_replaced(void *ctx, struct state *old, uint64_t lost_ino) {
         daemon_record_lost_ino(d, lost_ino);
         g_autoptr(GArray) missed = eraser_replaced(d->admin.eraser, old->tree, engine_state(d->engine)->tree);
         store_replaced(engine_store(d->engine),
-                       &(struct replacement){REPLACED_BY_TAKEOVER, old, engine_state(d->engine), (void *)missed->data, missed->len});
+                       &(struct replacement){REPLACED_BY_TAKEOVER, old, engine_state(d->engine), (void *)missed->data, missed->len, lost_ino});
         fs_replaced(d->fs, old, lost_ino);
         fuse_edge_replaced(atomic_load(&d->edge), old->tree, engine_state(d->engine)->tree);
         images_replaced(d->admin.images);

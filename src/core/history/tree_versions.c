@@ -336,12 +336,13 @@ static int by_old_ino(const void *a, const void *b) {
 }
 
 /* An inode that left one path and came to another has moved. */
-static void pair_moves(struct version_list *l) {
+static void pair_moves(struct version_list *l, uint64_t lost_ino) {
         cleanup_free struct version_item **left = xcalloc(l->n, sizeof(*left));
         size_t n = 0;
 
         for (size_t i = 0; i < l->n; i++)
-                if (l->items[i].what & (VERSION_DELETED | VERSION_REPLACED))
+                if (l->items[i].what & (VERSION_DELETED | VERSION_REPLACED) &&
+                    (lost_ino == 0 || l->items[i].was.ino < lost_ino))
                         left[n++] = &l->items[i];
         qsort(left, n, sizeof(*left), by_old_ino);
         for (size_t i = 0; i < l->n; i++) {
@@ -374,7 +375,7 @@ static void compare_with_tree(struct version_item *n, const struct tree *t) {
         n->after = n->content ? blob_ref(content_of(inode_find(t, n->was.ino))) : NULL;
 }
 
-static void finish(struct version_list *l, const struct tree *t) {
+static void finish(struct version_list *l, const struct tree *t, uint64_t lost_ino) {
         size_t kept = 0;
 
         if (l->n > 1)
@@ -393,11 +394,11 @@ static void finish(struct version_list *l, const struct tree *t) {
         }
         l->n = kept;
         if (kept > 1)
-                pair_moves(l);
+                pair_moves(l, lost_ino);
 }
 
 void versions_finish(struct apply *a) {
-        finish(&a->changes->versions, a->t);
+        finish(&a->changes->versions, a->t, 0);
 }
 
 /* --- two trees */
@@ -429,11 +430,12 @@ static void record_differences(struct versions_walk *w, const struct trees *t,
                         record_subtree(w, e->child, false);
 }
 
-void versions_between(const struct tree *old, const struct tree *now, struct version_list *ret) {
+void versions_between(const struct tree *old, const struct tree *now, uint64_t lost_ino,
+                      struct version_list *ret) {
         struct versions_walk w = {.list = ret};
 
         *ret = (struct version_list){0};
         record_differences(&w, &(struct trees){old, now}, inode_find(old, INO_ROOT),
                            inode_find(now, INO_ROOT));
-        finish(ret, now);
+        finish(ret, now, lost_ino);
 }

@@ -25,24 +25,15 @@ static struct position last_shared(const struct lineage *of, const struct lineag
         return (struct position){};
 }
 
-struct unshared {
-        uint64_t first_epoch; /* UINT64_MAX: there is none */
-        struct position last;
-};
+/* The epoch of the first mark of `of` after `shared` that `other` lacks; else UINT64_MAX. */
+static uint64_t first_unshared(const struct lineage *of, const struct lineage *other,
+                               struct position shared) {
+        uint64_t epoch = UINT64_MAX;
 
-/* The marks of `of` after `shared` and up to that epoch that `other` lacks. */
-static struct unshared find_unshared(const struct lineage *of, const struct lineage *other,
-                                     struct position shared, uint64_t last_epoch) {
-        struct unshared u = {.first_epoch = UINT64_MAX};
-
-        for (const struct lineage_mark *m = of->marks; m < of->marks + of->n; m++) {
-                if (position_cmp(position_of(m), shared) <= 0 || m->last.epoch > last_epoch ||
-                    !lacks(other, m))
-                        continue;
-                u.first_epoch = MIN_OF(u.first_epoch, m->last.epoch);
-                u.last = position_of(m);
-        }
-        return u;
+        for (const struct lineage_mark *m = of->marks; m < of->marks + of->n; m++)
+                if (position_cmp(position_of(m), shared) > 0 && lacks(other, m))
+                        epoch = MIN_OF(epoch, m->last.epoch);
+        return epoch;
 }
 
 /* Both sides were in the epoch of their last shared change together. So there, the operations of
@@ -51,24 +42,15 @@ bool history_fork_find(const struct lineage *own, const struct lineage *survivin
                        struct position end, struct history_fork *ret) {
         const struct position shared =
                 later_of(last_shared(own, surviving), last_shared(surviving, own));
-        const struct unshared ours = find_unshared(own, surviving, shared, end.epoch);
-        const struct unshared theirs = find_unshared(surviving, own, shared, end.epoch);
-        const uint64_t epoch =
-                MIN_OF(ours.first_epoch, MAX_OF(theirs.first_epoch, shared.epoch + 1));
+        const uint64_t ours = first_unshared(own, surviving, shared);
+        const uint64_t theirs = first_unshared(surviving, own, shared);
+        const uint64_t epoch = MIN_OF(ours, MAX_OF(theirs, shared.epoch + 1));
 
         *ret = (struct history_fork){.after = later_of(shared, (struct position){epoch, 0}),
-                                     .last = end,
-                                     .survivor = later_of(shared, theirs.last)};
+                                     .last = end};
         return position_cmp(ret->after, end) < 0;
 }
 
 bool history_fork_has(const struct history_fork *f, struct position pos) {
         return position_cmp(f->after, pos) < 0 && position_cmp(pos, f->last) <= 0;
-}
-
-/* Sequences ascend over all epochs. So the surviving side has no position with a later epoch and a
- * lower sequence than one of its changes. */
-bool history_fork_is_ambiguous(const struct history_fork *f, struct position pos) {
-        return history_fork_has(f, pos) &&
-               (pos.epoch <= f->survivor.epoch || pos.seq >= f->survivor.seq);
 }

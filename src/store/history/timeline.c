@@ -406,7 +406,6 @@ static void enc_forks(const struct timeline *t, struct enc *e) {
                 const struct history_fork *x = &g_array_index(t->forks, struct history_fork, i);
                 enc_position(e, x->after);
                 enc_position(e, x->last);
-                enc_position(e, x->survivor);
         }
 }
 
@@ -414,7 +413,6 @@ static void dec_forks(struct dec *d, struct timeline *t) {
         for (uint64_t n = dec_at_most(d, HISTORY_GAPS_MAX); n > 0; n--) {
                 struct history_fork x = {.after = dec_position(d)};
                 x.last = dec_position(d);
-                x.survivor = dec_position(d);
                 timeline_add_fork(t, &x);
         }
 }

@@ -214,6 +214,23 @@ def earlier_names_lose_what_the_file_held_and_no_more(t):
 
 
 @test
+def xattrs_and_excluded_names_keep_nothing(t):
+    d = t.daemon(options=SMALL_LOG)
+    d.coterie('set', 'history_exclude=*.key', '--yes')
+    secrets = [os.urandom(24).hex().encode() for _ in range(2)]
+    (d.mnt / 'first').write_bytes(secrets[0])
+    (d.mnt / 'first').unlink()
+    (d.mnt / 'first').write_text('harmless')
+    os.setxattr(d.mnt / 'first', 'user.token', secrets[1])
+    (d.mnt / 'first').rename(d.mnt / 'second.key').rename(d.mnt / 'last').unlink()
+    d.sync(checkpoint=True)
+    eq(secrets[1].decode() in d.coterie('changes', '-p').stdout, True)
+    eq('a name before' in d.coterie('history', 'forget', d.mnt / 'last').stdout, True)
+    said = d.coterie('changes', '-p').stdout
+    eq((found(secrets, d.db.parent), [s for s in secrets if s.decode() in said]), ([], []))
+
+
+@test
 def names_that_are_not_followed_are_printed(t):
     d = t.daemon(options=SMALL_LOG)
     (d.mnt / 'keys').mkdir()

@@ -111,7 +111,7 @@ def the_loser_of_a_split_keeps_its_history(c):
     c.coterie(2, 'restart')  # which gives it the higher epoch
     c.wait_primary([2], 40, synced=1)
     c.write(2, 'of-node-2', 'two')
-    had['of-node-2', now(c, 2)] = 'two'
+    discarded = now(c, 2)
     for number in range(20):
         c.write(1, f'of-node-1.{number}', 'one')
     c.script('heal')
@@ -120,6 +120,9 @@ def the_loser_of_a_split_keeps_its_history(c):
     for _ in 'before a restart', 'after it':
         for (name, at), content in had.items():
             eq(c.coterie(2, 'show', f'/mnt/{name}', '--at', at).stdout, content)
+        done = c.coterie(2, 'revert', '/mnt/of-node-2', '--to', discarded, check=False)
+        eq((done.returncode, 'was discarded' in done.stderr), (1, True), done.stderr)
+        eq('renamed' in c.coterie(2, 'history', '/mnt').stdout, False, 'by a reused inode number')
         eq('changed since' in c.coterie(2, 'conflicts').stdout, False, 'the mark of the record')
         c.coterie(2, 'restart')
         c.wait_primary([1, 2], 60, synced=2)

@@ -5,6 +5,7 @@ import shutil
 
 from erasure import found, leak, new_secrets
 from harness import eq, test
+from open_files import log_of
 from upgrades import ALL, DB, released, restart, settle
 from versions import position
 
@@ -94,6 +95,7 @@ def it_drops_everything_if_the_log_has_lost_a_request(c):
         c.coterie(1, 'set', 'log_entries_max=2000')
         c.coterie(1, 'history', 'forget', '/mnt/lost', '--all')
     eq(while_3_is_off(c, forget_and_flood), False)
+    eq('cannot tell what was forgotten' in log_of(c, 3), True)
     wait_erased(c, secrets)
 
 

@@ -47,7 +47,7 @@ static bool is_refused(const struct side *own, const struct side *other, struct 
         struct history_fork fork;
 
         return history_fork_find(&own->lineage, &other->lineage, own->at[own->n - 1], &fork) &&
-               history_fork_is_ambiguous(&fork, pos);
+               history_fork_has(&fork, pos);
 }
 
 static unsigned check_pair(const struct side *own, const struct side *other) {
@@ -93,20 +93,20 @@ START_TEST(a_node_that_was_only_behind_has_no_fork) {
 }
 END_TEST
 
-START_TEST(a_position_that_the_other_side_had_passed_stays_the_node_s_own) {
+START_TEST(a_position_that_only_the_loser_has_used_is_refused_too) {
         struct side own, other;
 
         (void)play(&own, RESTARTS_AND_LOCKS + MOVES * (RESTARTS_AND_CHANGES + MOVES * STOPS), 2);
         (void)play(&other, RESTARTS_AND_CHANGES, 3);
         ck_assert(is_refused(&own, &other, (struct position){2, 4}));
-        ck_assert(!is_refused(&own, &other, (struct position){3, 5}));
+        ck_assert(is_refused(&own, &other, (struct position){3, 5}));
 }
 END_TEST
 
 static Suite *history_fork_suite(void) {
         const TTest *tests[] = {a_position_that_both_sides_have_used_is_ambiguous,
                                 a_node_that_was_only_behind_has_no_fork,
-                                a_position_that_the_other_side_had_passed_stays_the_node_s_own};
+                                a_position_that_only_the_loser_has_used_is_refused_too};
 
         return suite_of("store.history_fork", tests, ARRAY_LEN(tests));
 }

@@ -64,7 +64,7 @@ static void record(struct node *n, enum recording how, unsigned from, unsigned t
         n->span.gaps[0].from = mark(how == LOSES_A_SPLIT ? to - 1 : from);
         n->span.gaps[0].to = mark(to);
         n->span.gaps[0].patterns[0] = how == EXCLUDES ? 'f' : '\0';
-        n->fork = (struct history_fork){mark(from).pos, mark(to - 1).pos, mark(to).pos};
+        n->fork = (struct history_fork){mark(from).pos, mark(to - 1).pos};
         n->context.n_forks = how == LOSES_A_SPLIT;
         if (how == IS_OFFLINE)
                 add_reason(n, from + 1, to,

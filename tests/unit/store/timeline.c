@@ -293,7 +293,7 @@ START_TEST(the_bytes_are_those_of_the_golden_file) {
 END_TEST
 
 START_TEST(forks_are_stored_as_in_the_golden_file) {
-        static const struct history_fork fork = {{2, 0}, {3, 200}, {2, 300}};
+        static const struct history_fork fork = {{2, 0}, {3, 200}};
         CLEANUP(timeline_freep) struct timeline *t = timeline_new(), *decoded = NULL;
         g_autoptr(GString) hex = g_string_new("");
         g_autofree char *golden = NULL;

@@ -78,7 +78,7 @@ GArray *earlier_names_find(const struct history_listing *l) {
         g_array_set_clear_func(s.names, earlier_name_clear);
         for (guint i = 0; i < l->versions->len; i++)
                 add_source(&s, &g_array_index(l->versions, struct row, i));
-        for (guint i = 0; i < MIN_OF(s.names->len, EARLIER_NAMES_MAX); i++)
+        for (guint i = 0; i < MIN_OF(s.names->len, HISTORY_EARLIER_NAMES_MAX); i++)
                 follow(&s, i);
         return s.names;
 }

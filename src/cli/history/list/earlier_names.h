@@ -5,9 +5,8 @@
  * the path came from, then where that came from, and each answer becomes a request of its own. */
 #pragma once
 
+#include "core/history_settings.h"
 #include "history/listing.h"
-
-#define EARLIER_NAMES_MAX 64u /* that are followed; each takes a pass over every node's history */
 
 struct earlier_name {
         char *path;
@@ -16,5 +15,5 @@ struct earlier_name {
 };
 
 /* Of the path whose renames are listed, the nearest first, as struct earlier_name. There may be
- * more than EARLIER_NAMES_MAX. */
+ * more than HISTORY_EARLIER_NAMES_MAX. */
 GArray *earlier_names_find(const struct history_listing *l);

@@ -121,7 +121,7 @@ static bool has_hard_links(const struct history_listing *l) {
 static int send_requests(const struct history_listing *l, struct requests *r) {
         const struct cli *cli = l->session->cli;
 
-        for (; r->sent < MIN_OF(r->earlier->len, EARLIER_NAMES_MAX); r->sent++) {
+        for (; r->sent < MIN_OF(r->earlier->len, HISTORY_EARLIER_NAMES_MAX); r->sent++) {
                 const struct earlier_name *name =
                         &g_array_index(r->earlier, struct earlier_name, r->sent);
                 g_autofree char *seq = g_strdup_printf("%ju", (uintmax_t)name->until.seq);
@@ -302,6 +302,13 @@ static void judge(struct outcome *o, const json_t *erasure) {
 }
 
 static void note_earlier_names(struct outcome *o, const struct requests *r) {
+        for (guint i = 0; i < r->sent; i++) {
+                const char *path = g_array_index(r->earlier, struct earlier_name, i).path;
+                if (!history_excludes(o->session->exclude, path))
+                        continue;
+                cleanup_free char *shown = session_shown(o->session, path);
+                NOTE(o, "perhaps a name before %s, which history_exclude matches", shown);
+        }
         for (guint i = r->sent; i < MIN_OF(r->earlier->len, r->sent + LIVE_SHOWN); i++) {
                 cleanup_free char *shown = session_shown(
                         o->session, g_array_index(r->earlier, struct earlier_name, i).path);

@@ -16,6 +16,9 @@
 #define HISTORY_FORGET_NONCE 16u
 #define HISTORY_FORGET_TEXT  (HISTORY_FORGET_NONCE + HASH128_TEXT)
 
+/* So many are followed; each takes passes over every node's history. */
+#define HISTORY_EARLIER_NAMES_MAX 64u
+
 struct forget_request {
         char text[HISTORY_FORGET_TEXT];
         struct timestamp time;

@@ -74,5 +74,7 @@ void history_state_encode(const struct path_state *s, int64_t near_sec, struct e
 struct path_state history_state_decode(struct dec *d, int64_t near_sec);
 /* `path` is absolute within the tree. The xattrs are valid until the next apply. */
 void tree_path_state(const struct tree *t, const char *path, struct path_state *ret);
-/* The items of a change from one whole tree to another. */
-void versions_between(const struct tree *old, const struct tree *now, struct version_list *ret);
+/* The items of a change from one whole tree to another. Unless `lost_ino` is 0, the inode numbers
+ * from there on may be those of other files in `now`. */
+void versions_between(const struct tree *old, const struct tree *now, uint64_t lost_ino,
+                      struct version_list *ret);

@@ -5,6 +5,7 @@
 #include "history_evict.h"
 #include "history_gaps.h"
 #include "history_patches.h"
+#include "history_trail.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -478,7 +479,14 @@ static errint_t strip_inode(struct pruning *p, const struct by_inode *last) {
         }
 }
 
-errint_t contents_forget(struct pruning *p, const char *request) {
+static bool is_of_forgotten_file(void *last, const struct history_row *row) {
+        const struct by_inode *file = g_hash_table_lookup(last, &row->version.was.ino);
+
+        return file && row->id <= file->value / 2;
+}
+
+/* `next`: as `earlier` of trail_forget. */
+static errint_t forget_files(struct pruning *p, const char *request, GArray *next) {
         g_autoptr(GHashTable) last = by_inode_new();
         g_autoptr(GHashTable) names =
                 g_hash_table_new_full(g_str_hash, g_str_equal, free, later_name_free);
@@ -497,5 +505,23 @@ errint_t contents_forget(struct pruning *p, const char *request) {
         for (const GList *x = inodes; r == 0 && x; x = x->next)
                 r = strip_inode(p, x->data);
         g_list_free(inodes);
-        return r < 0 ? r : history_rows_flush(&p->rows);
+        r = r ?: history_rows_flush(&p->rows);
+        if (r < 0 || g_hash_table_size(last) == 0)
+                return r;
+        return trail_forget(p, request, is_of_forgotten_file, last, next);
+}
+
+/* The request for the present name comes last, and follows those for the earlier ones. */
+errint_t contents_forget(struct pruning *p, const char *request) {
+        g_autoptr(GArray) earlier = g_array_new(FALSE, FALSE, sizeof(struct forget_request));
+        g_autoptr(GHashTable) done = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+        errint_t r = forget_files(p, request, history_forget_until(request) ? NULL : earlier);
+
+        for (guint i = 0; r == 0 && i < earlier->len; i++) {
+                const struct forget_request name = g_array_index(earlier, struct forget_request, i);
+                if (g_hash_table_size(done) < HISTORY_EARLIER_NAMES_MAX &&
+                    history_forget_until(name.text) && g_hash_table_add(done, g_strdup(name.text)))
+                        r = forget_files(p, name.text, earlier);
+        }
+        return r;
 }

@@ -21,13 +21,23 @@ bool past_is_below(struct history_mark floor, const struct past_moment *m) {
                !history_moment_includes(&m->of_time, floor);
 }
 
+/* Until the gap ends, a later epoch with the last sequence is another name for the last state. */
+static bool is_discarded(const struct history_fork *f, const struct history_span *span,
+                         struct position pos) {
+        for (const struct history_gap *g = span->gaps; g < span->gaps + span->n_gaps; g++)
+                if (position_cmp(g->from.pos, f->last) == 0 && pos.seq == f->last.seq &&
+                    pos.epoch > f->last.epoch && position_cmp(pos, g->to.pos) < 0)
+                        return true;
+        return history_fork_has(f, pos);
+}
+
 enum past_verdict past_of_any_path(const struct past_moment *m, const struct past_context *c) {
         if (position_cmp(m->at.pos, c->span->begin.pos) < 0)
                 return PAST_BEFORE_HISTORY;
         if (m->on_this_node)
                 return PAST_KNOWN;
         for (size_t i = 0; i < c->n_forks; i++)
-                if (history_fork_is_ambiguous(&c->forks[i], m->at.pos))
+                if (is_discarded(&c->forks[i], c->span, m->at.pos))
                         return PAST_DISCARDED;
         return past_offline_gap(c->span, m->at) ? PAST_SAME_AROUND_GAP : PAST_KNOWN;
 }

@@ -3,6 +3,7 @@
 #include "history/prune/history_patches.h"
 #include "history_saves.h"
 
+#include "base/log.h"
 #include "base/scratch.h"
 
 #define ALLOCATION   24u /* malloc's overhead, and a pointer in an array */
@@ -358,6 +359,11 @@ static bool is_same_state(const struct state *a, const struct state *b) {
                hash128_equal(tree_digest(a->tree), tree_digest(b->tree));
 }
 
+static bool missed_unknown_request(const struct history *h, const struct replacement *what) {
+        return what->n_missed == 0 && strcmp(h->settings.history_forget,
+                                             tree_settings(what->now->tree)->history_forget) != 0;
+}
+
 /* Whether the versions so far can stay, with a gap after them. */
 static bool can_go_on(const struct history *h, const struct replacement *what) {
         const struct settings *next = tree_settings(what->now->tree);
@@ -367,8 +373,7 @@ static bool can_go_on(const struct history *h, const struct replacement *what) {
                 return false;
         /* If it is not known what was forgotten meanwhile, everything goes. */
         return versions_enabled(&h->settings) && versions_enabled(next) &&
-               (what->n_missed > 0 ||
-                strcmp(h->settings.history_forget, next->history_forget) == 0);
+               !missed_unknown_request(h, what);
 }
 
 /* Where a gap ends that leads to a state at `pos`; see history_position. */
@@ -407,6 +412,9 @@ void history_replaced(struct history *h, const struct replacement *what, uint64_
         saves_end_all(h->saves);
         g_hash_table_remove_all(h->unneeded);
         if (!goes_on) {
+                if (!is_copy && from.pos.seq > 0 && missed_unknown_request(h, what))
+                        log_warning("store: the history starts anew, since this node cannot tell "
+                                    "what was forgotten while it was away");
                 history_reset(h);
                 h->settings = *next;
                 return;
@@ -415,7 +423,7 @@ void history_replaced(struct history *h, const struct replacement *what, uint64_
         if (what->reason == REPLACED_BY_TAKEOVER &&
             history_fork_find(&old->lineage, &now->lineage, from.pos, &fork))
                 timeline_add_fork(h->timeline, &fork);
-        versions_between(old->tree, now->tree, &l);
+        versions_between(old->tree, now->tree, what->lost_ino, &l);
         add_all(h, &l, (struct history_version){.at = to, .what = VERSION_CAUGHT_UP}, NULL);
         finish_contents(h, &l, to.pos);
         struct batch *b = batch_close(h);

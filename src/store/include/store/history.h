@@ -86,14 +86,11 @@ struct history_span {
 /* The positions that a node has used on a side that was discarded. */
 struct history_fork {
         struct position after, last;
-        struct position survivor; /* the last change of the other side in those epochs */
 };
 /* For a node whose history ends at `end`. False: it has used no position after the sides parted. */
 bool history_fork_find(const struct lineage *own, const struct lineage *surviving,
                        struct position end, struct history_fork *ret);
 bool history_fork_has(const struct history_fork *f, struct position pos);
-/* Whether the surviving side may have used that position too. */
-bool history_fork_is_ambiguous(const struct history_fork *f, struct position pos);
 
 /* Moves the beginning forward, and drops the gaps before it. */
 void history_span_begin_at(struct history_span *span, struct history_mark begin);

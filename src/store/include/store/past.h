@@ -13,7 +13,7 @@ enum past_verdict {
         PAST_ABSENT_OR_TEMPORARY = 2,
         /* The others have no state. */
         PAST_BEFORE_HISTORY = 3,
-        PAST_DISCARDED = 4, /* see history_fork_is_ambiguous */
+        PAST_DISCARDED = 4, /* see struct history_fork */
         PAST_OFFLINE = 5,
         PAST_EXCLUDED = 6,
         PAST_PRUNED = 7, /* or forgotten, which leaves the same trace */

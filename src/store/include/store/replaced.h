@@ -24,6 +24,7 @@ struct replacement {
          * starts anew if the last requests of the two states differ. */
         const struct forget_request *missed;
         size_t n_missed;
+        uint64_t lost_ino; /* as for versions_between */
 };
 
 /* Call it before anybody can read the new state. The start writes that of the tail by itself; in
