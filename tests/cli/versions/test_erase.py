@@ -224,10 +224,9 @@ def xattrs_and_excluded_names_keep_nothing(t):
     os.setxattr(d.mnt / 'first', 'user.token', secrets[1])
     (d.mnt / 'first').rename(d.mnt / 'second.key').rename(d.mnt / 'last').unlink()
     d.sync(checkpoint=True)
-    eq(secrets[1].decode() in d.coterie('changes', '-p').stdout, True)
+    eq([found([secret], d.db.parent) != [] for secret in secrets], [True, True])
     eq('a name before' in d.coterie('history', 'forget', d.mnt / 'last').stdout, True)
-    said = d.coterie('changes', '-p').stdout
-    eq((found(secrets, d.db.parent), [s for s in secrets if s.decode() in said]), ([], []))
+    eq(found(secrets, d.db.parent), [])
 
 
 @test

@@ -176,6 +176,8 @@ def a_port_has_the_wrong_mtu(c):
             assert_reported(c)
             (level, finding), = ring_findings(c, 3)
             eq((level, 'link 0 (10.77.0.3)' in finding), ('fault', True), finding)
+            said = c.coterie(3, 'doctor', '--json', check=False).stdout
+            eq('on the other nodes too' in said, True, said)
             c.inside(3, 'corosync-cmapctl', '-g', 'totem.token', timeout=20)  # it still answers
             c.notes.append(finding)
         finally:
