@@ -122,10 +122,13 @@ def both_commands_override_wait_for_all(c):
         all_have(c, name)
 
 
-def rejoin_after_idling(c):
+def rejoin_after_idling(c, by_force=False):
     """Nodes 1 and 2 reach a higher epoch than node 3 before they meet it."""
     c.script('partition', '1,2', 3)
     c.boot(1, 2)
+    if by_force:
+        c.wait(lambda: c.status(1)['state'] == 'holding', 60, lambda: c.reason(1))
+        force(c, 1, 'node 3 (node3)')
     c.wait_primary([1, 2], 90, 2)
     while c.status(1)['adopted'] <= c.status(3)['adopted']:
         restart_daemon(c, 2)
@@ -172,5 +175,5 @@ def a_majority_restored_from_old_copies_loses(c):
     restart_daemon(c, 3)
     for n in 1, 2:
         c.inside(n, 'sh', '-c', 'cd %s && mv copy/* .' % DATA)
-    rejoin_after_idling(c)
+    rejoin_after_idling(c, by_force=True)
     all_have(c, 'after-the-copy')
