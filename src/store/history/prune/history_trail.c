@@ -56,7 +56,9 @@ static bool has_left_name(const char *request, const struct history_row *row) {
 static void add_departure(GArray *all, const struct history_row *row) {
         const uint64_t seq = row->version.at.pos.seq;
 
-        for (guint i = all->len; i-- > 0 && g_array_index(all, struct departure, i).seq == seq;) {
+        for (guint i = all->len; i-- > 0;) {
+                if (g_array_index(all, struct departure, i).seq != seq)
+                        break;
                 const char *other = g_array_index(all, struct departure, i).path;
                 if (history_path_within(row->label.path, other))
                         return;
