@@ -21,7 +21,7 @@ static bool log_is_spent(const struct space_gauges *g) {
 /* The last record may follow a barrier, which begins a new page. */
 static bool log_is_full(const struct space *space, const struct space_gauges *g) {
         if (!space->checkpoint_failed)
-                return log_is_spent(g);
+                return log_is_short(g);
         return log_has_less_than(g, g->record_max + OPLOG_PAGE);
 }
 

@@ -11,7 +11,8 @@
  *                           short                  spent                      full
  *
  * A deletion is refused before the log is full, because the engine stands still from there on, and
- * could not answer one that has begun. While checkpoints work, it is full where it would be spent.
+ * could not answer one that has begun. While checkpoints work, it is full where it would be short:
+ * the running one may still fail, however long it takes, and the eighth must be there then.
  *
  * Pure. The store's `lock` guards struct space, except where a field says otherwise. */
 #pragma once

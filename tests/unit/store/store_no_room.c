@@ -17,8 +17,8 @@ static const struct {
         enum space_admission admits;
         bool full;
 } zones[] = {
-        {false, 2 * RECORD, ADMIT_WRITES, false},
-        {false, (2 * RECORD) - 1, ADMIT_WRITES, true},
+        {false, (2 * RECORD) + MIB, ADMIT_WRITES, false},
+        {false, (2 * RECORD) + MIB - 1, ADMIT_WRITES, true},
         {true, (2 * RECORD) + MIB, ADMIT_WRITES, false},
         {true, (2 * RECORD) + MIB - 1, ADMIT_DELETIONS, false},
         {true, 2 * RECORD, ADMIT_DELETIONS, false},
@@ -95,6 +95,38 @@ START_TEST(deletions_are_refused_before_the_log_is_full) {
         OK(rig_checkpoint(&b.r, CHECKPOINT_NORMAL));
         OK(reserve(&b, 100, true));
         bed_reopen(&b);
+        bed_end(&b);
+}
+END_TEST
+
+/* Its thread gets no processor time until the writes have to wait. */
+START_TEST(a_slow_checkpoint_that_fails_leaves_the_room_for_deletions) {
+        struct bed b;
+        unsigned deleted = 0;
+
+        bed_begin(&b, LOG_SIZE);
+        struct store *s = b.r.store;
+        lose_ballast(&b);
+        for (unsigned i = 0; !s->ops->must_wait(s); i++) {
+                g_autofree char *name = g_strdup_printf("%u", i);
+                OK(reserve(&b, 2900, false));
+                bed_file(&b, name, 2900);
+                if (i == 10)
+                        OK(s->ops->checkpoint_prepare(s, &b.r.state, CHECKPOINT_NORMAL));
+                if (i >= 20)
+                        OK(rig_unlink(&b.r, name));
+        }
+        ck_assert_int_eq(s->ops->checkpoint_run(s), -ENOSPC);
+        ck_assert_int_eq(reserve(&b, 100, false), -ENOSPC);
+        for (; deleted < 10; deleted++) {
+                g_autofree char *name = g_strdup_printf("%u", deleted);
+                ck_assert(!s->ops->must_wait(s));
+                OK(reserve(&b, 100, true));
+                OK(rig_unlink(&b.r, name));
+                OK(rig_barrier(&b.r));
+        }
+        bed_reopen(&b);
+        OK(reserve(&b, 100, true));
         bed_end(&b);
 }
 END_TEST
@@ -181,6 +213,7 @@ static Suite *suite_no_room(void) {
         tcase_set_timeout(t, 120);
         tcase_add_loop_test(t, the_zones_of_the_log, 0, ARRAY_LEN(zones));
         tcase_add_test(t, deletions_are_refused_before_the_log_is_full);
+        tcase_add_test(t, a_slow_checkpoint_that_fails_leaves_the_room_for_deletions);
         tcase_add_test(t, a_start_keeps_the_room_for_deletions);
         tcase_add_loop_test(t, the_holes_of_the_log_are_filled, 0, 3);
         suite_add_tcase(s, t);
