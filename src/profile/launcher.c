@@ -110,7 +110,7 @@ static bool choose_mode(bool *local) {
                     !absent && st.st_size == 0 ? "; " PLACED_REMEDY : "");
                 return false;
         }
-        if (loaded.beyond_tail) /* the newest copy has the same bytes as the file itself */
+        if (loaded.beyond_tail) /* without a tally, the newest copy looks like the file itself */
                 SAY("keeping the changes that were logged before the crash; if you have just "
                     "restored config.db, stop pve-cluster and restore it again\n");
         if (!absent && state.pos.seq <= 1) /* as `cluster init --db` or an import leaves it */

@@ -79,6 +79,7 @@ struct sqlite_store *sqlite_store_new(const struct store_config *config) {
         s->flushes = config->level == LEVEL_FILE;
         s->direct = config->direct;
         s->read_only = config->read_only;
+        tally_init(&s->tally, config->run_dir);
         enc_init(&s->faults, STORE_FAULTS_BYTES);
         (void)pthread_mutex_init(&s->home_lock, NULL);
         (void)pthread_rwlock_init(&s->log_use, NULL);
@@ -90,6 +91,8 @@ struct sqlite_store *sqlite_store_new(const struct store_config *config) {
 
 void store_close_files(struct store *store) {
         struct sqlite_store *s = STORE_OF(store);
+        tally_suspend(s);
+        readers_done(&s->readers);
         history_close(steal_pointer(&s->history));
         oplog_close(steal_pointer(&s->log));
         content_close(steal_pointer(&s->content));
@@ -106,6 +109,7 @@ void sqlite_store_free(struct sqlite_store *s) {
         store_close_files(&s->base);
         dirty_done(&s->dirty);
         tail_done(&s->tail);
+        tally_done(&s->tally);
         g_hash_table_destroy(s->files);
         index_clear(s, 0);
         index_clear(s, 1);

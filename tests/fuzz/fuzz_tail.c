@@ -5,6 +5,7 @@
 #include "tail/tail.h"
 #include "tail/tail_frames.h"
 #include "tail/tail_rows.h"
+#include "tail/tally_record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -74,7 +75,18 @@ static errint_t as_cells(struct home *h, struct home_meta *meta, const uint8_t *
         return apply(h, meta, tail);
 }
 
+static void as_tally_record(const uint8_t *data, size_t size) {
+        struct tally_record record;
+        uint8_t again[TALLY_RECORD_SIZE];
+
+        if (tally_record_decode(data, size, &record) < 0)
+                return;
+        tally_record_encode(&record, again);
+        POST(size == sizeof(again) && memcmp(again, data, size) == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+        as_tally_record(data, size);
         if (size < 2)
                 return 0;
         CLEANUP(simdisk_freep) struct simdisk *d = simdisk_new(NULL);

@@ -10,7 +10,7 @@ import faults
 import releases
 from copies import (HURRY, ONLY_TIMER, PLACED, STATE, checkpoints, copy, counter, files, is_fresh,
                     put, serves, start_with, text)
-from daemon import BIN, wait_until
+from daemon import BIN, process_state, wait_until
 from filler import leave_free, release, runaway_writer
 from harness import at_most, eq, test
 from hosts import DATABASE, PATIENCE, Host, Network
@@ -19,6 +19,7 @@ GUESTS = 'nodes/alder/qemu-server'
 SAVED = '/run/saved.db'
 FEW_SECONDS = 10  # of edits that a copy may lack after a pause; the timer's period is 50 s
 KIB, MIB = 1 << 10, 1 << 20
+NO_ROOM = 'store.readers.room=ENOSPC@1+'  # for a copy, so a reader cannot keep the old file
 
 
 def start(host, failpoints=''):
@@ -140,10 +141,105 @@ def slow_dump(host):
     host.run('sh', '-c', f'rm -f {SAVED}; sqlite3 {SAVED} </run/dump.sql')
 
 
+@test(programs=('sqlite3',), timeout=600)
+def a_dump_outlasts_what_the_tail_cannot_hold(t):
+    host = started_host(t)
+    host.run('chmod', '640', DATABASE)
+
+    def forget():
+        host.write('secret', 'a secret')
+        (host.tree / 'secret').unlink()
+        host.coterie('history', 'forget', '/etc/pve/secret')
+
+    def set_and_stop():
+        host.coterie('set', 'history_versions_max=78')
+        host.stop()
+        start(host)
+
+    for event in (lambda: host.coterie('log', '--append', '--tag', 'backup', 'started'),
+                  lambda: host.coterie('set', 'history_versions_max=77'),
+                  lambda: host.write('large', text(0, 400 * KIB)),
+                  lambda: host.coterie('restart', '--within', '1h'), set_and_stop, forget):
+        eq(host.path(DATABASE).stat().st_mode & 0o777, 0o640)
+        with slow_dump(host):
+            event()
+            edit(host, '299.conf', 'other copies stay current')
+        host.coterie('check', SAVED)
+    eq([word for word in ('repair', 'damage') if word in host.log()], [], host.log())
+    host.stop()
+    put(host, host.path(SAVED).read_bytes(), wipe=True)
+    host.start('-l')
+    eq([(host.tree / f'{n}.conf').read_text() for n in range(299)],
+       [text(n, 400) for n in range(299)])
+
+
+@test(programs=('sqlite3',), timeout=600)
+def a_dump_outlasts_a_node_that_leaves_and_joins(t):
+    network = Network(t.dir)
+    alder, birch, _ = network.start_from_sample()
+    with slow_dump(alder):
+        birch.stop()
+        edit(alder, '299.conf', 'without birch')
+    alder.coterie('check', SAVED)
+    with slow_dump(alder):
+        birch.start()
+        network.wait_complete()
+        edit(alder, '299.conf', 'with birch')
+    alder.coterie('check', SAVED)
+
+
 @test(programs=('sqlite3',))
-def a_dump_that_a_stop_has_torn_is_refused(t):
+def dumps_in_a_row_restore_beside_checkpoints(t):
+    host = started_host(t, HURRY)
+    changes = 'until [ -e /run/done ]; do $0 log --append entry; echo $((++n)) >/etc/pve/n; done'
+    with host.spawn('bash', '-ec', changes, BIN / 'coterie'):
+        try:
+            for number in range(30):
+                host.run('sh', '-c', f'sqlite3 {DATABASE} .dump >/run/{number}.sql')
+        finally:
+            host.path('/run/done').touch()
+    for number in range(30):
+        host.coterie('check', f'/run/{number}.sql')
+
+
+@test(programs=('sqlite3',))
+def a_kill_while_a_reader_gets_the_old_file_loses_nothing(t):
+    host = started_host(t)
+    for step in 1, 2:  # before and after the rename
+        host.stop()
+        start(host, f'{ONLY_TIMER};store.readers.kill=EIO@{step}')
+        pid = host.pid()
+        with slow_dump(host):
+            host.write('299.conf', f'step {step}')
+            host.coterie('set', f'history_versions_max=7{step}')
+            wanted = files(host)
+            faults.before(host.node)
+            os.kill(pid, signal.SIGTERM)
+            wait_until(lambda: process_state(pid) is None, PATIENCE, 'the kill')
+        eq(host.path(DATABASE + '-next').exists(), step == 1)
+        host.coterie('check', SAVED)
+        eq((PLACED in start_with(host, '').stderr, files(host) == wanted), (False, True))
+        eq(host.path(DATABASE + '-next').exists(), False)
+
+
+@test(programs=('sqlite3',))
+def a_connection_that_has_kept_the_old_file_makes_no_further_backup(t):
+    host = started_host(t)
+    with subprocess.Popen([*host.prefix, 'sqlite3', '-bail', DATABASE], text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+        print('BEGIN; SELECT count(*) FROM meta;', file=shell.stdin, flush=True)
+        eq(shell.stdout.readline(), '1\n')
+        host.coterie('set', 'history_versions_max=77')
+        edit(host, 'user.cfg', 'after a setting')
+        host.coterie('sync', '--checkpoint')
+        said, _ = shell.communicate(f'SELECT count(*) FROM inodes; COMMIT;\n.backup {SAVED}\n')
+    eq((said.strip().isdigit(), shell.returncode), (True, 1))
+
+
+@test(programs=('sqlite3',))
+def a_dump_that_a_stop_has_torn_on_a_full_disk_is_refused(t):
     """The tail cannot hold a setting, and config.db must have it after the stop."""
-    host = started_host(t, ONLY_TIMER)
+    host = started_host(t, f'{ONLY_TIMER};{NO_ROOM}')
     with slow_dump(host):
         host.write('299.conf', 'changed')
         host.coterie('set', 'history_versions_max=77')
@@ -157,21 +253,21 @@ def a_dump_that_a_stop_has_torn_is_refused(t):
 
 @test(programs=('sqlite3',))
 def a_dump_outlasts_restarts_while_nothing_changes(t):
-    host = started_host(t)
+    host = started_host(t, NO_ROOM)
     with slow_dump(host):
         host.coterie('restart')
         wait_until(lambda: counter(host, 'refreshes') > 0, PATIENCE, 'the refresh')
     host.coterie('check', SAVED)
     with slow_dump(host):
         host.stop()
-        start_with(host, '')
+        start_with(host, NO_ROOM)
         wait_until(lambda: counter(host, 'refreshes') > 0, PATIENCE, 'the refresh')
     host.coterie('check', SAVED)
 
 
 @test(programs=('sqlite3',))
 def a_restart_neither_waits_for_a_dump_nor_tears_it(t):
-    host = started_host(t)
+    host = started_host(t, NO_ROOM)
     with slow_dump(host):
         for number in range(3):
             host.write('299.conf', f'changed {number}')
@@ -188,7 +284,7 @@ def a_restart_neither_waits_for_a_dump_nor_tears_it(t):
 @test(programs=('sqlite3',))
 def a_dump_that_stands_in_a_long_tail_keeps_its_changes(t):
     """It has read the first row of the tail, and the frames go on in the second."""
-    host = started_host(t, HURRY)
+    host = started_host(t, f'{HURRY};{NO_ROOM}')
     for number in range(7):
         edit(host, f'{number}.conf', text(number, 100 * KIB))
     wanted = files(host)
@@ -208,13 +304,13 @@ def a_dump_that_stands_in_a_long_tail_keeps_its_changes(t):
 
 @test(programs=('sqlite3',))
 def a_stop_leaves_a_dump_whole_and_the_file_current(t):
-    host = started_host(t, ONLY_TIMER)
+    host = started_host(t, f'{ONLY_TIMER};{NO_ROOM}')
     with slow_dump(host):
         for number in range(3):
             host.write('299.conf', text(number, 40000))
             wanted = files(host)
             host.stop()
-            eq(start_with(host, ONLY_TIMER).stderr, '')
+            eq(start_with(host, f'{ONLY_TIMER};{NO_ROOM}').stderr, '')
             eq(files(host) == wanted, True)
         host.stop()
     for saved in copy(host), host.path(SAVED).read_bytes():

@@ -43,7 +43,8 @@ def a_connection_to_the_former_file_makes_no_backup(t):
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
         def backup_passes():
             print('.backup /run/saved.db\n.print saved', file=shell.stdin, flush=True)
-            eq(shell.stdout.readline(), 'saved\n')
+            if shell.stdout.readline() != 'saved\n':
+                return False
             return host.coterie('check', '/run/saved.db', check=False).returncode == 0
 
         eq(backup_passes(), True)

@@ -9,7 +9,8 @@ import threading
 
 import daemon
 import faults
-from copies import PLACED, STATE, checkpoints, counter, files, is_fresh, serves, text
+from copies import (ONLY_TIMER, PLACED, STATE, checkpoints, counter, files, is_fresh, serves,
+                    start_with, text)
 from daemon import wait_until
 from harness import eq, test
 from hosts import DATABASE, PATIENCE, Host
@@ -81,6 +82,63 @@ def another_file_takes_effect_even_if_it_has_the_same_bytes(t):
     os.kill(pid, signal.SIGKILL)
     wait_until(lambda: daemon.process_state(pid) is None, PATIENCE, 'the daemon ends')
     restore(host, AS_NEW_FILE[0], wanted)
+
+
+def kill_before_the_refresh(host, content):
+    pid = host.pid()
+    faults.before(host.node)
+    (host.tree / 'user.cfg').write_text(content)
+    os.kill(pid, signal.SIGKILL)
+    wait_until(lambda: daemon.process_state(pid) is None, PATIENCE, 'the daemon ends')
+
+
+@test(programs=PROGRAMS, timeout=600)
+def the_newest_copy_takes_effect_in_the_same_inode(t):
+    host = started_host(t)
+    for number, command in enumerate(IN_PLACE):
+        if number % 2:  # the tail is empty
+            host.write('user.cfg', f'user:bob{number}')
+            host.coterie('sync', '--checkpoint')
+            host.run('sqlite3', DATABASE, '.backup ' + SAVED)
+        else:
+            save(host, number)
+        wanted = files(host)
+        kill_before_the_refresh(host, 'a mistake')
+        restore(host, command, wanted)
+
+
+@test
+def a_copy_between_two_changes_takes_effect(t):
+    host = started_host(t)
+    host.stop()
+    start_with(host, ONLY_TIMER)
+    wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+    host.write('user.cfg', 'saved')
+    host.coterie('sync', '--checkpoint')
+    wanted = files(host)
+    host.write('other.cfg', 'too late for the copy')
+    host.run('cp', DATABASE, SAVED)
+    kill_before_the_refresh(host, 'a mistake')
+    restore(host, IN_PLACE[0], wanted)
+
+
+@test
+def a_disk_that_loses_its_cache_without_a_reboot_is_no_restore(t):
+    disk = t.image(size=256 << 20)
+    host = started_host(t, disk)
+    host.stop()
+    start_with(host, ONLY_TIMER)
+    wait_until(lambda: checkpoints(host) > 0, PATIENCE, 'the checkpoint at the start')
+    host.coterie('sync', '--checkpoint')
+    host.write('user.cfg', 'flushed')
+    host.coterie('sync')
+    wanted = files(host)
+    disk.snapshot(t.dir / 'lost.img')
+    host.stop(signal.SIGKILL)
+    host.run('umount', STATE)
+    host.run('mount', '-o', 'loop', t.dir / 'lost.img', STATE)
+    serves(host, wanted, placed=False)
+    host.run('umount', STATE)
 
 
 @test
@@ -173,11 +231,12 @@ def a_file_that_is_moved_there_during_the_repair_is_kept(t):
     eq(host.path(DATABASE + '-displaced-1').read_bytes() == moved[''], True)
 
 
-@test
+@test(programs=('sqlite3',))
 def a_crash_drops_nothing_whatever_happens_to_times_and_places(t):
     host = started_host(t)
     for number, command in enumerate((
             f'touch {DATABASE}', f'chmod 640 {DATABASE}; ln {DATABASE} /run/link || true',
+            f'sqlite3 {DATABASE} VACUUM',
             f'cp -a {STATE} /run/all; rm -r {DATABASE}*; mv /run/all/config.db* {STATE}')):
         save(host, number)
         pid = host.pid()

@@ -66,7 +66,7 @@ static int load_database(const struct cli *cli, const char *path, struct state *
 
         if (resolve_path(path, (struct resolve_options){0}, &real, why) < 0)
                 return refuse(cli, path, why);
-        cleanup_fd int copy = whole_open_copy(real);
+        cleanup_fd int copy = whole_open_copy(real, cli->run_dir);
         if (copy >= 0)
                 return load_alone(cli, path, copy, state);
         return load_with_log(cli, real, state);

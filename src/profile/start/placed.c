@@ -4,6 +4,7 @@
 #include "base/child.h"
 #include "base/failpoint.h"
 #include "base/log.h"
+#include "base/user_dirs.h"
 #include "core/cluster_id.h"
 #include "core/origin.h"
 #include "ctl/import_status.h"
@@ -211,9 +212,11 @@ bool placed_accept(bool local) {
         if (fd < 0) /* the ordinary opening deals with it */
                 return true;
         in_use = is_in_use(fd);
-        if (!in_use)
+        if (!in_use) {
                 (void)whole_leave_wal_mode(SITE_DATABASE, fd); /* else the opening gives a remedy */
-        const enum whole_origin origin = whole_origin(SITE_DATABASE, fd);
+                (void)unlink(SITE_DATABASE NEXT_SUFFIX);       /* if a crash has left one */
+        }
+        const enum whole_origin origin = whole_origin(SITE_DATABASE, RUN_DIR_SYSTEM, fd);
         if (in_use && origin != WHOLE_OWN) {
                 SAY("database " SITE_DATABASE
                     ": is in use by another process; stop pmxcfs first\n");

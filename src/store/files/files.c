@@ -24,6 +24,7 @@ const struct store_file store_files[] = {
         {REPAIR_SUFFIX JOURNAL_SUFFIX, false},
         {REPAIRED_SUFFIX, true},
         {REPAIRS_SUFFIX, false},
+        {NEXT_SUFFIX, false},
         {NOTE_SUFFIX, false},
         {HOLDS_SUFFIX, false},
         {CONFLICTS_SUFFIX, false},

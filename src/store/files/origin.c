@@ -49,7 +49,7 @@ static bool differs(uint64_t recorded, uint64_t found) {
         return recorded != 0 && found != 0 && recorded != found;
 }
 
-enum origin_verdict origin_judge(struct sqlite_store *s, uint64_t database) {
+enum origin_verdict origin_judge(struct sqlite_store *s, uint64_t database, uint64_t changed_us) {
         const struct identities recorded = oplog_read_identities(s->log);
 
         if (differs(recorded.log, oplog_identity(s->log)))
@@ -59,6 +59,8 @@ enum origin_verdict origin_judge(struct sqlite_store *s, uint64_t database) {
         const bool known =
                 tail_position(s->home, &s->meta, &seq) == 0 && !commit_was_interrupted(s);
         if (known && end.has_refresh && (int32_t)(end.refreshed - (uint32_t)seq) > 0)
+                return ORIGIN_PLACED;
+        if (known && tally_was_overwritten(s, &(struct tally_findings){seq, end.seq, changed_us}))
                 return ORIGIN_PLACED;
         if (!differs(recorded.database, database))
                 return ORIGIN_OWN;

@@ -89,7 +89,8 @@ errint_t home_integrity_of_tree(struct home *h, void (*fault)(void *ctx, const c
 errint_t home_begin(struct home *h);
 /* Before home_begin: in that transaction, SQLite may write changed pages early instead of keeping all of them in memory. */
 void home_allow_spill(struct home *h);
-/* After home_begin: if another program is reading the database when this transaction would first change the file, it fails with -EBUSY. */
+/* After home_begin: if another program is reading the database when this transaction would first change the file, it may fail with -EBUSY
+ * (files/readers.h). */
 void home_yield_to_readers(struct home *h);
 bool home_is_being_read(struct home *h);
 uint64_t home_identity(struct home *h); /* see disk_identity */

@@ -38,6 +38,11 @@ struct vfs {
         size_t first_page_len;
         bool recalls, overlooks_header;
         bool yields; /* until the next write to the database */
+        vfs_guard_fn guard;
+        void *guard_ctx;
+        bool passes_guard;
+        bool guarded; /* the guard was called, and the database has not been flushed since */
+        struct vfs_search *search; /* NULL: writes go to the file */
         GByteArray *gathered; /* belongs at gathered_at of the database; NULL: writes are not gathered */
         uint64_t gathered_at;
         vfs_read_fn watch;
@@ -216,8 +221,27 @@ void vfs_gather(struct vfs *v, bool on) {
 
 /* --- files --- */
 
+/* Before each write to the database. A rollback after a refusal writes only what the file has. */
+static errint_t ask_guard(struct vfs_file *f) {
+        struct vfs *v = f->vfs;
+        const bool yields = v->yields;
+        v->yields = false;
+        if (!v->guard || v->guarded || v->passes_guard || f->layer)
+                return 0;
+        v->guarded = true;
+        return v->guard(v->guard_ctx, f->file, yields);
+}
+
+static void end_guard(struct vfs_file *f) {
+        if (!f->database || !f->vfs->guarded)
+                return;
+        f->vfs->guarded = false;
+        disk_bar_openers(f->file, false);
+}
+
 static int file_close(sqlite3_file *base) {
         struct vfs_file *f = file_of(base);
+        end_guard(f);
         if (f->database && f->vfs->keep) {
                 f->vfs->kept = f->file;
                 f->vfs->keep = false;
@@ -289,13 +313,17 @@ static void count_bytes(struct vfs_file *f, uint64_t offset, uint64_t n) {
 
 static int file_write(sqlite3_file *base, const void *p, int n, sqlite3_int64 offset) {
         struct vfs_file *f = file_of(base);
+        struct vfs_search *search = f->database ? f->vfs->search : NULL;
+        if (search) {
+                const uint8_t *found = memmem(p, (size_t)n, &search->needle, sizeof(search->needle));
+                if (found)
+                        search->offset = (uint64_t)(offset + (found - (const uint8_t *)p));
+                return SQLITE_OK;
+        }
         errint_t r = freeze_file(f);
-        if (r == 0 && f->database && f->vfs->yields) {
-                f->vfs->yields = false; /* the rollback writes only what the file has */
-                if (!f->layer && disk_is_being_read(f->file)) {
-                        f->vfs->error = -EBUSY;
-                        return SQLITE_IOERR_WRITE;
-                }
+        if (r == 0 && f->database && (r = ask_guard(f)) == -EBUSY) {
+                f->vfs->error = -EBUSY;
+                return SQLITE_IOERR_WRITE;
         }
         if (r == 0 && f->layer) {
                 r = layer_write(f, p, (size_t)n, (uint64_t)offset);
@@ -306,6 +334,8 @@ static int file_write(sqlite3_file *base, const void *p, int n, sqlite3_int64 of
                 if (r == 0 && f->database && (uint64_t)(offset + n) > f->vfs->database_size)
                         f->vfs->database_size = (uint64_t)(offset + n);
         }
+        if (r < 0 && f->vfs->guarded && f->database) /* no flush may follow */
+                disk_bar_openers(f->file, false);
         return r < 0 ? fail(f->vfs, r, SQLITE_IOERR_WRITE) : SQLITE_OK;
 }
 
@@ -322,7 +352,8 @@ static int file_truncate(sqlite3_file *base, sqlite3_int64 size) {
 static int file_sync(sqlite3_file *base, int flags) {
         struct vfs_file *f = file_of(base);
         (void)flags; /* fdatasync brings the size with it; nothing here needs more */
-        if (f->layer || f->vfs->frozen)
+        end_guard(f); /* all pages are in the kernel's cache */
+        if (f->layer || f->vfs->frozen || f->vfs->search)
                 return SQLITE_OK;
         metric_add(f->vfs->metrics, METRIC_HOME_FLUSHES, 1);
         f->counted = 0;
@@ -571,6 +602,10 @@ void vfs_keep(struct vfs *v) {
         v->keep = true;
 }
 
+struct disk_file *vfs_take_kept(struct vfs *v) {
+        return steal_pointer(&v->kept);
+}
+
 void vfs_watch(struct vfs *v, vfs_read_fn fn, void *ctx) {
         v->watch = fn;
         v->watch_ctx = ctx;
@@ -606,6 +641,19 @@ static struct vfs_file *unfrozen_database(sqlite3 *db) {
 struct disk_file *vfs_database_file(sqlite3 *db) {
         const struct vfs_file *f = unfrozen_database(db);
         return f ? f->file : NULL;
+}
+
+void vfs_guard(struct vfs *v, vfs_guard_fn fn, void *ctx) {
+        v->guard = fn;
+        v->guard_ctx = ctx;
+}
+
+void vfs_pass_guard(struct vfs *v, bool on) {
+        v->passes_guard = on;
+}
+
+void vfs_search(struct vfs *v, struct vfs_search *search) {
+        v->search = search;
 }
 
 void vfs_yield_to_readers(struct vfs *v, bool on) {

@@ -23,6 +23,7 @@ const char *vfs_name(const struct vfs *v);
 void vfs_freeze(struct vfs *v);
 void vfs_thaw(struct vfs *v); /* while no connection is open: undoes vfs_freeze, and forgets what was written since */
 void vfs_keep(struct vfs *v); /* the database is closed and opened again: its lock is not let go in between */
+struct disk_file *vfs_take_kept(struct vfs *v); /* in place of opening it again; the caller closes it */
 /* Told of every read, with its bytes; NULL: of none. */
 typedef void (*vfs_read_fn)(void *ctx, uint64_t bytes);
 void vfs_watch(struct vfs *v, vfs_read_fn fn, void *ctx);
@@ -36,7 +37,18 @@ uint64_t vfs_database_size(const struct vfs *v);
 uint64_t vfs_take_growth(struct vfs *v); /* of that file, as SQLite has last announced it since the last call */
 struct sqlite3;
 struct disk_file *vfs_database_file(struct sqlite3 *db); /* borrowed; NULL while it is frozen */
-/* While on, the next write to the database fails with -EBUSY if disk_is_being_read. */
+/* `fn` is called just before a transaction first writes to the database, and an error fails that write. If it bars openers, that ends
+ * when all pages are written. */
+typedef errint_t (*vfs_guard_fn)(void *ctx, struct disk_file *database, bool yields);
+void vfs_guard(struct vfs *v, vfs_guard_fn fn, void *ctx);
+void vfs_pass_guard(struct vfs *v, bool on); /* while on, it is not called */
+/* Until it is called with NULL, writes to the database are dropped, and only searched for the needle. */
+struct vfs_search {
+        uint64_t needle;
+        uint64_t offset; /* in the file, where it would have been written; 0: not found */
+};
+void vfs_search(struct vfs *v, struct vfs_search *search);
+/* The guard's `yields`, for the next write to the database. */
 void vfs_yield_to_readers(struct vfs *v, bool on);
 /* While on, adjacent writes to the database become one, at the latest before a read or a flush. ZFS copies short writes to its intent
  * log, and so writes them twice. Turn it off after the commit; what a failed one has left is dropped. */

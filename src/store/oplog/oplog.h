@@ -79,6 +79,7 @@ struct identities oplog_read_identities(struct oplog *l); /* likewise */
 uint64_t oplog_identity(struct oplog *l);                 /* see disk_identity */
 /* Writes the header again, with those records. It is on disk after the next oplog_flush. An error is not remembered. */
 errint_t oplog_write_pairing(struct oplog *l, const struct pairing *p, const struct identities *files);
+errint_t oplog_forget_identities(struct oplog *l); /* likewise, and the pairing stays */
 /* Reads `half` with its salt, calling fn for each good record; ret_end: where the good part ends, ret_chain: the CRC there; ret_torn: the
  * reason in words when bytes follow that look like a damaged record of this chain, else empty. fn's error ends replay and is returned.
  * ADOPTED and PROMISED come in their place among the operations; operations come in unbroken sequence within a half. */

@@ -247,6 +247,13 @@ errint_t oplog_write_pairing(struct oplog *l, const struct pairing *p, const str
         return r;
 }
 
+errint_t oplog_forget_identities(struct oplog *l) {
+        uint8_t header[OPLOG_HEADER_SIZE + PAIRING_SIZE] = {0};
+        errint_t r = disk_pread(l->reader, header, sizeof(header), 0, &(size_t){0});
+        const struct pairing written = pairing_decode(header + OPLOG_HEADER_SIZE, PAIRING_SIZE);
+        return r < 0 ? r : oplog_write_pairing(l, &written, &(struct identities){0});
+}
+
 errint_t oplog_write_again(struct oplog *l, unsigned half, uint64_t end) {
         cleanup_free uint8_t *buf = page_alloc(FILL_STEP);
         errint_t r = 0;

@@ -18,6 +18,7 @@
 #include "base/hold.h"
 #include "base/log.h"
 #include "home/home_move.h"
+#include "home/home_readers.h"
 #include "repair.h"
 #include "store/exchange.h"
 #include "store/files.h"
@@ -181,15 +182,15 @@ static bool fits(struct sqlite_store *s, const struct erasure_draft *d) {
                check_room(s, changed_bytes(s)) == 0;
 }
 
-static bool take_draft(struct sqlite_store *s) {
+static bool take_draft(struct sqlite_store *s, struct disk_file **ret_old) {
         struct erasure_draft *d = s->scrub->draft;
 
         HOLD(&s->home_lock);
         if (!fits(s, d))
                 return false;
         s->scrub->repairing = true;
-        tail_retire(s);
         staged_take_files(s, d->staged, false);
+        *ret_old = home_close_but_file(steal_pointer(&d->staged->home));
         history_moved(s->history, &d->copied);
         if (d->copied.lost > 0)
                 log_warning("store: old versions that were damaged, and are gone now: %ju",
@@ -205,18 +206,28 @@ static errint_t flush_old_files(struct sqlite_store *s) {
         return r < 0 ? store_trouble(s, r) : store_check_files(s);
 }
 
+/* A connection that stays open must not go on copying it. */
+static void retire(struct sqlite_store *s, struct disk_file *old) {
+        HOLD(&s->home_lock);
+        readers_keep(&s->readers, old);
+        readers_retire(&s->readers);
+}
+
 /* -EAGAIN: there is no draft that fits. */
 static errint_t exchange(struct sqlite_store *s) {
+        CLEANUP(disk_closep) struct disk_file *old = nullptr;
         errint_t r = s->scrub->draft ? flush_old_files(s) : -EAGAIN;
 
         if (r < 0)
                 return r;
         HOLD(&s->scrub->erasing);
-        if (!take_draft(s))
+        if (!take_draft(s, &old))
                 return -EAGAIN;
         r = repair_step(repair_checkpoint(s, CHECKPOINT_RESCUE));
         if (r == 0)
                 r = staged_switch_names(s, nullptr, &(struct scrub_findings){});
+        if (r == 0 && old)
+                retire(s, steal_pointer(&old));
         s->scrub->staged = disk_is_full(r);
         s->scrub->repairing = false;
         if (r < 0)

@@ -27,6 +27,7 @@ struct file_watch {
         pthread_mutex_t lock; /* guards what follows */
         struct file_identity files[WATCH_FILES];
         int watches[WATCH_FILES];
+        unsigned pauses; /* counts their beginnings and ends, so it is odd during one */
 };
 
 static errint_t identify(const char *path, struct file_identity *ret, uint64_t *ret_size) {
@@ -126,17 +127,47 @@ void file_watch_journal(struct file_watch *w, bool on) {
         w->files[WATCH_JOURNAL] = found;
 }
 
+void file_watch_pause(struct file_watch *w) {
+        HOLD(&w->lock);
+        w->pauses++;
+}
+
+void file_watch_resume(struct file_watch *w, bool renewed) {
+        const char *path = w->paths[WATCH_DATABASE];
+        struct file_identity found = {0};
+        int watch = -1;
+
+        if (renewed) {
+                (void)identify(path, &found, &(uint64_t){0});                    /* or it is gone */
+                (void)inotify_rm_watch(w->inotify, w->watches[WATCH_DATABASE]); /* if it has one */
+                watch = inotify_add_watch(w->inotify, path, IN_CLOSE_WRITE);
+        }
+        HOLD(&w->lock);
+        if (renewed) {
+                w->files[WATCH_DATABASE] = found;
+                w->watches[WATCH_DATABASE] = watch;
+        }
+        w->pauses++;
+}
+
+static unsigned count_pauses(struct file_watch *w) {
+        HOLD(&w->lock);
+        return w->pauses;
+}
+
 const char *file_watch_path(const struct file_watch *w, enum watched_file file) {
         return w->paths[file];
 }
 
 errint_t file_watch_check(struct file_watch *w, enum watched_file file, uint64_t *ret_size) {
         struct file_identity found = {0};
+        const unsigned pauses = count_pauses(w);
         errint_t r = identify(w->paths[file], &found, ret_size);
 
         HOLD(&w->lock);
         const struct file_identity *ours = &w->files[file];
-        if (!ours->exists) {
+        const bool paused = pauses % 2 == 1 || pauses != w->pauses;
+        if (!ours->exists || (file == WATCH_DATABASE && paused)) {
                 *ret_size = UINT64_MAX;
                 return 0;
         }

@@ -17,6 +17,10 @@ void file_watch_free(struct file_watch *w);
 void file_watch_reset(struct file_watch *w);
 /* Stops or resumes watching the journal, with the file that has its name now. */
 void file_watch_journal(struct file_watch *w, bool on);
+/* In between, the store renames a file over the database, which passes each check. `renewed`: it
+ * has done so. Not beside a reset. */
+void file_watch_pause(struct file_watch *w);
+void file_watch_resume(struct file_watch *w, bool renewed);
 
 const char *file_watch_path(const struct file_watch *w, enum watched_file file);
 /* -ESTALE: another file has the name. Other errors are those of statx(2). A file that did not

@@ -218,7 +218,9 @@ static void rewrite_changed_contents(struct sqlite_store *s) {
 
 /* Other threads know the home and the content by their addresses, so those stay. */
 void staged_take_files(struct sqlite_store *s, struct sqlite_store *n, bool is_current) {
+        tally_withdraw(s);
         home_swap(s->home, n->home);
+        readers_guard(s);
         content_swap(s->content, n->content);
         s->meta = n->meta;
         s->pairing = n->pairing;

@@ -38,7 +38,7 @@ static errint_t reopen_if_failed(struct sqlite_store *s, errint_t r) {
 static errint_t write_at(struct sqlite_store *s, const struct enc *e, size_t offset) {
         if (e->err < 0)
                 return e->err;
-        return reopen_if_failed(s, home_write_tail(s->home, e->data, e->len, offset));
+        return reopen_if_failed(s, tally_write_tail(s, e->data, e->len, offset));
 }
 
 static errint_t write_head(struct sqlite_store *s, enum tail_status status, const uint8_t *key) {
@@ -64,9 +64,10 @@ static errint_t mark_stale(struct sqlite_store *s) {
 
         if (r == 0)
                 r = head_says(s->home, &s->meta, TAIL_STALE);
-        if (r == 0)
-                r = write_head(s, TAIL_STALE, NULL);
-        return MIN_OF(r, 0);
+        if (r != 0)
+                return MIN_OF(r, 0);
+        r = readers_leave(s);
+        return r < 0 ? r : write_head(s, TAIL_STALE, NULL);
 }
 
 /* Overwrites each run of unused cells that lack their marks, or with `spent_too`, are spent. */
@@ -97,6 +98,11 @@ static errint_t blank_unused(struct sqlite_store *s, const struct home_tail *tai
 static bool is_stuck(struct sqlite_store *s) {
         HOLD(&s->lock);
         return s->copy.phase == COPY_STUCK;
+}
+
+bool tail_needs_checkpoint(struct sqlite_store *s) {
+        HOLD(&s->lock);
+        return s->copy.phase != COPY_APPENDS && copy_is_behind(&s->copy);
 }
 
 bool tail_yields_to_readers(struct sqlite_store *s) {
@@ -160,10 +166,6 @@ void tail_renew(struct sqlite_store *s) {
                 (void)home_read_tail(s->home, &tail);
         }
         (void)blank_unused(s, &tail, tail.size > 0 && old_frames_cost(s));
-}
-
-void tail_retire(struct sqlite_store *s) {
-        (void)mark_stale(s); /* most databases have no tail */
 }
 
 static bool is_behind(struct sqlite_store *s) {
@@ -310,6 +312,8 @@ static errint_t refresh(struct sqlite_store *s) {
         HOLD(&s->home_lock);
         if (checked == 0 && s->tail.refresh.captured && append(s) == 0) {
                 (void)move(s, COPY_FRAME_WRITTEN);
+                readers_retire(&s->readers);
+                tally_resume(s);
                 return 0;
         }
         /* Nothing is added to another copy. */
@@ -343,6 +347,11 @@ static bool has_reader(struct sqlite_store *s) {
         return home_is_being_read(s->home);
 }
 
+static bool leaves_reader(struct sqlite_store *s) {
+        HOLD(&s->home_lock);
+        return readers_leave(s) != 0;
+}
+
 static errint_t refresh_from_memory(struct sqlite_store *s) {
         const struct store_memory_access *memory = &s->scrub->memory;
 
@@ -360,6 +369,8 @@ bool whole_stop_beside_reader(struct store *store) {
         if (!takes_refreshes(s) || !has_reader(s))
                 return false;
         errint_t r = refresh_from_memory(s);
+        if (r < 0 && leaves_reader(s))
+                return false;
         if (r < 0) {
                 (void)move(s, COPY_CHECKPOINT_FAILED); /* as if it had given way to the reader */
                 r = refresh_from_memory(s);

@@ -30,15 +30,14 @@ void tail_done(struct tail *t);
 
 /* --- For checkpoints, under home_lock. */
 
-/* True: neither writes nor copies need the running checkpoint, so it must not tear what sqlite3
- * reads. */
+/* True: writes do not need the running checkpoint, and the file is not stale. So it waits for a
+ * reader, unless copies need it and the reader can keep the old file (files/readers.h). */
 bool tail_yields_to_readers(struct sqlite_store *s);
+bool tail_needs_checkpoint(struct sqlite_store *s); /* no frame can be added to the present ones */
 /* In the transaction that commits `meta`. */
 errint_t tail_empty(struct home *h, const struct home_meta *meta);
 /* After that commit. Creates the tail if there is room, and clears what would pass for damage. */
 void tail_renew(struct sqlite_store *s);
-/* Another file takes its place. A connection that stays open must not go on copying this one. */
-void tail_retire(struct sqlite_store *s);
 /* If the file is behind, a copy of it is refused from now on, until a refresh or a checkpoint. */
 void tail_mark_if_stale(struct sqlite_store *s);
 

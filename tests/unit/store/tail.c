@@ -621,7 +621,7 @@ static enum origin_verdict verdict_on(struct simdisk *disk) {
         state_init(&state);
         OK(store_load_quietly(s, &config, &state, &loaded));
         free(loaded.damaged);
-        return origin_judge(s, 0);
+        return origin_judge(s, 0, 0);
 }
 
 /* Whatever a power cut keeps, the files are not taken for a copy that was put in place. */
@@ -837,6 +837,26 @@ START_TEST(the_records_in_the_log_keep_their_bytes) {
 }
 END_TEST
 
+START_TEST(the_record_of_the_tally_keeps_its_bytes) {
+        const struct tally_record record = {0x3abcdef, 1042, 400, {7, 8}, 1800000000000000};
+        struct tally_record found;
+        uint8_t bytes[TALLY_RECORD_SIZE];
+        g_autofree char *golden = nullptr;
+        gsize n = 0;
+
+        ck_assert(g_file_get_contents(unit_data("tally-v1"), &golden, &n, nullptr));
+        tally_record_encode(&record, bytes);
+        ck_assert_mem_eq(bytes, golden, sizeof(bytes));
+        OK(tally_record_decode(golden, n, &found));
+        ck_assert_mem_eq(&found, &record, sizeof(record));
+        for (size_t i = 0; i < n; i++) {
+                golden[i] ^= 1;
+                ck_assert_int_eq(tally_record_decode(golden, n, &found), -EBADMSG);
+                golden[i] ^= 1;
+        }
+}
+END_TEST
+
 static Suite *suite(void) {
         Suite *s = suite_create("tail");
         TCase *c = tcase_create("tail");
@@ -863,6 +883,7 @@ static Suite *suite(void) {
         tcase_add_loop_test(c, a_damaged_log_costs_nothing_that_the_tail_has, 0, LOG_HARMS);
         tcase_add_test(c, only_frames_of_this_checkpoint_count);
         tcase_add_test(c, the_records_in_the_log_keep_their_bytes);
+        tcase_add_test(c, the_record_of_the_tally_keeps_its_bytes);
         tcase_add_test(c, a_start_without_room_keeps_the_tail_that_it_goes_on_from);
         suite_add_tcase(s, c);
         return s;

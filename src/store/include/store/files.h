@@ -8,6 +8,7 @@
 #define JOURNAL_SUFFIX "-journal"
 #define BALLAST_SUFFIX "-ballast"
 #define CUT_SUFFIX     "-cut" /* followed by the suffix of the file that was truncated */
+#define NEXT_SUFFIX    "-next" /* a copy that is about to take the name PATH */
 #define NOTE_SUFFIX    "-note"
 #define NODE_SUFFIX    "-node"  /* of the machine, so it does not move with the database */
 #define LOCAL_SUFFIX   "-local" /* the profile's record of local mode */
@@ -28,7 +29,7 @@ struct store_file {
 };
 
 /* The first is PATH itself, with an empty suffix. */
-#define STORE_FILES 19u
+#define STORE_FILES 20u
 extern const struct store_file store_files[STORE_FILES];
 
 /* Renames the files that exist, and PATH last, so that a database at `to` is always complete.
