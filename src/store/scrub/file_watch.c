@@ -138,7 +138,7 @@ void file_watch_resume(struct file_watch *w, bool renewed) {
         int watch = -1;
 
         if (renewed) {
-                (void)identify(path, &found, &(uint64_t){0});                    /* or it is gone */
+                (void)identify(path, &found, &(uint64_t){0});                   /* or it is gone */
                 (void)inotify_rm_watch(w->inotify, w->watches[WATCH_DATABASE]); /* if it has one */
                 watch = inotify_add_watch(w->inotify, path, IN_CLOSE_WRITE);
         }

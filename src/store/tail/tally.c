@@ -63,8 +63,7 @@ static void write_record(struct sqlite_store *s, uint64_t value, uint64_t other_
 
 static errint_t read_value(const struct tally_place *place, uint64_t *ret) {
         uint8_t bytes[TALLY_SIZE] = {};
-        errint_t r =
-                disk_pread(place->database, bytes, sizeof(bytes), place->offset, &(size_t){0});
+        errint_t r = disk_pread(place->database, bytes, sizeof(bytes), place->offset, &(size_t){0});
 
         if (r == 0)
                 *ret = value_of(bytes);

@@ -17,11 +17,13 @@
 struct sqlite_store;
 
 struct tally {
-        uint64_t changed_seq; /* of the last record that is not expendable; under the store's lock */
+        uint64_t
+                changed_seq; /* of the last record that is not expendable; under the store's lock */
 
-        pthread_mutex_t lock; /* after home_lock; guards what follows, and the writes to both files */
-        char *path;           /* nullptr: there is no run directory */
-        bool inherited;       /* the record of an earlier process may be there */
+        pthread_mutex_t
+                lock;   /* after home_lock; guards what follows, and the writes to both files */
+        char *path;     /* nullptr: there is no run directory */
+        bool inherited; /* the record of an earlier process may be there */
         struct disk_file *record_file; /* nullptr: this process has no record there */
         struct tally_record record;
         uint64_t counted_seq;

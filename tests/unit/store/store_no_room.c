@@ -106,7 +106,6 @@ START_TEST(a_slow_checkpoint_that_fails_leaves_the_room_for_deletions) {
 
         bed_begin(&b, LOG_SIZE);
         struct store *s = b.r.store;
-        lose_ballast(&b);
         for (unsigned i = 0; !s->ops->must_wait(s); i++) {
                 g_autofree char *name = g_strdup_printf("%u", i);
                 OK(reserve(&b, 2900, false));
@@ -116,6 +115,7 @@ START_TEST(a_slow_checkpoint_that_fails_leaves_the_room_for_deletions) {
                 if (i >= 20)
                         OK(rig_unlink(&b.r, name));
         }
+        lose_ballast(&b);
         ck_assert_int_eq(s->ops->checkpoint_run(s), -ENOSPC);
         ck_assert_int_eq(reserve(&b, 100, false), -ENOSPC);
         for (; deleted < 10; deleted++) {

@@ -7,7 +7,7 @@
 #define CONTENT_SUFFIX "-content"
 #define JOURNAL_SUFFIX "-journal"
 #define BALLAST_SUFFIX "-ballast"
-#define CUT_SUFFIX     "-cut" /* followed by the suffix of the file that was truncated */
+#define CUT_SUFFIX     "-cut"  /* followed by the suffix of the file that was truncated */
 #define NEXT_SUFFIX    "-next" /* a copy that is about to take the name PATH */
 #define NOTE_SUFFIX    "-note"
 #define NODE_SUFFIX    "-node"  /* of the machine, so it does not move with the database */
