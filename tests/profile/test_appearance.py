@@ -42,9 +42,10 @@ def a_packed_copy_gives_the_same_tree(t):
     host.coterie('sync', '--checkpoint')
     host.run('sh', '-ec', f'''cd /run; cp {DATABASE} copy; sqlite3 copy .dump >dump
         for p in gzip xz zstd; do $p <copy >copy.$p; $p <dump >dump.$p; done
+        zstd --long=30 --single-thread <copy >copy.long
         (printf '\\357\\273\\277-- nightly\\n'; cat dump) >commented''')
     digests = set()
-    for name in ('copy', 'dump', 'commented',
+    for name in ('copy', 'dump', 'commented', 'copy.long',
                  *(f'{a}.{b}' for a in ('copy', 'dump') for b in ('gzip', 'xz', 'zstd'))):
         digests.add(json.loads(host.coterie('check', '--json', f'/run/{name}').stdout)['digest'])
         host.coterie('export', 'pmxcfs', f'/run/{name}.db', '--from', f'/run/{name}')

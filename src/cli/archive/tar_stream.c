@@ -1,7 +1,9 @@
-/* tar_stream.c: see tar_stream.h. libarchive decompresses, except for gzip: it ignores that
- * format's checksum, so zlib inflates the input first. */
+/* tar_stream.c: see tar_stream.h. libarchive decompresses, except for two formats, which are
+ * decompressed before it sees them. It ignores gzip's checksum, and it refuses a zstd window of
+ * more than 128 MiB, as `zstd --long=30` makes. */
 #include "tar_stream.h"
 
+#include "base/codec.h"
 #include "base/io.h"
 #include "common/progress.h"
 #include "tar.h"
@@ -11,8 +13,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include <zlib.h>
+#include <zstd.h>
+#include <zstd_errors.h>
 
 #define BLOCK_BYTES      ((size_t)256 << 10)
+#define MAGIC_BYTES      4u
 #define GZIP_WINDOW_BITS (MAX_WBITS + 16) /* zlib's way to ask for gzip's header and trailer */
 
 static const uint8_t GZIP_MAGIC[] = {0x1f, 0x8b, 0x08};
@@ -22,9 +27,10 @@ struct tar_stream {
         struct tar_quota *quota;
         errint_t copy_error;
         struct archive *archive;
-        z_stream z; /* next_in and avail_in are the unused input, with or without gzip */
+        z_stream z;      /* next_in and avail_in are the unused input, in any format */
+        ZSTD_DCtx *zstd; /* NULL for other formats */
         bool gzip;
-        bool between_members; /* a gzip file may have several */
+        bool between_members; /* a gzip file may have several, and a zstd file several frames */
         bool input_ended;
         uint64_t bytes_read;
         char fault[TAR_FAULT_SIZE];
@@ -101,14 +107,59 @@ static ssize_t inflate_block(struct tar_stream *s) {
         return (ssize_t)(BLOCK_BYTES - s->z.avail_out);
 }
 
+/* pzstd begins with a skippable frame. */
+static bool at_zstd_frame(const struct tar_stream *s) {
+        struct dec d;
+
+        dec_init(&d, s->z.next_in, s->z.avail_in);
+        const uint32_t magic = dec_u32(&d);
+        return magic == ZSTD_MAGICNUMBER ||
+               (magic & ZSTD_MAGIC_SKIPPABLE_MASK) == ZSTD_MAGIC_SKIPPABLE_START;
+}
+
+/* Allows the largest window that zstd(1) makes. Only as much of it is touched as has been read. */
+static ZSTD_DCtx *zstd_new(void) {
+        ZSTD_DCtx *zstd = ZSTD_createDCtx();
+
+        POST(zstd);
+        (void)ZSTD_DCtx_setParameter(zstd, ZSTD_d_windowLogMax,
+                                     ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound);
+        return zstd;
+}
+
+static ssize_t unzstd_block(struct tar_stream *s) {
+        ZSTD_outBuffer out = {.dst = s->inflated, .size = BLOCK_BYTES};
+
+        for (;;) {
+                ZSTD_inBuffer in = {.src = s->z.next_in, .size = s->z.avail_in};
+                const size_t code = ZSTD_decompressStream(s->zstd, &out, &in);
+                if (ZSTD_getErrorCode(code) == ZSTD_error_memory_allocation)
+                        return fail(s, "there is not enough memory for its zstd window; ",
+                                    "decompress it on a larger machine with `zstd -d --long=31`");
+                if (ZSTD_isError(code))
+                        return fail(s, "it is damaged: ", ZSTD_getErrorName(code));
+                s->z.next_in += in.pos;
+                s->z.avail_in -= (uInt)in.pos;
+                if (in.pos > 0 || out.pos > 0)
+                        s->between_members = code == 0;
+                if (out.pos > 0)
+                        return (ssize_t)out.pos;
+                if (fill(s, 1) < 0)
+                        return -EBADMSG;
+                if (s->z.avail_in == 0)
+                        return s->between_members ? 0 : fail(s, "", "truncated zstd input");
+        }
+}
+
 static la_ssize_t feed(struct archive *archive, void *ctx, const void **ret) {
         struct tar_stream *s = ctx;
 
         (void)archive;
-        if (s->gzip) {
-                *ret = s->inflated;
+        *ret = s->inflated;
+        if (s->gzip)
                 return inflate_block(s);
-        }
+        if (s->zstd)
+                return unzstd_block(s);
         if (fill(s, 1) < 0)
                 return -EBADMSG;
         la_ssize_t len = s->z.avail_in;
@@ -130,14 +181,16 @@ struct tar_stream *tar_stream_new(int fd, int copy, struct tar_quota *quota) {
         POST(s->archive && code == Z_OK);
         /* Only filters that start no other program. A missing one shows as an unknown format. */
         (void)archive_read_support_filter_gzip(s->archive); /* inside another format */
-        (void)archive_read_support_filter_zstd(s->archive);
+        (void)archive_read_support_filter_zstd(s->archive); /* likewise */
         (void)archive_read_support_filter_xz(s->archive);
         (void)archive_read_support_filter_bzip2(s->archive);
         (void)archive_read_support_format_raw(s->archive);
         /* The first tar_stream_read returns these errors. */
-        if (fill(s, sizeof(GZIP_MAGIC)) < 0)
+        if (fill(s, MAGIC_BYTES) < 0)
                 return s;
         s->gzip = at_gzip_member(s);
+        if (at_zstd_frame(s))
+                s->zstd = zstd_new();
         if (archive_read_open(s->archive, s, NULL, feed, NULL) != ARCHIVE_OK ||
             archive_read_next_header(s->archive, &whole) != ARCHIVE_OK)
                 (void)fail_in_libarchive(s);
@@ -149,6 +202,7 @@ void tar_stream_free(struct tar_stream *s) {
                 return;
         (void)archive_read_free(s->archive); /* nothing was written */
         (void)inflateEnd(&s->z);
+        (void)ZSTD_freeDCtx(s->zstd); /* NULL is fine */
         free(s);
 }
 
@@ -169,7 +223,7 @@ ssize_t tar_stream_read(struct tar_stream *s, const void **ret) {
 }
 
 static bool is_compressed(const struct tar_stream *s) {
-        return s->gzip || archive_filter_count(s->archive) > 1;
+        return s->gzip || s->zstd || archive_filter_count(s->archive) > 1;
 }
 
 bool tar_stream_is_idle(const struct tar_stream *s, int wait_ms) {
