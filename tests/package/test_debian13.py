@@ -1,9 +1,9 @@
 """Some groups with the packages of Debian 13, whatever this system is.
 
 Their machines are copies of the root, so the groups run in a root that mmdebstrap has installed.
-The programs are those of the build directory, with any library that Debian 13 lacks."""
+The programs are built against that root's headers and libraries. This system's compiler does it,
+because Debian 13's is too old."""
 import re
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -13,8 +13,10 @@ from roots import Skip, Tests, group_options, need_programs, run, test
 group_options(__name__, tier='nightly', seconds=900)
 
 PACKAGES = '''acl adduser attr bind9-host ca-certificates certbot corosync cron curl dbus fuse3 git
-              iproute2 libarchive13t64 libglib2.0-0t64 libisal2 libjansson4 netbase nftables nginx
-              openssh-server openssl pebble procps python3 sudo systemd-sysv'''.split()
+              iproute2 libc6-dev netbase nftables nginx openssh-server openssl pebble procps python3
+              sudo systemd-sysv'''.split()
+PACKAGES += re.findall(r'[\w.-]+-dev\b',
+                       (SOURCE / 'tools/install-packages.sh').read_text().split('\nquick=')[0])
 # The machines call pivot_root, which fails in a chroot.
 ENTER = '''root=$1 source=$2 build=$3; shift 3
 mount --bind "$root" "$root"
@@ -48,16 +50,32 @@ def install(build: Path) -> None:
     stamp.write_text('\n'.join(PACKAGES))
 
 
-def add_libraries(build: Path) -> None:
-    ldd = ('ldd', build / 'bin/coterie', build / 'bin/coteried')
-    ours = dict(re.findall(r'(\S+) => (/\S+)', run(*ldd).stdout))
-    for name in re.findall(r'(\S+) => not found', inside(build, *ldd)):
-        shutil.copy(ours[name], build / 'debian13/usr/lib' / name)
+def build_programs(build: Path) -> None:
+    root, tree = build / 'debian13', build / 'debian13-build'
+    modules = [*root.glob('usr/lib/*/pkgconfig'), root / 'usr/share/pkgconfig']
+    run('env', f'PKG_CONFIG_SYSROOT_DIR={root}', 'PKG_CONFIG_LIBDIR=' + ':'.join(map(str, modules)),
+        'cmake', '-S', SOURCE, '-B', tree, '-G', 'Ninja', f'-DCMAKE_SYSROOT={root}',
+        '-DCMAKE_BUILD_TYPE=Release', '-DCMAKE_SKIP_RPATH=ON', '-DCOTERIE_WERROR=ON',
+        '-DCOTERIE_LTO=OFF', '-DBUILD_TESTING=OFF', timeout=600)
+    run('ninja', '-C', tree, 'programs', timeout=3600)
 
 
-def run_group(build: Path, *words: str) -> None:
-    inside(build, '/usr/bin/python3', SOURCE / 'tests/package/run.py', '--bin', build / 'bin',
-           *words)
+def run_group(build: Path, *words: str, suite: str = 'package') -> None:
+    inside(build, '/usr/bin/python3', SOURCE / 'tests' / suite / 'run.py',
+           '--bin', build / 'debian13-build/bin', *words)
+
+
+@test
+def the_daemon_uses_the_libfuse_of_debian_13(build: Path) -> None:
+    libraries = inside(build, 'ldd', build / 'debian13-build/bin/coteried')
+    assert 'libfuse3.so.4 => /' in libraries and 'not found' not in libraries, libraries
+
+
+@test
+def the_mount_works(build: Path) -> None:
+    for group in 'names', 'takeover':
+        run_group(build, group, suite='mount')
+    run_group(build, 'processes.restart', suite='cli')
 
 
 @test
@@ -76,9 +94,9 @@ def corosync_restarts_in_a_new_cluster(build: Path) -> None:
 
 
 def main(tests: Tests, functions: list[Callable[..., None]], build: Path) -> None:
-    need_programs('apt-get', 'mmdebstrap', 'pivot_root')
+    need_programs('apt-get', 'cmake', 'mmdebstrap', 'ninja', 'pivot_root')
     build = build.resolve()
     install(build)
-    add_libraries(build)
+    build_programs(build)
     for function in functions:
         tests.run(function, build)
