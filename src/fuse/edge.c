@@ -4,6 +4,7 @@
 #include "base/env.h"
 #include "base/log.h"
 #include "base/thread.h"
+#include "own_mount.h"
 #include "cache/deferred.h"
 #include "cache/notify.h"
 #include "hold.h"
@@ -373,9 +374,13 @@ void fuse_edge_invalidate_all(struct fuse_edge *e, void (*done)(void *ctx, uint6
         notify_all(e->notify, done, ctx);
 }
 
-void fuse_edge_load_root(const struct fuse_edge *e) {
+static void stat_root(void *mountpoint) {
         struct stat st;
-        (void)stat(e->mountpoint, &st); /* else the first caller asks */
+        (void)stat(mountpoint, &st); /* else the first caller asks */
+}
+
+void fuse_edge_load_root(const struct fuse_edge *e) {
+        (void)own_mount_run(stat_root, e->mountpoint); /* likewise */
 }
 
 unsigned fuse_edge_max_write(const struct fuse_edge *e) {

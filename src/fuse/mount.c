@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/mounts.h"
 #include "base/resolve.h"
-#include "base/thread.h"
+#include "own_mount.h"
 
 #include <fcntl.h>
 #include <glib.h>
@@ -288,28 +288,19 @@ struct write_back {
 };
 
 /* Stores through mmap that are still in the page cache become WRITEs now; after the session is closed they would be lost. */
-static void write_back(struct write_back *w) {
-        cleanup_fd int fd = open(w->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+static void write_back(void *arg) {
+        struct write_back *w = arg;
+        cleanup_own_fd int fd = own_mount_open(w->path, O_RDONLY | O_DIRECTORY);
         if (fd >= 0 && syncfs(fd) < 0)
                 w->error = -errno;
-}
-
-/* SIGKILL does not end the wait for our own answer. Only the end of the session does, so the waiting thread must not keep that open. */
-static void *write_back_alone(void *w) {
-        (void)close_range(0, UINT_MAX, CLOSE_RANGE_UNSHARE); /* else only the guardian can end the wait */
-        write_back(w);
-        return NULL;
 }
 
 bool edge_unmount(const char *path, struct mount_id id) {
         if (!edge_is_mounted(path, id))
                 return false;
         struct write_back w = {.path = path};
-        pthread_t thread;
-        if (thread_start("write-back", write_back_alone, &w, &thread) == 0)
-                (void)pthread_join(thread, NULL); /* it is joinable */
-        else
-                write_back(&w);
+        if (own_mount_run(write_back, &w) < 0)
+                write_back(&w); /* without a thread, saving the data matters more */
         if (w.error < 0)
                 log_warning("cannot write back mapped pages before unmounting: %s", strerror(-w.error));
         errint_t r = fusermount_unmount(path, UMOUNT_NOFOLLOW);

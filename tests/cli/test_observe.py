@@ -288,7 +288,8 @@ def find_lasting_threads(pid, tids):
         return False
     tids[:] = sorted(thread.id for thread in found)
     return all(thread.state == 'S' and thread.name not in (
-        'cmdline', 'owner-lookup', 'group-lookup', 'refresh', 'revalidate') for thread in found)
+        'cmdline', 'owner-lookup', 'group-lookup', 'refresh', 'fetch', 'revalidate')
+        for thread in found)
 
 
 def is_guardians(pid, tid):

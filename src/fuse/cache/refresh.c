@@ -4,10 +4,12 @@
 #include "base/thread.h"
 #include "hold.h"
 #include "moved.h"
+#include "own_mount.h"
 #include "revalidate.h"
 
 #include <fcntl.h>
 #include <sched.h>
+#include <semaphore.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -36,6 +38,19 @@ struct refresher {
         uint64_t current;
 };
 
+/* A thread that notifies needs the daemon's descriptors, so it must not wait for the mount. For the
+ * length of a series, this thread makes the calls for it. */
+struct fetcher {
+        struct refresher *refresher;
+        unsigned place; /* in `threads` */
+        bool running;
+        pthread_t thread;
+        sem_t asked, answered; /* they pass the rest from one thread to the other */
+        uint64_t ino;          /* 0: the series has ended */
+        bool done;
+};
+
+static thread_local struct fetcher fetcher;
 static thread_local bool in_mount, has_queued;
 
 struct refresher *refresher_new(struct fuse_edge *e, struct known *known) {
@@ -61,7 +76,8 @@ void refresher_free(struct refresher *r) {
         free(r);
 }
 
-static void own_working_directory(struct refresher *r) {
+static void prepare_thread(struct refresher *r) {
+        own_mount_drop_descriptors();
         if (unshare(CLONE_FS) < 0)
                 r->no_handles = true;
         else
@@ -72,8 +88,7 @@ void refresher_join(struct refresher *r) {
         const unsigned i = atomic_fetch_add(&r->n_threads, 1);
 
         PRE(i < REFRESH_THREADS);
-        r->threads[i] = gettid();
-        own_working_directory(r);
+        fetcher = (struct fetcher){.refresher = r, .place = i};
 }
 
 bool refresher_is_caller(const struct refresher *r, int32_t pid) {
@@ -94,7 +109,7 @@ static bool enter_mount(const struct fuse_edge *e) {
 
         if (in_mount)
                 return true;
-        cleanup_fd int root = open(e->mountpoint, O_PATH | O_CLOEXEC);
+        cleanup_own_fd int root = own_mount_open(e->mountpoint, O_PATH);
         in_mount = root >= 0 && statx(root, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &st) == 0 &&
                    st.stx_dev_major == e->mount.dev_major &&
                    st.stx_dev_minor == e->mount.dev_minor && fchdir(root) == 0;
@@ -141,7 +156,7 @@ static bool fetch(int fd) {
 /* removexattr(2) checks permissions under the inode's lock, which keeps writers out. No attribute
  * can have this name. */
 static void fetch_locked(int fd) {
-        g_autofree char *path = g_strdup_printf("/proc/self/fd/%d", fd);
+        g_autofree char *path = g_strdup_printf("/proc/thread-self/fd/%d", fd);
 
         (void)removexattr(path, "none");
 }
@@ -164,8 +179,56 @@ static bool refresh_by_handle(struct refresher *r, uint64_t ino, bool may_lock) 
                 r->no_handles = true;
         if (opened < 0)
                 return opened == -ESTALE; /* the kernel has to look it up anyway */
-        cleanup_fd int fd = opened;
+        cleanup_own_fd int fd = opened;
         return refresh_open(r->edge, fd, ino, may_lock);
+}
+
+/* --- the fetchers, which wait only for a worker */
+
+static void await_post(sem_t *s) {
+        (void)TEMP_FAILURE_RETRY(sem_wait(s)); /* it has no other error */
+}
+
+static void *fetcher_main(void *arg) {
+        struct fetcher *f = arg;
+        struct refresher *r = f->refresher;
+
+        prepare_thread(r);
+        r->threads[f->place] = gettid();
+        for (await_post(&f->asked); f->ino != 0; await_post(&f->asked)) {
+                f->done = refresh_by_handle(r, f->ino, false);
+                (void)sem_post(&f->answered);
+        }
+        leave_mount();
+        r->threads[f->place] = 0;
+        return nullptr;
+}
+
+static bool fetcher_refresh(struct fetcher *f, uint64_t ino) {
+        if (f->refresher->no_handles)
+                return false;
+        if (!f->running) {
+                (void)sem_init(&f->asked, 0, 0); /* none of the calls on semaphores can fail */
+                (void)sem_init(&f->answered, 0, 0);
+                f->running = thread_start("fetch", fetcher_main, f, &f->thread) == 0;
+        }
+        if (!f->running)
+                return false;
+        f->ino = ino;
+        (void)sem_post(&f->asked);
+        await_post(&f->answered);
+        return f->done;
+}
+
+static void fetcher_end(struct fetcher *f) {
+        if (!f->running)
+                return;
+        f->ino = 0;
+        (void)sem_post(&f->asked);
+        (void)pthread_join(f->thread, nullptr); /* it is joinable */
+        (void)sem_destroy(&f->asked);
+        (void)sem_destroy(&f->answered);
+        f->running = false;
 }
 
 /* --- the helper, which may wait for the kernel's locks */
@@ -196,7 +259,7 @@ static bool walk(const struct fuse_edge *e, uint64_t ino, unsigned *retries, int
 }
 
 static bool help(struct refresher *r, uint64_t ino, unsigned *retries) {
-        cleanup_fd int fd = -1;
+        cleanup_own_fd int fd = -1;
 
         if (r->no_handles && !walk_old_path(r, ino, &fd) && !walk(r->edge, ino, retries, &fd))
                 return false;
@@ -212,7 +275,7 @@ static void *helper_main(void *arg) {
         struct refresher *r = arg;
         unsigned retries = WALK_RETRIES;
 
-        own_working_directory(r);
+        prepare_thread(r);
         (void)pthread_mutex_lock(&r->lock);
         while (r->changed.head || r->others.head) {
                 GQueue *queue = r->changed.head ? &r->changed : &r->others;
@@ -289,7 +352,7 @@ bool refresh_inode(struct refresher *r, uint64_t ino, bool has_changed) {
                 return true;
         if (!hold_begin_notify(e->hold))
                 return false;
-        const bool done = refresh_by_handle(r, ino, false);
+        const bool done = fetcher_refresh(&fetcher, ino);
         hold_end_notify(e->hold);
         if (done)
                 known_set_stale(r->known, ino, false);
@@ -302,7 +365,7 @@ bool refresh_inode(struct refresher *r, uint64_t ino, bool has_changed) {
 
 /* The request whose lock the helper needs may be waiting for this thread. */
 void refresh_done(struct refresher *r, int64_t patient_until_us) {
-        leave_mount();
+        fetcher_end(&fetcher);
         if (!has_queued)
                 return;
         has_queued = false;

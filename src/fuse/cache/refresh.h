@@ -20,9 +20,9 @@ struct refresher *refresher_new(struct fuse_edge *e, struct known *known);
 void refresher_stop(struct refresher *r);
 void refresher_free(struct refresher *r);
 
-/* Makes the calling thread one of those that refresh. It gets a working directory of its own. */
+/* Makes the calling thread one of those that may call refresh_inode. */
 void refresher_join(struct refresher *r);
-/* Any thread. The requests of such a thread must not wait, and only GETATTR may succeed. */
+/* Any thread. The requests of a thread that refreshes must not wait; only GETATTR may succeed. */
 bool refresher_is_caller(const struct refresher *r, int32_t pid);
 /* Any thread. No pause may hold up that thread's requests. */
 bool refresher_passes_pauses(const struct refresher *r, int32_t pid);

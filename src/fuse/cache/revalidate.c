@@ -3,6 +3,7 @@
 
 #include "base/proc.h"
 #include "base/thread.h"
+#include "own_mount.h"
 
 #include <fcntl.h>
 #include <glib.h>
@@ -20,7 +21,7 @@ struct revalidation {
         /* The rest is protected by the owner's lock. */
         unsigned refs;
         int32_t tid;
-        int stat_fd;
+        int stat_fd; /* among the daemon's descriptors, so the thread itself cannot close it */
         enum step step;
         errint_t result;
 };
@@ -60,17 +61,17 @@ void revalidator_free(struct revalidator *r) {
 }
 
 static void unref(struct revalidation *v) {
-        if (--v->refs > 0)
-                return;
-        cleanup_fdp_(&v->stat_fd);
-        free(v);
+        if (--v->refs == 0)
+                free(v);
 }
 
 errint_t open_in_mount_at(const struct fuse_edge *e, uint64_t ino, const char *inside, int *ret) {
         struct statx st;
         g_autofree char *path = g_strconcat(e->mountpoint, inside, NULL);
-        cleanup_fd int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-        if (fd < 0 || statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
+        cleanup_own_fd int fd = own_mount_open(path, O_PATH | O_NOFOLLOW);
+        if (fd < 0)
+                return fd;
+        if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &st) < 0)
                 return -errno;
         if (st.stx_ino != ino || st.stx_dev_major != e->mount.dev_major ||
             st.stx_dev_minor != e->mount.dev_minor)
@@ -87,7 +88,7 @@ errint_t open_in_mount(const struct fuse_edge *e, uint64_t ino, int *ret) {
 
 static errint_t look_up(struct revalidation *v) {
         struct revalidator *r = v->owner;
-        cleanup_fd int dir = -1;
+        cleanup_own_fd int dir = -1;
         struct statx st;
         errint_t error = open_in_mount(r->edge, v->dir, &dir);
         if (error < 0)
@@ -105,9 +106,12 @@ static void *revalidation_main(void *arg) {
         int stat_fd = proc_state_open();
         (void)pthread_mutex_lock(&r->lock);
         v->tid = gettid();
-        v->stat_fd = stat_fd;
+        if (v->refs > 1) /* not released yet */
+                v->stat_fd = steal_fd(&stat_fd);
         (void)pthread_mutex_unlock(&r->lock);
+        cleanup_fdp_(&stat_fd);
 
+        own_mount_drop_descriptors();
         errint_t error = look_up(v);
 
         (void)pthread_mutex_lock(&r->lock);
@@ -152,6 +156,7 @@ void revalidation_release(struct revalidation *v) {
                 return;
         struct revalidator *r = v->owner;
         (void)pthread_mutex_lock(&r->lock);
+        cleanup_fdp_(&v->stat_fd);
         unref(v);
         (void)pthread_mutex_unlock(&r->lock);
 }

@@ -27,7 +27,8 @@ enum revalidator_answer { REVALIDATOR_NOT_MINE, REVALIDATOR_PASS, REVALIDATOR_ES
 /* How to answer a GETATTR of a paused directory by thread `pid`. */
 enum revalidator_answer revalidator_getattr(struct revalidator *r, int32_t pid, uint64_t dir);
 
-/* Opens an inode by its path, with O_PATH. That can wait like any program's call. */
+/* Opens an inode by its path, with O_PATH. That can wait like any program's call, so it is only for
+ * the threads of own_mount.h. */
 errint_t open_in_mount(const struct fuse_edge *e, uint64_t ino, int *ret);
 /* The same by the given path of the tree. -EXDEV: it leads to something else. */
 errint_t open_in_mount_at(const struct fuse_edge *e, uint64_t ino, const char *inside, int *ret);

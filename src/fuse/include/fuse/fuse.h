@@ -74,6 +74,6 @@ struct fuse_kernel_features {
 };
 struct fuse_kernel_features fuse_edge_features(const struct fuse_edge *e);
 /* The kernel starts with a root of mode 0, and discards attributes that race with an invalidation: the first caller would get EACCES. This
- * makes a request of the mount, so call it once the guardian can abort that. */
+ * makes a request of the mount. */
 void fuse_edge_load_root(const struct fuse_edge *e);
 unsigned fuse_edge_max_write(const struct fuse_edge *e);
