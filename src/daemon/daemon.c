@@ -28,7 +28,7 @@
 #define DYING_WAIT_US   5000u  /* for one that was killed and has not ended */
 #define DYING_TRIES     1000u
 #define DYING_SLOW_US   200000u /* after those tries, while its guardian keeps the mount */
-#define AFTER_WATCHDOG_MS 5000u
+#define SERVICE_HANG_KILL_MS 20000u
 #define STOP_FLUSH_MS   5000u
 #define STOP_QUIESCE_MS 2000u
 #define STOP_BUSY_MS    300u /* while the mount is there, busy processes go on beginning operations: that never gets quiet */
@@ -454,12 +454,11 @@ static errint_t open_rundir(struct daemon *d, struct fault *f) {
         return error;
 }
 
-/* A service manager that opens a file in the tree hangs with the daemon, and its watchdog with it. Where that works it comes first,
- * because it leaves a core dump. Without one, nobody may be there to start the next daemon. */
+/* Without a service manager, nobody may be there to start the next daemon. */
 static uint64_t hang_kill_ms(const struct options *o) {
-        const uint64_t period_ms = 2 * service_watchdog_ms();
-
-        return o->hang_kill.set || period_ms == 0 ? o->hang_kill.number : period_ms + AFTER_WATCHDOG_MS;
+        if (o->hang_kill.set || service_manager() == 0)
+                return o->hang_kill.number;
+        return SERVICE_HANG_KILL_MS;
 }
 
 static errint_t start_guardian(struct daemon *d, struct fault *f) {

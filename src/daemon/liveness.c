@@ -35,7 +35,7 @@ static uint32_t late_loops(struct liveness *l) {
 
 struct beat {
         uint32_t late;
-        bool feeds, extends; /* the service manager's watchdog; its time limit */
+        bool extends; /* the service manager's time limit */
         uint64_t next_ms;
 };
 
@@ -61,7 +61,6 @@ static struct beat judge(struct liveness *l, struct excuse *excuse) {
             now.now_ms - l->notified_ms < l->interval_ms)
                 return b;
         l->notified_ms = now.now_ms;
-        b.feeds = l->watchdog_ms > 0;
         b.extends = !serves && l->idle_ms <= l->interval_ms &&
                     (l->phase.kind != PHASE_STOPPING || now.disk_call_ms < STOP_STALL_MS);
         return b;
@@ -73,8 +72,6 @@ static void *liveness_main(void *arg) {
 
         while (!l->loop.ending) {
                 const struct beat b = judge(l, &excuse);
-                if (b.feeds)
-                        service_notify("WATCHDOG=1");
                 if (b.extends)
                         service_notify("EXTEND_TIMEOUT_USEC=%u", IDLE_MS * 1000u);
                 if (io_is_readable(l->loop.wake, (int)b.next_ms))
@@ -85,9 +82,6 @@ static void *liveness_main(void *arg) {
 
 errint_t liveness_start(struct liveness *l, struct guardian *guardian, uint64_t limit_ms) {
         l->guardian = guardian;
-        l->watchdog_ms = service_watchdog_ms();
-        if (l->watchdog_ms > 0)
-                limit_ms = MIN_OF(limit_ms, l->watchdog_ms);
         l->interval_ms = MIN_OF(MAX_OF(limit_ms / BEATS_PER_LIMIT, 1u), INTERVAL_MAX_MS);
         l->main_answered = l->engine_answered = true;
         l->control_turns = UINT64_MAX;
@@ -105,6 +99,7 @@ void liveness_enter(struct liveness *l, struct liveness_phase phase) {
                 guardian_rest(l->guardian);
         else
                 guardian_beat(l->guardian, 0); /* it watches from the first one */
+        service_disable_watchdog(); /* each time: during a restart, the manager hears only the standby */
         l->idle_ms = l->notified_ms = 0;
         waker_wake(l->loop.wake);
 }

@@ -1,5 +1,5 @@
 /* liveness.h: decides whether the daemon hangs, for all who would give up on it: its guardian, the
- * service manager, and the guardian of a crashed predecessor.
+ * service manager while it starts or stops, and the guardian of a crashed predecessor.
  *
  * A thread that never touches the disk asks each loop to make a step. The daemon hangs if a loop
  * does not, unless it has an excuse (excuse.h), or if that thread itself falls silent. While it
@@ -35,7 +35,7 @@ struct liveness_phase {
 struct liveness {
         struct thread_loop loop;
         struct guardian *guardian;
-        uint64_t interval_ms, watchdog_ms;
+        uint64_t interval_ms;
         _Atomic bool main_answered, engine_answered, ping_due;
         pthread_mutex_t lock; /* guards the rest */
         struct liveness_phase phase;

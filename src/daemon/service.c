@@ -49,14 +49,6 @@ void service_pass_main(pid_t pid) {
         (void)sd_notify_barrier(0, BARRIER_US); /* a busy manager still reads it before anything later */
 }
 
-void service_become_main(void) {
-        char pid[24];
-
-        (void)snprintf(pid, sizeof(pid), "%ld", (long)getpid());
-        if (getenv("WATCHDOG_PID"))
-                (void)setenv("WATCHDOG_PID", pid, 1); /* fails only without memory */
-}
-
 int daemon_keep_network(void) {
         static const char text[] = "FDSTORE=1\nFDNAME=" NETWORK_NAME;
         cleanup_fd int fd = open("/proc/1/ns/net", O_RDONLY | O_CLOEXEC);
@@ -90,10 +82,7 @@ pid_t service_manager(void) {
         return getenv("NOTIFY_SOCKET") ? getppid() : 0;
 }
 
-uint64_t service_watchdog_ms(void) {
-        uint64_t usec = 0;
-
-        if (sd_watchdog_enabled(0, &usec) <= 0)
-                return 0;
-        return usec / 1000u / 2u; /* twice per period, as sd_watchdog_enabled(3) advises */
+void service_disable_watchdog(void) {
+        if (getenv("WATCHDOG_USEC"))
+                service_notify("WATCHDOG_USEC=0");
 }

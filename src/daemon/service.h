@@ -12,11 +12,10 @@ void service_notify(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 void service_allow_loading(const char *db);
 /* In the main process: makes another one the main process, and waits until the manager knows. */
 void service_pass_main(pid_t pid);
-/* In a process that was made the main one: the watchdog is now its to feed. */
-void service_become_main(void);
 pid_t service_manager(void); /* its process, or 0 */
-/* How often to send WATCHDOG=1, or 0 if there is no watchdog. */
-uint64_t service_watchdog_ms(void);
+/* The guardian judges hangs, so nothing feeds the manager's watchdog. A drop-in may still set one,
+ * and a running service keeps the one that it was started with, also through an upgrade. */
+void service_disable_watchdog(void);
 /* PrivateNetwork= cuts the daemon off from corosync's sockets, so `coteried --keep-network` puts
  * the host's network namespace in the manager's descriptor store before the daemon starts.
  * Returns that descriptor, which the caller then owns, or -1. Clears the LISTEN_* variables. */

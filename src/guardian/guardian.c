@@ -178,7 +178,8 @@ errint_t guardian_keep(struct guardian *g, const char *run_dir, int connection, 
 void guardian_beat(struct guardian *g, uint32_t late) {
         if (tell(g->fd, GUARDIAN_BEAT, (uint8_t)late) || atomic_exchange(&g->told_end, true))
                 return;
-        log_warning("the guardian process has exited: if this daemon is killed now, processes may hang on %s until its next start",
+        log_warning("the guardian process has exited: nothing ends this daemon if it hangs, or keeps %s mounted if it crashes; "
+                    "run `coterie restart`",
                     g->config.mountpoint);
 }
 

@@ -21,6 +21,8 @@
 
 #define COMM        "mount-guardian" /* no part of it is the daemon's: who ends that one by name must not end this one first */
 #define SLOW_END_MS 5000u            /* a daemon that was cut off and does not end even so is worth a line */
+#define ABORT_MS    5000u            /* for a hung daemon to react to SIGABRT */
+#define CRASH_MS    30000u           /* for a crashed one to write its trace and its core */
 
 struct place { /* which mount lies at a path */
         unsigned major, minor;
@@ -42,7 +44,8 @@ struct guard {
         struct place place;
         uint64_t cut_ms;
         uint64_t awake_ms; /* the watchdog's clock: see wait_awake */
-        bool beating, killed, told_stopped;
+        uint64_t kill_ms;  /* by that clock, when a daemon that has not ended gets SIGKILL; 0: never */
+        bool beating, aborted, told_stopped;
         struct watch loops[LOOP_COUNT];
 };
 
@@ -196,6 +199,8 @@ static bool hear_message(struct guard *g) { /* false: there was none */
                 break;
         case GUARDIAN_CRASH:
                 died(g, bytes[1]);
+                if (g->config.hang_kill_ms != UINT64_MAX)
+                        g->kill_ms = g->awake_ms + CRASH_MS;
                 break;
         default:
                 break;
@@ -221,12 +226,32 @@ static void report(struct guard *g, unsigned loop) {
                           loop_names[loop], (unsigned long long)(g->awake_ms - g->loops[loop].alive_ms), (int)g->daemon);
 }
 
-static void kill_hanging(struct guard *g) {
-        if (g->killed || getppid() != g->daemon)
+static void signal_daemon(const struct guard *g, int signal) {
+        if (getppid() == g->daemon) /* else it has ended, and the number may be another's */
+                (void)kill(g->daemon, signal);
+}
+
+/* SIGABRT comes first, because the trace and the core show where it hung. */
+static void abort_hanging(struct guard *g) {
+        if (g->aborted)
                 return;
-        g->killed = true;
+        g->aborted = true;
+        g->kill_ms = g->awake_ms + ABORT_MS;
         log_error("coteried (pid %d) has hung for too long; killing it", (int)g->daemon);
-        (void)kill(g->daemon, SIGKILL);
+        signal_daemon(g, SIGABRT);
+        signal_daemon(g, SIGCONT);
+}
+
+static int watch_dying(struct guard *g, int timeout_ms) {
+        if (g->kill_ms == 0)
+                return timeout_ms;
+        if (g->awake_ms >= g->kill_ms) {
+                g->kill_ms = 0;
+                signal_daemon(g, SIGKILL);
+                return timeout_ms;
+        }
+        const int left_ms = (int)(g->kill_ms - g->awake_ms);
+        return timeout_ms < 0 ? left_ms : MIN_OF(timeout_ms, left_ms);
 }
 
 /* Who does not even beat has no loop that is known to live; the main loop's line says it all then. */
@@ -246,7 +271,7 @@ static int watch_loops(struct guard *g, int timeout_ms) {
                 if (still < g->config.hang_kill_ms)
                         next = MIN_OF(next, MIN_OF(g->config.hang_kill_ms - still, g->config.hang_kill_ms / 4));
                 else
-                        kill_hanging(g);
+                        abort_hanging(g);
                 if (next < (uint64_t)INT32_MAX)
                         timeout_ms = timeout_ms < 0 ? (int)next : MIN_OF(timeout_ms, (int)next);
         }
@@ -322,10 +347,12 @@ void guardian_process(const struct guardian_config *config, int fd, int life, pi
         (void)send(g.fd, "r", 1, MSG_NOSIGNAL); /* guardian_start waits for it */
         for (uint64_t last_ms = env_now_ms();;) {
                 struct pollfd fds[2 + KEEPER_FDS] = {{.fd = g.fd, .events = POLLIN}, {.fd = g.life, .events = POLLIN}};
-                if (is_keeping(&g))
-                        g.keeper.waited_ms += wait_awake(fds, ARRAY_LEN(fds), keeper_poll(&g.keeper, daemon_state(&g), fds + 2), &last_ms);
-                else
-                        g.awake_ms += wait_awake(fds, 2, watch_loops(&g, watch_end(&g)), &last_ms);
+                const bool keeping = is_keeping(&g);
+                const int timeout_ms = keeping ? keeper_poll(&g.keeper, daemon_state(&g), fds + 2) : watch_loops(&g, watch_end(&g));
+                const uint64_t passed_ms = wait_awake(fds, keeping ? ARRAY_LEN(fds) : 2, watch_dying(&g, timeout_ms), &last_ms);
+                g.awake_ms += passed_ms;
+                if (keeping)
+                        g.keeper.waited_ms += passed_ms;
                 while (hear_message(&g)) /* all of them first: it may have been mounted just now, or say of what it dies */
                         ;
                 if (fds[1].revents) {

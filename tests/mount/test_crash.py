@@ -302,6 +302,7 @@ def hanging_is_reported_and_may_be_ended(t):
     d.signal(signal.SIGSTOP)
     d.wait_gone()
     eq('has hung for too long; killing it' in d.log_tail(), True, d.log_tail())
+    eq('SIGABRT' in (d.run_dir / 'trace.txt').read_text(), True)
     d.start()
     eq((d.mnt / 'f').read_text(), 'content')
 
@@ -316,21 +317,14 @@ def datagrams(s):
 
 
 @test
-def service_watchdog_is_fed_while_the_loops_live(t):
+def service_watchdog_is_switched_off(t):
     d = t.daemon(start=False)
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as s:
         s.bind(str(t.dir / 'notify'))
         env = dict(os.environ, NOTIFY_SOCKET=str(t.dir / 'notify'), WATCHDOG_USEC='800000')
         eq(d.try_start(env=env).returncode, 0)
-        eq('READY=1' in datagrams(s), True)
-        for _ in range(3):
-            wait_until(lambda: 'WATCHDOG=1' in datagrams(s), 100, 'a sign of life')
-        d.freeze()
-        datagrams(s)
-        time.sleep(1)
-        eq(datagrams(s), [], 'signs of life while it is stopped')
-        d.signal(signal.SIGCONT)
-        wait_until(lambda: 'WATCHDOG=1' in datagrams(s), 100, 'a sign of life')
+        said = datagrams(s)
+        eq('WATCHDOG_USEC=0' in said[:said.index('READY=1')], True, said)
         d.stop()
         eq('STOPPING=1' in datagrams(s), True)
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import stalled
 from daemon import BIN, process_state, wait_until
 from harness import eq, group_options, test, volume
-from machine import run
-from test_crash import datagrams
+from machine import Skip, run
+from test_crash import datagrams, guardians
 from test_takeover import PATIENT, QUICK_S, TOOK_OVER, crash_and_start, is_disconnected, logged
 from threads import threads_of
 
@@ -28,7 +28,7 @@ def manager(t, d):
     """Starts the daemon under a mock service manager, and yields its socket."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as s:
         s.bind(str(t.dir / 'notify'))
-        d.start(env=dict(os.environ, NOTIFY_SOCKET=str(t.dir / 'notify'), WATCHDOG_USEC='800000'))
+        d.start(env=dict(os.environ, NOTIFY_SOCKET=str(t.dir / 'notify')))
         yield s
 
 
@@ -115,10 +115,7 @@ def the_manager_hears_of_a_daemon_that_waits_for_its_disk(t):
             wait_until(lambda: any(m.startswith(prefix) for m in datagrams(s)), 30, prefix)
 
     with manager(t, d) as s:
-        with disk.frozen():
-            writer = subprocess.Popen(['mkdir', d.mnt / 'new'])
-            expect('WATCHDOG=1')
-        eq(writer.wait(), 0)
+        (d.mnt / 'new').mkdir()
         with disk.frozen():
             d.expect_alive = False
             d.signal(signal.SIGTERM)
@@ -127,12 +124,22 @@ def the_manager_hears_of_a_daemon_that_waits_for_its_disk(t):
     eq(d.check().returncode, 0)
 
 
+def seize(stopped):
+    for thread in stopped:
+        for request in PTRACE_SEIZE, PTRACE_INTERRUPT:
+            eq(ctypes.CDLL(None).ptrace(request, thread, None, None), 0)
+        os.waitpid(thread, WAIT_ALL)
+
+
 @test
-def the_guardian_stands_in_for_a_blocked_manager(t):
-    d = t.daemon(start=False, options=PATIENT)
-    with manager(t, d):
-        held = held_file(d)
-        d.crash(signal.SIGSTOP)
+def a_hung_daemon_that_ignores_the_abort_is_killed(t):
+    d = t.daemon(options=STRICT + PATIENT)
+    held = held_file(d)
+    d.wait_idle()
+    others = [thread.id for thread in threads_of(d.pid) if thread.id != d.pid]
+    seize(others + [d.pid])
+    for thread in others + [d.pid]:
+        eq(os.waitpid(thread, WAIT_ALL)[1], signal.SIGKILL)
     d.start()
     eq((logged(d, KILLED), os.read(held, 9)), (1, b'content'))
 
@@ -143,13 +150,10 @@ def hung_threads_are_noticed(t):
         d = t.daemon(name, options=STRICT + PATIENT)
         d.wait_idle()
         stopped = threads(d, name)
-        for thread in stopped:
-            for request in PTRACE_SEIZE, PTRACE_INTERRUPT:
-                eq(ctypes.CDLL(None).ptrace(request, thread, None, None), 0)
-            os.waitpid(thread, WAIT_ALL)
+        seize(stopped)
         caller = subprocess.Popen(['stat', '-f', d.mnt], stdout=subprocess.DEVNULL)
         for thread in stopped:
-            eq(os.waitpid(thread, WAIT_ALL)[1], signal.SIGKILL)
+            eq(os.WTERMSIG(os.waitpid(thread, WAIT_ALL)[1]), signal.SIGABRT)
         d.start()
         eq((logged(d, 'its %s has made no progress' % part), caller.wait()), (1, 0), d.log_tail())
 
@@ -169,6 +173,57 @@ def a_pause_of_the_whole_machine_is_no_hang(t):
     d.signal(signal.SIGCONT)
     d.status()
     eq(logged(d, KILLED), 0)
+
+
+def has_ended(d):
+    try:
+        return d.thread_states() <= set('ZX')
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
+def waits_for_own_mount(d):
+    """The descriptors of a thread that waits for the daemon's answer, if there is one."""
+    for task in Path(f'/proc/{d.pid}/task').iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if (task / 'wchan').read_text() == 'request_wait_answer':
+                return [os.readlink(fd) for fd in (task / 'fd').iterdir()]
+    return None
+
+
+@test
+def a_daemon_that_is_killed_with_its_guardian_ends(t):
+    """It asks its own mount for new owners: by path, or with that capability by file handle."""
+    source = t.dir / 'source'
+    source.mkdir()
+    for i in range(500):
+        (source / str(i)).write_text('content')
+    for name, caps in ('path', ''), ('handle', '+dac_read_search'):
+        d = t.daemon(name, start=False)
+        d.caps = caps
+        d.start()
+        d.coterie('apply', source, '--to', d.mnt / 'app')
+        guardian, = guardians(d)
+        held = None
+        for owner in range(1000, 1100):
+            eq({path.read_text() for path in (d.mnt / 'app').iterdir()}, {'content'})
+            applying = command(d, 'apply', source, '--to', d.mnt / 'app', f'--owner={owner}',
+                               '--expose')
+            while held is None and applying.poll() is None:
+                held = waits_for_own_mount(d)
+            if held is not None:
+                break
+            eq(applying.wait(), 0)
+        if held is None:
+            raise Skip('the kernel does not show where threads wait')
+        os.kill(guardian, signal.SIGKILL)
+        try:
+            d.crash()
+            wait_until(lambda: has_ended(d), 30, 'the end of all threads')
+        finally:
+            subprocess.run(['umount', '-f', '-l', d.mnt], check=False)
+        applying.wait()
+        eq('/dev/fuse' in held, False, held)
 
 
 def takeover_in_a_freeze(t, blocked):

@@ -82,7 +82,7 @@ def the_guides_own_definitions_survive_a_bad_change(host):
 
 
 def survive_crashes(m):
-    """A container with an open file outlasts a kill, an abort and the watchdog."""
+    """A container with an open file outlasts a kill, an abort and a hang."""
     site = '/mnt/conf.d/site.conf'
     m.sh('systemd-run --unit=container -p Type=exec -p BindReadOnlyPaths=%s/nginx:/mnt '
          'sh -c "exec sleep infinity <%s"' % (TREE, site))

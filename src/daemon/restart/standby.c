@@ -20,6 +20,7 @@
 
 #define READY_MS     10000
 #define HEARTBEAT_MS 250
+#define TURN_MAX_MS  1000u
 
 /* Messages are one byte. */
 enum standby_message {
@@ -111,7 +112,8 @@ static bool guardian_keeps_mount(const struct standby *s) {
 }
 
 static enum outcome watch(const struct standby *s) {
-        uint64_t deadline_ms = UINT64_MAX;
+        uint64_t deadline_ms = UINT64_MAX, last_ms = env_now_ms();
+        uint64_t awake_ms = 0; /* leaves out pauses of the whole machine */
         bool killed = false;
 
         for (;;) {
@@ -119,19 +121,19 @@ static enum outcome watch(const struct standby *s) {
                                         {.fd = s->daemon, .events = POLLIN}};
                 (void)poll(fds, ARRAY_LEN(fds), HEARTBEAT_MS); /* either way, look at both */
                 enum standby_message message = receive_message(s->link.socket, 0);
-                uint64_t now_ms = env_monotonic_ms(env_system());
+                const uint64_t now_ms = env_now_ms();
+                awake_ms += MIN_OF(now_ms - last_ms, TURN_MAX_MS);
+                last_ms = now_ms;
                 if (message == STANDBY_COMMIT && !killed)
                         return TAKEN_OVER;
                 if (message == STANDBY_ARM)
-                        deadline_ms = now_ms + s->process.timeout_ms;
+                        deadline_ms = awake_ms + s->process.timeout_ms;
                 else if (fds[1].revents) /* it had died before the socket was read */
                         break;
                 else if (fds[0].revents)
                         (void)io_is_readable(s->daemon, HEARTBEAT_MS); /* it is exiting */
-                if (now_ms >= deadline_ms && !killed)
+                if (awake_ms >= deadline_ms && !killed)
                         killed = pidfd_send_signal(s->daemon, SIGKILL, NULL, 0) == 0;
-                if (deadline_ms != UINT64_MAX)
-                        service_notify("WATCHDOG=1");
         }
         if (deadline_ms == UINT64_MAX || guardian_keeps_mount(s))
                 return NOT_NEEDED;
@@ -166,7 +168,6 @@ static void take_over(struct standby *s, char **argv, const char *failure) {
                                       .failure = failure};
         bool in_group = false;
 
-        service_become_main();
         if (s->placeholder)
                 (void)standby_start(&call, &in_group); /* else the node's locks may be lost */
         placeholder_stop(steal_pointer(&s->placeholder));

@@ -48,14 +48,16 @@ START_TEST(notifies_repeatedly) {
 }
 END_TEST
 
-START_TEST(watchdog_interval) {
+START_TEST(disables_a_watchdog) {
+        cleanup_fd int manager = manager_open();
+
         ck_assert_int_eq(unsetenv("WATCHDOG_USEC"), 0);
-        ck_assert_uint_eq(service_watchdog_ms(), 0);
+        service_disable_watchdog();
+        service_notify("READY=1");
+        expect_message(manager, "READY=1");
         set_number("WATCHDOG_USEC", 800000);
-        set_number("WATCHDOG_PID", getppid());
-        ck_assert_uint_eq(service_watchdog_ms(), 0);
-        set_number("WATCHDOG_PID", getpid());
-        ck_assert_uint_eq(service_watchdog_ms(), 400);
+        service_disable_watchdog();
+        expect_message(manager, "WATCHDOG_USEC=0");
 }
 END_TEST
 
@@ -82,7 +84,7 @@ START_TEST(takes_network_once) {
 END_TEST
 
 static Suite *suite(void) {
-        const TTest *const tests[] = {notifies_repeatedly, watchdog_interval, takes_network_once};
+        const TTest *const tests[] = {notifies_repeatedly, disables_a_watchdog, takes_network_once};
         return suite_of("service", tests, ARRAY_LEN(tests));
 }
 UNIT_SUITE(suite)

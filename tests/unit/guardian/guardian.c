@@ -520,7 +520,7 @@ START_TEST(hanging_may_be_ended) {
         expect(&r, 'd');
         rig_get_stuck(&r);
         ck_assert_int_eq(kill(r.guardian, SIGCONT), 0);
-        all_end(&r, SIGKILL);
+        all_end(&r, SIGABRT);
         ck_assert_uint_eq(logged("killing it"), 1);
         rig_end(&r);
 }

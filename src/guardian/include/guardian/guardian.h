@@ -3,7 +3,7 @@
  * A daemon that is killed does not end while one of its threads sits in the kernel: telling it of a change waits for a directory whose lock
  * a process holds that waits for this very daemon; a flush waits for a disk that does not answer. As the open /dev/fuse keeps the
  * connection alive meanwhile, every process on the mount hangs in D state. The guardian acts the moment the daemon begins to die: it
- * keeps the mount for the next daemon (keeper.h), or else cuts the connection. It also reports a daemon whose loops make no step.
+ * keeps the mount for the next daemon (keeper.h), or else cuts the connection. It alone ends a daemon whose loops make no step.
  *
  * How it knows: a thread that does nothing but wait has a table of open files of its own (unshare(2), CLONE_FILES), and in it the only
  * writing end of a pipe. When the process is killed this thread ends at once, whatever the others are stuck in, and with it the pipe. A
@@ -38,7 +38,7 @@ struct guardian_config {
         bool keep_stderr;        /* the log goes there */
         bool detach;             /* the dead mount is unmounted (lazily) as well */
         uint64_t hang_report_ms; /* a loop that makes no step for so long is reported; UINT64_MAX: never */
-        uint64_t hang_kill_ms;   /* and the daemon killed after so long; UINT64_MAX: never */
+        uint64_t hang_kill_ms;   /* and the daemon aborted after so long, then killed; UINT64_MAX: never */
 };
 struct guardian;
 /* Forks it. Before the process has threads of its own; the log is set up. */
