@@ -66,7 +66,7 @@ enum option_type { OPTION_BOOL, OPTION_NUMBER, OPTION_BYTES, OPTION_DURATION, OP
         X(send_window, OPTION_BYTES, "send_window", "8M", 128 * KIB, 8 * MIB, NULL, "limit on bytes sent but not yet acknowledged by all members")        \
         X(scrub_interval, OPTION_DURATION, "scrub_interval", "7d", 1000, DURATION_NEVER, NULL, "how often to verify the database on disk and repair it from memory") \
         X(hang_report, OPTION_DURATION, "hang_report", "10s", 200, DURATION_NEVER, NULL, "log an error if the daemon makes no progress for this long") \
-        X(hang_kill, OPTION_DURATION, "hang_kill", "never", 1000, DURATION_NEVER, NULL, "kill the daemon if it hangs for this long. Unless it is set, a systemd service takes WatchdogSec plus 5s")                  \
+        X(hang_kill, OPTION_DURATION, "hang_kill", "never", 1000, DURATION_NEVER, NULL, "kill the daemon if it hangs for this long. Unless it is set, a systemd service takes 20s")                  \
         X(dead_mount, OPTION_CHOICE, "dead_mount", "keep", 0, 1, "keep detach", "what happens to the mount if the daemon dies and no other takes over: keep it, with every call failing, or detach it") \
         X(dead_mount_delay, OPTION_DURATION, "dead_mount_delay", "10s", 0, 3600000, NULL, "if the daemon dies, calls wait this long for the next one to take over the mount; 0: they fail at once") \
         X(corosync_conf, OPTION_TEXT, "corosync_conf", COROSYNC_CONF, 0, OPTION_TEXT_MAX, NULL, "the file that `coterie cluster conf apply` on any member replaces; empty: refuse that") \
