@@ -214,6 +214,22 @@ def earlier_names_lose_what_the_file_held_and_no_more(t):
 
 
 @test
+def xattrs_and_excluded_names_keep_nothing(t):
+    d = t.daemon(options=SMALL_LOG)
+    d.coterie('set', 'history_exclude=*.key', '--yes')
+    secrets = [os.urandom(24).hex().encode() for _ in range(2)]
+    (d.mnt / 'first').write_bytes(secrets[0])
+    (d.mnt / 'first').unlink()
+    (d.mnt / 'first').write_text('harmless')
+    os.setxattr(d.mnt / 'first', 'user.token', secrets[1])
+    (d.mnt / 'first').rename(d.mnt / 'second.key').rename(d.mnt / 'last').unlink()
+    d.sync(checkpoint=True)
+    eq([found([secret], d.db.parent) != [] for secret in secrets], [True, True])
+    eq('a name before' in d.coterie('history', 'forget', d.mnt / 'last').stdout, True)
+    eq(found(secrets, d.db.parent), [])
+
+
+@test
 def names_that_are_not_followed_are_printed(t):
     d = t.daemon(options=SMALL_LOG)
     (d.mnt / 'keys').mkdir()
