@@ -272,10 +272,10 @@ def doctor_advises_when_proxmox_is_newer(t):
     host.path('/var/lib/dpkg').mkdir()
     status, findings = doctor(None)
     eq(findings, [])
-    for version in '9.1.6', '9.1.5', '9.0.7', '8.4.1', '9':
+    for version in '9.1.17', '9.1.5', '9.0.7', '8.4.1', '9':
         eq(doctor(version), (status, []), version)
     eq(doctor('9.2.0', 'config-files'), (status, []))
-    newer = {'9.1.7': '9.1.7', '9.2.0': '9.2.0', '9.10.1': '9.10.1', '10.0~1': '10.0.0',
+    newer = {'9.1.18': '9.1.18', '9.2.0': '9.2.0', '9.10.1': '9.10.1', '10.0~1': '10.0.0',
              '1:9.3': '9.3.0'}
     for version, shown in newer.items():
         eq(doctor(version), (status, [('advice', shown)]), version)

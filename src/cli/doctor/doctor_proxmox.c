@@ -7,7 +7,7 @@
 
 #define TESTED_MAJOR 9u
 #define TESTED_MINOR 1u
-#define TESTED_PATCH 6u
+#define TESTED_PATCH 17u
 
 /* False: the package is not installed, or its version does not begin with MAJOR.MINOR. */
 static bool installed_version(uint64_t *ret_major, uint64_t *ret_minor, uint64_t *ret_patch) {
