@@ -53,15 +53,17 @@ static enum store_doubt doubts(void *ctx, const struct state *state,
         const char *db = d->options->db.text;
         uint8_t note[REPL_NOTE_SIZE];
         struct watermark mark;
-        const struct vouch_evidence evidence = {
-                .state = state,
-                .cluster_id = loaded->cluster_id,
-                .promised = loaded->promised,
-                .log_cut = loaded->cut,
-                .log_unflushed = loaded->unflushed,
-                .note = note,
-                .note_copied = note_was_copied(db),
-                .watermark = watermark_get(d->watermark, loaded->cluster_id, &mark) ? &mark : NULL};
+        /* A run directory on a disk outlasts a power cut, and the writes that it has taken. */
+        const bool has_mark =
+                !loaded->boot_changed && watermark_get(d->watermark, loaded->cluster_id, &mark);
+        const struct vouch_evidence evidence = {.state = state,
+                                                .cluster_id = loaded->cluster_id,
+                                                .promised = loaded->promised,
+                                                .log_cut = loaded->cut,
+                                                .log_unflushed = loaded->unflushed,
+                                                .note = note,
+                                                .note_copied = note_was_copied(db),
+                                                .watermark = has_mark ? &mark : NULL};
 
         note_read(db, note);
         const char *loss = vouch_flushed_loss(&evidence);

@@ -17,6 +17,7 @@ struct engine_repair {
 
         /* Of the store's thread, and of the runner at the end of a job: */
         uint8_t note[REPL_NOTE_SIZE]; /* as last written or read; zeros: there is none */
+        bool has_written_note;
         struct repair_report last;
 
         struct scrub_call *call; /* the runner's: waits for the next repair to end */
@@ -69,8 +70,15 @@ bool engine_is_damaged(const struct engine *e) {
 /* --- on the store's thread */
 
 void engine_remember_note(struct engine *e, const uint8_t note[REPL_NOTE_SIZE]) {
-        if (e->repair)
-                memcpy(e->repair->note, note, REPL_NOTE_SIZE);
+        if (!e->repair)
+                return;
+        memcpy(e->repair->note, note, REPL_NOTE_SIZE);
+        e->repair->has_written_note = true;
+}
+
+void engine_renew_note(struct engine *e) {
+        if (e->repair && e->repair->has_written_note && note_was_copied(e->config.note_db))
+                note_write(e->config.note_db, e->repair->note, false);
 }
 
 static bool note_is_sound(const struct engine *e) {

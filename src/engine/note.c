@@ -22,6 +22,7 @@ void note_read(const char *db, uint8_t ret[REPL_NOTE_SIZE]) {
 }
 
 bool note_was_copied(const char *db) {
+        DISK_WAIT();
         cleanup_fd int fd = note_open(db, O_RDONLY);
         struct stat st;
 

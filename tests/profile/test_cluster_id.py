@@ -24,8 +24,9 @@ def id_of(host):
 
 
 def rule_of(host):
-    rule, = json.loads(host.coterie('rule', 'list', '--json').stdout)
-    return rule['lines']
+    """The lines of all rules."""
+    rules = json.loads(host.coterie('rule', 'list', '--json').stdout)
+    return [line for rule in rules for line in rule['lines']]
 
 
 def position(host):
@@ -123,6 +124,7 @@ def a_host_that_was_switched_earlier_gets_one(t):
     eq(rule_of(host), [*lines, LINE])
     changes = host.coterie('undo', '/etc/pve', '--dry-run').stdout
     eq(('/last' in changes, 'cluster-id' in changes), (True, False), changes)
+    host.coterie('rule', 'add', 'pmxcfs', '--replace', '--file', '/run/rule')  # as before
     host.coterie('export', 'pmxcfs', '/run/out.db')
     host.stop()
     host.run('sh', '-c', f'rm -r {DATABASE}*')

@@ -17,6 +17,8 @@
 #include <unistd.h>
 
 constexpr char ALPHABET[] = "abcdefghijklmnopqrstuvwxyz234567";
+constexpr char ID_RULE_NAME[] = PMXCFS_RULE_NAME "-id";
+constexpr char ID_RULE_TEXT[] = PMXCFS_ID_RULE_LINE "\n";
 constexpr size_t ID_LENGTH = 20;
 constexpr uint32_t ID_MODE = S_IFREG | 0440;
 constexpr int UNDER_WAY = 1;    /* in place of a result */
@@ -33,14 +35,13 @@ struct public_id {
         _Atomic uint64_t ino; /* 0 unless it is a regular file */
         /* The main thread's: */
         bool retired; /* this run makes no id any more */
-        bool submitted, settled, rule_was_refused;
+        bool submitted, settled, adds_rule, rule_was_refused;
         errint_t logged;
         uint64_t retry_at_ms;
         _Atomic int result;
         struct op op; /* known by its address, which no caller can imitate */
         /* What it points to: */
         char xattr[RULE_XATTR_MAX];
-        char *rule_text;
         struct txn_builder txn;
 };
 
@@ -101,7 +102,6 @@ struct public_id *public_id_new(const struct extension_host *host, const struct 
 
 void public_id_free(struct public_id *p) {
         txn_builder_done(&p->txn);
-        g_free(p->rule_text);
         free(p);
 }
 
@@ -153,27 +153,29 @@ const char *public_id_forbids(const struct public_id *p, const struct op *op) {
 
 /* --- making it */
 
-static void extend_rule(void *public_id, struct op_name name, const char *text, size_t len) {
-        struct public_id *p = public_id;
+struct rule_findings {
+        bool has_profile_rule, mention_id;
+};
 
-        if (name.len != strlen(PMXCFS_RULE_NAME) ||
-            memcmp(name.text, PMXCFS_RULE_NAME, name.len) != 0 ||
-            memmem(text, len, PMXCFS_ID_PATH, strlen(PMXCFS_ID_PATH)))
-                return;
-        g_autofree char *present = g_strndup(text, len);
-        p->rule_text = g_strconcat(g_strchomp(present), "\n" PMXCFS_ID_RULE_LINE "\n", nullptr);
+static void examine_rule(void *findings, struct op_name name, const char *text, size_t len) {
+        struct rule_findings *f = findings;
+
+        f->has_profile_rule |= name.len == strlen(PMXCFS_RULE_NAME) &&
+                               memcmp(name.text, PMXCFS_RULE_NAME, name.len) == 0;
+        f->mention_id |= memmem(text, len, PMXCFS_ID_PATH, strlen(PMXCFS_ID_PATH)) != nullptr;
 }
 
-/* The rule of an earlier release, or an administrator's version of it, lacks the file's mode. */
+/* The rule of an earlier release, or an administrator's version of it, lacks the file's mode. That
+ * rule stays as it is, so that a script can go on replacing it by its own text. */
 static bool plan_rule(struct public_id *p, const struct tree *t) {
-        g_free(steal_pointer(&p->rule_text));
-        if (!p->rule_was_refused)
-                rule_each(t, extend_rule, p);
-        if (!p->rule_text)
-                return false;
-        p->op = rule_op(PMXCFS_RULE_NAME, p->xattr, p->rule_text, strlen(p->rule_text),
-                        RULE_REPLACE | RULE_FIX);
-        return true;
+        struct rule_findings found = {};
+
+        rule_each(t, examine_rule, &found);
+        p->adds_rule = found.has_profile_rule && !found.mention_id && !p->rule_was_refused;
+        if (p->adds_rule)
+                p->op = rule_op(ID_RULE_NAME, p->xattr, ID_RULE_TEXT, strlen(ID_RULE_TEXT),
+                                RULE_REPLACE | RULE_FIX);
+        return p->adds_rule;
 }
 
 static errint_t require_present_content(const struct tree *t, struct txn_entry *e) {
@@ -261,8 +263,8 @@ static void take_result(struct public_id *p, errint_t error) {
                 p->retry_at_ms = env_now_ms() + POLL_MS;
                 return;
         }
-        if (p->rule_text && error != -ENOSPC) {
-                log_warning("the rule pmxcfs cannot be given the line `" PMXCFS_ID_RULE_LINE
+        if (p->adds_rule && error != -ENOSPC) {
+                log_warning("cannot add the rule `" PMXCFS_ID_RULE_LINE
                             "`: %s; check `coterie rule list`",
                             strerror(-error));
                 p->rule_was_refused = true;

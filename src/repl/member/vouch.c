@@ -55,7 +55,7 @@ const char *vouch_flushed_loss(const struct vouch_evidence *e) {
         if (w && (w->promised > e->promised || w->seq > e->state->pos.seq))
                 return "its database ends before what it has written since this boot";
         if (!w && e->note_copied && e->promised > 0)
-                return "its files were copied or restored";
+                return "its files were copied or restored, or got another owner or mode";
         return NULL;
 }
 

@@ -99,6 +99,25 @@ def a_node_remembers_after_a_boot_that_its_files_are_older(c):
 
 
 @test
+def after_a_power_cut_two_nodes_go_on_by_themselves(c):
+    """Neither a chmod nor the watermark of the last boot makes their files look older."""
+    note = c.mnt(2).parent / 'var/lib/coterie/tree.db-note'
+    c.write(1, 'app.conf', 'flushed')
+    c.coterie(1, 'sync')
+    c.inside(2, 'chmod', '-R', 'go-rwx', '/var/lib/coterie')
+    c.write(1, 'other', 'flushed by the timer')
+    c.wait(lambda: (st := note.stat()).st_ctime_ns == st.st_mtime_ns, 60, 'the note is renewed')
+    c.inside(2, 'sync', '-f', '/var/lib/coterie')
+    c.write(1, 'other', 'not flushed')
+    c.script('powercut', 1, 2, 3)
+    c.boot(2, 3)
+    c.wait_primary([2, 3], 60, synced=2)
+    eq(c.read(3, 'app.conf'), 'flushed')
+    c.boot(1)
+    c.wait_primary([1, 2, 3], 60, synced=3)
+
+
+@test
 @on(TWO_NODE)
 def the_loser_of_a_split_keeps_its_history(c):
     """The shared checks would also miss the versions from before the split."""
