@@ -7,7 +7,8 @@ from watching import enter
 
 # Runs one line of Python per line of input, and answers with its value or its error.
 INTERPRETER = """
-import errno, fcntl, mmap, os, sqlite3, sys
+import errno, faulthandler, fcntl, mmap, os, sqlite3, sys
+faulthandler.enable()
 for line in sys.stdin:
     try:
         try:
