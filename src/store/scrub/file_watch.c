@@ -125,6 +125,7 @@ void file_watch_journal(struct file_watch *w, bool on) {
                 (void)identify(w->paths[WATCH_JOURNAL], &found, &size); /* else it does not exist */
         HOLD(&w->lock);
         w->files[WATCH_JOURNAL] = found;
+        w->pauses += 2; /* a check that is under way may have seen it missing */
 }
 
 void file_watch_pause(struct file_watch *w) {
@@ -167,7 +168,7 @@ errint_t file_watch_check(struct file_watch *w, enum watched_file file, uint64_t
         HOLD(&w->lock);
         const struct file_identity *ours = &w->files[file];
         const bool paused = pauses % 2 == 1 || pauses != w->pauses;
-        if (!ours->exists || (file == WATCH_DATABASE && paused)) {
+        if (!ours->exists || (paused && (file == WATCH_DATABASE || file == WATCH_JOURNAL))) {
                 *ret_size = UINT64_MAX;
                 return 0;
         }
