@@ -67,7 +67,7 @@ static errint_t backend_writable(void *ctx) {
 static struct fs_standing backend_standing(void *ctx) {
         const struct engine *e = ctx;
         return (struct fs_standing){engine_primary_epoch(e), atomic_load(&e->early_answers),
-                                    atomic_load(&e->patient)};
+                                    atomic_load(&e->patient), atomic_load(&e->hides_adoptions)};
 }
 
 static void backend_arm(void *ctx, uint64_t at_ms) {

@@ -182,6 +182,7 @@ static bool step_once(struct engine *e, const struct repl_event *ev) {
         effects = repl_step(e->repl, ev);
         stable = repl_stable_seq(e->repl);
         atomic_store(&e->early_answers, repl_early_answers(e->repl));
+        atomic_store(&e->hides_adoptions, repl_hides_adoptions(e->repl));
         engine_review_tree(e);
         (void)pthread_mutex_unlock(&e->repl_lock);
         if (write) {

@@ -154,6 +154,7 @@ struct engine {
         _Atomic bool lacks_tree;
         _Atomic uint64_t primary_epoch; /* 0: not primary */
         _Atomic unsigned early_answers;
+        _Atomic bool hides_adoptions;
         _Atomic bool troubled, failed; /* of the store */
         _Atomic bool unrepaired;       /* both of them, until a repair succeeds; written under lock */
         struct engine_repair *repair;  /* NULL: the store is never repaired */

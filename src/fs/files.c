@@ -290,7 +290,13 @@ static errint_t allocate(struct fs *fs, struct handle *h, int mode, uint64_t off
         default:
                 return -EOPNOTSUPP;
         }
-        return r < 0 ? r : node_change(h->node, w);
+        if (r == 0)
+                r = node_change(h->node, w);
+        if (r == 0 && (mode & FALLOC_FL_PUNCH_HOLE))
+                allocations_remove(fs->allocations, h->node->ino);
+        else if (r == 0)
+                allocations_add(fs->allocations, h->node->ino, offset, length);
+        return r;
 }
 
 struct allocation {
@@ -336,6 +342,8 @@ void fs_fallocate(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64
 /* --- closing and syncing */
 
 static void finish_gate(struct gate *g, errint_t error) {
+        if (error == 0 && g->handle && atomic_load(&g->handle->node->temp.lost))
+                error = -ESTALE;
         reply_err(gate_take_reply(g), error);
 }
 
@@ -359,6 +367,7 @@ void fs_flush(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t f
         if (writes) {
                 g->handle = handle_ref(h);
                 g->closes_log = (h->flags & O_APPEND) && !unlocks;
+                (void)temp_publish(fs, h->node->ino, g); /* most files are in the tree already */
                 gate_fail(g, node_flush_behind(h->node, g));
         } else {
                 (void)node_flush(h->node); /* what its process wrote through another handle comes before the end of its lock */

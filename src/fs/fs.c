@@ -35,6 +35,7 @@ struct fs *fs_new(const struct fs_config *config) {
         fs->reclaims = reclaims_new();
         fs->unlinked = unlinked_new();
         fs->temps = temps_new();
+        fs->allocations = allocations_new();
         struct crash_table *losses = config->incomplete_table ? config->incomplete_table : config->crash_table;
         fs->incomplete = incomplete_new(losses);
         fs->unreported = unreported_new(losses);
@@ -143,6 +144,7 @@ void fs_free(struct fs *fs) {
                 node_unref(n);
         }
         temps_free(fs);
+        allocations_free(fs->allocations);
         PRE(g_hash_table_size(fs->waiting) == 0);
         for (size_t i = 0; i < FS_SHARDS; i++) {
                 PRE(g_hash_table_size(fs->shards[i].nodes) == 0); /* else operations are under way */
@@ -252,6 +254,7 @@ errint_t fs_refuse(struct fs *fs, enum budget_kind kind, uint32_t uid) {
 void fs_forget(struct fs *fs, uint64_t ino, uint64_t n) {
         (void)n; /* the tree is in memory as a whole: nothing else lives for the kernel's sake */
         fs_count(fs, METRIC_FUSE_FORGETS, 1);
+        allocations_forgotten(fs, ino);
         unlinked_forgotten(fs, ino);
 }
 
@@ -277,6 +280,7 @@ void fs_changed(struct fs *fs, const struct change_set *changes, uint64_t seq, b
         sequences_changed(fs, changes);
         incomplete_changed(fs, changes);
         mapping_changed(fs, changes);
+        allocations_changed(fs->allocations, changes, local);
         rule_locks_changed(fs, changes, seq);
         if (!local) {
                 recent_changed(fs->recent, changes, fs_now_ms(fs));

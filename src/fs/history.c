@@ -203,6 +203,7 @@ void fs_replaced(struct fs *fs, struct state *old, uint64_t lost_ino) {
         if (backend_of(fs)->kernel_knows)
                 tree_keep_removed(now);
         unlinked_clear(fs->unlinked);
+        allocations_clear(fs->allocations);
         if (backend_of(fs)->kernel_knows)
                 past_follow(fs, now);
         lost_ino = temp_first_lost(fs, now, lost_ino);

@@ -18,6 +18,7 @@
 #include "lock/guard.h"
 #include "lock/lock_budget.h"
 #include "lock/mapping.h"
+#include "write/allocations.h"
 #include "write/incomplete.h"
 #include "write/path_use.h"
 #include "write/redirect.h"
@@ -308,6 +309,7 @@ struct fs {
         struct lock_budget *lock_budget;
         struct unlinked *unlinked;
         struct temps *temps;
+        struct allocations *allocations;
         struct incomplete *incomplete;
         struct unreported *unreported;
         struct admission *admission;
@@ -360,8 +362,10 @@ void past_overrule(struct fs *fs, uint64_t ino);        /* a local change: the p
 void past_remove(struct fs *fs, uint64_t ino, uint64_t seq); /* nobody will be told of that change. Lock or not */
 #define backend_of(fs) (&(fs)->config.backend)
 static inline bool fs_can_lag(const struct fs *fs) { return backend_of(fs)->standing != NULL; }
-static inline struct fs_standing fs_standing(struct fs *fs) { return backend_of(fs)->standing(backend_of(fs)->ctx); } /* if it can */
-static inline bool fs_is_patient(struct fs *fs) { return fs_can_lag(fs) && fs_standing(fs).patient; }
+static inline struct fs_standing fs_standing(struct fs *fs) { /* all zeros if it cannot */
+        return fs_can_lag(fs) ? backend_of(fs)->standing(backend_of(fs)->ctx) : (struct fs_standing){};
+}
+static inline bool fs_is_patient(struct fs *fs) { return fs_standing(fs).patient; }
 static inline uint64_t fs_now_ms(struct fs *fs) { return backend_of(fs)->monotonic_ms(backend_of(fs)->ctx); }
 static inline void fs_count(struct fs *fs, enum metric id, uint64_t n) { metric_add(fs->config.metrics, id, n); }
 /* No lock held. budget_log; budget_refuse followed by it. */

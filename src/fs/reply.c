@@ -18,13 +18,14 @@ errint_t attr_of(struct fs *fs, const struct tree *t, uint64_t ino, struct attr 
         CLEANUP(node_unrefp) struct node *n = any ? node_find(fs, ino) : NULL;
         if (!n || !atomic_load(&n->overlay)) {
                 past_attr(fs, ret);
-                return 0;
+        } else {
+                CLEANUP(blob_unrefp) struct blob *base = NULL;
+                (void)tree_content(t, ino, &base); /* it was there just now, and the state is locked */
+                (void)pthread_mutex_lock(&n->lock);
+                gather_attr(n, base, ret);
+                (void)pthread_mutex_unlock(&n->lock);
         }
-        CLEANUP(blob_unrefp) struct blob *base = NULL;
-        (void)tree_content(t, ino, &base); /* it was there just now, and the state is locked */
-        (void)pthread_mutex_lock(&n->lock);
-        gather_attr(n, base, ret);
-        (void)pthread_mutex_unlock(&n->lock);
+        allocations_show(fs->allocations, ret);
         return 0;
 }
 

@@ -211,6 +211,13 @@ static bool is_replaced(const struct change_set *s, const struct change *del) {
         return false;
 }
 
+static void add_written(struct herald_queue *q, const struct change_set *s, uint64_t ino, uint64_t seq, uint64_t now_ms) {
+        add_touched(q, ino, false, HERALD_MODIFY, seq, now_ms);
+        struct herald_entry *e = g_hash_table_lookup(q->touched, &ino);
+        if (e)
+                e->writer = s->origin;
+}
+
 static void add_entry(struct herald_queue *q, const struct change_set *s, const struct change *c, struct herald_entry *e) {
         e->ino = c->ino;
         e->is_dir = c->is_dir;
@@ -229,6 +236,10 @@ static void add_entry(struct herald_queue *q, const struct change_set *s, const 
                 add_named(q, e);
                 if (!born) /* a further link */
                         add_touched(q, c->ino, false, HERALD_ATTRIB | HERALD_SELF, e->seq, e->queued_ms);
+                if (born && born->had_attributes_set)
+                        add_touched(q, c->ino, false, HERALD_ATTRIB, e->seq, e->queued_ms);
+                if (born && born->was_written)
+                        add_written(q, s, c->ino, e->seq, e->queued_ms);
                 return;
         }
         const struct change *to = find(s, CHANGE_ENTRY_ADD, NULL, c->ino);
@@ -264,10 +275,7 @@ static void queue_part(struct herald_queue *q, const struct change_set *s, uint6
                         struct herald_entry e = {.seq = seq, .queued_ms = now_ms};
                         add_entry(q, s, c, &e);
                 } else if (c->kind == CHANGE_CONTENT && !find(s, CHANGE_INODE_NEW, NULL, c->ino)) {
-                        add_touched(q, c->ino, false, HERALD_MODIFY, seq, now_ms);
-                        struct herald_entry *e = g_hash_table_lookup(q->touched, &c->ino);
-                        if (e)
-                                e->writer = s->origin;
+                        add_written(q, s, c->ino, seq, now_ms);
                 } else if (c->kind == CHANGE_INODE_GONE && !entries) {
                         add_touched(q, c->ino, c->is_dir, HERALD_GONE_ITSELF | HERALD_SELF, seq, now_ms);
                 } else if ((c->kind == CHANGE_ATTR || c->kind == CHANGE_XATTR) && !entries && !(contents && find(s, CHANGE_CONTENT, NULL, c->ino))) {

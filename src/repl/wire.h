@@ -68,6 +68,7 @@ enum {
         STATE_FORCED = 16,      /* its figures are an administrator's */
         STATE_COUNTS_RUNNING = 32, /* it knows that rule 29 begins with the running nodes */
         STATE_LACKS_FLUSHED = 64,  /* forgetful, and not just after a power cut */
+        STATE_REPORTS_ADOPTIONS = 128, /* its watchers learn that a published file was written */
 };
 struct wire_state {
         uint8_t cluster_id[16];

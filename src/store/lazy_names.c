@@ -21,8 +21,8 @@ char *lazy_names_rooted(const char *patterns, const char *mountpoint) {
 }
 
 static bool is_temporary(const char *temp_names, const char *name) {
-        return temp_match(TEMP_NAMES_COMMON ",?*.tmp,?*.new", name, "") ||
-               temp_match(temp_names, name, "");
+        return temp_looks_derived(name) || temp_is_listed("?*.tmp,?*.new", name) ||
+               temp_is_listed(temp_names, name);
 }
 
 bool lazy_names_match(const char *patterns, const char *temp_names, const char *whole) {

@@ -70,7 +70,7 @@ def real_files_with_temp_names(fs, cells):
     """Fewer operations than three per replace show that the setting took effect."""
     for kind, size in cells:
         yield Case('temp_names, %s, %d B' % (kind, size), lambda d, kind=kind, size=size: real.replaced_once(d, kind, size, fs, temp_names=True),
-                   amplification=real.bound(kind, size), operations=1.5 * real.FILES)
+                   amplification=real.bound(kind, size), operations=2.5 * real.FILES)
 
 
 def real_sweep(fs, pmxcfs=None):

@@ -6,13 +6,14 @@
 #include "core/settings.h"
 #include "core/temp_names.h"
 
+#include <fcntl.h>
 #include <glib.h>
 #include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_list(const char *list, const char *name) {
-        static const char program[LIMIT_PROGRAM] = "sed";
+        const struct temp_creation c = {name, O_WRONLY | O_EXCL, "sed", 1};
         g_autoptr(GString) joined = g_string_new(NULL);
         char pattern[LIMIT_NAME + 1];
         bool any = false;
@@ -20,10 +21,10 @@ static void check_list(const char *list, const char *name) {
         for (const char *rest = list; temp_names_next(&rest, pattern);) {
                 POST(!temp_names_fault(pattern, strlen(pattern)));
                 g_string_append_printf(joined, "%s%s", joined->len > 0 ? "," : "", pattern);
-                any = any || temp_match(pattern, name, program);
+                any = any || temp_is_listed(pattern, name) || temp_is_common(pattern, &c);
         }
         POST(strcmp(joined->str, list) == 0);
-        POST(temp_match(list, name, program) == any);
+        POST((temp_is_listed(list, name) || temp_is_common(list, &c)) == any);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {

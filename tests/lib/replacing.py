@@ -35,6 +35,13 @@ def prepare(path, data, sync=False):
         os.close(fd)
 
 
+def start(path, data):
+    """Creates and writes the file, and leaves it open, so that it stays on its node."""
+    f = open(path, 'xb+', buffering=0)
+    f.write(data)
+    return f
+
+
 def replace(path, data):
     temporary = '%s.tmp.1' % path
     prepare(temporary, data)

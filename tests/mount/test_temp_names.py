@@ -1,15 +1,15 @@
-"""The setting temp_names on one node: what each call costs, and what real programs gain."""
+"""Temporary names on one node: what each call costs, and what real programs gain."""
+import contextlib
 import errno
 import fcntl
-import mmap
 import os
 import re
 import subprocess
 
-from daemon import Meter, wait_until
-from harness import at_most, eq, fails, group_options, test
+from daemon import Control, Meter, wait_until
+from harness import eq, fails, group_options, test
 from machine import need_program
-from replacing import costs, description, operations, prepare, replace, reserve_numbers
+from replacing import costs, description, operations, prepare, replace, reserve_numbers, start
 from syscalls import RENAME_EXCHANGE, RENAME_NOREPLACE, as_user, renameat2
 
 group_options(__name__, labels=['asan'])
@@ -31,7 +31,7 @@ def contents(directory):
 
 
 @test
-def the_default_changes_nothing(t):
+def other_names_are_ordinary_by_default(t):
     d = t.daemon(options=['--gather-time', '60s'])
     eq(d.coterie('get', 'temp_names').stdout, '\n')
     with costs(d.mnt, create=1, write=1, setattr=2, rename=1):
@@ -52,35 +52,30 @@ def bad_patterns_are_refused(t):
 def a_temporary_file_behaves_like_any_other(t):
     d = begin(t)
     sub = d.mnt / 'sub'
-    sub.mkdir()
+    (sub / 'other').mkdir(parents=True)
     (d.mnt / 'empty').mkdir()
     path = sub / 'f.tmp.1'
-    with costs(d.mnt):
-        eq(os.listdir(sub), [])
-        ino = prepare(path, b'one')
+    with costs(d.mnt, rmdir=1):
+        f = start(path, b'one two three')
+        ino = os.fstat(f.fileno()).st_ino
+        os.rmdir(sub / 'other')
         fails(errno.EEXIST, prepare, path, b'')
         fails(errno.EEXIST, os.mkdir, path)
-        with open(path, 'ab') as f:
-            f.write(b' two three')
         os.truncate(path, 7)
-        with open(path, 'r+b') as f, mmap.mmap(f.fileno(), 0) as mapped:
-            mapped[:3] = b'ONE'
         os.setxattr(path, 'user.a', b'b')
+        os.chmod(path, 0o640)
+        os.chown(path, 5, 6)
         os.utime(path, (1, 2))
+        eq(path.read_bytes(), b'one two')
         eq([(e.name, e.inode(), e.is_file()) for e in os.scandir(sub)], [('f.tmp.1', ino, True)])
         fails(errno.ENOTEMPTY, os.rmdir, sub)
         fails(errno.ENOTEMPTY, os.rename, d.mnt / 'empty', sub)
-        prepare(d.mnt / 'g.tmp.2', b'replaced')
-        os.rename(path, sub / 'f.tmp.2')
-        os.rename(sub / 'f.tmp.2', d.mnt / 'g.tmp.2')
-        eq(os.listdir(sub), [])
     with costs(d.mnt, adopt=1):
-        os.rename(d.mnt / 'g.tmp.2', sub / 'f')
+        f.close()
     d.kill()
     d.start()
-    eq(description(sub / 'f')[:7], (ino, 0o100640, 5, 6, 1, 7, 2 * 10**9))
-    eq(((sub / 'f').read_bytes(), os.getxattr(sub / 'f', 'user.a')), (b'ONE two', b'b'))
-    eq(sorted(os.listdir(d.mnt)), ['empty', 'sub'])
+    eq(description(path)[:7], (ino, 0o100640, 5, 6, 1, 7, 2 * 10**9))
+    eq((path.read_bytes(), os.getxattr(path, 'user.a')), (b'one two', b'b'))
 
 
 @test
@@ -88,15 +83,12 @@ def unlinking_costs_nothing(t):
     d = begin(t)
     free = os.statvfs(d.mnt)
     with costs(d.mnt):
-        prepare(d.mnt / 'f.tmp.1', b'x' * 100000)
-        used = os.statvfs(d.mnt)
-        eq((free.f_ffree - used.f_ffree, free.f_bfree - used.f_bfree in (24, 25)), (1, True))
-        os.mknod(d.mnt / 'node.tmp.1')
-        os.unlink(d.mnt / 'node.tmp.1')
-        with open(d.mnt / 'f.tmp.1', 'r+b') as f:
+        with start(d.mnt / 'f.tmp.1', b'x' * 100000) as f:
+            used = os.statvfs(d.mnt)
+            eq((free.f_ffree - used.f_ffree, free.f_bfree - used.f_bfree in (24, 25)), (1, True))
             os.unlink(d.mnt / 'f.tmp.1')
             os.fsync(f.fileno())
-            eq((os.fstat(f.fileno()).st_nlink, len(f.read())), (0, 100000))
+            eq((os.fstat(f.fileno()).st_nlink, len(os.pread(f.fileno(), 200000, 0))), (0, 100000))
         d.sync()
     eq((os.listdir(d.mnt), os.statvfs(d.mnt)), ([], free))
 
@@ -106,23 +98,25 @@ def every_way_to_an_ordinary_name(t):
     d = begin(t)
     m = d.mnt
     (m / 'sub').mkdir()
-    for name in 'abcde':
-        prepare(m / (name + '.tmp.1'), name.encode())
-    with costs(m, adopt=1):
+    files = [start(m / (name + '.tmp.1'), name.encode()) for name in 'abcde']
+    with costs(m, adopt=1, rename=1):
         renameat2(m / 'a.tmp.1', m / 'a', RENAME_NOREPLACE)
     fails(errno.EEXIST, renameat2, m / 'b.tmp.1', m / 'a', RENAME_NOREPLACE)
     fails(errno.EISDIR, os.rename, m / 'b.tmp.1', m / 'sub')
-    with costs(m, adopt=1):
+    with costs(m, adopt=1, link=1):
         os.link(m / 'b.tmp.1', m / 'b')
     eq((m / 'b.tmp.1').stat().st_nlink, 2)
     os.unlink(m / 'b.tmp.1')
     with costs(m, adopt=1, rename=1):
         renameat2(m / 'c.tmp.1', m / 'a', RENAME_EXCHANGE)
     os.rename(m / 'b', m / 'd.tmp.1')
-    with costs(m, adopt=1):
+    with costs(m, adopt=1, rename=1):
         os.rename(m / 'e.tmp.1', m / 'c.tmp.1')
+    with costs(m):
+        for f in files:
+            f.close()
     eq(contents(m), {'a': b'c', 'c.tmp.1': b'e', 'd.tmp.1': b'b'})
-    with costs(m, adopt=1, write=1), open(m / 'open.tmp.1', 'wb', buffering=0) as f:
+    with costs(m, adopt=1, rename=1, write=1), open(m / 'open.tmp.1', 'wb', buffering=0) as f:
         f.write(b'before')
         fcntl.flock(f, fcntl.LOCK_EX)
         os.rename(m / 'open.tmp.1', m / 'sub/open')
@@ -141,39 +135,43 @@ def what_publishes_a_file(t):
         os.fsync(fd)
         os.close(fd)
 
-    def wait():
-        before = operations(d.mnt)
-        d.coterie('set', 'gather_time=10ms')
-        wait_until(lambda: operations(d.mnt) != before, 100, 'the publication')
-    prepare(d.mnt / 'fsync.tmp.1', b'fsync', sync=True)
-    wanted = {'fsync.tmp.1': b'fsync'}
-    for name, action in (('directory', sync_directory), ('sync', d.sync), ('time', wait),
-                         ('backup', lambda: d.coterie('backup', d.mnt.parent / 'backup'))):
+    wanted = {}
+    for name, action in (('close', lambda: f.close()), ('fsync', lambda: os.fsync(f.fileno())),
+                         ('directory', sync_directory), ('sync', d.sync)):
         reserve_numbers(d.mnt)
         with costs(d.mnt, adopt=1):
-            prepare(d.mnt / (name + '.tmp.1'), name.encode())
+            f = start(d.mnt / (name + '.tmp.1'), name.encode())
             action()
         wanted[name + '.tmp.1'] = name.encode()
-        d.sync()
         d.kill()
+        with contextlib.suppress(OSError):
+            f.close()
         d.start()
         eq(contents(d.mnt), wanted)
-    prepare(d.mnt / 'stop.tmp.1', b'stop')
-    d.stop()
-    eq(d.check().returncode, 0)
-    d.start()
-    prepare(d.mnt / 'killed.tmp.1', b'given up')
+    f = start(d.mnt / 'killed.tmp.1', b'given up')
     d.kill()
     d.start()
-    eq(contents(d.mnt), {**wanted, 'stop.tmp.1': b'stop'})
+    with contextlib.suppress(OSError):
+        f.close()
+        raise AssertionError('the close of a lost file has succeeded')
+    eq(contents(d.mnt), wanted)
+
+
+@test
+def a_file_that_stays_open_is_published(t):
+    d = begin(t, '')
+    path = d.mnt / ('f.tmp.%d' % os.getpid())
+    with costs(d.mnt, adopt=1, write=1, **{'reserve-ino': 1}), open(path, 'xb', buffering=0) as f:
+        f.write(b'bytes')
+        wait_until(lambda: operations(d.mnt).get('adopt'), 100, 'the publication')
+    eq(path.read_bytes(), b'bytes')
 
 
 @test
 def the_kernel_learns_of_a_publication(t):
     d = begin(t)
-    prepare(d.mnt / 'f.tmp.1', b'x')
-    before = [description(p) for p in (d.mnt, d.mnt / 'f.tmp.1')]
-    d.sync()
+    with start(d.mnt / 'f.tmp.1', b'x'):
+        before = [description(p) for p in (d.mnt, d.mnt / 'f.tmp.1')]
     wait_until(lambda: d.mnt.stat().st_mtime_ns == (d.mnt / 'f.tmp.1').stat().st_ctime_ns
                > before[1][7], 100, 'new times')
     eq((os.listdir(d.mnt), description(d.mnt / 'f.tmp.1')[:7]), (before[0][8], before[1][:7]))
@@ -183,16 +181,24 @@ def the_kernel_learns_of_a_publication(t):
 def long_listings_have_every_name_once(t):
     d = begin(t)
     names = ['%s-%d%s' % ('n' * 200, i, '.tmp.1' * (i % 2)) for i in range(600)]
-    for name in names:
-        (d.mnt / name).touch()
-    eq(sorted(os.listdir(d.mnt)), sorted(names))
+    with contextlib.ExitStack() as files:
+        for name in names:
+            files.enter_context(start(d.mnt / name, b''))
+        eq(sorted(os.listdir(d.mnt)), sorted(names))
+
+
+def leave_unpublished(d, path):
+    """The limit changes without a child process, which would close a copy of the descriptor."""
+    f = start(path, b'x' * 5000)
+    os.fchmod(f.fileno(), 0o600)  # ends the gathering
+    Control(d.run_dir).ask('set', 'file_size_max', '1000')
+    fails(errno.EFBIG, f.close)
 
 
 @test
 def a_restart_keeps_them(t):
     d = begin(t)
-    prepare(d.mnt / 'large.tmp.1', b'x' * 5000)
-    d.coterie('set', 'file_size_max=1000')  # now it cannot be published
+    leave_unpublished(d, d.mnt / 'large.tmp.1')
     with open(d.mnt / 'open.tmp.1', 'wb', buffering=0) as f:
         f.write(b'before')
         d.coterie('restart', '--within', 120, timeout=140)
@@ -200,9 +206,8 @@ def a_restart_keeps_them(t):
         f.write(b' and after')
     d.sync()
     d.coterie('set', 'file_size_max=')
-    with costs(d.mnt, adopt=1, rename=1):
-        os.rename(d.mnt / 'large.tmp.1', d.mnt / 'large')
-        os.rename(d.mnt / 'open.tmp.1', d.mnt / 'open')
+    os.rename(d.mnt / 'large.tmp.1', d.mnt / 'large')
+    os.rename(d.mnt / 'open.tmp.1', d.mnt / 'open')
     eq(contents(d.mnt), {'large': b'x' * 5000, 'open': b'before and after'})
     eq('is lost' in d.log_tail(), False)
 
@@ -210,8 +215,7 @@ def a_restart_keeps_them(t):
 @test
 def a_file_that_cannot_be_published_is_logged(t):
     d = begin(t)
-    prepare(d.mnt / 'large.tmp.1', b'x' * 5000)
-    d.coterie('set', 'file_size_max=1000')
+    leave_unpublished(d, d.mnt / 'large.tmp.1')
     with open(d.mnt / 'large.tmp.1') as f:
         fails(errno.EFBIG, os.fsync, f.fileno())
     fails(errno.EFBIG, os.rename, d.mnt / 'large.tmp.1', d.mnt / 'large')
@@ -228,7 +232,7 @@ def default_acls_and_groups_are_inherited(t):
     os.chmod(d.mnt, 0o2775)
     run('setfacl', '-d', '-m', 'u:1000:rw', d.mnt)
     (d.mnt / 'plain').touch()
-    with costs(d.mnt, adopt=1):
+    with costs(d.mnt, adopt=1, rename=1):
         (d.mnt / 'f.tmp.1').touch()
         os.rename(d.mnt / 'f.tmp.1', d.mnt / 'f')
     d.stop()
@@ -262,34 +266,59 @@ def limits_are_met_by_create_and_write(t):
 
 
 @test
-def a_replace_costs_one_flush_at_level_file(t):
+def a_replace_costs_two_flushes_at_level_file(t):
     d = begin(t, level='file')
     replace(d.mnt / 'f', b'first')
-    with Meter(d) as m, costs(d.mnt, adopt=20):
+    with Meter(d) as m, costs(d.mnt, adopt=20, rename=20):
         for _ in range(20):
             replace(d.mnt / 'f', os.urandom(1024))
-    eq((m['log_flushes'], m['content_flushes'], m['home_flushes']), (20, 0, 0))
+    eq((m['log_flushes'], m['content_flushes'], m['home_flushes']), (40, 0, 0))
 
 
 @test
-def sed_and_rsync_take_one_operation_per_file(t):
+def sed_and_rsync_send_no_create_by_default(t):
+    """If the timer comes before the close, the calls after it are operations, as for any file."""
     need_program('sed', 'rsync')
-    d = begin(t, 'common')
+    d = t.daemon()
     (d.mnt / 'f').write_text('0\n')
-    with costs(d.mnt, adopt=10):
-        for i in range(10):
-            run('sed', '-i', 's/%d/%d/' % (i, i + 1), d.mnt / 'f')
     source = d.mnt.parent / 'source'
     source.mkdir()
-    for name in ('f', 'g.conf', '.hidden'):
-        (source / name).write_text(name)
-    with costs(d.mnt, adopt=3):
-        run('rsync', '-a', *source.iterdir(), d.mnt)
-    eq(contents(d.mnt), contents(source))
+    (source / '.hidden').write_text('text')
+    os.utime(source / '.hidden', (1, 2))
+
+    def cheapest(*argv):
+        def once():
+            before = operations(d.mnt)
+            run(*argv)
+            return {k: n - before.get(k, 0) for k, n in operations(d.mnt).items()
+                    if n != before.get(k)}
+        runs = [once() for _ in range(20)]
+        eq([spent for spent in runs if 'create' in spent], [])
+        return min(runs, key=lambda spent: sum(spent.values()))
+    eq(cheapest('sed', '-i', 's/$/x/', d.mnt / 'f'), {'adopt': 1, 'rename': 1})
+    eq(cheapest('rsync', '-aI', source / '.hidden', d.mnt), {'adopt': 1, 'setattr': 2, 'rename': 1})
+    eq(contents(d.mnt), {'f': b'0' + b'x' * 20 + b'\n', '.hidden': b'text'})
 
 
 @test
-def dpkg_sends_each_file_once(t):
+def rsync_with_preallocate_makes_an_equal_copy(t):
+    need_program('rsync')
+    d = t.daemon()
+    source = d.mnt.parent / 'source'
+    source.mkdir()
+    for size in (1, 3, 99, 4095, 5001):
+        (source / str(size)).write_bytes(os.urandom(size))
+    run('rsync', '-aS', '--preallocate', '%s/' % source, d.mnt / 'copy')
+    eq(contents(d.mnt / 'copy'), contents(source))
+    run('fallocate', '-l', 102400, d.mnt / 'allocated')
+    d.coterie('restart', '--within', 120, timeout=140)
+    d.read_pid()
+    os.utime(d.mnt / 'allocated')  # the kernel asks again
+    eq((d.mnt / 'allocated').stat().st_blocks, 200)
+
+
+@test
+def dpkg_sends_no_create(t):
     need_program('dpkg', 'dpkg-deb')
     d = begin(t, 'common')
     package, admin = d.mnt.parent / 'package', d.mnt.parent / 'admin'
@@ -299,23 +328,20 @@ def dpkg_sends_each_file_once(t):
     for i in range(10):
         (package / ('f%d' % i)).write_text(str(i))
     run('dpkg-deb', '--root-owner-group', '-b', package)
-    for name, flags, renames in (('unsafe', ['--force-unsafe-io'], 0),
-                                 ('safe', ['--refuse-unsafe-io'], 10)):  # it syncs each file
-        for directory in (d.mnt / name, admin / name / 'updates', admin / name / 'info'):
+    for name, flag in (('unsafe', '--force-unsafe-io'), ('safe', '--refuse-unsafe-io')):
+        for directory in (d.mnt / name / 'other', admin / name / 'updates', admin / name / 'info'):
             directory.mkdir(parents=True)
         (admin / name / 'status').touch()
         before = operations(d.mnt)
         run('dpkg', '--instdir', d.mnt / name, '--admindir', admin / name, '--log=/dev/null',
-            *flags, '-i', '%s.deb' % package)
+            flag, '-i', '%s.deb' % package)
         spent = {kind: n - before.get(kind, 0) for kind, n in operations(d.mnt).items()}
-        eq([spent.get(kind, 0) for kind in ('adopt', 'rename', 'create', 'write')],
-           [10, renames, 0, 0])
-        at_most(sum(spent.values()), 12 + renames, 'operations')
+        eq([spent.get(kind, 0) for kind in ('adopt', 'rename', 'create')], [10, 10, 0])
         eq(contents(d.mnt / name), contents(package))
 
 
 @test
-def ansible_copies_with_one_operation(t):
+def ansible_sends_no_create(t):
     need_program('ansible')
     d = begin(t, 'common')
     (d.mnt / 'f').write_text('old')
@@ -324,5 +350,5 @@ def ansible_copies_with_one_operation(t):
     run('ansible', 'localhost', '-c', 'local', '-m', 'copy', '-a',
         'content=new dest=%s' % (d.mnt / 'f'), stdin=subprocess.DEVNULL,
         env=dict(os.environ, HOME=str(home), LC_ALL='C.UTF-8', ANSIBLE_REMOTE_TMP=str(home)))
-    eq(({k: n - before.get(k, 0) for k, n in operations(d.mnt).items() if n != before.get(k, 0)},
-        contents(d.mnt)), ({'adopt': 1}, {'f': b'new'}))
+    eq(([operations(d.mnt).get(kind, 0) - before.get(kind, 0) for kind in ('adopt', 'create')],
+        contents(d.mnt)), ([1, 0], {'f': b'new'}))

@@ -117,7 +117,7 @@ static errint_t backend_writable(void *ctx) {
 static struct fs_standing backend_standing(void *ctx) {
         const struct node *x = ctx;
 
-        return (struct fs_standing){x->primary ? x->primary_epoch : 0, x->repl ? repl_early_answers(x->repl) : 0, x->patient};
+        return (struct fs_standing){x->primary ? x->primary_epoch : 0, x->repl ? repl_early_answers(x->repl) : 0, x->patient, false};
 }
 static errint_t backend_reserve(void *ctx, uint64_t bytes, bool frees) {
         struct node *x = ctx;

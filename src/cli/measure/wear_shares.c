@@ -1,7 +1,6 @@
 /* wear_shares.c: see wear_shares.h. */
 #include "wear_shares.h"
 
-#include "base/temp_match.h"
 #include "core/feed.h"
 #include "store/lazy_names.h"
 #include "wear_saves.h"
@@ -176,18 +175,6 @@ static bool has_fsync(const struct wear_interval *v) {
                !json_equal(json_object_get(was, "fsync"), json_object_get(is, "fsync"));
 }
 
-/* A name that temp_names covers is normally known only to its node. Its rename then brings the
- * whole file, and is rewritten here as the creation that it is. */
-static void simplify(const struct wear_shares *s, const struct wear_interval *v, json_t *event) {
-        const char *from = cli_text(event, "from"), *name = strrchr(from, '/');
-
-        if (!name || cli_flag(event, "directory") || wear_saves_know(s->saves, from) ||
-            !temp_match(v->settings->temp_names, name + 1, cli_text(event, "program")))
-                return;
-        (void)json_object_set_new(event, "kind", json_string("create"));
-        (void)json_object_del(event, "from");
-}
-
 static double weight_of(const json_t *event) {
         const char *kind = cli_text(event, "kind");
         const bool has_content = strcmp(kind, "write") == 0 || strcmp(kind, "create") == 0;
@@ -203,7 +190,6 @@ static struct waiting_step *add_step(struct wear_shares *s, const struct wear_in
         struct position at = {.seq = cli_number(v->after, "sequence")};
 
         (void)position_parse(cli_text(event, "position"), &at); /* else it is the newest */
-        simplify(s, v, event);
         *w = (struct waiting_step){
                 .step = wear_saves_add(s->saves, event),
                 .sequence = at.seq,

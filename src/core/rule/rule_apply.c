@@ -197,17 +197,6 @@ bool rule_name_is_unique(const struct tree *t, uint64_t dir, struct op_name name
         return find_place(t, dir, name, &p) && needs_unique_name(&p);
 }
 
-bool rule_fits_orphan(const struct tree *t, uint64_t ino, uint64_t dir, struct op_name name) {
-        const struct inode *in = inode_find_any(t, ino);
-        struct rule_place p;
-
-        if (!in || !find_place(t, dir, name, &p))
-                return true;
-        return !needs_unique_name(&p) && !(p.plain && in->xattrs) &&
-               rule_attrs_equal(place_force(&p, rule_attrs_of(in)), rule_attrs_of(in)) &&
-               !(place_forbids_acls(&p, in->mode) && xattrs_have(in->xattrs, XATTRS_ACL));
-}
-
 errint_t rule_edit_orphan(const struct tree *t, struct op *op, uint64_t dir, struct op_name name) {
         struct rule_edit edit = edit_of(op);
         struct rule_place p;

@@ -111,6 +111,14 @@ static void slot_fill(struct apply *a, const struct slot *s, struct inode *in) {
         touch_dir(a, &was);
 }
 
+/* What the file went through under the name that it has now. */
+static void report_past(const struct op *op, struct change *born) {
+        if (op->adopt.how != ADOPT_PUBLISH)
+                return;
+        born->was_written = op->payload.raw_len > 0;
+        born->had_attributes_set = op->adopt.attr.ctime.sec != 0;
+}
+
 static void add_inode(struct apply *a, const struct tree_adoption *d, struct inode *in) {
         bool links = a->op->adopt.how == ADOPT_LINK;
 
@@ -120,7 +128,7 @@ static void add_inode(struct apply *a, const struct tree_adoption *d, struct ino
         if (d->source.dir && !links)
                 apply_change_entry(a, CHANGE_INODE_NEW, d->source.dir, &d->source.name, in);
         else
-                (void)apply_change(a, CHANGE_INODE_NEW, in);
+                report_past(a->op, apply_change(a, CHANGE_INODE_NEW, in));
         slot_fill(a, &d->target, in);
         if (links) {
                 slot_fill(a, &d->source, in);

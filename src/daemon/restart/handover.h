@@ -33,6 +33,7 @@ enum handover_tag {
         SECTION_WRITERS = 16,
         SECTION_CRASH = 17,
         SECTION_SOCKETS = 18, /* only with direct_port */
+        SECTION_ALLOCATIONS = 19,
         SECTION_TAGS
 };
 

@@ -30,7 +30,6 @@ struct admission {
         uint64_t epoch, began_ms; /* in which this node was last primary, and since when */
         uint64_t first_ms;        /* when it first was */
         uint64_t window_end_ms;
-        uint64_t rename_end_ms; /* of the window that datagrams open */
         uint64_t waited_ms;     /* when a call last came outside the window */
         unsigned waited_calls;  /* how many have, without a pause or a window in between */
         uint64_t current_ms;    /* no change before this can have been missed */
@@ -80,7 +79,7 @@ static void enter_epoch(struct fs *fs, uint64_t epoch, uint64_t now_ms) {
                 a->first_ms = now_ms;
         a->epoch = epoch;
         a->current_ms = a->began_ms = now_ms;
-        a->window_end_ms = a->rename_end_ms = 0;
+        a->window_end_ms = 0;
 }
 
 void admission_primary(struct fs *fs) {
@@ -102,15 +101,6 @@ void admission_answered(struct fs *fs, uint64_t epoch, uint64_t sent_ms) {
         a->current_ms = MAX_OF(a->current_ms, sent_ms);
         a->waited_calls = 0;
         a->window_end_ms = MAX_OF(a->window_end_ms, answered_ms + ADMIT_WINDOW_MS);
-}
-
-/* Datagrams have answered, in this epoch, what was asked at `asked_ms`. */
-static void open_rename_window(struct fs *fs, uint64_t epoch, uint64_t asked_ms) {
-        struct admission *a = fs->admission;
-
-        HOLD(&a->lock);
-        if (epoch == a->epoch)
-                a->rename_end_ms = MAX_OF(a->rename_end_ms, asked_ms + ADMIT_WINDOW_MS);
 }
 
 /* --- restarts */
@@ -234,19 +224,13 @@ static bool has_descriptor(struct fs *fs, const struct fs_call *call) {
 }
 
 /* Shells ignore errors of close(2), so an open must learn first that its writes can be sent. A new
- * file is an operation, or has a temporary name, whose rename is one. Truncations and the calls on
+ * file is an operation, or has a temporary name, whose close is one. Truncations and the calls on
  * an open file may join its gathered writes. */
 static bool reports_own_result(struct fs *fs, const struct fs_call *call) {
         if (call->kind == CALL_OPEN || call->kind == CALL_TMPFILE)
                 return false;
         return !edits_inode(call) ||
                (!(call->set.set & FS_SET_SIZE) && !may_use_descriptor(fs, call));
-}
-
-/* The last step of a replace under temp_names. */
-static bool renames_temporary_file(struct fs *fs, const struct fs_call *call) {
-        return call->kind == CALL_RENAME && call->other == call->ino &&
-               temp_exists(fs, call->ino, call->name);
 }
 
 /* The lock is held. */
@@ -267,11 +251,8 @@ static void examine(struct attempt *t) {
                       (call->kind == CALL_OPEN || (edits_inode(call) && !has_opened(t->fs, call)));
         t->walked_ms = t->arrived_ms - MIN_OF(t->arrived_ms, (uint64_t)WALK_MS);
         const bool reports = reports_own_result(t->fs, call);
-        const bool completes = renames_temporary_file(t->fs, call);
         HOLD(&a->lock);
-        t->call.caller.in_window =
-                now.epoch == a->epoch && (t->arrived_ms < a->window_end_ms ||
-                                          (completes && t->arrived_ms < a->rename_end_ms));
+        t->call.caller.in_window = now.epoch == a->epoch && t->arrived_ms < a->window_end_ms;
         if (!t->call.caller.in_window && reports)
                 t->may_use_datagrams = count_waiting_call(a, t->arrived_ms) <= DATAGRAM_CALLS;
         prune(a, t->arrived_ms);
@@ -343,8 +324,6 @@ static void finish_waiting(struct gate *g, errint_t error) {
                 admission_answered(t->fs, fs_standing(t->fs).epoch, t->arrived_ms);
         else
                 admission_primary(t->fs);
-        if (error == 0 && w->by_datagrams && t->call.kind == CALL_CREATE)
-                open_rename_window(t->fs, t->epoch, t->arrived_ms);
         t->call.has_quorum = error == 0;
         if (r && t->is_open)
                 t->run(t->fs, &t->call, r);

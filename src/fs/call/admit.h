@@ -8,8 +8,7 @@
  * replaced already.
  *
  * If the call reports the result of its own operation, the members' datagrams may end the echo
- * (docs/internals/decisions/0041-direct-port.md). After a create, that opens a window only for
- * renaming a temporary file within its directory, so that a replace waits once.
+ * (docs/internals/decisions/0041-direct-port.md). That opens no window.
  *
  * The kernel may have resolved the path before this node learned of a change that was answered
  * without it (recent.h). Such a call gets ESTALE, and the kernel *restarts* it from its path. It

@@ -1,8 +1,13 @@
-/* temp.h: regular files under a temporary name (the setting temp_names).
+/* temp.h: regular files whose create sends no operation, because their name is temporary
+ * (base/temp_match.h).
  *
  * Such a file is an orphan with a reserved inode number, and its name exists only in a table of
- * this node, in front of the tree. One OP_ADOPT makes it part of the tree: when it is renamed or
- * linked, or under its temporary name (it is *published*) at a barrier or after gather_time.
+ * this node, in front of the tree. One OP_ADOPT *publishes* it under that name, with the content
+ * and attributes that it has by then. A writer's close waits for that, and so does everything else
+ * that promises something on other nodes: a rename, a link, a barrier. If none of them comes
+ * soon, the timer publishes the file and leaves its gathered writes alone, as a create would.
+ *
+ * A file whose publication fails stays local, whole, until it is removed or a later attempt works.
  *
  * If another node has published the same name first, the file is set *aside*: it gets a second
  * name in the tree, and for a while the temporary name keeps leading to it on this node, so that
@@ -24,6 +29,8 @@ struct temp_mark {
         /* An OP_ADOPT ended with EIO and may still be applied. Edits go through the cluster, which
          * orders them behind it. */
         _Atomic bool in_doubt;
+        _Atomic bool lost;           /* it can never be published, so its close fails */
+        _Atomic bool has_attributes; /* a call has set some since the create */
 };
 
 struct temps *temps_new(void);
@@ -47,7 +54,7 @@ void temp_readdir(struct fs *fs, const struct tree *t, uint64_t dir, uint64_t af
 bool temp_exists(struct fs *fs, uint64_t dir, const char *name);
 /* Does the operation leave the inodes that local files need? -ENOSPC, -EDQUOT. */
 errint_t temp_admit(struct fs *fs, const struct op *op);
-void temp_create_or_go(struct flight *f); /* flight_go for the OP_CREATE of a regular file */
+void temp_create_or_go(struct flight *f, int flags); /* flight_go for the OP_CREATE of open(2) */
 bool temp_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, const char *name,
                  uint64_t new_parent, const char *new_name, unsigned flags, struct fs_reply *r);
 bool temp_link(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t parent,

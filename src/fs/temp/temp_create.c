@@ -5,6 +5,8 @@
 #include "core/rule.h"
 #include "write/flight.h"
 
+#include <fcntl.h>
+
 /* --- numbers */
 
 /* Numbers end with their epoch: after a split, an old number would pass for a file that both
@@ -34,10 +36,13 @@ void temp_add_numbers(struct fs *fs, const struct state *s, uint64_t first, uint
 struct numbers_flight {
         struct flight flight;
         struct flight *create; /* that needs the numbers; a reference */
+        int flags;             /* of its open(2) */
 };
 
 static void numbers_reserved(struct flight *reservation, const struct op_result *r) {
-        struct flight *f = CONTAINER_OF(reservation, struct numbers_flight, flight)->create;
+        const struct numbers_flight *numbers =
+                CONTAINER_OF(reservation, struct numbers_flight, flight);
+        struct flight *f = numbers->create;
         struct fs *fs = f->fs;
 
         if (r->error < 0) {
@@ -47,11 +52,11 @@ static void numbers_reserved(struct flight *reservation, const struct op_result 
         temp_add_numbers(fs, temp_lock(fs), r->ino, TEMP_NUMBERS);
         temp_unlock(fs);
         waiting_add(fs, &f->w);
-        temp_create_or_go(f);
+        temp_create_or_go(f, numbers->flags);
 }
 
-/* Only the first create of an epoch waits for this, or one in a long run without a rename. */
-static void reserve_numbers(struct flight *f) {
+/* Only the first create of an epoch waits for this, or one in a long run without a close. */
+static void reserve_numbers(struct flight *f, int flags) {
         waiting_remove(f->fs, &f->w);
         struct numbers_flight *numbers = NEW(struct numbers_flight);
         struct flight *reservation =
@@ -60,6 +65,7 @@ static void reserve_numbers(struct flight *f) {
         reservation->op.time = f->op.time;
         reservation->op.reserve_ino.extra = TEMP_NUMBERS - 1;
         numbers->create = f;
+        numbers->flags = flags;
         reservation->finish = numbers_reserved;
         flight_go(reservation);
 }
@@ -107,21 +113,44 @@ errint_t temp_admit(struct fs *fs, const struct op *op) {
 
 /* --- creating */
 
-static bool is_temporary(const struct flight *f) {
+enum name_kind { NAME_ORDINARY, NAME_WELL_KNOWN, NAME_LISTED };
+
+static enum name_kind kind_of_name(const struct flight *f, int flags) {
+        const struct temp_creation c = {.name = f->op.create.name.text,
+                                        .flags = flags,
+                                        .program = f->op.caller.program,
+                                        .pid = f->op.caller.pid};
         char list[SETTING_TEXT_MAX];
 
+        if ((flags & O_ACCMODE) == O_RDONLY) /* its close would wait for nothing */
+                return NAME_ORDINARY;
         (void)g_strlcpy(list,
                         tree_settings(shared_state_read(f->fs->config.state)->tree)->temp_names,
                         sizeof(list));
         shared_state_done_read(f->fs->config.state);
-        return temp_match(list, f->op.create.name.text, f->op.caller.program);
+        if (temp_is_listed(list, c.name))
+                return NAME_LISTED;
+        if (temp_is_common(list, &c))
+                return NAME_WELL_KNOWN;
+        if (temp_is_private(&c) && !fs_standing(f->fs).hides_adoptions)
+                return NAME_WELL_KNOWN;
+        return NAME_ORDINARY;
+}
+
+/* Other nodes must see that a directory with a file in it is not empty. */
+static bool may_be_removed(const struct tree *t, uint64_t dir) {
+        bool has_entries = false;
+
+        (void)tree_readdir(t, dir, 2 /* after ".." */, temp_note_entry, &has_entries); /* it exists */
+        return dir != INO_ROOT && !has_entries;
 }
 
 /* Otherwise the ordinary operation decides, and finds the right error. */
 static bool can_be_local(struct fs *fs, struct tree *t, const struct op *op) {
         uint64_t dir = op->create.parent;
 
-        return temp_dir_exists(t, dir) && temp_in_tree(t, dir, op->create.name) == 0 &&
+        return temp_dir_exists(t, dir) && !may_be_removed(t, dir) &&
+               temp_in_tree(t, dir, op->create.name) == 0 &&
                !temp_review(fs, t, temp_by_name(fs, dir, op->create.name)) &&
                fs->temps->all.length < LIMIT_TEMP_FILES && inode_room(fs, t, op->create.uid) == 0 &&
                quota_fits(fs, t, op) == 0 && !rule_name_is_unique(t, dir, op->create.name);
@@ -146,12 +175,14 @@ static struct temp *create_local(struct flight *f, struct tree *t, uint64_t ino)
         return e;
 }
 
-void temp_create_or_go(struct flight *f) {
+void temp_create_or_go(struct flight *f, int flags) {
         struct fs *fs = f->fs;
         const struct fs_backend *b = backend_of(fs);
         struct op_result result = {0};
+        uint64_t due_ms = 0;
 
-        if (!is_temporary(f)) {
+        const enum name_kind kind = kind_of_name(f, flags);
+        if (kind == NAME_ORDINARY) {
                 flight_go(f);
                 return;
         }
@@ -166,17 +197,19 @@ void temp_create_or_go(struct flight *f) {
         if (e) {
                 e->caller = f->op.caller;
                 e->created_ms = now_ms;
+                e->listed = kind == NAME_LISTED;
+                due_ms = temp_due_ms(fs, e);
                 result.ino = e->node->ino;
                 if (f->applied_fn)
                         f->applied_fn(f, s, &result);
         }
         temp_unlock(fs);
         if (lacks_number) {
-                reserve_numbers(f);
+                reserve_numbers(f, flags);
         } else if (result.ino == 0) {
                 flight_go(f);
         } else {
-                b->arm(b->ctx, now_ms + atomic_load(&fs->gather_ms));
+                b->arm(b->ctx, due_ms);
                 flight_done(f, &result);
         }
 }

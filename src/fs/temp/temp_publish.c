@@ -1,5 +1,4 @@
-/* temp_publish.c: the operation that brings a temporary file into the tree, and when it is sent
- * without a rename. */
+/* temp_publish.c: the operation that brings a temporary file into the tree, and when it is sent. */
 #include "temp_table.h"
 
 #include "base/log.h"
@@ -8,16 +7,20 @@
 /* --- the operation */
 
 struct temp_flight {
-        struct naming_flight naming;
+        struct flight flight;
         struct temp *temp; /* it is busy until the answer */
 };
 
 static struct temp *temp_of(const struct flight *f) {
-        return CONTAINER_OF(f, const struct temp_flight, naming.flight)->temp;
+        return CONTAINER_OF(f, const struct temp_flight, flight)->temp;
 }
 
 static errint_t prepare(struct flight *f) {
-        return f->outcome.failed < 0 ? f->outcome.failed : adopt_prepare(f);
+        const errint_t r = f->outcome.failed < 0 ? f->outcome.failed : adopt_prepare(f);
+
+        if (!atomic_load(&f->node->temp.has_attributes))
+                f->op.adopt.attr.ctime = (struct timestamp){}; /* see ADOPT_PUBLISH */
+        return r;
 }
 
 static void applied(struct flight *f, struct state *s, const struct op_result *r) {
@@ -40,9 +43,8 @@ struct temp_outcome {
 };
 
 static struct temp_outcome conclude(struct flight *f, struct state *s, errint_t error,
-                                    struct timestamp now, uint64_t now_ms) {
+                                    uint64_t now_ms) {
         struct temp *e = temp_of(f);
-        bool publishes = f->op.adopt.how == ADOPT_PUBLISH;
         struct temp_outcome o = {0};
 
         if (e->state == TEMP_LOCAL && (error == 0 || !tree_is_orphan(s->tree, f->node->ino)))
@@ -51,14 +53,10 @@ static struct temp_outcome conclude(struct flight *f, struct state *s, errint_t 
         if (local && error == -EIO)
                 atomic_store(&f->node->temp.in_doubt, true);
         e->busy = false;
-        if (local && !publishes && e->waiters) { /* one of them may be an fsync */
-                temp_settle(f->fs, s, e, NULL, now);
-                return o;
-        }
         o.waiters = steal_pointer(&e->waiters);
         o.error = local || error == -EIO || error == -ESTALE ? error : 0;
         o.set_aside = e->state == TEMP_ASIDE;
-        if (local && publishes) {
+        if (local) {
                 o.newly_refused = is_refusal(error) && error != e->failure;
                 e->failure = error;
                 e->not_before_ms = now_ms + ((uint64_t)TEMP_RETRY_MS << e->refusals);
@@ -94,17 +92,12 @@ static void report(struct fs *fs, const struct temp_outcome *o, uint64_t ino) {
 static void invalidate(const struct flight *f) {
         const struct fs_backend *b = backend_of(f->fs);
 
-        if (f->op.adopt.how == ADOPT_LINK)
-                b->invalidate_inode(b->ctx, f->op.adopt.from_parent);
-        if (f->op.adopt.how != ADOPT_PUBLISH)
-                return;
         b->invalidate_inode(b->ctx, f->op.adopt.parent);
         b->invalidate_inode(b->ctx, f->op.adopt.ino);
 }
 
 static void finish(struct flight *f, const struct op_result *r) {
         struct fs *fs = f->fs;
-        struct timestamp now = fs_now(fs);
         uint64_t now_ms = backend_of(fs)->monotonic_ms(backend_of(fs)->ctx);
         struct state *s = temp_lock(fs);
 
@@ -112,17 +105,13 @@ static void finish(struct flight *f, const struct op_result *r) {
                 fs->temps->reserving = false;
         if (f->op.adopt.reserve > 0 && r->error == 0)
                 temp_add_numbers(fs, s, r->offset, f->op.adopt.reserve);
-        struct temp_outcome o = conclude(f, s, r->error, now, now_ms);
+        struct temp_outcome o = conclude(f, s, r->error, now_ms);
         temp_unlock(fs);
         report(fs, &o, f->node->ino);
         if (r->error == 0 || r->error == -EIO)
                 invalidate(f);
         if (o.stays)
                 temp_wake(fs);
-        if (r->error == 0 && f->op.adopt.how == ADOPT_LINK)
-                reply_entry(fs, r->ino, f->w.reply);
-        else
-                reply_err(f->w.reply, r->error);
         for (GSList *l = o.waiters; l; l = l->next) {
                 gate_fail(l->data, o.error);
                 gate_pass(l->data);
@@ -130,44 +119,35 @@ static void finish(struct flight *f, const struct op_result *r) {
         g_slist_free(o.waiters);
 }
 
-static struct op_name own_name(struct flight *f, struct op_name name) {
-        return (struct op_name){flight_own(f, name.text, name.len), name.len};
-}
-
-void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct temp_target *to) {
+/* The entry is idle and local. `sends_writes`: what is gathered goes with it. */
+static void adopt(struct fs *fs, struct state *s, struct temp *e, struct timestamp now,
+                  bool sends_writes) {
         CLEANUP(blob_unrefp) struct blob *base = NULL;
         struct node *n = e->node;
-        struct temp_flight *adopt = NEW(struct temp_flight);
-        struct flight *f = naming_flight_init(&adopt->naming, fs, n, NULL, OP_ADOPT, to->reply);
+        struct temp_flight *publication = NEW(struct temp_flight);
+        struct flight *f = flight_init(&publication->flight, fs, n, NULL, OP_ADOPT, NULL);
 
         PRE(!e->busy && e->state == TEMP_LOCAL);
         e->busy = true;
-        adopt->temp = e;
-        f->guard = to->guard;
-        f->use = to->use;
-        if (f->use)
-                f->fence = guard_fence_ref(f->guard);
-        adopt->naming.inos[0] = to->how == ADOPT_PUBLISH ? 0 : n->ino;
+        publication->temp = e;
+        f->submit_flags = SUBMIT_PATIENT; /* as all accepted writes are */
         f->prepare = prepare;
         f->applied_fn = applied;
         f->finish = finish;
-        f->op.caller = to->caller;
-        f->op.time = to->time;
+        f->op.caller = e->caller;
+        f->op.time = now;
         f->op.adopt.ino = n->ino;
-        f->op.adopt.how = to->how;
-        f->op.adopt.parent = to->dir;
-        f->op.adopt.name = own_name(f, to->name);
-        if (adopt_has_source(to->how)) {
-                f->op.adopt.from_parent = e->key.dir;
-                f->op.adopt.from = own_name(f, e->key.name);
-        }
+        f->op.adopt.how = ADOPT_PUBLISH;
+        f->op.adopt.parent = e->key.dir;
+        f->op.adopt.name = flight_own_name(f, e->text);
         if (temp_wants_numbers(fs, s)) {
                 fs->temps->reserving = true;
                 f->op.adopt.reserve = TEMP_NUMBERS;
         }
         (void)tree_content(s->tree, n->ino, &base); /* it is pinned */
         (void)pthread_mutex_lock(&n->lock);
-        f->outcome.failed = gather_detach(n, base);
+        if (sends_writes)
+                f->outcome.failed = gather_detach(n, base);
         flight_queue(n, f);
         (void)pthread_mutex_unlock(&n->lock);
         fs->temps->to_pump = g_slist_prepend(fs->temps->to_pump, node_ref(n));
@@ -178,12 +158,7 @@ void temp_adopt(struct fs *fs, struct state *s, struct temp *e, const struct tem
 void temp_settle(struct fs *fs, struct state *s, struct temp *e, struct gate *g,
                  struct timestamp now) {
         if (!e->busy && e->state == TEMP_LOCAL)
-                temp_adopt(fs, s, e,
-                           &(struct temp_target){.how = ADOPT_PUBLISH,
-                                                 .dir = e->key.dir,
-                                                 .name = e->key.name,
-                                                 .caller = e->caller,
-                                                 .time = now});
+                adopt(fs, s, e, now, true);
         if (!e->busy || !g)
                 return;
         (void)atomic_fetch_add(&g->count, 1);
@@ -219,8 +194,11 @@ void temp_publish_all(struct fs *fs, struct gate *g) {
 
 /* --- the timer */
 
-static uint64_t due_ms(struct fs *fs, const struct temp *e) {
-        uint64_t age_ms = e->state == TEMP_LOCAL ? atomic_load(&fs->gather_ms) : TEMP_ASIDE_MS;
+uint64_t temp_due_ms(struct fs *fs, const struct temp *e) {
+        uint64_t age_ms = TEMP_ASIDE_MS;
+
+        if (e->state == TEMP_LOCAL)
+                age_ms = e->listed ? atomic_load(&fs->gather_ms) : TEMP_BRIEF_MS;
         return MAX_OF(e->created_ms + age_ms, e->not_before_ms);
 }
 
@@ -244,10 +222,10 @@ void temp_tick(struct fs *fs, uint64_t now_ms) {
                 struct temp *e = temp_review(fs, s->tree, l->data);
                 if (!e || e->busy)
                         continue;
-                if (due_ms(fs, e) > now_ms) {
-                        next_ms = MIN_OF(next_ms, due_ms(fs, e));
+                if (temp_due_ms(fs, e) > now_ms) {
+                        next_ms = MIN_OF(next_ms, temp_due_ms(fs, e));
                 } else if (e->state == TEMP_LOCAL && writable) {
-                        temp_settle(fs, s, e, NULL, now);
+                        adopt(fs, s, e, now, false);
                 } else if (e->state == TEMP_ASIDE && !is_open(e->node)) {
                         temp_drop(fs, s->tree, e);
                 } else {

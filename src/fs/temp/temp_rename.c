@@ -1,12 +1,8 @@
 /* temp_rename.c: rename, link, unlink and rmdir where a temporary name is involved.
  *
- * What cannot be done locally or with one OP_ADOPT waits until the file is published, and then
+ * Only an unlink is done locally. The others wait until the file is published, and the request then
  * starts again as an ordinary request. */
 #include "temp_table.h"
-
-#include "base/temp_match.h"
-#include "core/rule.h"
-#include "write/path_use.h"
 
 #include <stdio.h>
 
@@ -18,12 +14,12 @@ struct temp_rename_request {
         char name[LIMIT_NAME + 1], new_name[LIMIT_NAME + 1];
         unsigned flags;
         bool publishes; /* the operation that it waits for is its own, so its failure is too */
+        uint64_t epoch; /* in which it began to wait */
 };
 
 enum verdict {
         VERDICT_ORDINARY,
         VERDICT_ANSWER,     /* with `error` */
-        VERDICT_SENT,       /* the operation answers */
         VERDICT_WAIT,       /* for `gate` */
         VERDICT_TRANSLATED, /* ordinary, with the name that the file has in the tree */
 };
@@ -33,9 +29,6 @@ struct temp_rename_attempt {
         struct state *state;
         struct temp_rename_request request;
         struct fs_reply *reply;
-        struct op_caller caller;
-        struct fs_guard *guard;
-        struct path_use *use;
         struct timestamp now;
         errint_t error;
         struct gate *gate;
@@ -60,6 +53,8 @@ static void waited(struct gate *g, errint_t error) {
 
         if (r && error < 0 && q->publishes)
                 r->ops->err(r, error == -EIO ? -EROFS : error); /* the request has not happened */
+        else if (r && fs_standing(g->fs).epoch != q->epoch)
+                r->ops->err(r, -ESTALE); /* its path may have changed, so the kernel looks again */
         else if (r)
                 start_again(g->fs, q, r);
 }
@@ -76,26 +71,11 @@ static enum verdict publish_first(struct temp_rename_attempt *a, struct temp *e)
 
         *q = a->request;
         q->publishes = !e->busy;
+        q->epoch = fs_standing(a->fs).epoch;
         a->gate = gate_new(a->fs, a->reply, waited);
         a->gate->ctx = q;
         temp_settle(a->fs, a->state, e, a->gate, a->now);
         return VERDICT_WAIT;
-}
-
-static enum verdict adopt(struct temp_rename_attempt *a, struct temp *e, enum adopt_how how) {
-        struct fs_guard *guard = steal_pointer(&a->guard);
-        struct path_use *use = steal_pointer(&a->use);
-
-        temp_adopt(a->fs, a->state, e,
-                   &(struct temp_target){.how = how,
-                                         .dir = a->request.new_parent,
-                                         .name = name_of(a->request.new_name),
-                                         .caller = a->caller,
-                                         .time = a->now,
-                                         .reply = a->reply,
-                                         .guard = guard,
-                                         .use = use});
-        return VERDICT_SENT;
 }
 
 static enum verdict translate(struct temp_rename_attempt *a, const struct temp *e) {
@@ -107,21 +87,14 @@ static struct temp *find(struct temp_rename_attempt *a, uint64_t dir, const char
         return temp_review(a->fs, a->state->tree, temp_by_name(a->fs, dir, name_of(name)));
 }
 
-static bool is_unsettled(const struct temp *e) {
-        return e && (e->busy || atomic_load(&e->node->temp.in_doubt));
-}
-
-static bool record_entry(void *ctx, uint64_t cookie, const char *name, size_t len, uint64_t ino,
-                         uint32_t mode) {
-        (void)cookie, (void)name, (void)len, (void)ino, (void)mode;
-        *(bool *)ctx = true;
-        return false;
+static bool is_unpublished(const struct temp *e) {
+        return e && (e->busy || e->state == TEMP_LOCAL);
 }
 
 static bool holds_temporary_files(struct temp_rename_attempt *a, uint64_t dir) {
         bool found = false;
 
-        temp_readdir(a->fs, a->state->tree, dir, 0, record_entry, &found);
+        temp_readdir(a->fs, a->state->tree, dir, 0, temp_note_entry, &found);
         return found;
 }
 
@@ -145,7 +118,7 @@ static enum verdict decide_remove(struct temp_rename_attempt *a) {
                                : VERDICT_ORDINARY;
         if (!e)
                 return VERDICT_ORDINARY;
-        if (is_unsettled(e))
+        if (e->busy || atomic_load(&e->node->temp.in_doubt))
                 return publish_first(a, e);
         if (e->state == TEMP_ASIDE)
                 return translate(a, e);
@@ -157,9 +130,7 @@ static enum verdict decide_remove(struct temp_rename_attempt *a) {
 static enum verdict decide_link(struct temp_rename_attempt *a) {
         struct temp *e = temp_review(a->fs, a->state->tree, temp_by_ino(a->fs, a->request.ino));
 
-        if (is_unsettled(e))
-                return publish_first(a, e);
-        return e && e->state == TEMP_LOCAL ? adopt(a, e, ADOPT_LINK) : VERDICT_ORDINARY;
+        return is_unpublished(e) ? publish_first(a, e) : VERDICT_ORDINARY;
 }
 
 static enum verdict rename_in_tree(struct temp_rename_attempt *a, uint64_t target) {
@@ -172,26 +143,6 @@ static enum verdict rename_in_tree(struct temp_rename_attempt *a, uint64_t targe
         return answer(a, temp_dir_exists(a->state->tree, source) ? -ENOTEMPTY : -EISDIR);
 }
 
-/* `from` is local and idle, and so is `to` if there is one. */
-static enum verdict rename_local(struct temp_rename_attempt *a, struct temp *from, struct temp *to,
-                                 uint64_t target) {
-        const struct temp_rename_request *q = &a->request;
-        struct tree *t = a->state->tree;
-        bool stays =
-                to || (target == 0 && temp_dir_exists(t, q->new_parent) &&
-                       temp_match(tree_settings(t)->temp_names, q->new_name, a->caller.program));
-
-        if (!stays)
-                return adopt(a, from, q->flags ? ADOPT_RENAME_NOREPLACE : ADOPT_RENAME);
-        if (!rule_fits_orphan(t, from->node->ino, q->new_parent, name_of(q->new_name)))
-                return publish_first(a, from);
-        if (to)
-                temp_drop(a->fs, t, to);
-        touch_ctime(a, from);
-        temp_move(a->fs, from, q->new_parent, name_of(q->new_name));
-        return answer(a, 0);
-}
-
 static enum verdict decide_rename(struct temp_rename_attempt *a) {
         const struct temp_rename_request *q = &a->request;
         struct temp *from = find(a, q->parent, q->name), *to = find(a, q->new_parent, q->new_name);
@@ -200,20 +151,16 @@ static enum verdict decide_rename(struct temp_rename_attempt *a) {
 
         if (!from && !to)
                 return rename_in_tree(a, target);
-        if (is_unsettled(from) || is_unsettled(to))
-                return publish_first(a, is_unsettled(from) ? from : to);
+        if (is_unpublished(from) || is_unpublished(to))
+                return publish_first(a, is_unpublished(from) ? from : to);
+        /* What is left was set aside. */
         if (to && (q->flags & RENAME_NOREPLACE))
                 return answer(a, -EEXIST);
         if (from == to)
                 return answer(a, 0);
-        bool from_aside = from && from->state == TEMP_ASIDE;
-        if ((to && (to->state == TEMP_ASIDE || target != 0)) || (from_aside && !plain))
+        if (to || !plain)
                 return answer(a, -EBUSY); /* it would hit the other node's file */
-        if (from_aside)
-                return translate(a, from);
-        if (!from || !plain)
-                return publish_first(a, from ? from : to);
-        return rename_local(a, from, to, target);
+        return translate(a, from);
 }
 
 /* --- requests */
@@ -226,14 +173,9 @@ static bool run(struct temp_rename_attempt *a, const char *name, const char *new
             g_strlcpy(q->new_name, new_name, sizeof(q->new_name)) > LIMIT_NAME)
                 return false;
         a->now = fs_now(a->fs);
-        a->guard = fs_guard_new(a->fs, q->who.pid);
-        if (q->new_parent != 0)
-                a->use = path_use_of_call(a->fs, q->new_parent, q->parent, q->who.uid);
         a->state = temp_lock(a->fs);
         enum verdict verdict = decide(a);
         temp_unlock(a->fs);
-        fs_guard_free(a->guard);
-        path_use_free(a->use);
         if (verdict == VERDICT_ANSWER)
                 reply_err(a->reply, a->error);
         else if (verdict == VERDICT_WAIT)
@@ -254,7 +196,6 @@ bool temp_rename(struct fs *fs, const struct fs_caller *c, uint64_t parent, cons
                                                     .parent = parent,
                                                     .new_parent = new_parent,
                                                     .flags = flags}};
-        fill_caller(fs, c, &a.caller);
         return run(&a, name, new_name, decide_rename);
 }
 
@@ -266,7 +207,6 @@ bool temp_link(struct fs *fs, const struct fs_caller *c, uint64_t ino, uint64_t 
                 .fs = fs,
                 .reply = r,
                 .request = {.kind = OP_LINK, .who = *c, .ino = ino, .new_parent = parent}};
-        fill_caller(fs, c, &a.caller);
         return run(&a, "", name, decide_link);
 }
 

@@ -2,6 +2,7 @@
 #include "temp_table.h"
 
 #include "base/hash.h"
+#include "base/hold.h"
 #include "base/log.h"
 #include "core/op_traits.h"
 #include "core/rule.h"
@@ -115,6 +116,13 @@ void temp_readdir(struct fs *fs, const struct tree *t, uint64_t dir, uint64_t af
         }
 }
 
+bool temp_note_entry(void *ctx, [[maybe_unused]] uint64_t cookie, [[maybe_unused]] const char *name,
+                     [[maybe_unused]] size_t len, [[maybe_unused]] uint64_t ino,
+                     [[maybe_unused]] uint32_t mode) {
+        *(bool *)ctx = true;
+        return false;
+}
+
 void temp_path(struct fs *fs, const struct temp *e, char *ret, size_t size) {
         char dir[LIMIT_PATH];
         bool known = !e->loss && fs_path_now(fs, e->key.dir, dir, sizeof(dir)) == 0;
@@ -138,7 +146,11 @@ errint_t fs_local_path(struct fs *fs, const struct tree *t, uint64_t ino, char *
 errint_t temp_edit_by_rules(struct fs *fs, const struct tree *t, struct op *op) {
         const struct temp *e = temp_by_ino(fs, op_target(op, 0).ino);
 
-        return e && e->state == TEMP_LOCAL ? rule_edit_orphan(t, op, e->key.dir, e->key.name) : 0;
+        if (!e || e->state != TEMP_LOCAL)
+                return 0;
+        if (op->kind != OP_WRITE)
+                atomic_store(&e->node->temp.has_attributes, true);
+        return rule_edit_orphan(t, op, e->key.dir, e->key.name);
 }
 
 /* --- changing */
@@ -191,11 +203,6 @@ struct temp *temp_add(struct fs *fs, struct tree *t, uint64_t dir, struct op_nam
         return e;
 }
 
-void temp_move(struct fs *fs, struct temp *e, uint64_t dir, struct op_name name) {
-        extract(fs->temps, e);
-        insert(fs->temps, e, dir, name);
-}
-
 void temp_drop(struct fs *fs, struct tree *t, struct temp *e) {
         struct node *n = e->node;
         bool unlinks = e->state == TEMP_LOCAL;
@@ -207,6 +214,7 @@ void temp_drop(struct fs *fs, struct tree *t, struct temp *e) {
                 (void)g_hash_table_remove(fs->temps->by_ino, &n->ino);
         g_queue_push_tail_link(&fs->temps->removed, &e->link);
         n->removed_here = unlinks;
+        atomic_store(&n->temp.lost, e->loss != NULL);
         if (unlinks)
                 unlinked_keep(fs, t, n->ino);
 }
@@ -222,6 +230,12 @@ struct temp *temp_review(struct fs *fs, struct tree *t, struct temp *e) {
         return NULL;
 }
 
+/* The file is in the tree, and its writer's close will send what is gathered. */
+static bool waits_for_writer(struct node *n) {
+        HOLD(&n->lock);
+        return !n->removed_here && n->writers.handles > 0;
+}
+
 static void release(struct fs *fs, struct temp *e) {
         struct node *n = e->node;
         char name[512];
@@ -230,7 +244,7 @@ static void release(struct fs *fs, struct temp *e) {
                 temp_path(fs, e, name, sizeof(name));
                 log_warning("the temporary file %s is lost: %s", name, e->loss);
         }
-        if (atomic_load(&n->overlay))
+        if (atomic_load(&n->overlay) && !waits_for_writer(n))
                 (void)node_flush(n); /* while it is pinned; an error stays with the inode */
         node_close(n);
         unlinked_forgotten(fs, n->ino);

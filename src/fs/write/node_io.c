@@ -154,6 +154,8 @@ errint_t node_change(struct node *n, struct gather_args *w) {
                         break;
         }
         w->guard = NULL;
+        if (r == 0 && w->what == GATHER_TRUNCATE)
+                allocations_remove(n->fs->allocations, n->ino);
         if (r == -ESTALE && atomic_load(&n->revoked))
                 sequence_fail(n, w->sequence, SEQUENCE_REVOKED);
         node_list_dirty(n, w->began); /* also after a failure: what was reserved is released when the timer finds nothing gathered */

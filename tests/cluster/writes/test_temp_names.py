@@ -1,4 +1,5 @@
-"""Temporary names in a cluster: one operation per replace, and what other nodes see of it."""
+"""Temporary names in a cluster: two operations per replace, and what other nodes see of it."""
+import contextlib
 import errno
 import json
 import os
@@ -8,25 +9,25 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cluster import TWO_NODE, on
 from harness import eq, fails, group_options, test
-from replacing import costs, description, prepare, replace, reserve_numbers
+from replacing import costs, description, operations, prepare, replace, reserve_numbers, start
 from syscalls import RENAME_NOREPLACE, renameat2
 from test_stalled_ring import be_impatient, error_of, recover, results
-from watching import Watcher
+from watching import TOLD, Watcher
 
 group_options(__name__, seconds=70)
 
 ALL = (1, 2, 3)
 OPTIONS = ['--gather-time=60s', '--ack-timeout=60s']
 TOKEN_MS = 6000  # long enough for a stopped corosync to remain a member
-IN_MOVED_TO = 0x80
 
 
 def begin(c, name):
-    """A new directory, as each node sees it."""
+    """A new directory that is not empty, as each node sees it."""
     nodes = range(1, c.count + 1)
     c.wait_primary(nodes, 60, synced=c.count)
     c.coterie(1, 'set', 'temp_names=*.tmp.*')
     (c.mnt(1) / name).mkdir()
+    (c.mnt(1) / name / 'f').write_text('old')
     for n in nodes:
         reserve_numbers(c.mnt(n))
     return [c.mnt(n) / name for n in nodes]
@@ -39,26 +40,27 @@ def assert_same(dirs, *names):
 
 
 @test(timeout=300)
-def a_replace_is_one_operation(c):
+def a_replace_is_two_operations(c):
     one, two, three = dirs = begin(c, 'replace')
     (one / 'sub').mkdir()
-    (one / 'f').write_text('old')
     assert_same(dirs, 'f', 'sub')
     with costs(c.mnt(1)):
-        ino = prepare(one / 'f.tmp.1', b'new')
+        f = start(one / 'f.tmp.1', b'new')
+        ino = os.fstat(f.fileno()).st_ino
         eq(sorted(os.listdir(one)), ['f', 'f.tmp.1', 'sub'])
         eq(sorted(os.listdir(two)), ['f', 'sub'])
-    with costs(c.mnt(1), adopt=1):
+    with costs(c.mnt(1), adopt=1, rename=1):
+        f.close()
+        eq((two / 'f.tmp.1').read_text(), 'new')
         os.rename(one / 'f.tmp.1', one / 'f')
     eq(((three / 'f').read_text(), (three / 'f').stat().st_ino), ('new', ino))
     assert_same(dirs, 'f')
-    with costs(c.mnt(2), adopt=2):
-        prepare(two / 'a.tmp.1', b'moved')
+    with costs(c.mnt(2), adopt=2, rename=1, link=1), \
+            start(two / 'a.tmp.1', b'moved'), start(two / 'b.tmp.1', b'linked'):
         renameat2(two / 'a.tmp.1', two / 'sub/a', RENAME_NOREPLACE)
-        prepare(two / 'b.tmp.1', b'linked')
         os.link(two / 'b.tmp.1', two / 'sub/b')
     assert_same(dirs, 'sub', 'sub/a', 'sub/b', 'b.tmp.1')
-    with costs(c.mnt(1), adopt=300):  # more than two batches of inode numbers
+    with costs(c.mnt(1), adopt=300, rename=300):  # more than two batches of inode numbers
         for i in range(300):
             replace(one / 'f', b'%d' % i)
             eq((two / 'f').read_text(), str(i))
@@ -70,10 +72,12 @@ def all_nodes_use_one_temporary_name(c):
 
     def write(n):
         for i in range(60):
-            replace(dirs[n] / 'f', b'%d %3d\n' % (n, i) * 50)
+            with contextlib.suppress(FileExistsError):  # another node has published that name
+                replace(dirs[n] / 'f', b'%d %3d\n' % (n, i) * 50)
             lines = (dirs[n] / 'f').read_bytes().splitlines()
             eq((len(lines), len(set(lines))), (50, 1))
-    with costs(c.mnt(1), adopt=180), ThreadPoolExecutor(3) as pool:
+    replace(dirs[0] / 'f', b'first\n' * 50)
+    with ThreadPoolExecutor(3) as pool:
         list(pool.map(write, range(3)))
     assert_same(dirs, 'f')
     eq(os.listdir(dirs[0]), ['f'])
@@ -82,54 +86,54 @@ def all_nodes_use_one_temporary_name(c):
 @test(timeout=300)
 def a_clash_loses_no_bytes(c):
     one, two, three = dirs = begin(c, 'clash')
-    ino = prepare(one / 'f.tmp.1', b'one')
-    prepare(two / 'f.tmp.1', b'two', sync=True)
+    with start(one / 'f.tmp.1', b'one') as f:
+        ino = os.fstat(f.fileno()).st_ino
+        prepare(two / 'f.tmp.1', b'two')
     eq([(d / 'f.tmp.1').read_text() for d in dirs], ['one', 'two', 'two'])
-    c.coterie(1, 'sync')
     aside = 'f.tmp.1.conflict-%d' % ino
     for d in dirs:
-        eq((sorted(os.listdir(d)), (d / aside).read_text()), (['f.tmp.1', aside], 'one'))
+        eq((sorted(os.listdir(d)), (d / aside).read_text()), (['f', 'f.tmp.1', aside], 'one'))
     c.coterie(1, 'restart', '--within', 120)
     os.rename(one / 'f.tmp.1', one / 'first')
     eq(((one / 'f.tmp.1').read_text(), (one / aside).exists()), ('two', False))
     os.rename(two / 'f.tmp.1', two / 'second')
-    eq({p.name: p.read_text() for p in three.iterdir()}, {'first': 'one', 'second': 'two'})
+    eq({p.name: p.read_text() for p in three.iterdir()},
+       {'f': 'old', 'first': 'one', 'second': 'two'})
     assert_same(dirs, 'first', 'second')
 
 
 @test(timeout=300)
 def another_node_moves_or_removes_the_directory(c):
     one, two, _ = begin(c, 'parents')
-    for name in ('moved', 'removed'):
-        (one / name).mkdir()
-        prepare(one / name / 'f.tmp.1', b'bytes')
-    os.rename(two / 'moved', two / 'there')
-    os.rename(one / 'there/f.tmp.1', one / 'there/f')
-    eq((two / 'there/f').read_text(), 'bytes')
-    with open(one / 'removed/f.tmp.1') as still_open:
-        os.rmdir(two / 'removed')
-        fails(errno.ENOENT, os.rename, one / 'removed/f.tmp.1', one / 'f')
-        c.coterie(1, 'sync')
-        eq(still_open.read(), 'bytes')
-    eq(os.listdir(one), ['there'])
+    for name in ('moved/other', 'removed/other', 'empty'):
+        (one / name).mkdir(parents=True)
+    with start(one / 'moved/f.tmp.1', b'bytes'), start(one / 'empty/f.tmp.1', b'bytes'):
+        os.rename(two / 'moved', two / 'there')
+        fails(errno.ENOTEMPTY, os.rmdir, two / 'empty')
+    eq((two / 'there/f.tmp.1').read_text(), 'bytes')
+    f = start(one / 'removed/f.tmp.1', b'bytes')
+    os.rmdir(two / 'removed/other')
+    os.rmdir(two / 'removed')
+    fails(errno.ESTALE, f.close)
+    eq(sorted(os.listdir(one)), ['empty', 'f', 'there'])
 
 
 @test(timeout=300)
-def watchers_and_the_feed_see_a_rename(c):
-    one = begin(c, 'watched')[0]
-    (one / 'f').write_text('old')
-    with Watcher(c, 2, 'watched', mask=IN_MOVED_TO) as watcher, \
-            open(c.mnt(3) / '.coterie/events', 'rb', buffering=0) as events:
-        replace(one / 'f', b'new')
-        replace(one / 'g', b'new')
-        c.wait(lambda: [e[2] for e in watcher.look()] == ['f', 'g'], 20,
-               lambda: 'IN_MOVED_TO: %s' % watcher.events)
-        text = b''
-        while b'/watched/g' not in text:
-            text += events.read(65536)
-    seen = [e for e in map(json.loads, text.splitlines()) if e['kind'] == 'rename']
-    eq([(e['from'], e['path'], e.get('replaced', False)) for e in seen],
-       [('/watched/f.tmp.1', '/watched/f', True), ('/watched/g.tmp.1', '/watched/g', False)])
+def watchers_get_the_usual_events(c):
+    """Under the default setting, for sed and for a program that sets no attributes."""
+    begin(c, 'watched')
+    c.coterie(1, 'set', 'temp_names=')
+    usual = {'CREATE', 'MODIFY', 'CLOSE_WRITE', 'MOVED_FROM', 'MOVED_TO'}
+    writer = ('import os; name = "f.tmp.%d" % os.getpid(); f = open(name, "x"); f.write("new"); '
+              'f.close(); os.rename(name, "f")')
+    for argv, wanted in ((['python3', '-c', writer], usual),
+                         (['sed', '-i', 's/new/newer/', 'f'], usual | {'ATTRIB'})):
+        before = operations(c.mnt(1))
+        with Watcher(c, 2, 'watched') as watcher:
+            c.inside(1, 'env', '-C', '/mnt/watched', *argv)
+            heard = {flag for event in watcher.wait_for('MOVED_TO', 'f') for flag in event[1]}
+            eq(heard & TOLD, wanted, argv[0])
+        eq(operations(c.mnt(1))['create'], before['create'])
 
 
 @test(timeout=300)
@@ -144,19 +148,17 @@ def locks_follow_the_file(c):
 def the_quorum_is_lost_before_the_rename(c):
     one, two, _ = begin(c, 'cut')
     prepare(one / 'kept.tmp.1', b'kept')
-    prepare(one / 'dropped.tmp.1', b'dropped')
     c.script('partition', '1', '2,3')
     c.wait_not_primary(1, 60)
     c.wait(lambda: c.is_refused(1), 120, 'node 1 refuses writes')
     fails(errno.EROFS, prepare, one / 'new.tmp.1', b'')
     fails(errno.EROFS, os.rename, one / 'kept.tmp.1', one / 'kept')
-    os.unlink(one / 'dropped.tmp.1')
     c.wait_primary((2, 3), 60, synced=2)
     (two / 'meanwhile').write_text('x')
     c.script('heal')
     c.wait_primary(ALL, 60, synced=3)
     os.rename(one / 'kept.tmp.1', one / 'kept')
-    eq({p.name: p.read_text() for p in two.iterdir()}, {'kept': 'kept', 'meanwhile': 'x'})
+    eq({p.name: p.read_text() for p in two.iterdir()}, {'f': 'old', 'kept': 'kept', 'meanwhile': 'x'})
 
 
 def rename_in_a_stall(c, three):
@@ -185,6 +187,7 @@ def rename_in_a_stall(c, three):
 def a_rename_happens_after_its_eio(c):
     *_, three = dirs = begin(c, 'late')
     prepare(three / 'f.tmp.1', b'bytes')
+    os.unlink(three / 'f')
     while (error := rename_in_a_stall(c, three)) == 'EROFS':  # too late to be admitted
         eq((dirs[0] / 'f').exists(), False)
     eq(error, 'EIO')
@@ -196,11 +199,9 @@ def a_rename_happens_after_its_eio(c):
 
 
 @test(timeout=300)
-def a_stop_publishes_and_a_newcomer_gets_the_setting(c):
-    one, two, _ = begin(c, 'stopped')
-    prepare(one / 'f.tmp.1', b'bytes')
+def a_newcomer_gets_the_setting(c):
+    begin(c, 'stopped')
     c.coterie(1, 'stop')
-    eq((two / 'f.tmp.1').read_text(), 'bytes')
     c.coterie(2, 'set', 'temp_names=common,*.new')
     c.coterie(2, 'sync', '--checkpoint')
     c.coterie(3, 'sync', '--checkpoint')
@@ -214,7 +215,6 @@ def a_stop_publishes_and_a_newcomer_gets_the_setting(c):
 @on(TWO_NODE)
 def a_discarded_replace_is_a_conflict_record(c):
     one, two = begin(c, 'split')
-    (one / 'f').write_text('old')
     prepare(two / 'waiting.tmp.1', b'waiting')
     c.script('partition', 1, 2)
     c.wait_primary((1, 2), 60, synced=1)

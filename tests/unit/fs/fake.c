@@ -376,7 +376,7 @@ static void b_self(void *ctx, uint32_t *ret_node, uint64_t *ret_incarnation) {
 
 static struct fs_standing b_standing(void *ctx) {
         const struct fake *k = ctx;
-        return (struct fs_standing){k->catching_up ? 0 : k->epoch, k->early, false};
+        return (struct fs_standing){k->catching_up ? 0 : k->epoch, k->early, false, k->hides_adoptions};
 }
 
 void fake_fs_config(struct fake *k, void (*change)(struct fs_config *c)) {

@@ -42,6 +42,7 @@ struct fake {
         uint64_t epoch; /* of the next operation */
         bool catching_up; /* for the backend's standing, as is: */
         unsigned early;
+        bool hides_adoptions;
         bool has_datagrams; /* they end the echoes that allow it, which then count no trips */
         /* the cluster log, and what nodes say of themselves: this one is 1, "alpha", the other 2, "beta" */
         char said[512];      /* "severity program: text|…" */

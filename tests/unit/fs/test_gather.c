@@ -1,5 +1,6 @@
 /* Write gathering: what becomes an operation, with what in it; what readers see meanwhile. */
 #include "fake.h"
+#include "fs/handover.h"
 #include "unit.h"
 
 #include "internal.h"
@@ -384,6 +385,37 @@ START_TEST(truncation) {
 }
 END_TEST
 
+enum allocation_fate { KEPT, TRUNCATED, WRITTEN_ELSEWHERE };
+
+static void check_allocation(enum allocation_fate fate, uint64_t blocks) {
+        struct fake *k = fake_new(FAKE_AT_ONCE);
+        uint64_t fh, f = do_create(k, INO_ROOT, "f", 0600, &fh);
+        CLEANUP(enc_done) struct enc saved;
+        struct attr a;
+        ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_KEEP_SIZE, 1, 100000), 0);
+        ck_assert_int_eq(do_flush(k, f, fh), 0);
+        if (fate == TRUNCATED)
+                ck_assert_int_eq(do_setattr(k, f, &(struct fs_set){.set = FS_SET_SIZE}, 0, NULL), 0);
+        if (fate == WRITTEN_ELSEWHERE)
+                fake_remote_append(k, f, "x");
+        ck_assert_int_eq(do_getattr(k, f, &a), 0);
+        ck_assert_uint_eq(a.blocks, blocks);
+        enc_init(&saved, 100);
+        fs_save_allocations(k->fs, &saved);
+        ck_assert_uint_eq(saved.len, fate == KEPT ? 5 : 0);
+        if (fate == KEPT)
+                ck_assert_mem_eq(saved.data, "\x02\x01\xa0\x8d\x06", 5);
+        do_release(k, f, fh);
+        fake_free(k);
+}
+
+START_TEST(an_allocation_ends_with_its_content) {
+        check_allocation(KEPT, 196);
+        check_allocation(TRUNCATED, 0);
+        check_allocation(WRITTEN_ELSEWHERE, 1);
+}
+END_TEST
+
 START_TEST(allocation_and_holes) {
         struct fake *k = fake_new(FAKE_AT_ONCE);
         uint64_t fh, f = do_create(k, INO_ROOT, "f", 0600, &fh);
@@ -392,9 +424,10 @@ START_TEST(allocation_and_holes) {
         ck_assert_int_eq(do_fallocate(k, f, fh, 0, 0, 200000), 0);
         ck_assert_int_eq(do_getattr(k, f, &a), 0);
         ck_assert_uint_eq(a.size, 200000);
-        ck_assert_uint_le(a.blocks, 32); /* the rest is a hole */
+        ck_assert_uint_eq(a.blocks, 391);
         ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_KEEP_SIZE, 0, 400000), 0);
         ck_assert_int_eq(do_getattr(k, f, &a), 0);
+        ck_assert_uint_eq(a.blocks, 782);
         ck_assert_uint_eq(a.size, 200000);
         ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_KEEP_SIZE, 0, 2 * GIB), -ENOSPC);
         ck_assert_int_eq(do_fallocate(k, f, fh, 0, 0, 2 * GIB), -EFBIG);
@@ -420,6 +453,7 @@ START_TEST(allocation_and_holes) {
         ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 100002, 400000), 0);
         ck_assert_int_eq(do_getattr(k, f, &a), 0);
         ck_assert_uint_eq(a.size, 200000);
+        ck_assert_uint_le(a.blocks, 64); /* the rest is a hole */
         ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE, 1, 1), 0);
         ck_assert_int_eq(do_fallocate(k, f, fh, FALLOC_FL_ZERO_RANGE, 199999, 51), 0);
         ck_assert_int_eq(do_getattr(k, f, &a), 0);
@@ -427,7 +461,8 @@ START_TEST(allocation_and_holes) {
         ck_assert_int_eq(do_flush(k, f, fh), 0);
         struct attr applied = fake_attr(k, f);
         ck_assert_uint_eq(applied.size, a.size);
-        ck_assert_uint_eq(applied.blocks, a.blocks);
+        ck_assert_uint_eq(applied.blocks, 64); /* only this node counts the zeroed ranges */
+        ck_assert_uint_eq(a.blocks, 391);
         char buf[8];
         ck_assert_int_eq(do_read(k, f, fh, 0, buf, 3), 3);
         ck_assert_mem_eq(buf, "a\0c", 3);
@@ -524,6 +559,7 @@ static Suite *suite_gather(void) {
                                       room_in_the_store,
                                       truncation,
                                       allocation_and_holes,
+                                      an_allocation_ends_with_its_content,
                                       setuid_goes_with_a_write,
                                       who_wrote};
         return suite_of("gather", tests, ARRAY_LEN(tests));

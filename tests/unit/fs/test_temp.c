@@ -27,6 +27,15 @@ static uint64_t prepare(struct fake *k, const char *name, const char *text) {
         return ino;
 }
 
+/* It stays open, and so local. */
+static uint64_t start(struct fake *k, uint64_t dir, const char *name, const char *text,
+                      uint64_t *ret_fh) {
+        const uint64_t ino = do_create(k, dir, name, 0644, ret_fh);
+
+        ck_assert_int_eq(do_text(k, ino, *ret_fh, 0, text), 0);
+        return ino;
+}
+
 /* With inode numbers in stock, and no operation counted. */
 static struct fake *begin(enum fake_mode mode) {
         struct fake *k = fake_new(FAKE_AT_ONCE);
@@ -34,8 +43,9 @@ static struct fake *begin(enum fake_mode mode) {
         ck_assert_int_eq(set(k, "temp_names", "*.tmp"), 0);
         (void)prepare(k, "first.tmp", "x");
         ck_assert_int_eq(do_unlink(k, INO_ROOT, "first.tmp"), 0);
-        ck_assert_uint_eq(k->submits, 1);
+        ck_assert_uint_eq(k->submits, 3);
         k->submits = 0;
+        memset(k->kinds, 0, sizeof(k->kinds));
         k->mode = mode;
         return k;
 }
@@ -78,32 +88,103 @@ START_TEST(needs_feature_level_2) {
 }
 END_TEST
 
-START_TEST(published_after_gather_time) {
-        struct fake *k = begin(FAKE_AT_ONCE);
-        uint64_t fh, open = do_create(k, INO_ROOT, "open.tmp", 0644, &fh);
+START_TEST(a_close_waits_for_the_publication) {
+        struct fake *k = begin(FAKE_BY_HAND);
+        uint64_t fh = 0;
+        const uint64_t ino = start(k, INO_ROOT, "f.tmp", "bytes", &fh);
+        struct answer closed;
 
-        ck_assert_int_eq(do_text(k, open, fh, 0, "half"), 0);
-        fake_advance(k, 500);
-        (void)prepare(k, "closed.tmp", "whole");
-        fake_advance(k, 499);
+        ck_assert_uint_eq(k->submits, 0);
+        k->refuse = _i ? -EDQUOT : 0;
+        answer_init(k, &closed);
+        fs_flush(k->fs, &root_caller, ino, fh, 0, &closed.reply);
+        ck_assert(_i || !answer_there(&closed));
+        fake_all(k);
+        ck_assert(answer_there(&closed));
+        ck_assert_int_eq(closed.error, k->refuse);
+        ck_assert_uint_eq(k->submits, 1);
+        ck_assert_uint_eq(fake_lookup(k, INO_ROOT, "f.tmp"), _i ? 0 : ino);
+        k->refuse = 0;
+        k->mode = FAKE_AT_ONCE;
+        do_release(k, ino, fh);
+        ck_assert_int_eq(do_rename(k, INO_ROOT, "f.tmp", INO_ROOT, "f", 0), 0);
+        assert_content(k, "f", "bytes");
+        end(k);
+}
+END_TEST
+
+static uint64_t create_with_own_pid(struct fake *k, uint64_t dir, uint64_t *ret_fh) {
+        struct fs_caller writer = root_caller;
+        struct answer a;
+
+        writer.pid = 7;
+        answer_init(k, &a);
+        fs_create(k->fs, &writer, dir, "f.tmp.7", 0600, O_WRONLY | O_CREAT | O_EXCL, &a.reply);
+        answer_wait(&a);
+        ck_assert_int_ne(a.kind, ANSWER_ERR);
+        *ret_fh = a.open.fh;
+        return a.entry.ino;
+}
+
+/* The timer does what the create would have done, and no more. */
+START_TEST(an_open_file_is_published_without_its_writes) {
+        struct fake *k = begin(FAKE_AT_ONCE);
+        uint64_t fh = 0;
+        const uint64_t ino = create_with_own_pid(k, INO_ROOT, &fh);
+
+        ck_assert_int_eq(do_text(k, ino, fh, 0, "half"), 0);
+        fake_advance(k, 4);
         ck_assert_uint_eq(k->submits, 0);
         fake_advance(k, 1);
         ck_assert_uint_eq(k->submits, 1);
-        assert_content(k, "open.tmp", "half");
-        fake_advance(k, 500);
+        assert_content(k, "f.tmp.7", "");
+        ck_assert_int_eq(do_text(k, ino, fh, 4, " and more"), 0);
+        ck_assert_int_eq(do_flush(k, ino, fh), 0);
         ck_assert_uint_eq(k->submits, 2);
-        assert_content(k, "closed.tmp", "whole");
-        ck_assert_int_eq(do_text(k, open, fh, 4, " and more"), 0);
-        ck_assert_int_eq(do_flush(k, open, fh), 0);
-        assert_content(k, "open.tmp", "half and more");
-        do_release(k, open, fh);
+        assert_content(k, "f.tmp.7", "half and more");
+        do_release(k, ino, fh);
+        end(k);
+}
+END_TEST
+
+START_TEST(a_private_name_is_ordinary_where_a_promise_needs_it) {
+        enum { OTHER_FILES, EMPTY_DIRECTORY, OLDER_MEMBER };
+        struct fake *k = begin(FAKE_AT_ONCE);
+        const uint64_t dir = do_mkdir(k, INO_ROOT, "d", 0755);
+        uint64_t fh = 0;
+
+        if (_i != EMPTY_DIRECTORY)
+                (void)do_mkdir(k, dir, "other", 0755);
+        k->hides_adoptions = _i == OLDER_MEMBER;
+        const uint64_t ino = create_with_own_pid(k, dir, &fh);
+        ck_assert_uint_eq(fake_lookup(k, dir, "f.tmp.7"), _i == OTHER_FILES ? 0 : ino);
+        ck_assert_int_eq(do_flush(k, ino, fh), 0);
+        do_release(k, ino, fh);
+        end(k);
+}
+END_TEST
+
+START_TEST(a_close_fails_if_the_directory_is_gone) {
+        struct fake *k = begin(FAKE_AT_ONCE);
+        const uint64_t dir = do_mkdir(k, INO_ROOT, "d", 0755);
+        struct op removal = {.kind = OP_RMDIR, .unlink = {dir, name_of("other")}};
+        uint64_t fh = 0;
+
+        (void)do_mkdir(k, dir, "other", 0755);
+        const uint64_t ino = start(k, dir, "f.tmp", "bytes", &fh);
+        ck_assert_int_eq(fake_remote(k, &removal).error, 0);
+        removal = (struct op){.kind = OP_RMDIR, .unlink = {INO_ROOT, name_of("d")}};
+        ck_assert_int_eq(fake_remote(k, &removal).error, 0);
+        ck_assert_int_eq(do_flush(k, ino, fh), -ESTALE);
+        do_release(k, ino, fh);
         end(k);
 }
 END_TEST
 
 START_TEST(a_rename_waits_for_the_publication) {
         struct fake *k = begin(FAKE_BY_HAND);
-        uint64_t ino = prepare(k, "f.tmp", "bytes");
+        uint64_t fh = 0;
+        const uint64_t ino = start(k, INO_ROOT, "f.tmp", "bytes", &fh);
         struct answer a;
 
         fake_advance(k, 1000);
@@ -116,9 +197,10 @@ START_TEST(a_rename_waits_for_the_publication) {
         k->refuse = 0;
         fake_all(k);
         ck_assert(answer_there(&a) && a.error == 0);
-        ck_assert_uint_eq(k->kinds[OP_RENAME], _i ? 0 : 1);
+        ck_assert_uint_eq(k->kinds[OP_RENAME], 1);
         assert_content(k, "f", "bytes");
         ck_assert_uint_eq(shown(k, "f.tmp"), 0);
+        do_release(k, ino, fh);
         end(k);
 }
 END_TEST
@@ -183,7 +265,7 @@ START_TEST(writes_after_an_unknown_outcome_are_kept) {
 
         ck_assert_int_eq(do_text(k, ino, fh, 0, "old"), 0);
         k->refuse = -EIO;
-        fake_advance(k, 1000);
+        ck_assert_int_eq(do_flush(k, ino, fh), -EIO);
         k->refuse = 0;
         k->mode = FAKE_BY_HAND;
         ck_assert_int_eq(do_text(k, ino, fh, 3, " and new"), 0);
@@ -204,11 +286,14 @@ END_TEST
 
 START_TEST(the_name_of_a_clash_is_given_up_in_the_end) {
         struct fake *k = begin(FAKE_AT_ONCE);
-        uint64_t ours = prepare(k, "f.tmp", "ours"), theirs = remote_create(k, "f.tmp");
+        uint64_t fh = 0;
+        const uint64_t ours = start(k, INO_ROOT, "f.tmp", "ours", &fh);
+        const uint64_t theirs = remote_create(k, "f.tmp");
         char aside[LIMIT_NAME + 1];
         struct fs_entry e;
 
-        fake_advance(k, 1000);
+        ck_assert_int_eq(do_flush(k, ours, fh), 0);
+        do_release(k, ours, fh);
         assert_content(k, temp_names_aside(name_of("f.tmp"), ours, aside).text, "ours");
         ck_assert_int_eq(do_lookup(k, INO_ROOT, "f.tmp", &e), 0);
         ck_assert(e.ino == ours && !e.cacheable);
@@ -248,7 +333,9 @@ START_TEST(the_table_is_bounded) {
 
         for (unsigned i = 0; i <= LIMIT_TEMP_FILES; i++) {
                 (void)snprintf(name, sizeof(name), "%u.tmp", i);
-                (void)prepare(k, name, name);
+                uint64_t fh = 0;
+                const uint64_t ino = start(k, INO_ROOT, name, name, &fh);
+                do_release(k, ino, fh);
                 ck_assert_uint_eq(k->kinds[OP_CREATE], i == LIMIT_TEMP_FILES);
         }
         fake_advance(k, 1000);
@@ -295,19 +382,11 @@ START_TEST(publications_race_with_writers) {
 }
 END_TEST
 
-static uint64_t prepare_in_directory(struct fake *k) {
-        const uint64_t dir = do_mkdir(k, INO_ROOT, "d", 0755);
-        uint64_t fh = 0;
-        const uint64_t ino = do_create(k, dir, "f.tmp", 0644, &fh);
-
-        do_release(k, ino, fh);
-        return dir;
-}
-
 /* The node is cut off just after it has admitted the call. */
 START_TEST(a_rename_does_not_succeed_in_a_directory_that_was_moved_away) {
         struct fake *k = begin(FAKE_BY_HAND);
-        const uint64_t dir = prepare_in_directory(k);
+        const uint64_t dir = do_mkdir(k, INO_ROOT, "d", 0755);
+        uint64_t fh = 0;
         const bool moves = _i;
         struct op move = {.kind = OP_RENAME,
                           .rename = {.parent = INO_ROOT,
@@ -316,17 +395,20 @@ START_TEST(a_rename_does_not_succeed_in_a_directory_that_was_moved_away) {
                                      .new_name = name_of("old")}};
         struct answer a;
 
+        (void)do_mkdir(k, dir, "other", 0755);
+        const uint64_t ino = start(k, dir, "f.tmp", "bytes", &fh);
         answer_init(k, &a);
         fs_rename(k->fs, &root_caller, dir, "f.tmp", dir, "f", 0, &a.reply);
         k->catching_up = true;
         ck_assert_int_eq(moves ? fake_remote(k, &move).error : 0, 0);
         k->catching_up = false;
-        k->epoch++;
+        k->epoch += moves;
         fake_all(k);
         ck_assert_int_eq(a.error, moves ? -ESTALE : 0);
         ck_assert_int_eq(fake_lookup(k, dir, "f") != 0, !moves);
         if (moves) /* the file is still there for another try */
                 ck_assert_int_eq(do_rename(k, dir, "f.tmp", dir, "f", 0), 0);
+        do_release(k, ino, fh);
         end(k);
 }
 END_TEST
@@ -340,37 +422,31 @@ static uint64_t echoes_of(struct fake *k, struct fs_call call) {
         fs_call(k->fs, &call, &a.reply);
         fake_all(k);
         ck_assert(answer_there(&a) && (a.kind != ANSWER_ERR || a.error == 0));
-        if (call.kind == CALL_CREATE)
+        if (call.kind == CALL_CREATE) {
+                ck_assert_int_eq(do_flush(k, a.entry.ino, a.open.fh), 0);
                 do_release(k, a.entry.ino, a.open.fh);
+        }
         return k->datagram_echoes + (k->echo_trips / 2) - before;
 }
 
 START_TEST(a_replace_after_a_pause_needs_one_echo) {
-        enum { PROMPT, LATE, NEW_EPOCH, OTHER_DIRECTORY, OTHER_FILE };
         struct fake *k = begin(FAKE_BY_HAND);
-        const uint64_t dir = do_mkdir(k, INO_ROOT, "d", 0755);
+        const struct fs_call create = {.kind = CALL_CREATE,
+                                       .ino = INO_ROOT,
+                                       .name = "f.tmp",
+                                       .mode = S_IFREG | 0644,
+                                       .flags = O_WRONLY};
+        const struct fs_call rename = {.kind = CALL_RENAME,
+                                       .ino = INO_ROOT,
+                                       .name = "f.tmp",
+                                       .other = INO_ROOT,
+                                       .target = "f"};
 
-        (void)prepare(k, "plain", "x");
         k->has_datagrams = true;
         fake_advance(k, 60000);
         fake_all(k);
-        ck_assert_uint_eq(echoes_of(k, (struct fs_call){.kind = CALL_CREATE,
-                                                        .ino = INO_ROOT,
-                                                        .name = "f.tmp",
-                                                        .mode = S_IFREG | 0644,
-                                                        .flags = O_WRONLY}),
-                          1);
-        fake_advance(k, _i == LATE ? 100 : 99);
-        k->epoch += _i == NEW_EPOCH;
-        ck_assert_uint_eq(
-                echoes_of(k, (struct fs_call){.kind = CALL_RENAME,
-                                              .ino = INO_ROOT,
-                                              .name = _i == OTHER_FILE ? "plain" : "f.tmp",
-                                              .other = _i == OTHER_DIRECTORY ? dir : INO_ROOT,
-                                              .target = "f"}),
-                _i != PROMPT);
-        if (_i == OTHER_FILE)
-                ck_assert_int_eq(do_unlink(k, INO_ROOT, "f.tmp"), 0);
+        ck_assert_uint_eq(echoes_of(k, create), 1);
+        ck_assert_uint_eq(echoes_of(k, rename), 0);
         end(k);
 }
 END_TEST
@@ -380,10 +456,13 @@ static Suite *suite_temp(void) {
         TCase *c = tcase_create("temp");
 
         tcase_add_test(c, needs_feature_level_2);
-        tcase_add_test(c, published_after_gather_time);
+        tcase_add_loop_test(c, a_close_waits_for_the_publication, 0, 2);
+        tcase_add_test(c, an_open_file_is_published_without_its_writes);
+        tcase_add_loop_test(c, a_private_name_is_ordinary_where_a_promise_needs_it, 0, 3);
+        tcase_add_test(c, a_close_fails_if_the_directory_is_gone);
         tcase_add_loop_test(c, a_rename_waits_for_the_publication, 0, 2);
         tcase_add_loop_test(c, a_rename_does_not_succeed_in_a_directory_that_was_moved_away, 0, 2);
-        tcase_add_loop_test(c, a_replace_after_a_pause_needs_one_echo, 0, 5);
+        tcase_add_test(c, a_replace_after_a_pause_needs_one_echo);
         tcase_add_test(c, an_fsync_outlasts_a_refused_rename);
         tcase_add_test(c, a_failed_publication_is_tried_again);
         tcase_add_loop_test(c, writes_after_an_unknown_outcome_are_kept, 0, 2);

@@ -1,37 +1,62 @@
-/* The patterns of the setting temp_names. */
+/* Which names are temporary: by default, and by the setting temp_names. */
 #include "base/temp_match.h"
 
 #include "core/temp_names.h"
 #include "unit.h"
 
 #include <check.h>
+#include <fcntl.h>
 #include <glib.h>
 #include <string.h>
 
-static bool matches(const char *list, const char *name, const char *creator) {
-        char program[LIMIT_PROGRAM] = {0};
+static bool matches(const char *list, const char *name) {
+        const struct temp_creation c = {name, O_WRONLY | O_EXCL, "cp", 1};
 
         ck_assert_ptr_null(temp_names_fault(list, strlen(list)));
-        (void)g_strlcpy(program, creator, sizeof(program));
-        return temp_match(list, name, program);
+        return temp_is_listed(list, name) || temp_is_common(list, &c);
 }
 
-START_TEST(common_names) {
-        static const char *const yes[] = {"sedA1b2C3", ".hosts.Xy12zq", ".ansible_tmpk2_9x",
-                                          "app.conf.dpkg-new", "100.conf.tmp.1234"};
-        static const char *const no[] = {
-                "sedentary",     "sed.conf",  "sedA1b2C",      ".env.sample", ".hosts.202401",
-                ".bashrc",       "a.Xy12zq",  ".ansible",      "a.dpkg-old",  "a.dpkg-dist",
-                "site.tmp.conf", "a.tmp.1.d", "tmpfiles.conf", "a.tmp",       "common"};
+START_TEST(private_names) {
+        static const struct temp_creation yes[] = {
+                {"sedA1b2C3", O_RDWR | O_EXCL, "sed", 7},
+                {".hosts.Xy12zq", O_RDWR | O_EXCL | O_NOFOLLOW, "rsync", 7},
+                {"100.conf.tmp.7", O_WRONLY | O_EXCL, "pvedaemon", 7},
+        };
+        static const struct temp_creation no[] = {
+                {"sedA1b2C3", O_RDWR | O_EXCL, "cp", 7},
+                {"sedA1b2C3", O_RDWR, "sed", 7},
+                {"sedA1b2C", O_RDWR | O_EXCL, "sed", 7},
+                {".env.sample", O_WRONLY | O_EXCL | O_TRUNC, "rsync", 7},
+                {".hosts.Xy12zq", O_RDWR | O_EXCL, "rsyncd", 7},
+                {"f.tmp.7", O_WRONLY, "perl", 7},
+                {"f.tmp.7", O_RDWR | O_EXCL, "perl", 7},
+                {"f.tmp.17", O_WRONLY | O_EXCL, "perl", 7},
+                {"f.tmp.7.d", O_WRONLY | O_EXCL, "perl", 7},
+                {"f.tmp.0", O_WRONLY | O_EXCL, "perl", 0},
+        };
 
         for (size_t i = 0; i < ARRAY_LEN(yes); i++)
-                ck_assert_msg(matches("common", yes[i], "cp"), "%s", yes[i]);
+                ck_assert_msg(temp_is_private(&yes[i]), "%zu", i);
         for (size_t i = 0; i < ARRAY_LEN(no); i++)
-                ck_assert_msg(!matches("common", no[i], "cp"), "%s", no[i]);
-        ck_assert(matches("common", "sedentary", "sed"));
-        ck_assert(matches("common", ".env.sample", "rsync"));
-        ck_assert(!matches("", "a.tmp.1", "cp"));
-        ck_assert(matches("*.new,common", ".a.new", "cp"));
+                ck_assert_msg(!temp_is_private(&no[i]), "%zu", i);
+}
+END_TEST
+
+START_TEST(common_names) {
+        static const char *const yes[] = {".ansible_tmpk2_9x", "app.conf.dpkg-new",
+                                          "100.conf.tmp.1234"};
+        static const char *const no[] = {
+                "sedA1b2C3",     ".env.sample", ".storage.bak001", ".bashrc",
+                ".ansible",      "a.dpkg-old",  "a.dpkg-dist",     "site.tmp.conf",
+                "tmpfiles.conf", "a.tmp.1.d",   "a.tmp",           "common"};
+
+        for (size_t i = 0; i < ARRAY_LEN(yes); i++)
+                ck_assert_msg(matches("common", yes[i]), "%s", yes[i]);
+        for (size_t i = 0; i < ARRAY_LEN(no); i++)
+                ck_assert_msg(!matches("common", no[i]), "%s", no[i]);
+        ck_assert(!temp_is_common("common", &(struct temp_creation){"a.tmp.1", O_WRONLY, "sh", 1}));
+        ck_assert(!matches("", "a.tmp.1"));
+        ck_assert(matches("*.new,common", ".a.new"));
 }
 END_TEST
 
@@ -79,15 +104,15 @@ START_TEST(a_list_matches_what_its_patterns_describe) {
                 }
                 for (guint i = 0; i < names->len; i++) {
                         g_autofree char *other = g_strconcat(names->pdata[i], "z", NULL);
-                        ck_assert_msg(matches(list->str, names->pdata[i], ""), "%s", list->str);
-                        ck_assert_msg(!matches(list->str, other, ""), "%s", list->str);
+                        ck_assert_msg(matches(list->str, names->pdata[i]), "%s", list->str);
+                        ck_assert_msg(!matches(list->str, other), "%s", list->str);
                 }
         }
 }
 END_TEST
 
 static Suite *suite_temp_match(void) {
-        const TTest *const tests[] = {common_names, faults_are_named,
+        const TTest *const tests[] = {private_names, common_names, faults_are_named,
                                       a_list_matches_what_its_patterns_describe};
         return suite_of("temp_match", tests, ARRAY_LEN(tests));
 }

@@ -33,6 +33,7 @@ struct change {
         bool new_owner;   /* and the owner was: */
         uint32_t former_uid;
         bool forced;      /* by a rule: the origin's kernel does not expect it */
+        bool was_written, had_attributes_set; /* INODE_NEW: by its creator, before it was published */
         bool renews_lock; /* ino is a lock directory, taken or renewed by this operation */
 };
 /* What happened to a lock or a wait without its holder's asking right now (core/lock.h). */

@@ -80,8 +80,9 @@ enum { LOCK_EXCLUSIVE = 1, /* exclusive */
 /* How an adopted file gets its name. All but the first are for files with a temporary name, and need feature level 2. */
 enum adopt_how {
         ADOPT_TMPFILE = 0,          /* -EEXIST if the name is taken */
-        ADOPT_PUBLISH = 1,          /* under the temporary name; if that is taken, under temp_names_aside */
-        ADOPT_RENAME = 2,           /* replaces what has the name */
+        ADOPT_PUBLISH = 1,          /* under the temporary name; if that is taken, under temp_names_aside.
+                                     * attr.ctime is zero unless a call has set attributes since the create */
+        ADOPT_RENAME = 2,           /* replaces what has the name. Only logs and members of earlier releases have these three */
         ADOPT_RENAME_NOREPLACE = 3,
         ADOPT_LINK = 4,             /* and is published under `from` as well */
 };

@@ -63,8 +63,6 @@ void rule_each_unique_dir(const struct tree *t, rule_dir_fn fn, void *ctx);
 void rule_shape_create(const struct tree *t, struct op *op);
 /* Whether this name must be unique, which only apply can decide. */
 bool rule_name_is_unique(const struct tree *t, uint64_t dir, struct op_name name);
-/* Whether the orphan could have this name as it is. */
-bool rule_fits_orphan(const struct tree *t, uint64_t ino, uint64_t dir, struct op_name name);
 /* Checks and adjusts an edit of an orphan as if the orphan had this name. */
 errint_t rule_edit_orphan(const struct tree *t, struct op *op, uint64_t dir, struct op_name name);
 

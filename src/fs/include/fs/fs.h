@@ -132,6 +132,7 @@ struct fs_standing {
         uint64_t epoch; /* in which this node is primary; 0: it is not */
         unsigned early; /* enum early_answers */
         bool patient;   /* it is read-only, but requests with SUBMIT_PATIENT still wait for the quorum */
+        bool hides_adoptions; /* a member would not tell its watchers that a published file was written */
 };
 
 /* What the request layer needs of the rest. */
