@@ -2,7 +2,7 @@
 """Runs the commands on trees of 2,000 and 20,000 files, fresh and aged, and prints the processor
 time, the peak memory and how they grow.
 
-Needs root and a C compiler. bench/README.md describes the method."""
+Needs root and a C compiler. README.md here describes the method."""
 import argparse
 import itertools
 import shutil
@@ -24,7 +24,7 @@ import harness  # noqa: E402
 import report  # noqa: E402
 from aged_tree import Tree  # noqa: E402
 
-PAGE = ROOT / 'bench/README.md'
+PAGE = ROOT / 'bench/ageing/README.md'
 MIB = 1 << 20
 
 

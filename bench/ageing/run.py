@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Ages trees until their history is full, and compares them with fresh trees of the same files.
 
-Needs root and a C compiler, and takes about ten minutes. bench/README.md describes the method."""
+Needs root and a C compiler, and takes about ten minutes.
+README.md here describes the method."""
 import argparse
 import contextlib
 import os
@@ -25,7 +26,7 @@ import harness  # noqa: E402
 import report  # noqa: E402
 from aged_tree import CommandError, Tree  # noqa: E402
 
-PAGE = ROOT / 'bench/README.md'
+PAGE = ROOT / 'bench/ageing/README.md'
 MIB = 1 << 20
 ROUNDS = 3
 CHANGES_SECONDS_MAX = 20

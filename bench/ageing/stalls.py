@@ -2,7 +2,7 @@
 """Runs the large commands on a tree of 100,000 files, and prints for how long each of them holds up
 another writer.
 
-Needs root and a quiet machine. bench/README.md describes the method."""
+Needs root and a quiet machine. README.md here describes the method."""
 import argparse
 import io
 import os

@@ -137,7 +137,7 @@ def anchors(path):
 def what_documents_name_is_there(t):
     """Links, the headings that they lead to, and files of the tree in `backquotes`."""
     gone = []
-    for path in [ROOT / 'README.md', ROOT / 'NEWS.md', ROOT / 'bench/README.md', *sorted((ROOT / 'docs').rglob('*.md'))]:
+    for path in [ROOT / 'README.md', ROOT / 'NEWS.md', *ROOT.glob('bench/**/README.md'), *sorted((ROOT / 'docs').rglob('*.md'))]:
         text = path.read_text()
         for link, anchor in re.findall(r'\]\(([^)#:]*)(?:#([^)]*))?\)', text):
             target = path.parent / link if link else path

@@ -161,7 +161,7 @@ def changes_are_reported(t):
     (d.mnt / 'file').write_text('x')
     for argv, says in (('set file_size_max=32M', 'set file_size_max to 32M for the cluster'),
                        ('set log_level=info',
-                        'set log_level to info on this node, until the daemon stops'),
+                        'set log_level to info on this node, until the daemon stops or restarts'),
                        ('sync', 'all changes are on disk'),
                        ('node set role a', 'set role on this node'),
                        ('log --append x', 'added 1 message to the cluster log')):
