@@ -60,8 +60,8 @@ def wrong_threads(started, text):
 
 
 def unknown_functions(source, text):
-    """Names in the table of "Life of a write" that the source does not have."""
-    section = text.partition('\n## Life of a write\n')[2].partition('\n## ')[0]
+    """Names in the tables of the sections "Life of ..." that the source does not have."""
+    section = ''.join(part for part in text.split('\n## ') if part.startswith('Life of '))
     rows = ''.join(line for line in section.splitlines() if line.startswith('|'))
     code = ''.join(Path(name).read_text(encoding='utf-8')
                    for name in glob.glob(os.path.join(source, 'src/**/*.[ch]'), recursive=True))

@@ -1,4 +1,4 @@
-"""One user cannot starve the node: the per-user bounds of docs/reference/limits.md."""
+"""One user cannot starve the node: the per-user bounds of coteried(8)."""
 import contextlib
 import errno
 import fcntl
