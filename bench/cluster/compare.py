@@ -3,8 +3,8 @@
 
 All contenders run at once in the namespaces of one test cluster (tools/cluster.sh) and take turns
 under the same client. Without --pmxcfs, the yardsticks are the CPG ping and floorfs.c. etcd takes
-part if it is installed (Debian: etcd-server). Needs root, a C compiler and, for etcd,
-libnghttp2-dev."""
+part if it is installed (Debian: etcd-server). Needs root, a C compiler, rsync, git and, for
+etcd, libnghttp2-dev."""
 import argparse
 import json
 import os
@@ -28,6 +28,7 @@ sys.path += [str(ROOT / 'tests' / 'cluster'), str(ROOT / 'tests' / 'lib')]
 sys.dont_write_bytecode = True
 
 import idle_day  # noqa: E402
+import jobs  # noqa: E402
 import report  # noqa: E402
 import rows  # noqa: E402
 import wire  # noqa: E402
@@ -56,15 +57,9 @@ class Bench:
     def contenders(self, nodes: int) -> list[Contender]:
         o = self.options
         found: list[Contender] = [Coterie(report.COTERIE, o.bin, o.daemon_option)]
-        if o.temp_names:
-            found.append(Coterie(report.TEMP, o.bin, o.daemon_option,
-                                 [f'temp_names={o.temp_names}']))
         if nodes > 1:
             found.append(Coterie(report.DIRECT, o.bin, [*o.daemon_option, '--direct-port=5415']))
             found.append(Coterie(report.LOCAL, o.bin, [*o.daemon_option, LOCAL]))
-        if nodes > 1 and o.temp_names:
-            found.append(Coterie(report.LOCAL_TEMP, o.bin, [*o.daemon_option, LOCAL],
-                                 [f'temp_names={o.temp_names}']))
         if nodes > 1 and self.chosen([rows.FSYNC]):
             found.append(Coterie(report.LEVEL_FILE, o.bin, [*o.daemon_option, '--sync-level=file']))
         if o.baseline:
@@ -74,9 +69,7 @@ class Bench:
         if o.pmxcfs:
             found.append(Pmxcfs(report.PMXCFS, o.pmxcfs))
         if nodes > 1 and self.chosen(rows.FLOORS):
-            found.append(Floor(report.FLOOR, self.work / 'floorfs', 3))
-            if o.temp_names:
-                found.append(Floor(report.TEMP_FLOOR, self.work / 'floorfs', 1))
+            found.append(Floor(report.FLOOR, self.work / 'floorfs'))
         if o.etcd and nodes > 1 and self.chosen(rows.ETCD):
             found.append(Etcd(report.ETCD, o.etcd))
         return found
@@ -92,9 +85,7 @@ class Bench:
             return self.chosen(rows.FLOORS)
         if contender.name == report.LEVEL_FILE:
             return [rows.OVERWRITE]
-        chosen = self.chosen(rows.ALONE if len(contender.boxes) == 1 else rows.CLUSTER)
-        temp_names = contender.name in (report.TEMP, report.LOCAL_TEMP)
-        return [row for row in chosen if not temp_names or row.operation == 'replace']
+        return self.chosen(rows.ALONE if len(contender.boxes) == 1 else rows.CLUSTER)
 
     def client(self, pid: int, program: str, row: Row, *argv: str,
                fds: Sequence[int] = ()) -> subprocess.Popen[bytes]:
@@ -200,6 +191,13 @@ class Bench:
                     result = phase.results.setdefault((ping, report.COROSYNC), Result())
                     self.measure_corosync(ping, result)
 
+    def run_jobs(self, phase: Phase, contenders: Sequence[Contender]) -> None:
+        for row in self.chosen(rows.JOBS):
+            for contender in contenders:
+                if isinstance(contender, Filesystem) and contender.name in report.JOB_CONTENDERS:
+                    result = phase.results.setdefault((row, contender.name), Result())
+                    jobs.measure(contender, row, self.work / 'sources', result)
+
     def measure_idle_day(self, phase: Phase) -> None:
         o = self.options
         print(f'the idle day: {o.idle_minutes} minutes', file=sys.stderr)
@@ -223,7 +221,7 @@ class Bench:
         phase = Phase(nodes)
         if nodes > 1 and self.options.idle_minutes > 0 and self.chosen([rows.IDLE_DAY]):
             self.measure_idle_day(phase)
-        if not self.chosen((*rows.CLUSTER, *rows.ETCD, *rows.CPG)):
+        if not self.chosen((*rows.CLUSTER, *rows.JOBS, *rows.ETCD, *rows.CPG)):
             return phase
         with ExitStack() as stack:
             contenders = [stack.enter_context(contender) for contender in self.contenders(nodes)]
@@ -236,7 +234,10 @@ class Bench:
             for turn in range(self.options.rounds):
                 print(f'{nodes} node(s): round {turn + 1} of {self.options.rounds}',
                       file=sys.stderr)
-                self.round(phase, contenders[::-1] if turn % 2 else contenders)
+                in_turn = contenders[::-1] if turn % 2 else contenders
+                self.round(phase, in_turn)
+                if nodes > 1:
+                    self.run_jobs(phase, in_turn)
             phase.footprint['RSS / anonymous MiB, at the end'] = memory(contenders)
             for contender in contenders:
                 for row in (row for row in rows.COSTS if row in self.rows_of(contender)):
@@ -324,8 +325,6 @@ def parse_options() -> argparse.Namespace:
     add('--pmxcfs', type=existing, metavar='PATH', help='a pmxcfs binary to compare with')
     add('--baseline', type=existing, metavar='DIR', help='another build of Coterie to compare with')
     add('--no-etcd', action='store_true', help='leave etcd out although it is installed')
-    add('--temp-names', default='*.tmp.*', metavar='PATTERNS',
-        help='temp_names of the second Coterie; empty: run none (default: %(default)s)')
     add('--daemon-option', action='append', default=[], metavar='OPTION',
         help='for the coteried of --bin, such as --daemon-option=--epoch=no')
     add('--nodes', type=int, choices=(1, 3), help='measure only this size (default: both)')
@@ -342,7 +341,8 @@ def parse_options() -> argparse.Namespace:
     options.etcd = None if options.no_etcd else shutil.which('etcd')
     try:
         matches = any(re.search(options.only, row.name)
-                      for row in (*rows.CLUSTER, *rows.ETCD, *rows.CPG, rows.IDLE_DAY, rows.WIRE))
+                      for row in (*rows.CLUSTER, *rows.JOBS, *rows.ETCD, *rows.CPG, rows.IDLE_DAY,
+                                  rows.WIRE))
     except re.error as error:
         parser.error(f'--only: {error}')
     if not matches:
@@ -350,8 +350,8 @@ def parse_options() -> argparse.Namespace:
     if options.rounds < 1 or not options.seconds > 0:
         parser.error('--rounds and --seconds must be above 0')
     if options.update_docs and (options.only or options.nodes or not (
-            options.pmxcfs and options.etcd and options.temp_names)):
-        parser.error('--update-docs needs a complete run: with --pmxcfs, etcd and temp_names, '
+            options.pmxcfs and options.etcd)):
+        parser.error('--update-docs needs a complete run: with --pmxcfs and etcd, '
                      'without --only and --nodes')
     if os.geteuid() != 0:
         parser.error('namespaces need root: run it with sudo')
@@ -375,6 +375,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(prefix='coterie-bench-') as directory:
         work = Path(directory)
         build_clients(work, bool(options.etcd))
+        jobs.make_sources(work / 'sources')
         wired = re.search(options.only, rows.WIRE.name) and not options.nodes
         wire_table = report.wire_table(traffic(options, work) if wired else {})
         with ring(options, work, 3) as cluster:

@@ -222,10 +222,9 @@ class Coterie(Filesystem):
     mountpoint = '/etc/coterie'
     DATABASE = '/var/lib/coterie/tree.db'
 
-    def __init__(self, name: str, binaries: Path, options: Sequence[str] = (),
-                 settings: Sequence[str] = ()) -> None:
+    def __init__(self, name: str, binaries: Path, options: Sequence[str] = ()) -> None:
         super().__init__(name)
-        self.binaries, self.options, self.settings = binaries, options, settings
+        self.binaries, self.options = binaries, options
 
     def launch(self, box: Sandbox) -> None:
         box.run('mkdir', '-p', self.mountpoint, '/var/lib/coterie', '/run/coterie')
@@ -236,17 +235,14 @@ class Coterie(Filesystem):
                   '--standalone' if alone else f'--group={self.name}', *self.options,
                   self.mountpoint)
 
-    def prepare(self) -> None:
-        super().prepare()
-        self.apply_settings()
-
-    def apply_settings(self) -> None:
-        for setting in self.settings:
-            self.boxes[0].run(self.binaries / 'coterie', 'set', setting)
-
     def checkpoint(self) -> None:
         for box in self.boxes:
             box.run(self.binaries / 'coterie', 'sync', '--checkpoint')
+
+    def sequence(self) -> int:
+        """How many operations the first node has applied."""
+        report = self.boxes[0].run(self.binaries / 'coterie', 'status', '--json')
+        return int(json.loads(report)['sequence'])
 
     def counter(self, name: str) -> int:
         """The sum over all nodes."""
@@ -270,13 +266,13 @@ class Floor(Filesystem):
     """floorfs.c: acknowledged rounds behind FUSE, and no other work."""
     mountpoint = '/etc/floor'
 
-    def __init__(self, name: str, program: Path, rounds: int) -> None:
+    def __init__(self, name: str, program: Path) -> None:
         super().__init__(name)
-        self.program, self.rounds = program, rounds
+        self.program = program
 
     def launch(self, box: Sandbox) -> None:
         box.run('mkdir', self.mountpoint)
-        box.spawn(self.program, str(self.rounds), self.name, '/var/lib/log', self.mountpoint)
+        box.spawn(self.program, self.name, '/var/lib/log', self.mountpoint)
 
     def prepare(self) -> None:
         wait_for(lambda: all(map(self.is_mounted, self.boxes)), f'{self.name} is mounted')

@@ -22,13 +22,11 @@ from contenders import Contender, Coterie, Etcd, Failure, Filesystem, Pmxcfs, wa
 from rows import FSYNC, OVERWRITE, PUT, REPLACE, SHARED, Result, Row
 
 Key = tuple[str, Row]
-TEMP = ['temp_names=*.tmp.*']
 BLOCKED_PORT = 5418
 # The title, then Coterie without and with the option, then the peer.
 LINES: list[tuple[str, str, str, Row, Key]] = [
     ('replace', 'ring', 'direct', REPLACE, ('pmxcfs', REPLACE)),
     ('overwrite', 'ring', 'direct', OVERWRITE, ('pmxcfs', OVERWRITE)),
-    ('replace, `temp_names`', 'ring-temp', 'direct-temp', REPLACE, ('pmxcfs', REPLACE)),
     ('replace on 3 nodes at once', 'ring', 'direct', SHARED, ('pmxcfs', SHARED)),
     ('overwrite, `local`', 'ring-local', 'direct-local', OVERWRITE, ('pmxcfs', OVERWRITE)),
     ('overwrite, blocked port', 'ring', 'blocked', OVERWRITE, ('pmxcfs', OVERWRITE)),
@@ -37,8 +35,6 @@ LINES: list[tuple[str, str, str, Row, Key]] = [
 
 def contenders(o: argparse.Namespace) -> list[Contender]:
     return [Coterie('ring', o.bin), Coterie('direct', o.bin, ['--direct-port=5415']),
-            Coterie('ring-temp', o.bin, [], TEMP),
-            Coterie('direct-temp', o.bin, ['--direct-port=5416'], TEMP),
             Coterie('ring-local', o.bin, [compare.LOCAL]),
             Coterie('direct-local', o.bin, [compare.LOCAL, '--direct-port=5417']),
             Coterie('blocked', o.bin, [f'--direct-port={BLOCKED_PORT}']),
@@ -54,8 +50,6 @@ def prepare(contender: Contender) -> None:
         path = contender.mount(contender.boxes[0]) / row.path.format(n=0)
         path.parent.mkdir()
         path.write_bytes(os.urandom(row.size))
-    if isinstance(contender, Coterie):
-        contender.apply_settings()
 
 
 @contextmanager

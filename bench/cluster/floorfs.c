@@ -1,11 +1,10 @@
 /* floorfs: the least that a FUSE filesystem with Coterie's promises can cost.
  *
- *   floorfs ROUNDS GROUP LOG MOUNTPOINT
+ *   floorfs GROUP LOG MOUNTPOINT
  *
- * It serves fsclient's replace on nodes 1 to 3, and nothing else. With 3 ROUNDS, create, close and
- * rename each wait for the cluster; with 1, only the rename does. Such a call is answered when
- * every node has written its message to the file LOG and acknowledged it. The kernel checks
- * permissions and may ask for extended attributes.
+ * It serves fsclient's replace on nodes 1 to 3, and nothing else. Close and rename each wait for
+ * the cluster: they are answered when every node has written their message to the file LOG and
+ * acknowledged it. The kernel checks permissions and may ask for extended attributes.
  *
  * There is no tree, checksum, compression, checkpoint or invalidation, and one thread does it all.
  * Names that begin with "file" are files, and all others are directories. */
@@ -36,22 +35,17 @@ struct header {
         uint32_t number;          /* of the sender's last operation */
         uint32_t seen[NODES + 1]; /* what it acknowledges, by node */
 };
-struct waiting {
-        fuse_req_t req;
-        fuse_ino_t created; /* 0: the reply is a plain success */
-        struct fuse_file_info file;
-};
 
 static unsigned self;
 static int log_fd;
 static off_t log_end;
-static bool all_rounds, ack_due;
+static bool ack_due;
 static struct {
         struct header header;
         char payload[PAYLOAD_MAX];
 } out;
 static size_t payload, file_size;
-static struct waiting waiting[WAITING_MAX];
+static fuse_req_t waiting[WAITING_MAX];
 static uint32_t submitted, answered, acknowledged[NODES + 1];
 static size_t together;         /* requests that were waiting at the last answer */
 static fuse_ino_t files[SLOTS]; /* by a hash of the name; a collision costs one lookup */
@@ -76,20 +70,11 @@ static struct fuse_entry_param entry(fuse_ino_t ino) {
                                          .entry_timeout = FOREVER};
 }
 
-static void answer(const struct waiting *w) {
-        const struct fuse_entry_param e = entry(w->created);
-
-        (void)(w->created ? fuse_reply_create(w->req, &e, &w->file) : fuse_reply_err(w->req, 0));
-}
-
-static void submit(struct waiting w, bool replicated, size_t content) {
-        if (!replicated) {
-                answer(&w);
-        } else if (submitted - answered == WAITING_MAX ||
-                   payload + OP_BYTES + content > PAYLOAD_MAX) {
-                (void)fuse_reply_err(w.req, ENOBUFS);
+static void submit(fuse_req_t req, size_t content) {
+        if (submitted - answered == WAITING_MAX || payload + OP_BYTES + content > PAYLOAD_MAX) {
+                (void)fuse_reply_err(req, ENOBUFS);
         } else {
-                waiting[submitted++ % WAITING_MAX] = w;
+                waiting[submitted++ % WAITING_MAX] = req;
                 payload += OP_BYTES + content;
         }
 }
@@ -120,7 +105,8 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
                       struct fuse_file_info *file) {
         (void)mode;
         files[hash(parent, name) % SLOTS] = ++last_file;
-        submit((struct waiting){req, last_file, *file}, all_rounds, 0);
+        const struct fuse_entry_param e = entry(last_file);
+        (void)fuse_reply_create(req, &e, file);
 }
 
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t at,
@@ -133,14 +119,14 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t si
 
 static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *file) {
         (void)ino, (void)file;
-        submit((struct waiting){.req = req}, all_rounds, file_size);
+        submit(req, file_size);
 }
 
 static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
                       const char *new_name, unsigned flags) {
         (void)flags;
         files[hash(new_parent, new_name) % SLOTS] = files[hash(parent, name) % SLOTS];
-        submit((struct waiting){.req = req}, true, all_rounds ? 0 : file_size);
+        submit(req, 0);
 }
 
 static void on_deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t node,
@@ -170,7 +156,7 @@ static void answer_acknowledged(void) {
         if (stable > answered)
                 together = submitted - answered;
         while (answered < stable)
-                answer(&waiting[answered++ % WAITING_MAX]);
+                (void)fuse_reply_err(waiting[answered++ % WAITING_MAX], 0);
 }
 
 static bool multicast(void) {
@@ -226,18 +212,17 @@ int main(int argc, char **argv) {
         char *options[] = {argv[0], permissions};
         struct fuse_args args = FUSE_ARGS_INIT(2, options);
 
-        if (argc != 5 || (strcmp(argv[1], "1") != 0 && strcmp(argv[1], "3") != 0)) {
-                (void)fputs("usage: floorfs 1|3 GROUP LOG MOUNTPOINT\n", stderr);
+        if (argc != 4) {
+                (void)fputs("usage: floorfs GROUP LOG MOUNTPOINT\n", stderr);
                 return 2;
         }
-        all_rounds = argv[1][0] == '3';
-        log_fd = open(argv[3], O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        log_fd = open(argv[2], O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         if (log_fd < 0) {
-                perror(argv[3]);
+                perror(argv[2]);
                 return 1;
         }
         struct fuse_session *session = fuse_session_new(&args, &ops, sizeof(ops), NULL);
-        if (!session || !join(argv[2]) || fuse_session_mount(session, argv[4]) != 0 ||
+        if (!session || !join(argv[1]) || fuse_session_mount(session, argv[3]) != 0 ||
             fuse_set_signal_handlers(session) != 0) {
                 (void)fputs("floorfs: cannot join the group or mount; is corosync running?\n",
                             stderr);

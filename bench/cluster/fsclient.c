@@ -5,7 +5,8 @@
  *   stat       stat(2) of PATH/0 to PATH/999, in turn
  *   read       open, read to the end and close them; each has SIZE bytes
  *   list       list the 1,000 names in PATH
- *   replace    create PATH.tmp.NAME, write SIZE bytes, close it, rename it to PATH
+ *   replace    as Proxmox VE: create PATH.tmp.PID, write SIZE bytes, close it, rename it to PATH
+ *   ordinary   the same through PATH.new.HOST-PID, which no filesystem knows to be temporary
  *   overwrite  open PATH, write SIZE bytes at offset 0, close it
  *   fsync      the same, with fsync(2) before the close
  *   mkdir      create and remove the directory PATH
@@ -120,6 +121,7 @@ static const struct {
         {"read", {NULL, step_read}},
         {"list", {NULL, step_list}},
         {"replace", {prepare_write, step_replace}},
+        {"ordinary", {prepare_write, step_replace}},
         {"overwrite", {prepare_write, step_overwrite}},
         {"isolated", {prepare_isolated, step_overwrite}},
         {"fsync", {prepare_write, step_fsync}},
@@ -127,8 +129,8 @@ static const struct {
 };
 
 static int usage(void) {
-        (void)fputs("usage: fsclient SECONDS stat|read|list|replace|overwrite|isolated|fsync|"
-                    "mkdir SIZE PATH [COPY...]\nSIZE is at most 1048576.\n",
+        (void)fputs("usage: fsclient SECONDS stat|read|list|replace|ordinary|overwrite|isolated|"
+                    "fsync|mkdir SIZE PATH [COPY...]\nSIZE is at most 1048576.\n",
                     stderr);
         return 2;
 }
@@ -142,7 +144,11 @@ int main(int argc, char **argv) {
         path = argv[4];
         copies = argv + 5;
         (void)gethostname(host, sizeof host - 1); /* process ids repeat across nodes */
-        (void)snprintf(temporary, sizeof temporary, "%s.tmp.%s-%d", path, host, (int)getpid());
+        if (strcmp(argv[2], "replace") == 0)
+                (void)snprintf(temporary, sizeof temporary, "%s.tmp.%d", path, (int)getpid());
+        else
+                (void)snprintf(temporary, sizeof temporary, "%s.new.%s-%d", path, host,
+                               (int)getpid());
         for (size_t i = 0; i < sizeof operations / sizeof *operations; i++)
                 if (strcmp(operations[i].name, argv[2]) == 0)
                         return timed_run(&operations[i].load, timed_number(argv[1]));

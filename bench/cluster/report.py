@@ -9,16 +9,18 @@ from contenders import FILESYSTEMS, Failure
 from idle_day import CPU
 from rows import Phase, Result, Row, Traffic
 
-COTERIE, TEMP, BASELINE, PMXCFS, ETCD, COROSYNC = (
-    'coterie', 'temp_names', 'baseline', 'pmxcfs', 'etcd', 'corosync')
-FLOOR, TEMP_FLOOR, LEVEL_FILE, MINUTE = 'floor', 'temp_floor', 'level_file', 'minute'
-LOCAL, LOCAL_TEMP, BASELINE_LOCAL = 'local', 'local_temp', 'baseline_local'
+COTERIE, BASELINE, PMXCFS, ETCD, COROSYNC = 'coterie', 'baseline', 'pmxcfs', 'etcd', 'corosync'
+FLOOR, LEVEL_FILE, MINUTE = 'floor', 'level_file', 'minute'
+LOCAL, BASELINE_LOCAL = 'local', 'baseline_local'
 LAZY, DIRECT = 'lazy', 'direct'
-TITLES = {COTERIE: 'Coterie', TEMP: 'with `temp_names`', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
+JOB_CONTENDERS = (DIRECT, COTERIE, BASELINE, PMXCFS)
+TITLES = {COTERIE: 'Coterie', LOCAL: 'with `local`', PMXCFS: 'pmxcfs'}
 PEERS = {COTERIE: 'Coterie', LOCAL: 'Coterie, `local`', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
-HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.ISOLATED, rows.FSYNC)
+HEADLINES = (rows.READ, rows.REPLACE_LARGE, rows.REPLACE, rows.ORDINARY, rows.ISOLATED,
+             rows.FSYNC)
 HEADLINE_PEERS = {DIRECT: 'Coterie', PMXCFS: 'pmxcfs', ETCD: 'etcd'}
-MAIN_ROWS = (rows.READ, rows.REPLACE, rows.REPLACE_LARGE, rows.OVERWRITE, rows.ISOLATED, rows.FSYNC)
+MAIN_ROWS = (rows.READ, rows.REPLACE, rows.ORDINARY, rows.REPLACE_LARGE, rows.OVERWRITE,
+             rows.ISOLATED, rows.FSYNC)
 ETCD_ROWS = {rows.READ: rows.GET, rows.FSYNC: rows.PUT}
 DAY_HEADLINE = 'three nodes with HA, 300 edits'  # a row of bench/proxmox_day.py
 FEW_SAMPLES = 200
@@ -91,10 +93,9 @@ def paired_ratio(ours: Result | None, theirs: Result | None) -> str:
 
 def local_table(phase: Phase) -> str:
     def line(row: Row) -> Cells:
-        ours, temp, theirs = (phase.results.get((row, n)) for n in (LOCAL, LOCAL_TEMP, PMXCFS))
+        ours, theirs = (phase.results.get((row, n)) for n in (LOCAL, PMXCFS))
         return {'operation': row.name, 'ops/s': rate_and_range(ours),
-                'p50 / p99, µs': latency(ours), 'ratio': ratio(ours, theirs),
-                'with `temp_names`, ops/s': rate_and_range(temp), 'its ratio': ratio(temp, theirs)}
+                'p50 / p99, µs': latency(ours), 'ratio': ratio(ours, theirs)}
     return table(line(row) for row in rows.CLUSTER if row.writes)
 
 
@@ -116,7 +117,7 @@ def baseline_table(phases: Sequence[Phase]) -> str:
         cells['with `local`'] = ratio(*(phases[-1].results.get((row, name))
                                         for name in (LOCAL, BASELINE_LOCAL)))
         return cells
-    return table(map(line, rows.CLUSTER))
+    return table(map(line, (*rows.CLUSTER, *rows.JOBS)))
 
 
 def cost_lines(phase: Phase, titles: dict[str, str]) -> Iterable[Cells]:
@@ -145,24 +146,22 @@ def corosync_table(phase: Phase) -> str:
 
 
 def floor_table(phase: Phase) -> str:
-    def line(row: Row, name: str, floor_name: str) -> Cells:
-        ours, floor, theirs = (phase.results.get((row, n)) for n in (name, floor_name, PMXCFS))
-        return {'operation': row.name, 'rounds': '1' if name == TEMP else '3',
+    def line(row: Row) -> Cells:
+        ours, floor, theirs = (phase.results.get((row, n)) for n in (COTERIE, FLOOR, PMXCFS))
+        return {'operation': row.name,
                 'floor ops/s': rate_and_range(floor), 'its pings': pings(phase, row, floor),
                 'floor to pmxcfs': ratio(floor, theirs),
                 'Coterie to pmxcfs': ratio(ours, theirs) if floor else '',
                 'Coterie to floor': f'{ours.rate / floor.rate:.2f}' if ours and floor else ''}
-    return table((line(row, *names) for names in ((COTERIE, FLOOR), (TEMP, TEMP_FLOOR))
-                  for row in rows.FLOORS), labels=2)
+    return table(map(line, rows.FLOORS))
 
 
 def etcd_table(phase: Phase) -> str:
-    notes = {TEMP: ', `temp_names`', DIRECT: ', `direct_port`'}
+    notes = {DIRECT: ', `direct_port`'}
     pairs = ((rows.PUT, rows.FSYNC, DIRECT), (rows.PUT, rows.FSYNC, COTERIE),
              (rows.PUT_8K, rows.FSYNC_8K, COTERIE),
              (rows.PUT, rows.OVERWRITE, COTERIE),
-             (rows.PUT, rows.REPLACE, COTERIE), (rows.PUT, rows.REPLACE, TEMP),
-             (rows.PUTS, rows.SPREAD, COTERIE), (rows.PUTS, rows.SPREAD, TEMP),
+             (rows.PUT, rows.REPLACE, COTERIE), (rows.PUTS, rows.SPREAD, COTERIE),
              (rows.GET, rows.READ, COTERIE), (rows.GET_LOCAL, rows.READ, COTERIE))
     lines = []
     for their_row, our_row, name in pairs:
@@ -224,7 +223,9 @@ def headline_table(phase: Phase, days: Days) -> str:
                  [mib.get(name) for name in HEADLINE_PEERS], True)
             for filesystem, mib in days.items()]
     return table([*idle, *(line(f'{row.name}: per second', rates(row), False)
-                           for row in HEADLINES)])
+                           for row in HEADLINES),
+                  *(line(f'`{row.name}`: small files per second', rates(row), False)
+                    for row in rows.JOBS)])
 
 
 def port_table(phase: Phase) -> str:
@@ -236,16 +237,26 @@ def port_table(phase: Phase) -> str:
     return table(map(line, MAIN_ROWS))
 
 
+def jobs_table(phase: Phase) -> str:
+    def line(row: Row) -> Cells:
+        direct, ring, theirs = (phase.results.get((row, n)) for n in (DIRECT, COTERIE, PMXCFS))
+        return {'job': f'`{row.name}`',
+                'operations per file': f'{direct.operations / direct.count:.1f}' if direct else '',
+                'Coterie files/s': rate_and_range(direct), 'pmxcfs files/s': rate_and_range(theirs),
+                'ratio': ratio(direct, theirs), 'ratio without the port': ratio(ring, theirs)}
+    return table(map(line, rows.JOBS))
+
+
 def sections(phases: Sequence[Phase], days: Days) -> dict[str, str]:
     """The tables by the names that mark their places in the documents."""
     tables = {'headline': headline_table(phases[-1], days), 'idle-day': idle_day_table(phases[-1])}
     for phase in phases:
         prefix = 'one-node' if phase.nodes == 1 else 'three-nodes'
         tables[prefix] = speed_table(phase, COTERIE)
-        tables[f'{prefix}-temp-names'] = speed_table(phase, TEMP)
     tables['local'] = local_table(phases[-1])
     tables['three-nodes-direct'] = speed_table(phases[-1], DIRECT)
     tables['three-nodes-main'] = port_table(phases[-1])
+    tables['jobs'] = jobs_table(phases[-1])
     tables['corosync'] = corosync_table(phases[-1])
     tables['floor'] = floor_table(phases[-1])
     tables['fsync'] = fsync_table(phases[-1])

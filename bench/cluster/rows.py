@@ -25,6 +25,7 @@ class Row:
 
 READ = Row('open, read, close 1 KiB', 'read', 'files')
 REPLACE = Row('replace 1 KiB', 'replace', 'small/file')
+ORDINARY = Row('replace 1 KiB under an ordinary name', 'ordinary', 'ordinary/file')
 REPLACE_MEDIUM = Row('replace 128 KiB', 'replace', 'medium/file', 128 * KIB)
 REPLACE_LARGE = Row('replace 1 MiB', 'replace', 'large/file', 1024 * KIB)
 OVERWRITE = Row('overwrite 1 KiB', 'overwrite', 'overwrite/file')
@@ -42,11 +43,13 @@ def cached(row: Row) -> Row:
 
 
 ALONE = (READ, Row('stat', 'stat', 'files'), Row('list 1,000 names', 'list', 'names'), REPLACE,
-         REPLACE_MEDIUM, REPLACE_LARGE, OVERWRITE, MKDIR, CROWD, SPREAD)
+         ORDINARY, REPLACE_MEDIUM, REPLACE_LARGE, OVERWRITE, MKDIR, CROWD, SPREAD)
 CLUSTER = (*ALONE, ISOLATED, SHARED,
            Row('replace 1 KiB, 3 nodes, 3 directories', 'replace', 'apart{n}/file', nodes=3),
-           Row('replace 1 KiB, 3 nodes, 1 file', 'replace', 'same/file', nodes=3),
+           Row('replace 1 KiB, 3 nodes, 1 file', 'ordinary', 'same/file', nodes=3),
            *map(cached, (REPLACE, OVERWRITE, CROWD, SPREAD, SHARED)), FSYNC, FSYNC_8K)
+JOBS = tuple(Row(name, 'job', 'job') for name in (  # see jobs.py
+    'sed -i', 'rsync -a', 'tar -x', 'cp -a', 'git checkout', 'rm -r'))
 COSTS = (REPLACE, REPLACE_MEDIUM, REPLACE_LARGE)  # their processor time and disk writes count
 FLOORS = (REPLACE, CROWD, SPREAD, SHARED)
 IDLE_DAY = Row('idle day', 'replace')  # see idle_day.py
@@ -71,6 +74,7 @@ class Result:
     rates: list[float] = field(default_factory=list)
     samples_us: list[float] = field(default_factory=list)
     count: int = 0
+    operations: int = 0  # that Coterie has replicated for a job
     daemon_seconds: float = 0
     corosync_seconds: float = 0
     disk_bytes: float = 0  # per operation and node
