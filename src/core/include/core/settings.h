@@ -32,7 +32,7 @@
 #define SETTINGS_TEXT_TABLE(X)                                                                                                             \
         X(history_exclude, "history_exclude", FEATURE_LEVEL_HISTORY, history_exclude_fault, "comma-separated patterns of names or /paths", "paths that get no history") \
         X(history_forget, HISTORY_FORGET_NAME, FEATURE_LEVEL_HISTORY, history_forget_fault, "a request", "set by coterie history forget") \
-        X(temp_names, "temp_names", FEATURE_LEVEL_TEMP, temp_names_fault, "common, or comma-separated patterns", "names of files that stay on their node until they are renamed")
+        X(temp_names, "temp_names", FEATURE_LEVEL_TEMP, temp_names_fault, "common, or comma-separated patterns", "further names of files that stay on their node until they are closed")
 #define SETTING_TEXT_MAX (LIMIT_NAME + 1)
 
 struct settings {
