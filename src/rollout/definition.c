@@ -16,7 +16,7 @@
 
 static const char *const keys[] = {"path",    "target",  "owner",      "install",
                                    "standby", "check",   "reload",     "health",
-                                   "settle",  "timeout", "on_failure", "exclude"};
+                                   "settle",  "timeout", "on_failure", "exclude", "check_readers"};
 
 void definition_free(void *definition) {
         struct definition *d = definition;
@@ -32,6 +32,7 @@ void definition_free(void *definition) {
         g_free(d->reload);
         g_free(d->health);
         g_free(d->standby);
+        g_free(d->check_readers);
         for (size_t i = 0; i < d->n_targets; i++) {
                 g_free(d->targets[i].local);
                 g_free(d->targets[i].user);
@@ -67,7 +68,8 @@ static char *unknown_key(const char *key) {
                        ? g_strdup_printf("unknown key %s; did you mean \"%s\"?", quoted, near.name)
                        : g_strdup_printf(
                                  "unknown key %s; valid: path, target, owner, install, exclude, "
-                                 "check, standby, reload, health, settle, timeout, on_failure",
+                                 "check, check_readers, standby, reload, health, settle, timeout, "
+                                 "on_failure",
                                  quoted);
 }
 
@@ -78,6 +80,19 @@ static char *take_command(char **command, const char *key, const char *value) {
                 return bad_value(key, value, "a command, or remove the line");
         *command = g_strdup(value);
         return NULL;
+}
+
+/* Each runner looks the name up when it needs it, so a directory server may be down meanwhile. */
+static char *take_check_readers(struct definition *d, const char *value) {
+        const size_t len = strlen(value);
+
+        if (d->check_readers)
+                return g_strdup("check_readers is given twice; name one group");
+        if (len == 0 || len > SERVICE_GROUP_MAX || strpbrk(value, ":,") ||
+            !text_is_printable(value, len))
+                return bad_value("check_readers", value, "the name or id of one group");
+        d->check_readers = g_strdup(value);
+        return nullptr;
 }
 
 static char *take_path(struct definition *d, const char *value) {
@@ -179,6 +194,8 @@ static char *take(struct definition *d, const char *key, const char *value) {
                 return take_command(&d->standby, key, value);
         if (strcmp(key, "check") == 0)
                 return take_command(&d->check, key, value);
+        if (strcmp(key, "check_readers") == 0)
+                return take_check_readers(d, value);
         if (strcmp(key, "reload") == 0)
                 return take_command(&d->reload, key, value);
         if (strcmp(key, "health") == 0)

@@ -112,6 +112,16 @@ static struct definition *load(const char *file) {
         return d;
 }
 
+struct definition *definition_load(const char *name) {
+        g_autofree char *file = g_strconcat(name, SUFFIX, nullptr);
+        g_autofree char *path = g_build_filename(definitions_directory(), file, nullptr);
+        struct stat st;
+
+        if (lstat(path, &st) < 0 && errno == ENOENT)
+                return nullptr;
+        return load(file);
+}
+
 static int is_definition(const struct dirent *e) {
         return e->d_name[0] != '.' && g_str_has_suffix(e->d_name, SUFFIX);
 }

@@ -104,6 +104,25 @@ static int begin(struct worker *w) {
         return 0;
 }
 
+/* The runner does not follow the file, because nothing tells a finished definition from one that is
+ * half written, or that waits for `service adopt` to give it a target. It only reports the edit. */
+static void compare_definition_file(struct worker *w) {
+        const uint64_t began_ms = env_now_ms();
+        struct report *report = &w->runner.report;
+
+        if (!chore_is_due(&w->comparison))
+                return;
+        CLEANUP(definition_freep) struct definition *now = definition_load(w->definition->name);
+        report->findings.edit = definition_edit_of(report->definition, now, w->view.mountpoint);
+        chore_done(&w->comparison, began_ms);
+}
+
+static void share_outputs(struct worker *w) {
+        g_autofree char *problem = check_outputs_share(&w->outputs, &w->view, &w->runner.report);
+
+        reporter_say(&w->reporter, "warning", problem, nullptr);
+}
+
 static int look(struct worker *w) {
         struct view *v = &w->view;
         const uint64_t asked = view_asked(v);
@@ -118,11 +137,13 @@ static int look(struct worker *w) {
         if (!w->has_begun)
                 return begin(w);
         if (asked > w->runner.asked)
-                w->reading.wanted = w->survey.wanted = true;
+                w->reading.wanted = w->survey.wanted = w->comparison.wanted = true;
+        compare_definition_file(w);
         g_autofree char *problem = g_strdup(w->definition->problem) ?: update_paths(w);
         if (!problem && w->changes.stirred && w->changes.fd >= 0)
                 return 0;
         view_read_reports(v);
+        share_outputs(w);
         roster_update(v, &w->runner.report);
         const struct paths_digests now =
                 problem ? (struct paths_digests){} : *view_tree(v).read(v, &w->paths);
@@ -174,6 +195,7 @@ void runner_run(const struct cli *cli, const struct definition *d) {
                 .survey.wanted = true};
         g_autofree char *note = NULL, *problem = target_recover(d->name, &note);
 
+        check_outputs_withdraw(cli, d->name); /* a runner that was killed has left them */
         reporter_say(&w.reporter, "warning", note, NULL);
         if (problem)
                 reporter_say(&w.reporter, "err", "an interrupted turn cannot be undone", problem);
@@ -188,4 +210,6 @@ void runner_run(const struct cli *cli, const struct definition *d) {
         view_done(&w.view);
         json_decref(w.named);
         withdrawal_done(&w.withdrawal);
+        check_outputs_withdraw(cli, d->name);
+        check_outputs_done(&w.outputs);
 }

@@ -5,6 +5,7 @@
 #include "changes.h"
 #include "reporter.h"
 #include "rollout/runner.h"
+#include "service/check_outputs.h"
 #include "withdrawal.h"
 
 /* Work whose cost grows with the number of files, and that nothing has asked for. */
@@ -29,7 +30,7 @@ struct worker {
 
         struct path_set paths;
         json_t *named; /* what those were resolved from */
-        struct chore reading, survey;
+        struct chore reading, survey, comparison;
         bool is_hidden;          /* one of them lies in a directory that not everybody can list */
         struct position checked; /* as in the report */
         uint64_t checked_ms;
@@ -40,6 +41,7 @@ struct worker {
         uint64_t pulsed_ms;
 
         struct withdrawal withdrawal;
+        struct check_outputs outputs;
 };
 
 /* Without a beat, the others would take a runner that reads many files for dead. */

@@ -1,6 +1,7 @@
 /* roster.c: see roster.h. */
 #include "roster.h"
 
+#include "check_outputs.h"
 #include "core/nodestatus.h"
 #include "record.h"
 #include "service.h"
@@ -25,6 +26,7 @@ static int withdraw_undefined(const struct cli *cli, const GPtrArray *definition
                         continue;
                 if (list->len + strlen(name) < NODESTATUS_VALUE_MAX)
                         g_string_append_printf(list, " %s", name);
+                check_outputs_withdraw(cli, name);
                 (void)record_save(status, name, NULL); /* else at the next start */
                 if (i < reported)
                         exit = cli_ask(cli, 3, (const char *const[]){"node", "unset", key}, NULL);
@@ -172,8 +174,8 @@ bool roster_is_defined_here(const char *service) {
 
 bool roster_runs_other_definition(const struct view *v, const struct node_report *n,
                                   const struct definition *d) {
-        return d && !d->problem && n->self && n->reported && !n->report.stopped &&
-               definition_ids_differ(definition_id_of(d, v->mountpoint), n->report.definition);
+        return n->self && n->reported && !n->report.stopped &&
+               definition_edit_of(n->report.definition, d, v->mountpoint) == DEFINITION_CHANGED;
 }
 
 static bool is_stopped_here(const struct cli *cli) {
@@ -189,7 +191,7 @@ static char *adoption_advice(const struct view *v) {
                 if (n->reported && n->report.targets[0])
                         return g_strdup_printf("run `coterie service adopt %s --all` on %s",
                                                v->service, n->name);
-        return g_strdup_printf("copy %s.conf from another node, and start coterie-service.service",
+        return g_strdup_printf("copy %s.conf from another node, and restart coterie-service.service",
                                v->service);
 }
 

@@ -8,10 +8,14 @@ const struct cli_command command_service = COMMAND(
         "service", NULL, NULL, "check changes, and reload services one node at a time",
         .help = "A file /etc/coterie/services.d/NAME.conf (or in $COTERIE_SERVICES_DIR) defines a "
                 "service. Its keys are path (may be repeated), target, install (merge or mirror), owner, exclude, check, "
-                "standby, reload, health, timeout "
+                "check_readers, standby, reload, health, timeout "
                 "(30s), settle (2s) and on_failure (hold or revert). When changes to the paths "
                 "have settled, the nodes take turns: check, reload, health. A failure ends the "
-                "rollout.",
+                "rollout. The runner reads definitions only when it starts, so restart "
+                "coterie-service.service after an edit.\n\n"
+                "Only root sees the output of a failed command. With check_readers = GROUP, status "
+                "and wait also show that of check to the members of GROUP, if the definition "
+                "names that group both on the node whose check has failed and on their own.",
         .examples = "coterie service adopt nginx --all\n"
                     "coterie service status\n"
                     "coterie service wait nginx --timeout 5min",

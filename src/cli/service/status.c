@@ -1,9 +1,11 @@
 /* status.c: `coterie service status` and `coterie service wait`. */
 #include "altered.h"
 #include "base/env.h"
+#include "check_outputs.h"
 #include "common/command_line.h"
 #include "common/progress.h"
 #include "core/feed.h"
+#include "edits.h"
 #include "findings.h"
 #include "roster.h"
 #include "service.h"
@@ -191,6 +193,7 @@ static void print_services(const GArray *views) {
                 struct view *v = &g_array_index(views, struct view, i);
                 FOR_NODES (n, v)
                         add_node(v, n, t, remarks);
+                edits_print(v, remarks, "");
                 (void)print_differences(remarks, v);
                 if (failure_in(v)->present)
                         print_failure(remarks, v->service, failure_in(v));
@@ -216,17 +219,10 @@ static void clear_view(void *view) {
 }
 
 static int fail_unknown(const struct cli *cli, const char *name) {
+        g_autofree char *advice = edits_advice_for_unknown(name);
         cleanup_free char *shown = cli_shown(name);
 
-        if (roster_is_defined_here(name))
-                return cli_fail(
-                        cli, CTL_FAILED,
-                        "no present node runs the service %s; it is defined here, but " RUNNER_READS_ONCE,
-                        shown);
-        return cli_fail(cli, CTL_FAILED,
-                        "no present node runs the service %s; define it in %s, and restart "
-                        "coterie-service.service",
-                        shown, definitions_directory());
+        return cli_fail(cli, CTL_FAILED, "no present node runs the service %s; %s", shown, advice);
 }
 
 int service_status(struct cli *cli) {
@@ -247,6 +243,7 @@ int service_status(struct cli *cli) {
                 if (obstacle)
                         return cli_fail(cli, CTL_FAILED, "%s", obstacle);
                 writable = v.writable;
+                (void)check_outputs_reveal(&v); /* it shows what is known now */
                 roster_add_unreported(&g_array_index(views, struct view, views->len - 1));
                 findings_refresh(&g_array_index(views, struct view, views->len - 1));
         }
@@ -275,6 +272,7 @@ struct wait {
         bool moved;              /* they have changed since */
         GArray *reverts;         /* that stood when this began */
         uint64_t overcome_ms;    /* since when only outdated copies of a failure are left, or 0 */
+        uint64_t lacking_ms;     /* since when an output that this user may read is due, or 0 */
         bool began;
 };
 
@@ -353,15 +351,25 @@ static bool awaits_held_nodes(struct wait *w, const struct failure *failure) {
         return env_now_ms() - w->overcome_ms < view_patience_ms(v);
 }
 
+/* This node's runner passes another node's output on when it next looks. */
+static bool awaits_outputs(struct wait *w) {
+        if (check_outputs_reveal(&w->view)) {
+                w->lacking_ms = 0;
+                return false;
+        }
+        w->lacking_ms = w->lacking_ms ?: env_now_ms();
+        return env_now_ms() - w->lacking_ms < view_patience_ms(&w->view);
+}
+
 /* Returns whether there is anything left to wait for. */
 static bool observe(struct wait *w) {
         struct view *v = &w->view;
         const struct tree_reader tree = view_tree(v);
+        bool pending = awaits_outputs(w) || !w->began;
         const struct failure failure = *failure_in(v);
         const bool reverted = is_reverted(v, &failure);
-        bool pending = !w->began;
 
-        if (pending)
+        if (!w->began)
                 begin(w);
         if (view_asked(v) < v->request) { /* also after another `wait` or the daemon has ended */
                 g_autofree char *number = g_strdup_printf("%" PRIu64, v->request);
@@ -476,18 +484,6 @@ static void note_last_turns(const struct view *v) {
         }
 }
 
-/* The verdict is about the definition that the runner has read. */
-static void note_changed_definition(const struct view *v) {
-        g_autoptr(GPtrArray) definitions = definitions_load();
-        const struct definition *d = definitions_find(definitions, v->service);
-
-        FOR_NODES (n, v)
-                if (roster_runs_other_definition(v, n, d))
-                        (void)cli_fail(v->cli, 0,
-                                       "note that %s.conf has changed, but " RUNNER_READS_ONCE,
-                                       v->service);
-}
-
 static uint64_t conflict_records(const struct cli *cli) {
         json_auto_t *s = cli_ask_quietly(cli, cli->timeout_ms, 1, (const char *const[]){"status"});
 
@@ -550,6 +546,7 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
         }
         if (w->failure.present) {
                 print_failure(stderr, "coterie service: the rollout failed", &w->failure);
+                check_outputs_advise(v, &w->failure);
                 (void)note_reported(w, &w->failure); /* it fails in any case */
         }
         int exit = w->failure.present ? CTL_FAILED : judge_reverts(w);
@@ -561,7 +558,7 @@ static int conclude(struct wait *w, bool timed_out, uint64_t records) {
                 standby += n->report.standby;
         }
         note_last_turns(v);
-        note_changed_definition(v);
+        edits_print(v, stderr, "coterie service: note that ");
         const size_t differences = print_differences(stderr, v);
         note_offline(v, stderr, "coterie service: note that ");
         if (exit != 0)

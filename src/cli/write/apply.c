@@ -5,6 +5,7 @@
 #include "forewarn.h"
 #include "mounted/mounted.h"
 #include "plan/plan.h"
+#include "plan_patch.h"
 #include "receipt.h"
 #include "txn/delegated.h"
 #include "txn/submit.h"
@@ -265,6 +266,8 @@ static int cli_apply(struct cli *cli) {
         int exit = cli_tell(cli, review_check_options(cli));
 
         if (exit == 0)
+                exit = plan_patch_check_options(cli);
+        if (exit == 0)
                 exit = cli_tell(cli, take_excludes(&a));
         if (exit == 0)
                 exit = open_both(&a);
@@ -277,7 +280,7 @@ static int cli_apply(struct cli *cli) {
         json_auto_t *more = json_pack("{s:s?}", "position", a.position);
         plan_print_with(a.plan, more);
         receipt_print(cli, a.position);
-        return 0;
+        return plan_patch_print(cli, a.root, a.plan);
 }
 
 const struct cli_command command_apply = COMMAND(
@@ -302,6 +305,7 @@ const struct cli_command command_apply = COMMAND(
                        "read such patterns from FILE (- for standard input), one per line"),
                 OPTION("--dry-run",
                        "list the changes, and check them against rules, limits and services"),
+                OPTION("-p", "with --dry-run, also print the changes as coterie diff does"),
                 OPTION("--times", "also update paths that differ only in their mtime"),
                 DEPLOYMENT_OPTIONS,
                 OPTION_YES("also delete in the whole tree, or in a directory that a file replaces"),

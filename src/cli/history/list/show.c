@@ -10,13 +10,13 @@
 #include "common/color.h"
 #include "common/diff_queue.h"
 #include "common/pager.h"
+#include "common/patch.h"
 
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define BRIEF_PATHS 20
 #define BRIEF_BYTES (256 * KIB)
-#define EMPTY_BLOB  "e69de29" /* git's name for it, by which patch(1) knows an empty file */
 
 static int refuse_away(const struct session *s, struct history_mark m) {
         const struct history_gap *gap = session_away_at(s, m);
@@ -86,84 +86,13 @@ static int cli_show(struct cli *cli) {
 
 /* --- diff */
 
-static const char *type_text(uint32_t mode) {
-        return S_ISREG(mode)   ? "file"
-               : S_ISDIR(mode) ? "directory"
-               : S_ISLNK(mode) ? "symlink"
-                               : "special file";
-}
-
-static void print_xattrs(const char *age, const struct path_state *state) {
-        struct dec d;
-
-        dec_init(&d, state->xattrs, state->xattrs_len);
-        while (d.err == 0 && dec_left(&d) > 0) {
-                char quoted_name[1100], quoted_value[256];
-                size_t name_len = 0, len = 0;
-                const uint8_t *name = dec_bytes(&d, LIMIT_NAME, &name_len);
-                const uint8_t *value = dec_bytes(&d, state->xattrs_len, &len);
-                if (d.err == 0)
-                        (void)fprintf(diff_queue_output(), "%s xattr %s = %s\n", age,
-                                      log_quote(name, name_len, quoted_name, sizeof(quoted_name)),
-                                      log_quote(value, len, quoted_value, sizeof(quoted_value)));
-        }
-}
-
-static void print_attributes(const char *age, const struct path_state *state, bool with_xattrs) {
-        if (state->mode == 0)
-                return;
-        (void)fprintf(diff_queue_output(), "%s %s, mode %04o, owner %u:%u\n", age,
-                      type_text(state->mode), state->mode & 07777, state->uid, state->gid);
-        if (with_xattrs)
-                print_xattrs(age, state);
-}
-
 struct differ {
         struct session *session;
         const struct renamed *renamed; /* NULL: a renamed directory is deleted and created */
         int exit;
         bool incomplete, differs;
-        GPtrArray *empty; /* struct path_change: empty files that were created or deleted */
+        struct patch *patch;
 };
-
-/* As git quotes a name, which patch(1) reads too. `spaces` need quotes too. */
-static char *label(char side, const char *path, bool spaces) {
-        if (text_is_printable(path, strlen(path)) && !strpbrk(path, spaces ? "\"\\ " : "\"\\") &&
-            !g_str_has_suffix(path, " "))
-                return g_strdup_printf("%c%s", side, path);
-        g_autofree char *escaped = g_strescape(path, NULL);
-        return g_strdup_printf("\"%c%s\"", side, escaped);
-}
-
-static bool has_content(const struct path_state *state) {
-        return S_ISREG(state->mode) || S_ISLNK(state->mode);
-}
-
-/* In a header, only a tab ends a name with spaces. */
-static char *header_label(char side, const char *path, const struct path_state *state) {
-        g_autofree char *name = label(side, path, false);
-
-        return !has_content(state) ? g_strdup("/dev/null")
-                                   : g_strconcat(name, strchr(name, ' ') ? "\t" : "", NULL);
-}
-
-static bool is_empty_file(const struct path_state *state) {
-        return S_ISREG(state->mode) && state->size == 0;
-}
-
-/* A unified diff cannot express these, but git's headers can. They come last, because patch(1)
- * would take the next plain header for a part of them. */
-static void print_empty_file(gpointer change, gpointer unused) {
-        const struct path_change *c = change;
-        g_autofree char *a = label('a', c->path, true), *b = label('b', c->path, true);
-        const bool created = is_empty_file(&c->to.state);
-
-        (void)unused;
-        (void)fprintf(diff_queue_output(), "diff --git %s %s\n%s file mode %s\nindex %s\n", a, b,
-                      created ? "new" : "deleted",
-                      (created ? c->to : c->from).state.mode & S_IXUSR ? "100755" : "100644",
-                      created ? "0000000.." EMPTY_BLOB : EMPTY_BLOB "..0000000");
-}
 
 /* Compares the old side of `was` with the new side of `is`. They differ only after a rename. */
 static int print_change(struct differ *d, struct path_change *was, struct path_change *is) {
@@ -184,22 +113,9 @@ static int print_change(struct differ *d, struct path_change *was, struct path_c
         }
         if (path_state_equal(a, b))
                 return 0;
-        g_autofree char *a_label = label('a', was->path, false),
-                        *b_label = label('b', is->path, false);
-        g_autofree char *a_header = header_label('a', was->path, a);
-        g_autofree char *b_header = header_label('b', is->path, b);
-        bool same_xattrs = a->xattrs_len == b->xattrs_len &&
-                           (a->xattrs_len == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_len) == 0);
         d->differs = true;
-        (void)fprintf(diff_queue_output(), "%sdiff %s %s%s\n", color_on(COLOR_BOLD), a_label,
-                      b_label, color_off(COLOR_BOLD));
-        if (a->mode != b->mode || a->uid != b->uid || a->gid != b->gid || !same_xattrs) {
-                print_attributes(b->mode != 0 ? "old" : "deleted", a, !same_xattrs);
-                print_attributes("new", b, !same_xattrs);
-        }
-        if ((is_empty_file(a) && !has_content(b)) || (is_empty_file(b) && !has_content(a)))
-                g_ptr_array_add(d->empty, is_empty_file(a) ? was : is);
-        return same_content ? 0 : diff_queue_add(d->session->cli, a_header, old, b_header, new);
+        return patch_add(d->patch, (struct patch_side){was->path, a, old},
+                         (struct patch_side){is->path, b, new}, same_content);
 }
 
 /* A pair that the session's path covers twice is printed at its new path. */
@@ -230,16 +146,15 @@ static gboolean visit(gpointer path, gpointer change, gpointer ctx) {
 }
 
 static void print_all(struct differ *d, GTree *changes) {
-        g_autoptr(GPtrArray) empty = g_ptr_array_new();
         CLEANUP(renamed_freep)
         struct renamed *renamed =
                 cli_terminal_width() > 0 ? renamed_find(d->session, changes) : NULL;
 
         session_expect_contents(d->session, changes, true);
         d->renamed = renamed;
-        d->empty = empty;
+        d->patch = patch_begin(d->session->cli);
         g_tree_foreach(changes, visit, d);
-        g_ptr_array_foreach(empty, print_empty_file, NULL);
+        patch_end(steal_pointer(&d->patch));
 }
 
 /* All that the change concerns below the session's path; none if that is the whole. */

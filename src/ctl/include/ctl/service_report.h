@@ -12,6 +12,8 @@
 #define RUNNER_LOCK "service.lock" /* in the run directory; the runner holds it with flock(2) */
 /* Beside it; the runner takes a shared lock on it first. The daemon touches it after a `forget`. */
 #define RUNNER_BELL "service.bell"
+/* Beside it, with the service's name: the outputs of failed checks, for `check_readers`. */
+#define RUNNER_OUTPUTS "check-output."
 
 /* What outlasts a boot is in DATABASE SERVICE_RECORDS "/" NAME SERVICE_RECORD_SUFFIX. */
 #define SERVICE_RECORDS       "-rollouts"

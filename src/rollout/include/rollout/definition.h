@@ -10,6 +10,7 @@
 
 #define SERVICE_NAME_MAX  48U
 #define SERVICE_PATHS_MAX 16U
+#define SERVICE_GROUP_MAX 127U
 #define USUAL_MOUNT       "/etc/cluster.d" /* as examples and other nodes name the tree */
 /* After "#", it means "exclude =", and takes every character as it is. */
 #define EXCLUDE_COMMENT " adopt excludes: "
@@ -30,6 +31,7 @@ struct definition {
         GPtrArray *paths;              /* as written; with a problem, those that could be read */
         char *check, *reload, *health; /* only `reload` is required */
         char *standby;                 /* succeeds if the service is stopped on purpose */
+        char *check_readers;           /* the group that may read the check's output, or NULL */
         char **excluded;               /* patterns of local files; with the example's */
         struct definition_target targets[SERVICE_PATHS_MAX];
         size_t n_targets;
@@ -42,12 +44,15 @@ const char *definitions_directory(void);
 /* All of them, sorted by name. A missing directory has none. NULL if it cannot be read; errno says
  * why. */
 GPtrArray *definitions_load(void);
+/* One of them, without listing the directory. NULL if it has no file. */
+struct definition *definition_load(const char *name);
 const struct definition *definitions_find(const GPtrArray *all, const char *name); /* or NULL */
 
 /* `file` is the name for messages. */
 struct definition *definition_parse(const char *name, const char *file, FILE *f);
 struct definition *definition_of_text(const char *name, const char *file, char *text);
 void definition_free(void *definition);
+DEFINE_FREEP(definition_free, struct definition)
 bool definition_name_is_valid(const char *name);
 /* Whether a pattern matches a path relative to the target, its name, or a directory above it. */
 bool definition_excludes(char *const *patterns, const char *relative);

@@ -20,3 +20,14 @@ struct definition_id {
 };
 struct definition_id definition_id_of(const struct definition *d, const char *mountpoint);
 bool definition_ids_differ(struct definition_id a, struct definition_id b);
+
+/* What has become of a definition's file since a runner has read it. Reports carry the numbers. */
+enum definition_edit {
+        DEFINITION_UNEDITED,
+        DEFINITION_CHANGED,
+        DEFINITION_BROKEN, /* it could be used then, and cannot now */
+        DEFINITION_REMOVED,
+};
+/* `then` is the runner's, as in its report. `now` is NULL if the file is gone. */
+enum definition_edit definition_edit_of(struct definition_id then, const struct definition *now,
+                                        const char *mountpoint);
