@@ -1,10 +1,12 @@
-"""Runs every block of docs/guide/recipes.md on three machines, with the real programs.
+"""Runs every block of docs/guide/recipes.md and delegation.md on three machines, with the real
+programs.
 
 The machines have a network of their own, on which pebble is the certificate authority.
 """
 import json
 import os
 import re
+import shlex
 import shutil
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
@@ -21,7 +23,9 @@ group_options(__name__, steps=True, seconds=150)
 
 CERTBOT, GIT, FIREWALL = 'Certificates from certbot', 'Deploy from git', 'A firewall'
 CRON, RESTORE = 'A cron job that runs once in the cluster', 'Restore a directory exactly'
+MAINTENANCE, COPY = 'Take a node down for maintenance', 'A distant read-only copy'
 LEAVE = 'Leave Coterie'
+HAND_OVER, DEPLOY, TAKE_BACK = 'Hand a directory over', 'Deploy, and undo', 'Take it back'
 # The page's examples, and what takes their place here.
 EXAMPLES = {'192.0.2.': '10.79.0.', '0 3 * * *': '* * * * *',
             'nftables.conf --all': 'nftables.conf --all --yes',  # there is no terminal
@@ -45,8 +49,10 @@ FETCH = 'curl -sS --noproxy "*" http://127.0.0.1:81/'
 
 
 class Page:
-    def __init__(self):
-        text = (SOURCE / 'docs/guide/recipes.md').read_text()
+    def __init__(self, network):
+        self.network = network
+        text = ''.join((SOURCE / 'docs/guide' / name).read_text()
+                       for name in ('recipes.md', 'delegation.md'))
         self.blocks = {(section.partition('\n')[0], number): block
                        for section in text.split('\n## ') for number, block in
                        enumerate(re.findall(r'```sh\n(.*?)```', section, re.S), 1)}
@@ -102,9 +108,67 @@ def site(word):
     return f'echo "server {{ listen 81; return 200 {word}; }}"'
 
 
+def as_user(node, script, status=0, user='deploy'):
+    """In a login session of its own, as over ssh."""
+    return node.run(f'setsid -w runuser -l {user} -c {shlex.quote("set -e; " + script)}', status)
+
+
+@test
+def a_user_deploys_and_sees_why_a_deployment_failed(page, *nodes):
+    """It comes first, because the guide must also work where no runner has ever run."""
+    one, two, three = nodes
+    publish = 'git -C origin -c user.name=a -c user.email=a@example.org commit -qam next\n'
+    served = 'cat /srv/shop/public/index.html'
+    at_once(nodes, 'systemctl enable --now nginx; echo SECRET >site.key')
+    for number, where in (1, nodes), (2, [one]), (3, nodes):
+        page.follow(HAND_OVER, number, *where)
+    as_user(two, f'git init -q origin; echo good >origin/index.html; git -C origin add .; {publish}'
+                 'git clone -q origin site')
+    assert '\n+good\n' in as_user(two, page.block(DEPLOY, 1))
+    assert at_once(nodes, served) == ['good\n'] * 3
+
+    said = as_user(two, f': >origin/index.html; {publish}' + page.block(DEPLOY, 1), 1)
+    assert '\n-good\n' in said and '    index.html is empty or missing\n' in said, said
+    for node in nodes:
+        assert 'index.html is empty' in as_user(node, 'coterie service wait shop', 1)
+    three.run('useradd --groups coterie --create-home monitor')
+    said = as_user(three, 'coterie service wait shop', 1, 'monitor')
+    assert 'is empty' not in said and 'members of the group deploy' in said, said
+    assert at_once(nodes, served) == ['good\n'] * 3
+
+
+@test
+def that_user_undoes_and_locks_until_root_takes_the_directory_back(page, *nodes):
+    one, two, three = nodes
+    public = TREE + '/shop/public'
+    # The guide's reader has a terminal, and agrees to undo the change of another login.
+    undo = f'script -qec {shlex.quote("bash -eic " + shlex.quote(page.block(DEPLOY, 2)))} /dev/null'
+    assert 'shop is current on 3 nodes' in as_user(two, 'PAGER=cat ' + undo)
+    assert three.run(f'cat {public}/index.html') == 'good\n'
+
+    lock, = re.findall('`(coterie lock /.*)`', (SOURCE / 'docs/guide/delegation.md').read_text())
+    one.run(f'systemd-run --uid deploy --unit job {lock} sleep infinity')
+    eventually(three, 'coterie locks | grep -q held')
+    assert 'is held by' in as_user(three, f'coterie lock {public} -- true', 1)
+    one.run('systemctl stop job')
+    as_user(three, lock + ' true')
+
+    three.run('echo "timeout = 1min" >>/etc/coterie/services.d/shop.conf')
+    one.run('coterie service wait shop')  # the runners look when root asks
+    said = as_user(two, 'coterie service wait shop')
+    assert 'shop.conf on three has changed' in said and 'restart coterie-service' in said, said
+    three.run('systemctl restart coterie-service')
+    assert 'restart' not in one.run('coterie service wait shop')
+
+    page.follow(TAKE_BACK, 1, one)
+    as_user(two, page.block(DEPLOY, 1), 1)
+    assert three.run(f'cat {public}/index.html') == 'good\n'
+    at_once(nodes, 'rm /etc/coterie/services.d/shop.conf; systemctl stop coterie-service')
+
+
 @test
 def nginx_is_adopted_and_cron_is_started(page, *nodes):
-    """The cron job comes first, so that its minute passes during the other tests."""
+    """The cron job comes early, so that its minute passes during the other tests."""
     page.follow(CRON, 1, *nodes)
     at_once(nodes, 'systemctl start cron; systemctl enable --now nginx')
     nodes[0].run('coterie service adopt nginx --all --yes')
@@ -258,6 +322,71 @@ def a_killed_job_is_repeated_unless_it_was_recorded_first(page, *nodes):
 
 
 @test
+def one_node_at_a_time_is_taken_down(page, *nodes):
+    one, two, three = nodes
+    one.run(f'ln -s two {TREE}/maintenance')
+    page.follow(MAINTENANCE, 1, three, status=1)
+    one.run(f'rm {TREE}/maintenance')
+    page.follow(MAINTENANCE, 1, three)
+    assert one.run(f'readlink {TREE}/maintenance; mv {TREE}/maintenance {TREE}/mark') == 'three\n'
+    page.follow(MAINTENANCE, 1, two, status=1)  # a node is missing, with or without the mark
+    one.run(f'mv {TREE}/mark {TREE}/maintenance; {site("third")} | coterie put {TREE}/nginx/site.inc\n'
+            'coterie service wait nginx')
+    assert at_once(nodes, FETCH) == ['third', 'third', 'second']
+    page.follow(MAINTENANCE, 2, three)
+    assert three.run(FETCH) == 'third'
+
+    page.follow(MAINTENANCE, 1, two)
+    two.shut_down()
+    one.run(f'{site("second")} | coterie put {TREE}/nginx/site.inc')
+    two.boot()
+    page.follow(MAINTENANCE, 2, two)
+    assert at_once(nodes, FETCH) == ['second'] * 3
+    one.run(f'test ! -L {TREE}/maintenance')
+
+
+@test
+def a_distant_copy_is_whole_and_holds_up_no_write(page, *nodes):
+    one, two, three = nodes
+    far, = page.network.install('four')
+    far.run('rm /usr/bin/coterie /usr/sbin/coteried')
+    page.follow(COPY, 1, far)
+    for node in one, two:
+        node.write('root/tree.pub', far.run('cat .ssh/tree.pub'))
+    page.follow(COPY, 2, one, two)
+    job = far.run('cat /etc/cron.d/copy-tree').split(maxsplit=6)[6]
+    listing = ('find app -printf "%p %y %m %U:%G %l\\n" | sort; getfacl app/private/key\n'
+               'stat -c %a .; find app -type f | sort | xargs sha256sum')
+    one.run(f'head -c 12M /dev/urandom >{TREE}/large; echo old >{TREE}/note')
+    far.run(job)
+    assert far.run('cd /srv/tree/current; ' + listing) == one.run(f'cd {TREE}; ' + listing)
+    far.run('ssh -i .ssh/tree -o IdentitiesOnly=yes one.example.org touch ran >/dev/null')
+    assert not one.file('/root/ran').exists()
+
+    # This tar stalls after the first byte, as a link would. The dump is far larger than all buffers.
+    far.write('root/slow/tar', '#!/bin/sh\nhead -c 1 >/root/begun; exec sleep infinity\n')
+    far.run('chmod +x slow/tar; systemd-run --unit stalled -E PATH=/root/slow:$PATH ' + job)
+    eventually(far, 'test -s begun')
+    at_once(nodes, f'echo new | coterie put {TREE}/note; coterie sync')
+    one.run('pgrep -f "^coterie dump"')
+    far.run('systemctl stop stalled')
+    assert far.run('cat /srv/tree/current/note') == 'old\n'
+
+    one.run('systemctl stop corosync')
+    three.run(f'echo newest | coterie put {TREE}/note; rm {TREE}/large')
+    far.run(job.replace(' two.example.org', ''), 1)
+    assert far.run('cat /srv/tree/current/note') == 'old\n'
+    one.run('systemctl stop coterie')  # this spares the test the wait for a quorum
+    far.run(job)
+    assert far.run('cd /srv/tree/current; test ! -e large; cat note') == 'newest\n'
+    one.run('systemctl start corosync coterie')
+    one.wait_writable(3)
+    far.run(job)
+    assert len(far.run('ls /srv/tree').split()) == 3  # the link, and the last two copies
+    page.network.lose('four')
+
+
+@test
 def a_firewall_is_adopted(page, *nodes):
     page.follow(FIREWALL, 1, nodes[0])
     page.follow(FIREWALL, 2, *nodes)
@@ -318,6 +447,9 @@ def set_up(net):
     for node in nodes:
         node.write('root/ca.pem', (net.work / 'ca.pem').read_text())
         node.write('root/reports', '')
+        node.write('usr/lib/sysusers.d/coterie.conf',
+                   (SOURCE / 'systemd/coterie.sysusers').read_text())
+        node.run('systemd-sysusers coterie.conf')
         node.write('root/certbot', CERTBOT_WITH_PEBBLE)
         node.write('root/report', REPORT)
         node.run('''mv /usr/bin/certbot /usr/bin/certbot.real; install certbot /usr/bin
@@ -336,9 +468,10 @@ def set_up(net):
 
 def main(tests, functions, build):
     need_programs('systemctl', 'nsenter', 'corosync', 'ssh', 'sshd', 'apt', 'certbot', 'cron',
-                  'curl', 'git', 'nft', 'nginx', 'openssl', 'pebble', 'setfacl', 'setfattr')
+                  'curl', 'git', 'jq', 'nft', 'nginx', 'openssl', 'pebble', 'setfacl', 'setfattr')
     with tempfile.TemporaryDirectory(prefix='coterie-test.') as work:
-        net, page = Network(Path(work), build), Page()
+        net = Network(Path(work), build)
+        page = Page(net)
         try:
             nodes = set_up(net)
             if not all(tests.run(function, page, *nodes) for function in functions):

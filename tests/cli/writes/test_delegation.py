@@ -7,7 +7,7 @@ import re
 import sqlite3
 import struct
 import subprocess
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 
 from daemon import BIN, varint, wait_until
 from delegated_site import AS_USER, GUIDE, USER, Site, frame, read_frame, read_reply, send_request
@@ -425,13 +425,14 @@ def the_guide_works(t):
     need_program('git')
     s = Site(t)
     text = GUIDE.read_text().replace('=deploy', f'={USER}').replace('<site.key', '<<<key')
-    for theirs, ours in (('/etc/cluster.d', s.d.mnt), ('/srv/shop', t.dir / 'srv'),
+    for theirs, ours in (('= deploy', f'= {USER}'), ('/etc/cluster.d', s.d.mnt), ('/srv/shop', t.dir / 'srv'),
                          ('/etc/coterie/services.d', s.env['COTERIE_SERVICES_DIR']),
                          ('systemctl reload nginx', 'true\nsettle = 1s')):
         text = text.replace(theirs, str(ours))
-    hand_over, define, deploy, undo, take_back = re.findall(r'```sh\n(.*?)```', text, re.S)
+    text = re.sub('^systemctl .*', '', text, flags=re.M)  # package.recipes runs all as written
+    _, hand_over, define, deploy, undo, take_back = re.findall(r'```sh\n(.*?)```', text, re.S)
     commit = 'git -C origin -c user.name=a -c user.email=a@example.org commit -qam next'
-    s.root(f'mkdir {s.env["COTERIE_SERVICES_DIR"]}\n{hand_over}{define}')
+    s.root(hand_over + define)
     s.user(f'''cd; git init -q origin; echo good >origin/index.html; git -C origin add .; {commit}
                git clone -q origin site''')
     with subprocess.Popen([BIN / 'coterie', 'service', 'run'], env=s.env,
@@ -442,7 +443,7 @@ def the_guide_works(t):
             s.user('cd\n' + deploy)
             said = s.job(f'cd; : >origin/index.html; {commit}\n({deploy}) || echo "status $?"\n'
                          f'grep -x good {t.dir}/srv/public/index.html\n{undo}')
-            assert 'status 1' in said and '-good' in said, said
+            assert 'status 1' in said and '-good' in said and 'is empty or missing' in said, said
         finally:
             runner.terminate()
     eq((s.d.mnt / 'shop/public/index.html').read_text(), 'good\n')
@@ -452,6 +453,93 @@ def the_guide_works(t):
     s.user('touch shop/public/new', 1)
     s.user('echo x | coterie put shop/public/index.html', 1)
     s.user('echo x >shop/public/index.html', 1)
+
+
+@test
+def a_dry_run_shows_the_contents_that_the_user_can_read(t):
+    s = Site(t).grant()
+    s.root('echo SECRET >sites/key; chmod 600 sites/key')
+    s.user("""cd; mkdir -p old/{gone,becomes-file} new/becomes-directory; cd old
+              echo one >index; echo same >same; echo run >hook; echo x >gone/file; : >gone/empty
+              echo file >becomes-directory; ln -s ../key link; cd ../new
+              echo two >index; echo same >same; echo run >hook; chmod +x hook; : >empty
+              echo inner >becomes-directory/file; echo flat >becomes-file; ln -s index link""")
+    s.user('coterie apply ~/old --to sites/shop')
+    before, apply = s.now(), 'coterie apply ~/new --to sites/shop --delete'
+    listed, shown = s.user(apply + ' --dry-run'), s.user(apply + ' --dry-run -p')
+    assert '\n-one\n+two\n' in shown and '\n-../key\n' in shown and 'SECRET' not in shown, shown
+    eq((s.shop / 'index').read_text(), 'one\n')
+    assert 'needs --dry-run' in s.user(apply + ' -p', 2)
+    assert 'no JSON form' in s.user(apply + ' --dry-run -p --json', 2)
+    s.user(apply)
+    eq(shown, listed + s.user(f'coterie diff sites/shop --from {before}', None))
+    eq(s.user(apply + ' --dry-run -p'), '')
+    s.user('mkdir ~/empty; echo SECRET >sites/shop/index')
+    s.root('chmod 0 sites/shop/index')
+    for source, top in ('old', 'sites/shop'), ('empty', 'sites/shop'), ('empty', 'sites'):
+        said = s.user(f'coterie apply ~/{source} --to {top} --delete --dry-run -p', 1)
+        assert 'permission denied' in said and 'SECRET' not in said, said
+
+
+@test
+def only_the_named_group_reads_what_a_check_prints(t):
+    s = Site(t).grant()
+    services, target = t.dir / 'services', t.dir / 'target'
+    shared = s.d.run_dir / 'check-output.shop'
+    outsider = {**AS_USER, 'user': USER + 9, 'group': USER + 9}
+    s.root(f'mkdir {services}; echo good >sites/shop/index; setfacl -dm u:{USER + 9}:r {s.d.run_dir}')
+
+    @contextmanager
+    def runner(readers):
+        (services / 'shop.conf').write_text(
+            f'path = {s.shop}\ntarget = {target}\ninstall = merge\nsettle = 100ms\n{readers}\n'
+            f'check = ! grep -rh BAD {target}\nreload = ! grep SICK {target}/index\n')
+        with subprocess.Popen([BIN / 'coterie', 'service', 'run'], env=s.env,
+                              stderr=subprocess.DEVNULL) as process:
+            try:
+                wait_until(lambda: 'runner' not in s.root('coterie service status shop', None), 100,
+                           'the runner')
+                yield
+            finally:
+                process.terminate()
+        assert not shared.exists()
+
+    def change(text, status):
+        s.user(f'echo {text} | coterie put sites/shop/index')
+        return s.user('coterie service wait shop', status)
+
+    everything = ('set +e; coterie service wait shop; coterie service status --json; coterie log\n'
+                  f'coterie node get; coterie doctor; cat {shared}')
+    with runner(''):
+        s.root('coterie service wait shop')
+        said = change('BAD-change', 1)
+        assert 'BAD-change' not in said and 'check_readers = GROUP' in said, said
+    with runner('check_readers = no-such-group'):
+        assert 'BAD-change' not in s.user(everything, None)
+        wait_until(lambda: 'has no group no-such-group' in s.root('coterie log'), 100, 'a warning')
+    with runner(f'check_readers = {USER}'):
+        s.root('coterie service wait shop', 1)
+        assert '    BAD-change\n' in s.user('coterie service wait shop', 1)
+        eq(json.loads(s.user('coterie service status --json'))[0]['failure']['output'], 'BAD-change')
+        eq(re.sub('[0-9a-f]{16}', 'STAMP', shared.read_text()),
+           f'{{"format":1,"group":"{USER}","outputs":{{"failure 1 STAMP":"BAD-change"}}}}')
+        assert 'BAD-change' not in s.sh(everything, None, **outsider)
+        said = change('SICK-change', 1)
+        assert 'reload on' in said and 'SICK-change' not in s.user(everything, None), said
+        change('good', 0)
+        s.root(f'mkdir -m 700 {target}/closed; echo BAD-local >{target}/closed/private-name')
+        said = change('better', 1)
+        assert 'also without the change: BAD-local' in said, said
+        assert 'private-name' in s.root('coterie service wait shop', 1)
+        assert 'private-name' not in s.user(everything, None)
+        assert 'BAD-local' not in s.sh(everything, None, **outsider)
+    with runner(f'check_readers = {USER + 9}'):
+        s.root('coterie service wait shop', 1)
+        assert 'BAD-local' not in s.user(everything, None)
+        assert 'BAD-local' in s.sh('coterie service wait shop', 1, **outsider)
+    for line in 'check_readers =', 'check_readers = a,b', 'check_readers = a\ncheck_readers = b':
+        with runner(line):
+            assert 'check_readers' in s.root('coterie service wait shop', 1)
 
 
 @test

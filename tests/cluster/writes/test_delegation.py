@@ -2,7 +2,9 @@
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
+import releases
 from harness import eq, test
+from rollout import Rollout
 from upgrades import released, restart, settle
 from versions import listing
 
@@ -105,3 +107,35 @@ def a_user_at_work_on_another_node_keeps_nothing(c):
             finally:
                 sh(c, 1, f'touch {top}/end')
         eq(sh(c, 2, f'find {top}/top -type l -o -perm /022 -o ! -uid 0').stdout, '')
+
+
+@test(timeout=600)
+def both_nodes_must_name_who_reads_the_output_of_a_check(c):
+    def start(node, readers, programs=None):
+        if node in rollout.runners:
+            rollout.kill(node, 'TERM')
+        rollout.define(node, 'shop', f'path = /mnt/shop\nsettle = 200ms\nreload = true\n{readers}\n'
+                       f'check = ! grep -h SECRET-{node} /mnt/shop/top/file\n')
+        rollout.start(node, programs)
+
+    def readers_of_failure_on(failing):
+        sh(c, 1, f'echo SECRET-{failing} >shop/top/file', USER)
+        said = {n: sh(c, n, 'set +e; coterie service wait shop 2>&1; coterie service status --json; '
+                      'coterie node get; coterie log; cat /run/coterie/check-output.*', USER,
+                      False).stdout for n in ALL}
+        for node in ALL:
+            assert 'the rollout failed: check on' in said[node], said[node]
+            assert f'SECRET-{failing}' in rollout.wait('shop', 1, node)
+        return [node for node in ALL if 'SECRET' in said[node]]
+
+    begin(c, 'shop')
+    rollout = Rollout(c)
+    with rollout:
+        start(1, 'check_readers = 4242')
+        start(2, 'check_readers = 4242')
+        start(3, '', releases.programs(c.bin.parent))
+        c.wait(lambda: rollout.coterie(1, 'service', 'status').stdout.count(' current ') == 3, 60,
+               'all runners have loaded the files')
+        eq([readers_of_failure_on(node) for node in (3, 2, 1)], [[], [1, 2], [1, 2]])
+        start(2, 'check_readers = 4300')
+        eq([readers_of_failure_on(node) for node in (2, 1)], [[], [1]])
