@@ -14,9 +14,9 @@
 
 #define DURATION_MAX_MS (3600U * 1000U)
 
-static const char *const keys[] = {"path",    "target",  "owner",      "install",
-                                   "standby", "check",   "reload",     "health",
-                                   "settle",  "timeout", "on_failure", "exclude", "check_readers"};
+static const char *const keys[] = {"path",       "target",  "owner",        "install", "standby",
+                                   "check",      "reload",  "health",       "settle",  "timeout",
+                                   "on_failure", "exclude", "check_readers"};
 
 void definition_free(void *definition) {
         struct definition *d = definition;

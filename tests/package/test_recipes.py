@@ -329,8 +329,9 @@ def one_node_at_a_time_is_taken_down(page, *nodes):
     one.run(f'rm {TREE}/maintenance')
     page.follow(MAINTENANCE, 1, three)
     assert one.run(f'readlink {TREE}/maintenance; mv {TREE}/maintenance {TREE}/mark') == 'three\n'
-    page.follow(MAINTENANCE, 1, two, status=1)  # a node is missing, with or without the mark
-    one.run(f'mv {TREE}/mark {TREE}/maintenance; {site("third")} | coterie put {TREE}/nginx/site.inc\n'
+    page.follow(MAINTENANCE, 1, two, status=1)  # a node is missing, with or without the link
+    one.run(f'mv {TREE}/mark {TREE}/maintenance\n'
+            f'{site("third")} | coterie put {TREE}/nginx/site.inc\n'
             'coterie service wait nginx')
     assert at_once(nodes, FETCH) == ['third', 'third', 'second']
     page.follow(MAINTENANCE, 2, three)
@@ -363,7 +364,7 @@ def a_distant_copy_is_whole_and_holds_up_no_write(page, *nodes):
     far.run('ssh -i .ssh/tree -o IdentitiesOnly=yes one.example.org touch ran >/dev/null')
     assert not one.file('/root/ran').exists()
 
-    # This tar stalls after the first byte, as a link would. The dump is far larger than all buffers.
+    # This tar stalls after the first byte, as a link would. The dump exceeds all buffers.
     far.write('root/slow/tar', '#!/bin/sh\nhead -c 1 >/root/begun; exec sleep infinity\n')
     far.run('chmod +x slow/tar; systemd-run --unit stalled -E PATH=/root/slow:$PATH ' + job)
     eventually(far, 'test -s begun')

@@ -10,7 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define EMPTY_BLOB  "e69de29" /* git's name for it, by which patch(1) knows an empty file */
+#define EMPTY_BLOB "e69de29" /* git's name for it, by which patch(1) knows an empty file */
 
 struct patch {
         const struct cli *cli;

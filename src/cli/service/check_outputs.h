@@ -1,10 +1,10 @@
 /* check_outputs.h: lets the group that a definition names in `check_readers` read what the
  * service's check has printed.
  *
- * An output can quote a secret, so reports carry it encrypted for root (secret.h). Each node's runner
- * copies the outputs of failed checks to a file in the run directory, which belongs to that group.
- * So the kernel decides who is a member, and no user gets a key. An output is copied only if the node
- * that has run the check names the same group. Main thread only. */
+ * An output can quote a secret, so reports carry it encrypted for root (secret.h). Each node's
+ * runner copies the outputs of failed checks to a file in the run directory, which belongs to that
+ * group. So the kernel decides who is a member, and no user gets a key. An output is copied only if
+ * the node that has run the check names the same group. Main thread only. */
 #pragma once
 
 #include "view.h"

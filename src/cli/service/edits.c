@@ -5,8 +5,6 @@
 
 #include <unistd.h>
 
-#define ENABLE_TOO "and enable it, if this is the node's first service"
-
 /* NULL if the file is missing, or is one that this user cannot judge. */
 static struct definition *load_if_readable(const char *service) {
         g_autofree char *path =
@@ -33,11 +31,12 @@ void edits_print(const struct view *v, FILE *f, const char *prefix) {
                 cleanup_free char *node = cli_shown(n->name);
                 const enum definition_edit edit = edit_on(v, n);
                 if (edit == DEFINITION_BROKEN)
-                        (void)fprintf(f,
-                                      "%s%s.conf on %s cannot be used any more, and the runner "
-                                      "works with the former one; correct what `coterie doctor` "
-                                      "names there, and only then restart coterie-service.service\n",
-                                      prefix, v->service, node);
+                        (void)fprintf(
+                                f,
+                                "%s%s.conf on %s cannot be used any more, and the runner "
+                                "works with the former one; correct what `coterie doctor` "
+                                "names there, and only then restart coterie-service.service\n",
+                                prefix, v->service, node);
                 else if (edit != DEFINITION_UNEDITED)
                         (void)fprintf(f, "%s%s.conf on %s %s, but " RUNNER_READS_ONCE " there\n",
                                       prefix, v->service, node,
@@ -52,7 +51,8 @@ char *edits_advice_for_unknown(const char *service) {
                 return g_strdup_printf("%s; correct that, and then restart coterie-service.service",
                                        d->problem);
         if (roster_is_defined_here(service))
-                return g_strdup("it is defined here, but " RUNNER_READS_ONCE ", " ENABLE_TOO);
+                return g_strdup("it is defined here, but " RUNNER_READS_ONCE
+                                ", and enable it if this is the node's first service");
         return g_strdup_printf("define it in %s, and restart coterie-service.service on each node "
                                "that has the definition",
                                definitions_directory());

@@ -191,8 +191,8 @@ static char *adoption_advice(const struct view *v) {
                 if (n->reported && n->report.targets[0])
                         return g_strdup_printf("run `coterie service adopt %s --all` on %s",
                                                v->service, n->name);
-        return g_strdup_printf("copy %s.conf from another node, and restart coterie-service.service",
-                               v->service);
+        return g_strdup_printf(
+                "copy %s.conf from another node, and restart coterie-service.service", v->service);
 }
 
 char *roster_adoption_advice(const struct view *v) {

@@ -1,8 +1,8 @@
-/* plan_patch.h: the option -p of `apply --dry-run`, which shows what a plan would do to contents and
- * attributes.
+/* plan_patch.h: the option -p of `apply --dry-run`, which shows what a plan would do to contents
+ * and attributes.
  *
- * The old side is read through the mount, with the caller's rights, and never from the daemon. So it
- * shows nothing that the caller could not read with cat(1). Main thread only. */
+ * The old side is read through the mount, with the caller's rights, and never from the daemon. So
+ * it shows nothing that the caller could not read with cat(1). Main thread only. */
 #pragma once
 
 #include "plan/plan.h"

@@ -425,7 +425,8 @@ def the_guide_works(t):
     need_program('git')
     s = Site(t)
     text = GUIDE.read_text().replace('=deploy', f'={USER}').replace('<site.key', '<<<key')
-    for theirs, ours in (('= deploy', f'= {USER}'), ('/etc/cluster.d', s.d.mnt), ('/srv/shop', t.dir / 'srv'),
+    for theirs, ours in (('/etc/cluster.d', s.d.mnt), ('/srv/shop', t.dir / 'srv'),
+                         ('= deploy', f'= {USER}'),
                          ('/etc/coterie/services.d', s.env['COTERIE_SERVICES_DIR']),
                          ('systemctl reload nginx', 'true\nsettle = 1s')):
         text = text.replace(theirs, str(ours))
@@ -487,7 +488,8 @@ def only_the_named_group_reads_what_a_check_prints(t):
     services, target = t.dir / 'services', t.dir / 'target'
     shared = s.d.run_dir / 'check-output.shop'
     outsider = {**AS_USER, 'user': USER + 9, 'group': USER + 9}
-    s.root(f'mkdir {services}; echo good >sites/shop/index; setfacl -dm u:{USER + 9}:r {s.d.run_dir}')
+    s.root(f'mkdir {services}; echo good >sites/shop/index')
+    s.root(f'setfacl -dm u:{USER + 9}:r {s.d.run_dir}')  # the outputs must not inherit this
 
     @contextmanager
     def runner(readers):
@@ -520,7 +522,8 @@ def only_the_named_group_reads_what_a_check_prints(t):
     with runner(f'check_readers = {USER}'):
         s.root('coterie service wait shop', 1)
         assert '    BAD-change\n' in s.user('coterie service wait shop', 1)
-        eq(json.loads(s.user('coterie service status --json'))[0]['failure']['output'], 'BAD-change')
+        service, = json.loads(s.user('coterie service status --json'))
+        eq(service['failure']['output'], 'BAD-change')
         eq(re.sub('[0-9a-f]{16}', 'STAMP', shared.read_text()),
            f'{{"format":1,"group":"{USER}","outputs":{{"failure 1 STAMP":"BAD-change"}}}}')
         assert 'BAD-change' not in s.sh(everything, None, **outsider)

@@ -114,8 +114,8 @@ def both_nodes_must_name_who_reads_the_output_of_a_check(c):
     def start(node, readers, programs=None):
         if node in rollout.runners:
             rollout.kill(node, 'TERM')
-        rollout.define(node, 'shop', f'path = /mnt/shop\nsettle = 200ms\nreload = true\n{readers}\n'
-                       f'check = ! grep -h SECRET-{node} /mnt/shop/top/file\n')
+        rollout.define(node, 'shop', f'path = /mnt/shop\nsettle = 200ms\nreload = true\n'
+                       f'{readers}\ncheck = ! grep -h SECRET-{node} /mnt/shop/top/file\n')
         rollout.start(node, programs)
 
     def readers_of_failure_on(failing):
