@@ -17,9 +17,11 @@ static char *file_path(const struct cli *cli, const char *service) {
         return g_strconcat(cli->run_dir, "/" RUNNER_OUTPUTS, service, nullptr);
 }
 
-static const struct report *report_of(const struct view *v, uint64_t id) {
+/* Every report has a copy of a failure, but only the node that has failed says who may read it.
+ * That does not hold for a check that it had earlier, which may have printed more. */
+static const struct report *origin_of(const struct view *v, const struct failure *f) {
         FOR_NODES (n, v)
-                if (n->id == id)
+                if (n->id == f->node && strcmp(n->report.commands, f->commands) == 0)
                         return &n->report;
         return nullptr;
 }
@@ -33,8 +35,7 @@ static bool admits(const struct report *report, const char *group) {
 static char *failure_key(const struct view *v, const struct node_report *n, const char *group) {
         const struct failure *f = &n->report.failure;
 
-        /* Every report has a copy of the failure, but only the node that has failed can consent. */
-        if (!failure_is_of_check(f) || !f->output[0] || !admits(report_of(v, f->node), group))
+        if (!failure_is_of_check(f) || !f->output[0] || !admits(origin_of(v, f), group))
                 return nullptr;
         return g_strdup_printf("failure %" PRIu64 " %s", f->node, f->change);
 }
@@ -165,7 +166,7 @@ bool check_outputs_reveal(struct view *v) {
 }
 
 void check_outputs_advise(const struct view *v, const struct failure *failure) {
-        const struct report *origin = report_of(v, failure->node);
+        const struct report *origin = origin_of(v, failure);
 
         if (geteuid() == 0 || !origin || !failure_is_of_check(failure) ||
             !failure_is_withheld(failure))

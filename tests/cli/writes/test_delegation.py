@@ -492,10 +492,10 @@ def only_the_named_group_reads_what_a_check_prints(t):
     s.root(f'setfacl -dm u:{USER + 9}:r {s.d.run_dir}')  # the outputs must not inherit this
 
     @contextmanager
-    def runner(readers):
+    def runner(readers, check='! grep -rh BAD'):
         (services / 'shop.conf').write_text(
             f'path = {s.shop}\ntarget = {target}\ninstall = merge\nsettle = 100ms\n{readers}\n'
-            f'check = ! grep -rh BAD {target}\nreload = ! grep SICK {target}/index\n')
+            f'check = {check} {target}\nreload = ! grep SICK {target}/index\n')
         with subprocess.Popen([BIN / 'coterie', 'service', 'run'], env=s.env,
                               stderr=subprocess.DEVNULL) as process:
             try:
@@ -540,6 +540,12 @@ def only_the_named_group_reads_what_a_check_prints(t):
         s.root('coterie service wait shop', 1)
         assert 'BAD-local' not in s.user(everything, None)
         assert 'BAD-local' in s.sh('coterie service wait shop', 1, **outsider)
+    with runner('on_failure = revert'):
+        s.root(f'rm -r {target}/closed; coterie service wait shop')
+        assert 'reverted' in change('BAD-reverted', 1)
+    with runner(f'check_readers = {USER}', check='! grep -rq BAD'):  # root has made the check quiet
+        assert 'BAD-reverted' in s.root('coterie service wait shop', None)
+        assert 'BAD-reverted' not in s.user(everything, None)
     for line in 'check_readers =', 'check_readers = a,b', 'check_readers = a\ncheck_readers = b':
         with runner(line):
             assert 'check_readers' in s.root('coterie service wait shop', 1)
