@@ -120,9 +120,9 @@ def both_nodes_must_name_who_reads_the_output_of_a_check(c):
 
     def readers_of_failure_on(failing):
         sh(c, 1, f'echo SECRET-{failing} >shop/top/file', USER)
-        said = {n: sh(c, n, 'set +e; coterie service wait shop 2>&1; coterie service status --json; '
-                      'coterie node get; coterie log; cat /run/coterie/check-output.*', USER,
-                      False).stdout for n in ALL}
+        script = ('set +e; coterie service wait shop 2>&1; coterie service status --json; '
+                  'coterie node get; coterie log; cat /run/coterie/check-output.*')
+        said = {node: sh(c, node, script, USER, False).stdout for node in ALL}
         for node in ALL:
             assert 'the rollout failed: check on' in said[node], said[node]
             assert f'SECRET-{failing}' in rollout.wait('shop', 1, node)
