@@ -161,7 +161,9 @@ class Host:
         target = self.tree / path
         target.parent.mkdir(parents=True, exist_ok=True)
         temporary = target.with_name('%s.tmp.%d' % (target.name, os.getpid() * 10 + self.number))
-        temporary.write_text(text)
+        temporary.unlink(missing_ok=True)
+        with temporary.open('x') as file:
+            file.write(text)
         temporary.rename(target)
 
 

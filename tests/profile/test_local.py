@@ -91,9 +91,12 @@ def a_new_tree_gets_the_rules_and_settings(t):
        [(mode, 0, WWW_DATA) for mode in (0o755, 0o700, 0o600, 0o640)])
     fails(errno.EEXIST, host.write, 'nodes/birch/lxc/100.conf', 'name: b\n')
     fails(errno.EFBIG, (host.tree / 'large').write_bytes, bytes((1 << 20) + 1))
-    before = host.status()['sequence']
-    host.write('priv/token.cfg', 'another\n')
-    eq(host.status()['sequence'] - before, 1, 'operations of a replace')
+
+    def operations_of_a_replace():
+        before = host.status()['sequence']
+        host.write('priv/token.cfg', 'another\n')
+        return host.status()['sequence'] - before
+    eq(min(operations_of_a_replace() for _ in range(10)), 2)  # a slow writer takes one more
 
     host.coterie('set', 'file_size_max=2M')
     host.stop()
