@@ -503,6 +503,6 @@ const struct ctl_command daemon_commands[] = {
         {"watch", 1, FEED_FILTERS_MAX + 1, "watch now|EPOCH.SEQUENCE [PATH...]", run_watch, NULL},
         {"lease", 3, 3, "lease NAME TTL_MS forever|WAIT_MS", run_lease, NULL, ""},
         {"cluster", 1, 2, "cluster init [NAME] | upgrade | force-quorum", run_cluster, NULL},
-        {"image", 1, 4, "image begin | damage | salvage | next[-sparse] TOKEN | lend TOKEN | files TOKEN OFFSET INODES | end TOKEN", run_image, NULL},
+        {"image", 1, 4, "image begin | damage | id | salvage | next[-sparse] TOKEN | lend TOKEN | files TOKEN OFFSET INODES | end TOKEN", run_image, NULL},
 };
 const size_t daemon_commands_n = ARRAY_LEN(daemon_commands);

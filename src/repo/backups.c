@@ -190,13 +190,8 @@ static void explain_latest(struct repo *r, GArray *backups, const struct backup 
         repo_warn(r, text);
 }
 
-static errint_t check_rivals(struct repo *r, GArray *backups, struct backup *best) {
-        g_autoptr(GPtrArray) candidates = rivals_find(r, backups, best, NULL);
+static errint_t fail_ambiguous(struct repo *r, const char *why, const GPtrArray *candidates) {
         g_autoptr(GString) list = g_string_new("");
-        errint_t error = repo_check_interrupt(r);
-        if (error < 0 || candidates->len == 0)
-                return error;
-        g_ptr_array_insert(candidates, 0, best);
         for (guint i = 0; i < candidates->len; i++) {
                 const struct backup *b = candidates->pdata[i];
                 g_autofree char *host = g_strescape(b->info.host, NULL);
@@ -205,10 +200,19 @@ static errint_t check_rivals(struct repo *r, GArray *backups, struct backup *bes
                                        utc_text(b->info.time.sec, time), host, b->info.inodes - 1,
                                        b->info.inodes == 2 ? "" : "s");
         }
-        return repo_fail(r, -ENOTUNIQ,
-                         "`latest` is ambiguous, because there are several trees, or a database or "
-                         "clock was set back; give the id of one of these backups:%s",
-                         list->str);
+        return repo_fail(r, -ENOTUNIQ, "%s; give the id of one of these backups:%s", why, list->str);
+}
+
+static errint_t check_rivals(struct repo *r, GArray *backups, struct backup *best) {
+        g_autoptr(GPtrArray) candidates = rivals_find(r, backups, best, NULL);
+        errint_t error = repo_check_interrupt(r);
+        if (error < 0 || candidates->len == 0)
+                return error;
+        g_ptr_array_insert(candidates, 0, best);
+        return fail_ambiguous(r,
+                              "`latest` is ambiguous, because there are several trees, or a "
+                              "database or clock was set back",
+                              candidates);
 }
 
 /* A trial restore that is backed up looks like a recovery, so the first backup of either warns. */
@@ -279,6 +283,41 @@ static errint_t find_latest(struct chunks *c, GArray *backups, struct backup **r
         return 0;
 }
 
+/* An import, or two commands at the same moment, can give several backups one name. */
+static GPtrArray *backups_named(GArray *backups, const char *name) {
+        GPtrArray *named = g_ptr_array_new();
+        for (guint i = 0; name[0] && i < backups->len; i++)
+                if (strcmp(backup_at(backups, i)->info.name, name) == 0)
+                        g_ptr_array_add(named, backup_at(backups, i));
+        return named;
+}
+
+errint_t backups_check_name_free(struct repo *r, GArray *backups, const char *name) {
+        g_autoptr(GPtrArray) named = backups_named(backups, name);
+        char time[UTC_TEXT];
+        if (named->len == 0)
+                return 0;
+        const struct backup *b = named->pdata[0];
+        return repo_fail(r, -EEXIST,
+                         "backup %.8s of %s is already named %s; choose another name, or remove "
+                         "that backup with `coterie repo forget DIR %s`",
+                         b->name, utc_text(b->info.time.sec, time), name, name);
+}
+
+/* The name is in the index, so one that cannot be read may have it. */
+static errint_t fail_not_found(struct repo *r, GArray *backups, const char *name,
+                               const char *quoted) {
+        for (guint i = 0; !index_name_mistake(name) && i < backups->len; i++) {
+                if (backup_at(backups, i)->error == 0)
+                        continue;
+                (void)backup_fail(r, backup_at(backups, i));
+                return repo_fail(r, -ENOENT, "there is no backup %s among those that can be read: %s",
+                                 quoted, repo_error(r));
+        }
+        return repo_fail(r, -ENOENT, "there is no backup %s; `coterie repo list DIR` shows the ids",
+                         quoted);
+}
+
 errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struct backup **ret) {
         struct repo *r = chunks_repo(c);
         struct backup *found = NULL;
@@ -287,6 +326,11 @@ errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struc
         if (strcmp(name, "latest") == 0)
                 return find_latest(c, backups, ret);
         (void)log_quote(name, strlen(name), quoted, sizeof(quoted));
+        g_autoptr(GPtrArray) named = backups_named(backups, name);
+        if (named->len > 1)
+                return fail_ambiguous(r, "several backups have that name", named);
+        if (named->len == 1)
+                found = named->pdata[0]; /* a name begins no id */
         for (guint i = 0; i < backups->len; i++) {
                 struct backup *b = backup_at(backups, i);
                 if (!name[0] || g_ascii_strncasecmp(b->name, name, strlen(name)) != 0)
@@ -297,9 +341,7 @@ errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struc
                 found = b;
         }
         if (!found)
-                return repo_fail(r, -ENOENT,
-                                 "there is no backup %s; `coterie repo list DIR` shows the ids",
-                                 quoted);
+                return fail_not_found(r, backups, name, quoted);
         *ret = found;
         return 0;
 }

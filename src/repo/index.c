@@ -3,6 +3,8 @@
 
 #include "repo/chunk_set.h"
 
+#include <inttypes.h>
+
 #define MAGIC   "CoterIdx"
 #define VERSION 2u
 
@@ -49,6 +51,47 @@ size_t index_find(const struct index *x, enum index_section s, uint64_t key) {
         return low;
 }
 
+/* --- names
+ *
+ * A name is stored in the field of the host, as "HOST/NAME@SEQUENCE". A program that knows no names
+ * takes that for a host with only one backup, and every prune keeps the last backup of a host. */
+
+const char *index_name_mistake(const char *name) {
+        const size_t len = strlen(name);
+
+        if (len > INDEX_NAME_MAX || !g_ascii_isalnum(name[0]) ||
+            strspn(name, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "._-") < len)
+                return "a name has up to 64 letters, digits, '.', '_' and '-', and begins with a "
+                       "letter or digit";
+        if (strspn(name, G_CSET_DIGITS "abcdefABCDEF") == len)
+                return "it could be the beginning of an id; add another character, such as '-'";
+        if (g_ascii_strcasecmp(name, "latest") == 0)
+                return "`latest` always means the latest backup; choose another name";
+        return nullptr;
+}
+
+static void encode_host(struct enc *e, const struct index_info *info) {
+        g_autofree char *named =
+                g_strdup_printf("%s/%s@%" PRIu64, info->host, info->name, info->pos.seq);
+
+        enc_text(e, info->name[0] ? named : info->host);
+}
+
+static void split_name_from_host(struct index_info *info) {
+        g_autofree char *end = g_strdup_printf("@%" PRIu64, info->pos.seq);
+        char *slash = strrchr(info->host, '/');
+
+        if (!slash || !g_str_has_suffix(slash, end))
+                return;
+        g_autofree char *name = g_strndup(slash + 1, strlen(slash + 1) - strlen(end));
+        if (index_name_mistake(name))
+                return;
+        (void)g_strlcpy(info->name, name, sizeof(info->name)); /* it fits */
+        *slash = '\0';
+}
+
+/* --- the bytes */
+
 static uint32_t version_for(const struct index_info *info) {
         return info->tree != 0 || info->adopted != 0 || info->stale ? 2 : 1;
 }
@@ -86,7 +129,7 @@ errint_t index_encode(const struct index *x, struct enc *e) {
         enc_raw(e, MAGIC, strlen(MAGIC));
         enc_u32(e, version_for(&x->info));
         enc_timestamp(e, x->info.time);
-        enc_text(e, x->info.host);
+        encode_host(e, &x->info);
         enc_u64(e, x->info.pos.epoch);
         enc_u64(e, x->info.pos.seq);
         enc_hash128(e, x->info.digest);
@@ -160,6 +203,17 @@ static void decode_section(struct dec *d, struct index *x, enum index_section s,
         }
 }
 
+/* A first chunk of content that lies before that of the first inode is the node's configuration. */
+static void find_config(struct index *x) {
+        if (x->sections[SECTION_INODES]->len == 0 || x->sections[SECTION_CONTENT]->len == 0)
+                return;
+        const struct index_chunk *first = index_chunk(x, SECTION_CONTENT, 0);
+        if (first->is_slice || first->len != index_chunk(x, SECTION_INODES, 0)->offset)
+                return;
+        x->info.config_bytes = first->len;
+        x->info.bytes -= first->len;
+}
+
 errint_t index_decode(const void *p, size_t n, struct index **ret) {
         CLEANUP(index_freep) struct index *x = index_new();
         struct dec d;
@@ -196,6 +250,8 @@ errint_t index_decode(const void *p, size_t n, struct index **ret) {
                 decode_section(&d, x, s, sliced);
         if (dec_finish(&d) < 0 || flags != flags_for(x) || version != version_for(&x->info))
                 return -EBADMSG;
+        split_name_from_host(&x->info);
+        find_config(x);
         *ret = steal_pointer(&x);
         return 0;
 }

@@ -110,7 +110,7 @@ bool previous_find(struct previous *p, enum index_section section, uint64_t ino,
                                   ret);
 
         uint64_t at = k->content_at + offset;
-        if (offset >= k->content_len || at >= p->index->info.bytes)
+        if (offset >= k->content_len || at >= index_content_end(&p->index->info))
                 return false;
         const struct index_chunk *c =
                 index_chunk(p->index, section, index_find(p->index, section, at));

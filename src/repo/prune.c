@@ -13,7 +13,8 @@
 
 /* --- the policy --- */
 
-/* The backups that compete for the same places: one series, with the same marks. */
+/* The backups that compete for the same places: one series, with the same marks, and either all
+ * named or none. */
 struct pool {
         uint64_t kept[KEEP_RULES];
         const struct backup *candidate; /* the last one that "latest" may mean */
@@ -27,7 +28,7 @@ static void pool_free(void *p) {
 
 static char *pool_name(const struct backup *b) {
         g_autofree char *series = backup_series(b);
-        return g_strdup_printf("%u %s", b->marks, series);
+        return g_strdup_printf("%u %d %s", b->marks, b->info.name[0] != '\0', series);
 }
 
 static struct pool *pool_of(GHashTable *pools, const struct backup *b) {
@@ -107,9 +108,14 @@ void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_R
         for (guint rank = 0; rank < backups->len; rank++) {
                 size_t i = places[rank];
                 const struct backup *b = backup_at(backups, i);
-                ret[i] = b->error < 0 ? 0
-                         : has_rule   ? rules_keeping(pool_of(pools, b), b, whole[i], keep)
-                                      : KEEP_ANYWAY;
+                if (b->error < 0)
+                        ret[i] = 0;
+                else if (b->info.name[0])
+                        ret[i] = KEEP_NAMED;
+                else if (has_rule)
+                        ret[i] = rules_keeping(pool_of(pools, b), b, whole[i], keep);
+                else
+                        ret[i] = KEEP_ANYWAY;
         }
         keep_forks(backups, whole, ret);
 }

@@ -412,9 +412,12 @@ static errint_t take_lock(struct repo *r, bool exclusive) {
         return 0;
 }
 
-errint_t repo_open(struct repo *r, bool exclusive) {
+errint_t repo_open_unlocked(struct repo *r) {
         errint_t error = open_directory(r, false);
-        if (error == 0)
-                error = check_version(r);
+        return error < 0 ? error : check_version(r);
+}
+
+errint_t repo_open(struct repo *r, bool exclusive) {
+        errint_t error = repo_open_unlocked(r);
         return error < 0 ? error : take_lock(r, exclusive);
 }

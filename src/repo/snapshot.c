@@ -3,7 +3,9 @@
 
 #include "base/log.h"
 #include "chunk_cache.h"
+#include "core/sparse.h"
 #include "items.h"
+#include "repo/node_config.h"
 
 #include <inttypes.h>
 #include <sys/stat.h>
@@ -167,16 +169,21 @@ static errint_t build_paths(struct snapshot *s) {
         return expand(s, lost, &budget);
 }
 
-errint_t snapshot_load(struct chunks *c, const struct backup *b, struct snapshot **ret) {
-        CLEANUP(snapshot_freep) struct snapshot *s = NEW(struct snapshot);
+static struct snapshot *snapshot_new(struct chunks *c) {
+        struct snapshot *s = NEW(struct snapshot);
         s->chunks = c;
         s->cache = chunk_cache_new(c);
-        s->backup = *b;
         s->memory = g_ptr_array_new_with_free_func(g_free);
         s->entries = g_array_new(FALSE, FALSE, sizeof(struct image_entry));
         s->inodes = g_array_new(FALSE, FALSE, sizeof(struct snapshot_inode));
         s->paths = g_array_new(FALSE, FALSE, sizeof(struct snapshot_path));
         s->content_chunk = SIZE_MAX;
+        return s;
+}
+
+errint_t snapshot_load(struct chunks *c, const struct backup *b, struct snapshot **ret) {
+        CLEANUP(snapshot_freep) struct snapshot *s = snapshot_new(c);
+        s->backup = *b;
 
         errint_t r = backup_load(chunks_repo(c), b, &s->index);
         if (r == 0)
@@ -189,6 +196,55 @@ errint_t snapshot_load(struct chunks *c, const struct backup *b, struct snapshot
                 *ret = steal_pointer(&s);
         return r;
 }
+
+/* --- an image that is not saved --- */
+
+struct snapshot *snapshot_begin_unsaved(struct chunks *c) {
+        struct snapshot *s = snapshot_new(c);
+        s->index = index_new();
+        return s;
+}
+
+static const void *keep_copy(struct snapshot *s, const void *p, size_t n) {
+        void *copy = g_memdup2(p, n);
+        g_ptr_array_add(s->memory, copy);
+        return copy;
+}
+
+static errint_t visit_frames(void *, bool, const void *, size_t) {
+        return 0;
+}
+
+static errint_t visit_inode(void *snapshot, const struct image_inode *image) {
+        struct snapshot *s = snapshot;
+        struct snapshot_inode inode = {};
+        const uint8_t *record = keep_copy(s, image->record, image->record_len);
+        const errint_t r = image_inode_decode(record, image->record_len, &inode.image);
+        if (r == 0)
+                g_array_append_val(s->inodes, inode);
+        return r;
+}
+
+static errint_t visit_entry(void *snapshot, const struct image_entry *entry) {
+        struct snapshot *s = snapshot;
+        struct image_entry copy = *entry;
+        copy.name = keep_copy(s, entry->name, entry->len);
+        g_array_append_val(s->entries, copy);
+        return 0;
+}
+
+static errint_t visit_content(void *, uint64_t, const void *, size_t) {
+        return 0;
+}
+
+const struct image_visitor snapshot_visitor = {visit_frames, visit_inode, visit_entry,
+                                               visit_content};
+
+errint_t snapshot_finish_unsaved(struct snapshot *s) {
+        return build_paths(s);
+}
+
+/* --- looking at it --- */
 
 const struct index *snapshot_index(const struct snapshot *s) {
         return s->index;
@@ -249,6 +305,19 @@ errint_t snapshot_find(const struct snapshot *s, const char *text, size_t *ret) 
                                        : "");
 }
 
+static int by_inode(const void *a, const void *b, void *snapshot) {
+        const struct snapshot_path *x = snapshot_path(snapshot, *(const size_t *)a);
+        const struct snapshot_path *y = snapshot_path(snapshot, *(const size_t *)b);
+
+        if (x->is_directory || y->is_directory) /* the sort is stable */
+                return y->is_directory - x->is_directory;
+        return (x->ino > y->ino) - (x->ino < y->ino);
+}
+
+void snapshot_sort_for_reading(const struct snapshot *s, GArray *places) {
+        g_array_sort_with_data(places, by_inode, (void *)(uintptr_t)s);
+}
+
 void snapshot_each_chunk(const struct snapshot *s, size_t i,
                          void (*fn)(void *ctx, const struct repo_id *id), void *ctx) {
         const struct snapshot_path *p = snapshot_path(s, i);
@@ -278,7 +347,7 @@ void snapshot_each_chunk(const struct snapshot *s, size_t i,
 
 static errint_t read_range(struct snapshot *s, uint64_t at, struct extent range,
                            snapshot_data_fn fn, void *ctx) {
-        if (at + range.length > s->index->info.bytes)
+        if (at + range.length > index_content_end(&s->index->info))
                 return malformed(s, "a file lies beyond the end of the content");
         while (range.length > 0) {
                 size_t i = index_find(s->index, SECTION_CONTENT, at);
@@ -317,6 +386,40 @@ errint_t snapshot_read(struct snapshot *s, const struct snapshot_inode *inode, s
                 at += range.length;
         }
         return r;
+}
+
+static errint_t append_data(void *sparse, uint64_t offset, const void *p, size_t n) {
+        return sparse_append(sparse, offset, p, n);
+}
+
+errint_t snapshot_read_blob(struct snapshot *s, const struct snapshot_inode *inode,
+                            struct blob **ret) {
+        CLEANUP(sparse_done) struct sparse data = {};
+        errint_t r = snapshot_read(s, inode, append_data, &data);
+        if (r == 0)
+                r = sparse_to_blob(&data, inode->image.attr.size, ret);
+        if (r == -ENOMEM || r == -EFBIG || r == -EINVAL)
+                return repo_fail_at(chunks_repo(s->chunks), r, "read", "a file");
+        return r;
+}
+
+errint_t snapshot_read_config(struct snapshot *s, GPtrArray **ret) {
+        g_autofree uint8_t *data = nullptr;
+        if (s->index->info.config_bytes == 0) {
+                *ret = node_config_new();
+                return 0;
+        }
+        const struct index_chunk *c = index_chunk(s->index, SECTION_CONTENT, 0);
+        errint_t r = read_chunk(s, c, &data);
+        if (r < 0)
+                return r;
+        r = node_config_decode(data, c->len, ret);
+        if (r == -ENOTSUP)
+                return repo_fail(chunks_repo(s->chunks), r,
+                                 "the node's configuration in backup %.8s has a newer format; "
+                                 "upgrade coterie",
+                                 s->backup.name);
+        return r < 0 ? malformed(s, "the node's configuration has an invalid name or size") : 0;
 }
 
 /* --- the whole state --- */

@@ -31,7 +31,7 @@ static errint_t finish_inode(struct repo_writer *w) {
                                    .len = w->inode.len,
                                    .key = w->ino,
                                    .first = w->ino,
-                                   .offset = w->content_at};
+                                   .offset = w->index->info.config_bytes + w->content_at};
         errint_t r =
                 w->inode.err < 0 ? -EBADMSG : cutter_add_item(w->cutters[SECTION_INODES], &item);
         enc_reset(&w->inode);
@@ -124,6 +124,25 @@ static errint_t explain(struct repo_writer *w, errint_t r) {
         return r;
 }
 
+errint_t repo_writer_add_config(struct repo_writer *w, const GPtrArray *files) {
+        CLEANUP(enc_done) struct enc e;
+        struct index_chunk chunk = {};
+
+        PRE(w->index->info.inodes == 0 && w->index->info.config_bytes == 0);
+        if (files->len == 0)
+                return 0;
+        enc_init(&e, CHUNK_MAX);
+        errint_t r = node_config_encode(files, &e);
+        if (r < 0)
+                return repo_fail_at(chunks_repo(w->chunks), r, "assemble", "a chunk");
+        r = chunks_put(w->chunks, e.data, e.len, &chunk.id);
+        if (r < 0)
+                return r;
+        chunk.len = w->index->info.config_bytes = e.len;
+        g_array_append_val(w->index->sections[SECTION_CONTENT], chunk);
+        return 0;
+}
+
 errint_t repo_writer_add(struct repo_writer *w, const void *p, size_t n) {
         return explain(w, image_splitter_add(w->splitter, p, n));
 }
@@ -165,6 +184,7 @@ errint_t repo_writer_finish(struct repo_writer *w, struct index_info *info, stru
         info->tree = w->index->info.tree;
         info->inodes = w->index->info.inodes;
         info->bytes = w->index->info.bytes;
+        info->config_bytes = w->index->info.config_bytes;
         correct_date(chunks_repo(w->chunks), info);
         w->index->info = *info;
         r = index_encode(w->index, &e);

@@ -91,6 +91,16 @@ static char *open_trusted(const char *path, const char *shown, FILE **ret) {
         return *ret ? NULL : g_strdup_printf("%s: %s", shown, strerror(errno));
 }
 
+char *definition_distrust(const char *path) {
+        cleanup_free char *shown = text_shown(path);
+        FILE *f = nullptr;
+        char *problem = open_trusted(path, shown, &f);
+
+        if (f)
+                (void)fclose(f); /* only opened */
+        return problem;
+}
+
 static struct definition *load(const char *file) {
         g_autofree char *name = g_strndup(file, strlen(file) - strlen(SUFFIX));
         g_autofree char *path = g_build_filename(definitions_directory(), file, NULL);

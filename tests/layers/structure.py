@@ -15,8 +15,8 @@ ORDER = {
     'admin': ['common', 'cluster', 'feed', 'history', 'images', 'leases', 'scrub', 'settings',
               'report', ''],
     'cli': ['options', 'common', 'txn', 'exposure', 'plan', 'extract', 'history', 'conflicts',
-            'archive', 'pmxcfs', 'check', 'repo', 'measure', 'cluster', 'service', 'runner',
-            'adopt', 'write', 'observe', 'control', 'locks', 'rule', 'doctor', 'help', ''],
+            'archive', 'pmxcfs', 'check', 'cluster', 'service', 'runner', 'adopt', 'write',
+            'repo', 'measure', 'observe', 'control', 'locks', 'rule', 'doctor', 'help', ''],
 }
 # A public header counts for the folder of the source with its name, except for these.
 HOMES = {'cli/cli.h': 'common', 'cli/commands.h': 'common',

@@ -88,11 +88,27 @@ static int expire(struct images *i) {
 
 /* --- image begin */
 
+static void cluster_id_text(const struct repl_status *node, char ret[2 * CLUSTER_ID_SIZE + 1]) {
+        for (size_t k = 0; k < sizeof(node->cluster_id); k++)
+                (void)snprintf(ret + 2 * k, 3, "%02x", node->cluster_id[k]);
+}
+
+/* So that a client can recognize the backups of this tree without taking an image. */
+static void tell_id(struct ctl_call *c, const struct images *i) {
+        char cluster[2 * CLUSTER_ID_SIZE + 1], text[64];
+        struct engine_status now;
+
+        engine_status(i->config.engine, &now);
+        cluster_id_text(&now.repl, cluster);
+        int n = snprintf(text, sizeof(text), "{\"cluster_id\": \"%s\"}", cluster);
+        POST(n > 0 && (size_t)n < sizeof(text));
+        ctl_call_reply(c, CTL_OK, "", text, (size_t)n);
+}
+
 static void begun(struct ctl_call *c, const struct image_info *info, const struct repl_status *node, uint64_t token) {
         char digest[HASH128_TEXT], cluster[2 * sizeof(node->cluster_id) + 1], text[512];
 
-        for (size_t k = 0; k < sizeof(node->cluster_id); k++)
-                (void)snprintf(cluster + 2 * k, 3, "%02x", node->cluster_id[k]);
+        cluster_id_text(node, cluster);
         hash128_text(info->digest, digest);
         int n = snprintf(text, sizeof(text),
                          "{\"token\": \"%016" PRIx64 "\", \"epoch\": %" PRIu64 ", \"sequence\": %" PRIu64
@@ -319,6 +335,8 @@ void images_command(struct images *i, struct ctl_call *c) {
                 begin(c, i, false);
         else if (strcmp(what, "salvage") == 0 && ctl_call_count(c) == 1)
                 begin(c, i, true);
+        else if (strcmp(what, "id") == 0 && ctl_call_count(c) == 1)
+                tell_id(c, i);
         else if (strcmp(what, "damage") == 0 && ctl_call_count(c) == 1)
                 tell_damage(c, &i->config);
         else if (strcmp(what, "next") == 0 && ctl_call_count(c) == 2)
@@ -332,5 +350,5 @@ void images_command(struct images *i, struct ctl_call *c) {
         else if (strcmp(what, "end") == 0 && ctl_call_count(c) == 2)
                 end(c, i, token);
         else
-                ctl_call_fail(c, CTL_USAGE, "usage: image begin | damage | salvage | next[-sparse] TOKEN | lend TOKEN | files TOKEN OFFSET INODES | end TOKEN");
+                ctl_call_fail(c, CTL_USAGE, "usage: image begin | damage | id | salvage | next[-sparse] TOKEN | lend TOKEN | files TOKEN OFFSET INODES | end TOKEN");
 }

@@ -154,7 +154,7 @@ static int cli_doctor(struct cli *cli) {
                 check_quorum, check_timeouts, check_network, check_members,   check_peers, check_space,    check_filesystem,
                 check_files,  check_scrub,    check_usage,    check_level,   check_conflicts, check_clock, check_kernel,
                 check_slow,   check_memory,   check_fencing, check_services_state, check_backup, check_owners, check_hidden,
-                check_etckeeper,
+                check_etckeeper, check_restored_services, check_all_nodes,
                 check_exclusions, check_hand_overs, check_wear, check_proxmox};
         struct doctor d = {.cli = cli, .findings = json_array(), .table = table_new(cli_terminal_width() > 0 ? 3 : 4)};
 
@@ -185,10 +185,15 @@ static int cli_doctor(struct cli *cli) {
 const struct cli_command command_doctor = COMMAND(
         "doctor", NULL, cli_doctor, "diagnose problems and suggest remedies",
         .help = "Checks the daemon, its mount, the database and its disk, crash reports, corosync's quorum settings, timeouts, MTU, "
-                "ring and links, the members, the owners of files, the clocks and the kernel. Without a daemon it checks what it can and lists what it "
+                "ring and links, the members, the owners of files, the last backup, the clocks and the kernel. Without a daemon it checks what it can and lists what it "
                 "skipped. The exit status is 1 if there is a fault, or you may not ask the daemon; advice does not count.",
         .examples = "coterie doctor\n"
+                    "coterie doctor --all-nodes\n"
                     "coterie doctor --json | jq -r '.[].finding'",
         .options = OPTIONS(OPTION("--config FILE", "coteried's configuration, used if no daemon is running (/etc/coterie/coterie.conf)"),
                            OPTION("--corosync-conf FILE", "corosync's configuration", .fallback = COROSYNC_CONF),
+                           OPTION("--all-nodes", "a node that is offline or not synced is a fault"),
+                           OPTION("--backup-age DURATION", "it is a fault unless the repository has a good backup of at most this age",
+                                  DURATION(1000, UINT64_C(3650) * 86400000, "1s to 3650d")),
+                           OPTION("--repository DIR", "where the backups are; by default that of coterie-backup.service, or /var/backups/coterie"),
                            OPTION_JSON));

@@ -69,6 +69,9 @@ void check_files(struct doctor *d);
 void check_fencing(struct doctor *d);
 /* doctor_backup.c */
 void check_backup(struct doctor *d);
+void check_restored_services(struct doctor *d);
+/* doctor_presence.c */
+void check_all_nodes(struct doctor *d);
 /* doctor_scrub.c */
 void check_scrub(struct doctor *d);
 /* doctor_services.c */

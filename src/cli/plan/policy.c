@@ -45,6 +45,10 @@ static const struct plan_policy policies[] = {
                           .extracts = true,
                           .origin = "in the backup",
                           .remedy = "restore --to a new directory outside the tree instead"},
+        [PLAN_RESTORE_EXACT] = {.skips = RESTORES,
+                                .origin = "in the backup",
+                                .remedy = "leave those paths out with --exclude, or restore --to a "
+                                          "new directory outside the tree"},
         [PLAN_REVERT] = {.skips = RESTORES,
                          .origin_entitles = true,
                          .origin = "then",

@@ -11,6 +11,7 @@ enum plan_command {
         PLAN_APPLY_EXACT, /* with --delete and --times */
         PLAN_LOAD,
         PLAN_RESTORE,
+        PLAN_RESTORE_EXACT,
         PLAN_REVERT,    /* and undo */
         PLAN_ROLLBACK,  /* by the runner of a service */
         PLAN_CONFLICT,  /* records that the user has named */

@@ -3,6 +3,7 @@
 
 #include "archive/image.h"
 #include "common/progress.h"
+#include "config_save.h"
 #include "repo/writer.h"
 
 #include <time.h>
@@ -10,6 +11,7 @@
 struct sink {
         struct repo_session *session;
         const json_t *status;
+        const GPtrArray *config;
         struct repo_writer **writer;
 };
 
@@ -28,8 +30,8 @@ static errint_t add_bytes(void *ctx, const void *p, size_t n) {
 
 /* A standalone daemon takes a new cluster id at each start, by counting up the first eight bytes
  * and drawing the rest (daemon_found_cluster). So its tree is known by the first five, and by the
- * database's path, which tells it from a copy. 0: the daemon has told no id. */
-static uint64_t tree_id(const char *cluster_id, const json_t *status) {
+ * database's path, which tells it from a copy. */
+uint64_t backup_tree_id(const char *cluster_id, const json_t *status) {
         if (cluster_id[strspn(cluster_id, "0")] == '\0')
                 return 0;
         g_autofree char *name =
@@ -44,25 +46,56 @@ static uint64_t tree_id(const char *cluster_id, const json_t *status) {
 
 static errint_t begin_writer(void *ctx, const struct image_told *told) {
         struct sink *sink = ctx;
-        *sink->writer =
-                repo_writer_new(sink->session->chunks, tree_id(told->cluster_id, sink->status));
+        *sink->writer = repo_writer_new(sink->session->chunks,
+                                        backup_tree_id(told->cluster_id, sink->status));
+        if (repo_writer_add_config(*sink->writer, sink->config) == 0)
+                return 0;
+        (void)no_backup(sink->session);
+        return -ECANCELED;
+}
+
+static int check_name(struct repo_session *s, const char *name) {
+        if (name && (session_list(s) < 0 || backups_check_name_free(s->repo, s->backups, name) < 0))
+                return no_backup(s);
         return 0;
+}
+
+static void print_result(const struct repo_session *s, const struct backup *b, size_t index_len) {
+        const struct chunk_counts *c = chunks_counts(s->chunks);
+        uint64_t added = c->added_bytes + index_len;
+        json_t *result = backup_json(b);
+        (void)json_object_update_new(
+                result, json_pack("{s:I, s:I, s:I, s:I}", "chunks_added", (json_int_t)c->added,
+                                  "chunks_reused", (json_int_t)c->reused, "chunks_repaired",
+                                  (json_int_t)c->repaired, "bytes_added", (json_int_t)added));
+        session_print(s, stdout, result, "saved backup %.8s%s%s: %s, %s; added %s in %s%s%s",
+                      b->name, b->info.name[0] ? " as " : "", b->info.name,
+                      counted(b->info.inodes, "inode", "inodes").text,
+                      counted_bytes(b->info.bytes).text, counted_bytes(added).text,
+                      counted(c->added, "chunk", "chunks").text, c->repaired ? "; rewrote " : "",
+                      c->repaired ? counted(c->repaired, "damaged chunk", "damaged chunks").text
+                                  : "");
 }
 
 int repo_command_backup(struct repo_session *s) {
         CLEANUP(repo_writer_freep) struct repo_writer *writer = NULL;
         struct backup b = {.confirmed = (enum repo_sync)arg_number(s->args, "--sync-level") !=
                                         REPO_SYNC_NONE};
+        const char *name = arg_text(s->args, "--name");
         struct image_told told;
         json_auto_t *status = NULL;
         struct timespec now;
         size_t index_len = 0;
 
         (void)clock_gettime(CLOCK_REALTIME, &now);
-        int exit = cli_ask_json(s->cli, 1, (const char *const[]){"status"}, &status);
+        int exit = check_name(s, name);
         if (exit == 0)
-                exit = image_fetch(s->cli, begin_writer, add_bytes,
-                                   &(struct sink){s, status, &writer}, &told);
+                exit = cli_ask_json(s->cli, 1, (const char *const[]){"status"}, &status);
+        if (exit != 0)
+                return exit;
+        g_autoptr(GPtrArray) config = config_save_collect(s->cli, status);
+        exit = image_fetch(s->cli, begin_writer, add_bytes,
+                           &(struct sink){s, status, config, &writer}, &told);
         if (exit != 0)
                 return exit;
         b.info = (struct index_info){.time = {.sec = now.tv_sec, .nsec = (uint32_t)now.tv_nsec},
@@ -72,24 +105,13 @@ int repo_command_backup(struct repo_session *s) {
                                      .stale = told.stale};
         b.marks = told.stale ? 1u << MARK_STALE : 0;
         (void)g_strlcpy(b.info.host, g_get_host_name(), sizeof(b.info.host));
+        (void)g_strlcpy(b.info.name, name ?: "", sizeof(b.info.name));
         progress_step(s->cli, "syncing", 0, PROGRESS_SHARE);
         if (repo_writer_finish(writer, &b.info, &b.id, &index_len) < 0)
                 return no_backup(s);
 
-        const struct chunk_counts *c = chunks_counts(s->chunks);
-        uint64_t added = c->added_bytes + index_len;
         (void)repo_id_text(&b.id, b.name);
         backup_review(s->chunks, &b);
-        json_t *result = backup_json(&b);
-        (void)json_object_update_new(
-                result, json_pack("{s:I, s:I, s:I, s:I}", "chunks_added", (json_int_t)c->added,
-                                  "chunks_reused", (json_int_t)c->reused, "chunks_repaired",
-                                  (json_int_t)c->repaired, "bytes_added", (json_int_t)added));
-        session_print(s, stdout, result, "saved backup %.8s: %s, %s; added %s in %s%s%s", b.name,
-                      counted(b.info.inodes, "inode", "inodes").text,
-                      counted_bytes(b.info.bytes).text, counted_bytes(added).text,
-                      counted(c->added, "chunk", "chunks").text, c->repaired ? "; rewrote " : "",
-                      c->repaired ? counted(c->repaired, "damaged chunk", "damaged chunks").text
-                                  : "");
+        print_result(s, &b, index_len);
         return 0;
 }

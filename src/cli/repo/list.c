@@ -1,6 +1,8 @@
 /* list.c: `coterie repo list`, `diff`, `prune` and `forget`: the commands that show backups. */
 #include "session.h"
 
+#include "archive/image.h"
+#include "common/consent.h"
 #include "common/progress.h"
 #include "common/times.h"
 #include "repo/diff.h"
@@ -22,12 +24,15 @@ static void add_row(struct table *t, const struct backup *b, const char *detail)
         table_row(t, (const char *const[]){id,
                                            b->error < 0 ? "-" : listed_time(b->info.time.sec, time),
                                            b->info.host, inodes, counted_bytes(b->info.bytes).text,
-                                           detail, marked->str});
+                                           detail, marked->str, b->info.name});
 }
 
-static struct table *backup_table(const char *detail) {
-        struct table *t = table_new(7);
-        table_row(t, (const char *const[]){"ID", "TIME", "HOST", "INODES", "SIZE", detail, "TREE"});
+static struct table *backup_table(GArray *backups, const char *detail) {
+        bool has_names = false;
+        for (guint i = 0; i < backups->len; i++)
+                has_names = has_names || backup_at(backups, i)->info.name[0];
+        struct table *t = table_new(has_names ? 8 : 7);
+        table_row(t, (const char *const[]){"ID", "TIME", "HOST", "INODES", "SIZE", detail, "TREE", "NAME"});
         return t;
 }
 
@@ -37,7 +42,7 @@ int repo_command_list(struct repo_session *s) {
         progress_step(s->cli, "reading the indexes", 0, PROGRESS_SHARE);
         if (session_list(s) < 0)
                 return session_fail(s);
-        struct table *t = backup_table("POSITION");
+        struct table *t = backup_table(s->backups, "POSITION");
         json_t *result = json_array();
         int exit = 0;
 
@@ -118,18 +123,11 @@ static errint_t find_pair(struct repo_session *s, struct backup **ret_from,
         return -ENOENT;
 }
 
-int repo_command_diff(struct repo_session *s) {
-        CLEANUP(snapshot_freep) struct snapshot *old = NULL;
-        CLEANUP(snapshot_freep) struct snapshot *new = NULL;
-        struct backup *from = NULL;
-        struct backup *to = NULL;
-
-        progress_step(s->cli, "reading the backups", 0, PROGRESS_SHARE);
-        if (find_pair(s, &from, &to) != 0 || snapshot_load(s->chunks, from, &old) < 0 ||
-            snapshot_load(s->chunks, to, &new) < 0)
-                return session_fail(s);
+/* `from` and `to` are ids, or "live". */
+static int print_diff(struct repo_session *s, const char *from, const struct snapshot *old,
+                      const char *to, const struct snapshot *new) {
         progress_end();
-        json_t *result = json_pack("{s:s, s:s}", "from", from->name, "to", to->name);
+        json_t *result = json_pack("{s:s, s:s}", "from", from, "to", to);
         if (!snapshot_has_all_metadata(old) || !snapshot_has_all_metadata(new)) {
                 int exit = session_report_damage(s, result);
                 json_decref(result);
@@ -142,9 +140,50 @@ int repo_command_diff(struct repo_session *s) {
         session_print(s, stdout, result,
                       "from %.8s to %.8s: %" PRIu64 " added, %" PRIu64 " removed, %" PRIu64
                       " changed",
-                      from->name, to->name, c.counts[DIFF_ADDED], c.counts[DIFF_REMOVED],
+                      from, to, c.counts[DIFF_ADDED], c.counts[DIFF_REMOVED],
                       c.counts[DIFF_TYPE] + c.counts[DIFF_CONTENT] + c.counts[DIFF_METADATA]);
         return 0;
+}
+
+static errint_t split_image(void *splitter, const void *p, size_t n) {
+        return image_splitter_add(splitter, p, n);
+}
+
+static int diff_with_live_tree(struct repo_session *s) {
+        CLEANUP(chunks_freep) struct chunks *search = chunks_new(s->repo, REPO_SYNC_NONE);
+        CLEANUP(snapshot_freep) struct snapshot *old = nullptr;
+        CLEANUP(snapshot_freep) struct snapshot *live = snapshot_begin_unsaved(s->chunks);
+        CLEANUP(image_splitter_freep)
+        struct image_splitter *splitter = image_splitter_new(&snapshot_visitor, live);
+        const char *name = s->args->n > 1 ? s->args->words[1] : "latest";
+        struct backup *from = nullptr;
+        struct image_told told;
+
+        if (session_list(s) < 0 || backups_find(search, s->backups, name, &from) < 0 ||
+            snapshot_load(s->chunks, from, &old) < 0)
+                return session_fail(s);
+        const int exit = image_fetch(s->cli, nullptr, split_image, splitter, &told);
+        if (exit != 0)
+                return exit;
+        if (image_splitter_end(splitter) < 0 || snapshot_finish_unsaved(live) < 0)
+                return cli_fail(s->cli, CTL_FAILED, "the data from the daemon is damaged");
+        image_warn_if_stale(s->cli, &told);
+        return print_diff(s, from->name, old, "live", live);
+}
+
+int repo_command_diff(struct repo_session *s) {
+        CLEANUP(snapshot_freep) struct snapshot *old = NULL;
+        CLEANUP(snapshot_freep) struct snapshot *new = NULL;
+        struct backup *from = NULL;
+        struct backup *to = NULL;
+
+        progress_step(s->cli, "reading the backups", 0, PROGRESS_SHARE);
+        if (arg_given(s->args, "--live"))
+                return diff_with_live_tree(s);
+        if (find_pair(s, &from, &to) != 0 || snapshot_load(s->chunks, from, &old) < 0 ||
+            snapshot_load(s->chunks, to, &new) < 0)
+                return session_fail(s);
+        return print_diff(s, from->name, old, to->name, new);
 }
 
 /* --- prune --- */
@@ -160,6 +199,10 @@ static json_t *add_decision(struct table *t, const struct backup *b, unsigned re
                 g_string_append_printf(action, "%s %s", json_array_size(names) == 0 ? ":" : ",",
                                        rules[rule]);
                 (void)json_array_append_new(names, json_string(rules[rule]));
+        }
+        if (reasons & KEEP_NAMED) {
+                (void)g_string_append(action, ": named");
+                (void)json_array_append_new(names, json_string("named"));
         }
         (void)g_string_append(action, whole ? "" : " (incomplete)");
         add_row(t, b, action->str);
@@ -181,7 +224,7 @@ int repo_command_prune(struct repo_session *s) {
                 return session_fail(s);
         progress_end();
 
-        struct table *t = backup_table("ACTION");
+        struct table *t = backup_table(p.backups, "ACTION");
         json_t *kept = json_array();
         json_t *removed = json_array();
         for (guint i = 0; i < p.backups->len; i++)
@@ -202,10 +245,21 @@ int repo_command_prune(struct repo_session *s) {
         return 0;
 }
 
+/* A script that removes old backups by their ids must not take a named one along. */
+static int ask_if_named(const struct repo_session *s, const struct backup *b) {
+        if (!b->info.name[0] || strcmp(b->info.name, s->args->words[1]) == 0)
+                return 0;
+        return consent_ask(s->cli, (struct consent){.option = "--yes"},
+                           "backup %.8s is kept under the name %s", b->name, b->info.name);
+}
+
 int repo_command_forget(struct repo_session *s) {
         struct backup *b = NULL;
-        if (session_list(s) < 0 || backups_find(s->chunks, s->backups, s->args->words[1], &b) < 0 ||
-            prune_backup(s->repo, b) < 0)
+        if (session_list(s) < 0 || backups_find(s->chunks, s->backups, s->args->words[1], &b) < 0)
+                return session_fail(s);
+        if (ask_if_named(s, b) != 0)
+                return CTL_FAILED;
+        if (prune_backup(s->repo, b) < 0)
                 return session_fail(s);
         session_print(s, stdout, json_pack("{s:s}", "id", b->name),
                       "removed backup %.8s; `coterie repo prune DIR` frees its chunks", b->name);

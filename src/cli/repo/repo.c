@@ -7,6 +7,7 @@
 #include "common/output.h"
 #include "common/progress.h"
 #include "plan/review.h"
+#include "write/exclude_options.h"
 
 #include <linux/magic.h>
 #include <signal.h>
@@ -105,6 +106,40 @@ enum verb {
         METRICS
 };
 
+static const char *restore_mistake(const struct arguments *a) {
+        const bool database = arg_given(a, "--db");
+        const bool exact = arg_given(a, "--exact");
+        const bool config = arg_given(a, "--node-config");
+
+        if (exact && (database || config))
+                return "--exact restores into the running tree; leave out --db and --node-config";
+        if (exact && a->n != 3)
+                return "--exact needs one PATH; / is the whole tree";
+        if (!exact && (arg_given(a, "--exclude") || arg_given(a, "--exclude-from")))
+                return "only --exact can exclude paths";
+        if (database && arg_given(a, "--to"))
+                return "give either --to or --db";
+        if (!database && !exact && !config && !arg_given(a, "--to"))
+                return "give either --to or --db, or --exact or --node-config";
+        if (database && (a->n > 2 || (arg_given(a, "--overwrite") && !config)))
+                return "--db restores the whole tree into a new database";
+        if (database && arg_given(a, "--owner-names"))
+                return "--db keeps the ids of owners; --owner-names needs --to";
+        if (config && arg_given(a, "--owner-names"))
+                return "--node-config restores no owners; leave out --owner-names";
+        return nullptr;
+}
+
+static int check_name(const struct cli *cli) {
+        const char *name = arg_text(&cli->args, "--name");
+        const char *mistake = name ? index_name_mistake(name) : nullptr;
+
+        if (!mistake)
+                return 0;
+        cleanup_free char *shown = cli_shown(name);
+        return cli_fail(cli, CTL_USAGE, "a backup cannot be named %s: %s", shown, mistake);
+}
+
 static int cli_repo(struct cli *cli) {
         static int (*const commands[])(struct repo_session *s) = {
                 repo_command_init,    repo_command_backup, repo_command_list,  repo_command_diff,
@@ -112,15 +147,12 @@ static int cli_repo(struct cli *cli) {
                 repo_command_import,  repo_command_ls,     repo_command_cat,   repo_command_forget,
                 repo_command_metrics};
         const struct arguments *a = &cli->args;
-        const bool database = arg_given(a, "--db");
 
-        if (a->command->id == RESTORE && arg_given(a, "--to") == database)
-                return cli_usage(cli, "give either --to or --db");
-        if (database && (a->n > 2 || arg_given(a, "--overwrite")))
-                return cli_usage(cli, "--db restores the whole tree into a new database");
-        if (database && arg_given(a, "--owner-names"))
-                return cli_usage(cli, "--db keeps the ids of owners; --owner-names needs --to");
-        if (owner_options_check(cli) != 0)
+        if (a->command->id == RESTORE && restore_mistake(a))
+                return cli_usage(cli, restore_mistake(a));
+        if (a->command->id == DIFF && arg_given(a, "--live") && a->n > 2)
+                return cli_usage(cli, "--live compares one backup with the running tree");
+        if (owner_options_check(cli) != 0 || check_name(cli) != 0)
                 return CTL_USAGE;
         const char *const paths[] = {a->words[0], arg_text(a, "--to"), arg_text(a, "--db"),
                                      a->command->id == EXPORT ? a->words[1] : NULL};
@@ -142,8 +174,8 @@ static int cli_repo(struct cli *cli) {
 const struct cli_command command_repo = COMMAND(
         "repo", NULL, NULL, "manage incremental backups in a repository",
         .help = "A repository is a directory that only its owner can read. Several nodes may "
-                "share it. Only backup needs the daemon. An ID is a prefix of an id that list "
-                "shows, or latest.",
+                "share it. Only backup, diff --live and restore --exact need the daemon. An ID is "
+                "a prefix of an id that list shows, a backup's name, or latest.",
         .examples = "coterie repo init /var/backups/coterie\n"
                     "coterie repo backup /var/backups/coterie\n"
                     "coterie repo restore /var/backups/coterie latest --to /var/backups/restored\n"
@@ -154,11 +186,13 @@ const struct cli_command command_repo = COMMAND(
                         .options = OPTIONS(OPTION(
                                 "--expose", "go on even if other users can read the directory")),
                         .id = INIT),
-                COMMAND("backup", "DIR", cli_repo, "save the tree; only new chunks are written",
-                        .options = OPTIONS(SYNC_LEVEL), .id = BACKUP),
+                COMMAND("backup", "DIR", cli_repo,
+                        "save the tree and this node's configuration; only new chunks are written",
+                        .options = OPTIONS(OPTION("--name NAME", "give it a name, which serves as its ID; prune keeps it"), SYNC_LEVEL), .id = BACKUP),
                 COMMAND("list", "DIR", cli_repo, "list the backups, oldest first", .id = LIST),
                 COMMAND("diff", "DIR [[ID] ID]", cli_repo,
                         "paths added (+), removed (-), or changed in content (M), type (T) or metadata (U); by default, what the latest backup changed",
+                        .options = OPTIONS(OPTION("--live", "compare the backup with the running tree")),
                         .id = DIFF),
                 COMMAND("ls", "DIR ID [PATH]", cli_repo,
                         "list a backup's files, or those below PATH", .id = LS),
@@ -167,13 +201,17 @@ const struct cli_command command_repo = COMMAND(
                         .options = OPTIONS(
                                 OPTION("--to DIRECTORY",
                                        "as files: these paths of the tree, or all"),
-                                OPTION("--overwrite", "replace files that exist in DIRECTORY"),
+                                OPTION("--overwrite", "replace files that exist in DIRECTORY, or those of --node-config"),
+                                OPTION("--exact", "make one PATH of the running tree as it was, as a change that undo takes back; this deletes newer files"),
+                                EXCLUDE_OPTIONS,
+                                OPTION_YES("with --exact, also delete in the whole tree, and replace paths that have no history"),
                                 OPTION_EXPOSE,
                                 OPTION("--dry-run", "only show what would be restored"),
                                 OPTION("--numeric-owner", "restore owners by id (the default)"),
                                 OPTION("--owner-names",
                                        "restore owners by name, where the name exists here"),
-                                OPTION("--db FILE", "as a new database, like coterie restore")),
+                                OPTION("--db FILE", "as a new database, like coterie restore"),
+                                OPTION("--node-config", "the node's options and definitions of services, in their places or below --to")),
                         .id = RESTORE),
                 COMMAND("verify", "DIR", cli_repo, "read and check every chunk of every backup",
                         .options = OPTIONS(
@@ -183,7 +221,7 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--verbose", "name each chunk on standard error")),
                         .id = VERIFY),
                 COMMAND("prune", "DIR", cli_repo,
-                        "remove unused chunks, and the backups of each tree and host that no --keep option keeps, if any is given",
+                        "remove unused chunks, and the unnamed backups of each tree and host that no --keep option keeps, if any is given",
                         .options = OPTIONS(
                                 KEEP("last", "the newest N"),
                                 KEEP("hourly",
@@ -193,6 +231,7 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--dry-run", "only show what would be removed")),
                         .id = PRUNE),
                 COMMAND("forget", "DIR ID", cli_repo, "remove one backup; prune frees its chunks",
+                        .options = OPTIONS(OPTION_YES("also remove a named backup that is given by its id")),
                         .id = FORGET),
                 COMMAND("metrics", "DIR", cli_repo,
                         "print the time of this host's last good backup, for Prometheus",

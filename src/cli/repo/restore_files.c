@@ -56,15 +56,6 @@ static struct cli_problem problem_at(const char *before, const char *path, const
 
 /* --- choosing paths */
 
-static int by_inode(const void *a, const void *b, void *restore) {
-        const struct snapshot_path *x = path_at(restore, *(const size_t *)a);
-        const struct snapshot_path *y = path_at(restore, *(const size_t *)b);
-
-        if (x->is_directory || y->is_directory) /* the sort is stable */
-                return y->is_directory - x->is_directory;
-        return (x->ino > y->ino) - (x->ino < y->ino);
-}
-
 static int select_paths(struct file_restore *r) {
         const struct arguments *args = r->session->args;
 
@@ -87,7 +78,7 @@ static int select_paths(struct file_restore *r) {
                 if (r->marks[i] && (p->inode || p->is_directory))
                         g_array_append_val(r->order, i);
         }
-        g_array_sort_with_data(r->order, by_inode, r);
+        snapshot_sort_for_reading(r->snapshot, r->order);
         return 0;
 }
 
@@ -148,25 +139,6 @@ static struct txn_node private_directory(void) {
                                  .mtime.nsec = UTIME_OMIT};
 }
 
-static struct txn_node node_of(const struct file_restore *r, const struct image_inode *image) {
-        const struct attr *a = &image->attr;
-        struct txn_node node = {.mode = a->mode,
-                                .uid = a->uid,
-                                .gid = a->gid,
-                                .rdev = a->rdev,
-                                .atime = a->atime,
-                                .mtime = a->mtime,
-                                .xattrs = image->xattrs,
-                                .xattrs_len = image->xattrs_len};
-
-        if (arg_given(r->session->args, "--owner-names")) {
-                struct owners *owners = snapshot_index(r->snapshot)->owners;
-                node.uid = owners_translate(owners, false, node.uid);
-                node.gid = owners_translate(owners, true, node.gid);
-        }
-        return node;
-}
-
 /* A directory whose inode is lost stays private, or as it is. */
 static void make_member(struct file_restore *r, size_t i, struct restore_member *m) {
         *m = (struct restore_member){.restore = r,
@@ -182,7 +154,7 @@ static void make_member(struct file_restore *r, size_t i, struct restore_member 
                 m->member.node.mode |= ACCESSPERMS;
         if (!m->inode)
                 return;
-        m->member.node = node_of(r, &m->inode->image);
+        m->member.node = session_node_of(r->session, r->snapshot, m->inode);
         if (!S_ISREG(m->member.node.mode))
                 return;
         m->member.size = m->inode->image.attr.size;

@@ -52,6 +52,10 @@ json_t *backup_json(const struct backup *b) {
                               "synced", b->confirmed);
         if (b->info.tree != 0)
                 (void)json_object_set_new(o, "tree", json_string(backup_tree_text(b, tree)));
+        if (b->info.name[0])
+                (void)json_object_set_new(o, "name", json_string(b->info.name));
+        if (b->info.config_bytes > 0)
+                (void)json_object_set_new(o, "node_config", json_true());
         json_auto_t *marks = json_array();
         for (enum backup_mark mark = 0; mark < BACKUP_MARKS; mark++)
                 if (b->marks & 1u << mark)
@@ -97,7 +101,8 @@ static json_t *report_chunk(const struct repo_session *s, const struct damage *d
                        repo_id_text(&d->chunk, id), d->fault,
                        d->backups->len == 1 ? "backup" : "backups", names->str,
                        g_tree_nnodes(d->paths) == 0
-                               ? " for settings or the cluster log, which only restore --db uses"
+                               ? " for settings or the cluster log, which only restore --db uses, "
+                                 "or for the node's configuration"
                        : paths.print ? " for:"
                                      : "");
         g_tree_foreach(d->paths, list_path, &paths);
@@ -121,6 +126,26 @@ int session_report_damage(struct repo_session *s, json_t *result) {
                 s->cli, CTL_FAILED,
                 "%s; `coterie repo backup DIR` rewrites those that the tree still has, and `coterie repo import DIR SOURCE` those of an export",
                 counted(report->len, "bad chunk", "bad chunks").text);
+}
+
+struct txn_node session_node_of(const struct repo_session *s, const struct snapshot *snapshot,
+                                const struct snapshot_inode *inode) {
+        const struct attr *a = &inode->image.attr;
+        struct txn_node node = {.mode = a->mode,
+                                .uid = a->uid,
+                                .gid = a->gid,
+                                .rdev = a->rdev,
+                                .atime = a->atime,
+                                .mtime = a->mtime,
+                                .xattrs = inode->image.xattrs,
+                                .xattrs_len = inode->image.xattrs_len};
+
+        if (arg_given(s->args, "--owner-names")) {
+                struct owners *owners = snapshot_index(snapshot)->owners;
+                node.uid = owners_translate(owners, false, node.uid);
+                node.gid = owners_translate(owners, true, node.gid);
+        }
+        return node;
 }
 
 struct lookup {

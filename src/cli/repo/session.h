@@ -4,6 +4,7 @@
 
 #include "cli.h"
 #include "common/message.h"
+#include "core/txn.h"
 #include "repo/prune.h"
 #include "repo/ranking.h"
 #include "repo/snapshot.h"
@@ -23,6 +24,9 @@ errint_t session_list(struct repo_session *s);
 /* Finds a path that the user gave. One that the backup has as it is written comes first. */
 int session_find_path(const struct repo_session *s, const struct snapshot *snapshot,
                       const char *argument, size_t *ret_at);
+/* The state to restore, without its content. It follows --owner-names. */
+struct txn_node session_node_of(const struct repo_session *s, const struct snapshot *snapshot,
+                                const struct snapshot_inode *inode);
 /* Names each chunk that could not be read, with its backups and paths: on standard error, and under
  * "damaged" in the result. Returns 0 if there is none. */
 int session_report_damage(struct repo_session *s, json_t *result);
@@ -32,6 +36,8 @@ void session_print(const struct repo_session *s, FILE *f, json_t *result, const 
 
 #define TREE_TEXT 17
 const char *backup_tree_text(const struct backup *b, char buf[TREE_TEXT]); /* "-" for none */
+/* The `tree` of the backups of the daemon with this id and status. 0: it has told no id. */
+uint64_t backup_tree_id(const char *cluster_id, const json_t *status);
 json_t *backup_json(const struct backup *b);
 struct counted counted_bytes(uint64_t n);
 

@@ -1,11 +1,12 @@
 /* apply.c: `coterie apply`: makes a subtree equal to a directory, in one transaction. */
 #include "base/resolve.h"
 #include "commands.h"
-#include "excludes.h"
+#include "exclude_options.h"
 #include "forewarn.h"
 #include "mounted/mounted.h"
 #include "plan/plan.h"
 #include "receipt.h"
+#include "rounds.h"
 #include "txn/delegated.h"
 #include "txn/submit.h"
 #include "txn/tree_path.h"
@@ -13,8 +14,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#define IGNORED    ".git" /* neither copied nor deleted */
-#define ROUNDS_MAX 4u
+#define IGNORED ".git" /* neither copied nor deleted */
 
 struct apply {
         const struct cli *cli;
@@ -52,10 +52,7 @@ static struct cli_problem source_problem(const struct apply *a, const char *path
 static bool is_excluded(const struct apply *a, const char *path, bool is_directory) {
         if (strcmp(strrchr(path, '/') + 1, IGNORED) == 0)
                 return true;
-        for (guint i = 0; i < a->excludes->len; i++)
-                if (excludes_match(a->excludes->pdata[i], path + 1, is_directory))
-                        return true;
-        return false;
+        return exclude_options_match(a->excludes, path + 1, is_directory);
 }
 
 static bool protects(void *apply, const char *path, bool is_directory) {
@@ -150,7 +147,8 @@ static struct cli_problem submit(struct apply *a) {
 }
 
 /* Replaces a->plan by a new one, which also lists the changes of the old. */
-static struct cli_problem run_round(struct apply *a) {
+static struct cli_problem run_round(void *apply) {
+        struct apply *a = apply;
         const struct arguments *args = &a->cli->args;
         const struct review_options options = {.command = command_of(args),
                                                .dry_run = a->dry_run,
@@ -174,65 +172,6 @@ static struct cli_problem run_round(struct apply *a) {
         return p;
 }
 
-/* If somebody else's change was ordered just before the transaction, the subtree is a mixture that
- * nobody has checked. Another round corrects that. */
-static int confirm(struct apply *a) {
-        for (unsigned round = 1; !plan_is_confirmed(a->plan); round++) {
-                const bool changed = plan_count(a->plan) > 0;
-                const int exit =
-                        round < ROUNDS_MAX ? cli_tell(a->cli, run_round(a)) : CTL_CONDITION;
-                if (exit != 0 && changed)
-                        return submit_fail_path(
-                                a->cli, CTL_FAILED, a->target,
-                                "incomplete: the changes were applied, but somebody else changed "
-                                "it at the same time; run the command again");
-                if (round == ROUNDS_MAX)
-                        return submit_fail_path(a->cli, exit, a->target,
-                                                "it keeps being changed; nothing was changed");
-                if (exit != 0)
-                        return exit;
-        }
-        return 0;
-}
-
-static struct cli_problem take_excludes(struct apply *a) {
-        const struct arguments *args = &a->cli->args;
-        struct cli_problem p = CLI_NO_PROBLEM;
-
-        for (size_t i = 0; i < arg_count(args, "--exclude"); i++) {
-                const char *pattern = arg_nth(args, "--exclude", i);
-                const char *mistake = excludes_mistake(pattern);
-                if (mistake)
-                        return submit_path_problem(CTL_USAGE, pattern, mistake);
-                g_ptr_array_add(a->excludes, g_strdup(pattern));
-        }
-        for (size_t i = 0; p.exit == 0 && i < arg_count(args, "--exclude-from"); i++)
-                p = excludes_read_file(arg_nth(args, "--exclude-from", i), a->excludes);
-        return p;
-}
-
-/* "/app/keys" with --to /app, where the copy has no "app". */
-static bool repeats_target(const struct apply *a, const char *pattern) {
-        g_autofree char *twice = g_strconcat(a->target, a->target, NULL);
-        g_autofree char *in_source = g_strconcat(a->source, a->target, NULL);
-
-        return a->target[1] && path_is_below(pattern, a->target) &&
-               mounted_type(a->root, twice) == 0 && access(in_source, F_OK) < 0;
-}
-
-/* As in rsync, a leading slash means the top of the copy. A whole path would match nothing. */
-static int refuse_whole_paths(const struct apply *a) {
-        g_autofree char *mountpoint = tree_mount_path(a->root);
-
-        for (guint i = 0; i < a->excludes->len; i++)
-                if (path_is_below(a->excludes->pdata[i], mountpoint) ||
-                    repeats_target(a, a->excludes->pdata[i]))
-                        return submit_fail_path(a->cli, CTL_USAGE, a->excludes->pdata[i],
-                                                "a pattern begins at the top of DIR; write /NAME "
-                                                "for an entry there");
-        return 0;
-}
-
 static int open_both(struct apply *a) {
         const struct tree_path_options options = {.follow = true, .writes = !a->dry_run};
         char why[RESOLVE_WHY];
@@ -250,7 +189,9 @@ static int open_both(struct apply *a) {
         if (!S_ISDIR(mounted_type(a->root, parent)))
                 return submit_fail_path(a->cli, CTL_FAILED, a->target,
                                         "its directory does not exist");
-        return refuse_whole_paths(a);
+        g_autofree char *in_source = g_strconcat(a->source, a->target, NULL);
+        const struct exclude_top top = {a->root, a->target, "DIR", access(in_source, F_OK) == 0};
+        return exclude_options_check(a->cli, a->excludes, top);
 }
 
 static int cli_apply(struct cli *cli) {
@@ -265,13 +206,13 @@ static int cli_apply(struct cli *cli) {
         int exit = cli_tell(cli, review_check_options(cli));
 
         if (exit == 0)
-                exit = cli_tell(cli, take_excludes(&a));
+                exit = cli_tell(cli, exclude_options_take(&cli->args, a.excludes));
         if (exit == 0)
                 exit = open_both(&a);
         if (exit == 0)
                 exit = cli_tell(cli, run_round(&a));
         if (exit == 0 && !a.dry_run)
-                exit = confirm(&a);
+                exit = rounds_confirm(cli, a.target, &a.plan, run_round, &a);
         if (exit != 0)
                 return exit;
         json_auto_t *more = json_pack("{s:s?}", "position", a.position);
@@ -296,10 +237,7 @@ const struct cli_command command_apply = COMMAND(
                 OPTION("--to PATH",
                        "the subtree; by default the whole tree, whose root keeps its owner and mode"),
                 OPTION("--delete", "delete what DIR does not have"),
-                OPTION("--exclude PATTERN",
-                       "neither write nor delete what matches, as in rsync; may be repeated"),
-                OPTION("--exclude-from FILE",
-                       "read such patterns from FILE (- for standard input), one per line"),
+                EXCLUDE_OPTIONS,
                 OPTION("--dry-run",
                        "list the changes, and check them against rules, limits and services"),
                 OPTION("--times", "also update paths that differ only in their mtime"),

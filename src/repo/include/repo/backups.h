@@ -29,10 +29,12 @@ static inline struct backup *backup_at(GArray *backups, size_t i) {
 }
 /* False for an unreadable index, and for an unconfirmed one that lacks a chunk. */
 bool backup_is_whole(struct chunks *c, const struct backup *b);
-/* By the beginning of an id, or "latest": the best that is whole (repo/ranking.h). Warns if that
- * one has a mark, if a newer one was passed over, or if there are other trees. -ENOTUNIQ, with
- * a list of the candidates, if another one may be meant. */
+/* By its name, the beginning of an id, or "latest": the best that is whole (repo/ranking.h). Warns
+ * if that one has a mark, if a newer one was passed over, or if there are other trees. -ENOTUNIQ,
+ * with a list of the candidates, if another one may be meant. */
 errint_t backups_find(struct chunks *c, GArray *backups, const char *name, struct backup **ret);
+/* -EEXIST if a backup has that name. */
+errint_t backups_check_name_free(struct repo *r, GArray *backups, const char *name);
 /* For a backup that was just made: sets its marks, and warns unless "latest" now gives its state.
  */
 void backup_review(struct chunks *c, struct backup *made);

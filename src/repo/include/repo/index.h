@@ -11,12 +11,13 @@
 
 #define INDEX_MAX      ((size_t)256 << 20)
 #define INDEX_HOST_MAX 255u
+#define INDEX_NAME_MAX 64u
 
 enum index_section {
         SECTION_HEAD,    /* the image's frames before the inodes: position and settings */
         SECTION_NAMES,   /* directory entries, in order of their directories' inode numbers */
         SECTION_INODES,  /* in order of their numbers */
-        SECTION_CONTENT, /* of all inodes, in that order, without holes */
+        SECTION_CONTENT, /* the node's configuration; then all inodes in that order, no holes */
         SECTION_TAIL,    /* the frames after the inodes: cluster log, results of requests */
         SECTION_COUNT
 };
@@ -38,15 +39,24 @@ static inline bool index_chunk_fits(const struct index_chunk *c, size_t len) {
 struct index_info {
         struct timestamp time;
         char host[INDEX_HOST_MAX + 1];
+        char name[INDEX_NAME_MAX + 1]; /* that the user gave it; "": none */
         struct position pos;
         struct hash128 digest;
-        uint64_t inodes, bytes; /* of content, without holes */
+        uint64_t inodes, bytes; /* of the inodes' content, without holes */
+        uint64_t config_bytes;  /* of the chunk before that (repo/node_config.h); 0: there is none */
         /* Since version 2. An index in which all three are zero is written as version 1, and must
          * have no slices. */
         uint64_t tree;    /* the same for all backups of one tree; 0: not known */
         uint64_t adopted; /* the last epoch in which the node was synced */
         bool stale;       /* it was not synced at the time */
 };
+
+static inline uint64_t index_content_end(const struct index_info *info) {
+        return info->config_bytes + info->bytes;
+}
+
+/* Why a backup cannot have this name, with the remedy; else NULL. */
+const char *index_name_mistake(const char *name);
 
 struct index {
         struct index_info info;

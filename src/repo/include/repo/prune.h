@@ -13,10 +13,12 @@ enum keep_rule {
         KEEP_RULES
 };
 #define KEEP_ANYWAY (1u << KEEP_RULES) /* no rule given, at a fork, or "latest" needs it */
+#define KEEP_NAMED  (2u << KEEP_RULES)
 
 /* For each tree, host and set of marks by itself: the best whole backup (repo/ranking.h) in each of
  * keep[rule] periods, in local time. An incomplete backup is kept by the same rules, but takes no
- * whole one's place. ret: for each backup, a bit for each rule that keeps it; 0: remove it. */
+ * whole one's place. Nor does a named backup, which always stays. ret: for each backup, a bit for
+ * each rule that keeps it; 0: remove it. */
 void prune_decide(GArray *backups, const bool *whole, const uint64_t keep[KEEP_RULES],
                   unsigned *ret);
 

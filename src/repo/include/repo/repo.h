@@ -46,6 +46,8 @@ DEFINE_FREEP(repo_free, struct repo)
 errint_t repo_init(struct repo *r); /* in a directory that is missing or empty */
 /* Waits for the lock and holds it until repo_free. Only pruning needs it exclusively. */
 errint_t repo_open(struct repo *r, bool exclusive);
+/* Without the lock, so files may vanish while they are read. It writes nothing. */
+errint_t repo_open_unlocked(struct repo *r);
 
 const char *repo_error(const struct repo *r);
 errint_t repo_fail(struct repo *r, errint_t error, const char *format, ...)

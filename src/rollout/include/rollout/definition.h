@@ -48,6 +48,8 @@ const struct definition *definitions_find(const GPtrArray *all, const char *name
 struct definition *definition_parse(const char *name, const char *file, FILE *f);
 struct definition *definition_of_text(const char *name, const char *file, char *text);
 void definition_free(void *definition);
+/* Why the file does not count, whatever it holds; else NULL. g_free it. */
+char *definition_distrust(const char *path);
 bool definition_name_is_valid(const char *name);
 /* Whether a pattern matches a path relative to the target, its name, or a directory above it. */
 bool definition_excludes(char *const *patterns, const char *relative);
