@@ -1,4 +1,6 @@
 """coterie doctor: with a daemon, without one, and every fault that it knows."""
+import fcntl
+import hashlib
 import json
 import os
 import signal
@@ -226,3 +228,50 @@ def a_crash_is_told(t):
     (d.run_dir / 'trace.txt').write_text('signal 11\n')
     findings = json.loads(d.coterie('doctor', '--json').stdout)
     eq(of(findings, 'crash')[0][0], 'advice')
+
+
+@test
+def a_missing_or_old_backup_is_advice_or_a_fault(t):
+    def backup(*words):
+        done = d.coterie('doctor', '--json', '--repository', t.dir / 'repo', *words, check=False)
+        sane(json.loads(done.stdout))
+        (level, finding), = of(json.loads(done.stdout), 'backup')
+        return done.returncode, level, finding
+
+    def lacks(text):
+        for words, expected in ([], (0, 'advice')), (limit, (1, 'fault')):
+            code, level, finding = backup(*words)
+            eq(((code, level), text in finding), (expected, True), finding)
+
+    limit = ['--all-nodes', '--backup-age', '26h']
+    d, other = t.daemon(), t.daemon('other')
+    lacks('no backup was found')
+    d.coterie('repo', 'init', t.dir / 'repo')
+    other.coterie('repo', 'backup', t.dir / 'repo')
+    lacks('no good backup of this tree')
+
+    made = json.loads(d.coterie('repo', 'backup', t.dir / 'repo', '--json').stdout)
+    with open(t.dir / 'repo/lock') as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # as a prune does
+        eq(backup(*limit)[:2], (0, 'ok'))
+
+    path = t.dir / f'repo/backups/{made["id"]}.index'
+    index = bytearray(path.read_bytes())
+    index[15] -= 1  # the fourth byte of its date: twelve days
+    path.unlink()
+    path.with_stem(hashlib.sha256(index).hexdigest()).write_bytes(index)
+    lacks('more than 26h ago')
+    eq(backup('--backup-age', '30d')[:2], (0, 'ok'))
+
+
+@test
+def a_repository_that_hangs_is_reported(t):
+    d, network = t.daemon(), t.daemon('network')
+    network.freeze()
+    try:
+        done = d.coterie('--timeout', '2s', 'doctor', '--json', '--backup-age', '1d',
+                         '--repository', network.mnt / 'repo', check=False)
+    finally:
+        network.signal(signal.SIGCONT)
+    (level, finding), = of(json.loads(done.stdout), 'backup')
+    eq((done.returncode, level, 'timed out' in finding), (1, 'fault', True), finding)

@@ -85,6 +85,28 @@ def every_query_of_the_dashboard_has_its_metric(t):
             eq(apart, True, '%s lies over %s' % (name, other))
 
 
+@test(needs_fuse=False)
+def the_dashboard_shows_services_backups_and_wear(t):
+    """Prometheus evaluates the panels' queries, for a node that writes 6 bytes per minute."""
+    panels = json.loads((PLACE / 'coterie-dashboard.json').read_text())['panels']
+    series = {'coterie_backup_last_good_timestamp_seconds{instance="a"}': '600x120',
+              'coterie_service_failed{instance="a",service="web"}': '1x120',
+              'coterie_log_bytes_total{instance="a"}': '0+1x120',
+              'coterie_content_bytes_total{instance="a"}': '0+2x120',
+              'coterie_home_bytes_total{instance="a"}': '0+3x120'}
+    expected = {'Age of the last good backup': 6600, 'Services whose last change failed': 1,
+                'Wear: bytes per day': 6 * 24 * 60}
+    queries = {p['title']: p['targets'][0]['expr'].replace('$instance', '.*') for p in panels}
+    (t.dir / 'test.yml').write_text(json.dumps({'tests': [{
+        'interval': '1m',
+        'input_series': [{'series': name, 'values': values} for name, values in series.items()],
+        'promql_expr_test': [{'expr': f'round({queries[title]})', 'eval_time': '2h',
+                              'exp_samples': [{'labels': '{instance="a"}', 'value': value}]}
+                             for title, value in expected.items()]}]}))
+    done = promtool('test', 'rules', t.dir / 'test.yml')
+    eq(done.returncode, 0, done.stdout + done.stderr)
+
+
 # --- a real Prometheus
 
 def free_port():

@@ -1,5 +1,6 @@
 /* fuzz_repo.c: the parsers of a backup repository. Input: a choice of parser, then its bytes. */
 #include "items.h"
+#include "repo/node_config.h"
 #include "repo/stream.h"
 
 #include <sys/mman.h>
@@ -80,9 +81,22 @@ static void parse_image(const uint8_t *p, size_t n) {
                 (void)image_splitter_end(s);
 }
 
+static void parse_config(const uint8_t *p, size_t n) {
+        g_autoptr(GPtrArray) files = nullptr;
+        CLEANUP(enc_done) struct enc e;
+        enc_init(&e, n);
+        if (node_config_decode(p, n, &files) < 0)
+                return;
+        POST(node_config_encode(files, &e) == 0 && e.len == n && memcmp(e.data, p, n) == 0);
+        for (guint i = 0; i < files->len; i++) {
+                const struct node_file *f = files->pdata[i];
+                POST(f->kind < NODE_FILE_KINDS && f->name[0] != '.' && !strchr(f->name, '/'));
+        }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         static void (*const parsers[])(const uint8_t *p, size_t n) = {
-                parse_index, parse_names, parse_inodes, parse_stream, parse_image};
+                parse_index, parse_names, parse_inodes, parse_stream, parse_image, parse_config};
         if (size > 0)
                 parsers[data[0] % ARRAY_LEN(parsers)](data + 1, size - 1);
         return 0;

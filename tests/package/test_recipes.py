@@ -20,7 +20,7 @@ from units import wait
 group_options(__name__, steps=True, seconds=150)
 
 CERTBOT, GIT, FIREWALL = 'Certificates from certbot', 'Deploy from git', 'A firewall'
-CRON, RESTORE = 'A cron job that runs once in the cluster', 'Restore a directory exactly'
+CRON, RESTORE = 'A cron job that runs once in the cluster', 'Mark the state before an upgrade'
 LEAVE = 'Leave Coterie'
 # The page's examples, and what takes their place here.
 EXAMPLES = {'192.0.2.': '10.79.0.', '0 3 * * *': '* * * * *',
@@ -200,20 +200,21 @@ def a_directory_is_restored_exactly_or_not_at_all(page, one, two, _):
                 echo one >conf; echo key >private/key; ln -s conf link; head -c 1M /dev/urandom >big
                 chown 12:34 conf; setfacl -m u:56:r private/key; setfacl -d -m g:78:rx empty
                 setfattr -n user.note -v kept conf; touch -d 2020-01-01 big
-                coterie repo init /var/backups/coterie; coterie repo backup /var/backups/coterie''')
+                coterie repo init /var/backups/coterie''')
+    page.follow(RESTORE, 1, one)
     before = two.run(listing)
-    backup = one.run('coterie repo list /var/backups/coterie').splitlines()[1].split()[0]
-    restore = page.block(RESTORE, 1).replace(' ID ', f' {backup} ')
+    restore = page.block(RESTORE, 2)
     one.run(f'''cd {TREE}/app; echo two >conf; chown 0:0 conf; setfattr -n user.new -v x conf
                 rm link; mkdir link; touch link/new new big; rmdir empty; chmod 755 private
                 setfacl -b private/key; setfacl -d -m u:90:rwx .''')
     assert 'user 12 would own' in one.run(restore, 1)
-    one.run(restore.replace('--times', '--times --expose'))
+    one.run(restore.replace('--exact', '--exact --expose'))
     assert two.run(listing) == before, (before, two.run(listing))
     chunks = [path for path in one.file('/var/backups/coterie').rglob('*') if path.is_file()]
     one.run('rm /' + str(max(chunks, key=lambda path: path.stat().st_size).relative_to(one.root)))
     one.run(restore, 1)
     assert two.run(listing) == before
+    page.follow(RESTORE, 3, one)
 
 
 @test

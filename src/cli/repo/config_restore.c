@@ -10,6 +10,8 @@
 #include "txn/submit.h"
 #include "txn/tree_path.h"
 
+#include <unistd.h>
+
 constexpr char SERVICES[] = "services.d";
 
 enum config_action { CONFIG_CREATE, CONFIG_REPLACE, CONFIG_KEEP };
@@ -148,6 +150,22 @@ static int ask_to_replace(const struct config_restore *r) {
                            paths->str);
 }
 
+/* Root runs the commands of a definition, and whoever can write a repository can add one. */
+static int ask_if_foreign(const struct repo_session *s) {
+        const struct consent consent = {.option = "--yes",
+                                        .dry_run = arg_given(s->args, "--dry-run")};
+        struct stat st;
+
+        if (arg_given(s->args, "--to") ||
+            (fstat(repo_fd(s->repo), &st) == 0 && (st.st_uid == 0 || st.st_uid == geteuid()) &&
+             !(st.st_mode & (S_IWGRP | S_IWOTH))))
+                return 0;
+        return consent_ask(s->cli, consent,
+                           "another user can write the repository, and so chooses the commands "
+                           "that the restored services run; to read them first, restore "
+                           "--node-config --to a new directory");
+}
+
 static int read_files(struct repo_session *s, const struct backup *b, struct snapshot *snapshot,
                       GPtrArray **ret) {
         const errint_t error = snapshot_read_config(snapshot, ret);
@@ -184,7 +202,7 @@ int config_restore_prepare(struct repo_session *s, const struct backup *b,
                 g_array_append_val(r->steps, step);
         }
         if (exit == 0)
-                exit = ask_to_replace(r);
+                exit = ask_if_foreign(s) ?: ask_to_replace(r);
         if (exit == 0)
                 *ret = steal_pointer(&r);
         return exit;

@@ -204,7 +204,7 @@ const struct cli_command command_repo = COMMAND(
                                 OPTION("--overwrite", "replace files that exist in DIRECTORY, or those of --node-config"),
                                 OPTION("--exact", "make one PATH of the running tree as it was, as a change that undo takes back; this deletes newer files"),
                                 EXCLUDE_OPTIONS,
-                                OPTION_YES("with --exact, also delete in the whole tree, and replace paths that have no history"),
+                                OPTION_YES("with --exact, also delete in the whole tree, and replace paths that have no history; with --node-config, trust another user's repository"),
                                 OPTION_EXPOSE,
                                 OPTION("--dry-run", "only show what would be restored"),
                                 OPTION("--numeric-owner", "restore owners by id (the default)"),

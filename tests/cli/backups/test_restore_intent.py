@@ -26,17 +26,21 @@ def a_backup_that_never_worked_is_reported(t: Any) -> None:
     r.run('metrics', '--to', file, status=1)
     eq(file.read_text(), 'earlier')
 
-    def findings(true: str) -> int:
+    def findings(true: str) -> list[str]:
         (t.dir / 'systemctl').write_text(
             f'#!/bin/sh\ncase $1 in show) echo \'A=b "REPOSITORY={r.path}"\';;\n'
             f'{true}) ;; *) exit 1;; esac\n')
         (t.dir / 'systemctl').chmod(0o755)
         done = subprocess.run([BIN / 'coterie', '--run-dir', t.dir, 'doctor', '--json'],
                               env=dict(os.environ, PATH=str(t.dir)), capture_output=True)
-        return json.dumps(json.loads(done.stdout)).count('"backup"')
-    eq([findings('none'), findings('is-active')], [0, 1])
+        return [f['finding'] for f in json.loads(done.stdout) if f['check'] == 'backup']
+    eq(findings('none'), [f'no backup was found: there is no repository in {r.path}'])
+    eq(findings('is-active'),
+       ['no backups are made: the REPOSITORY of coterie-backup.service does not exist'])
     r.run('init')
-    eq([findings('is-active'), findings('is-failed')], [0, 1])
+    empty = f'{r.path} has no good backup of this tree'
+    eq(findings('is-active'), [empty])
+    eq(findings('is-failed'), [empty, 'the last run of coterie-backup.service failed'])
 
 
 @test

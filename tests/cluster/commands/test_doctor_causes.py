@@ -48,6 +48,8 @@ def healthy(c, nodes=ALL):
         c.wait(lambda: not [text for text in complaints(c, n) if any(x in text for x in CAUSES)],
                40, lambda: 'node %d finds no cause: %s' % (n, complaints(c, n)))
         eq(c.coterie(n, 'doctor', check=False).returncode, 0)
+    if len(nodes) == len(ALL):
+        c.coterie(1, 'doctor', '--all-nodes')
 
 
 def states(c, node):
@@ -80,6 +82,11 @@ def each_fault_is_named(c):
             c.write(1, 'file', 'x')
         for n in ALL:
             names(c, n, inside if n == 3 else outside)
+        if fault[:2] == ('kill', 3):
+            c.coterie(1, 'doctor')
+            done = c.coterie(1, 'doctor', '--all-nodes', '--json', check=False)
+            faults = [f['finding'] for f in json.loads(done.stdout) if f['level'] == 'fault']
+            eq((done.returncode, faults), (1, ['node 3 (node3) is offline']))
         if fault == ('kill', 3, 'corosync'):
             eq(states(c, 1), ['synced', 'synced', 'offline'])
             for words in (['status'], ['cluster', 'status']):
